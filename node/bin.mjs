@@ -1,10 +1,10 @@
 #!/usr/bin/env node
-// The command. Plain JavaScript so that any Node can at least read it: the program itself needs a recent one. An older
-// Node hands over to the one installed as a dependency.
+// The `etcdlike` launcher. It is plain JavaScript, so that any Node can parse it; the program itself needs a recent
+// Node. An older Node re-executes it with the Node that is installed as a dependency.
 
 import { spawn } from "node:child_process";
 import { existsSync, readFileSync, realpathSync } from "node:fs";
-// As a whole: a name that an older Node lacks would end it before it can hand over.
+// Imported as a whole, because a named import that an older Node lacks would fail before the re-exec.
 import module from "node:module";
 import { constants } from "node:os";
 import { dirname, join } from "node:path";
@@ -17,7 +17,7 @@ const supported = "Linux on x64 or arm64 with glibc 2.34 or newer (Debian 12, Ub
 /** kubectl-bin.mjs imports this file with a query. */
 const isPlugin = import.meta.url.endsWith("?kubectl");
 
-/** From this file's folder: a checkout's sources, or what the build made of them, in an image and in the package. */
+/** Entry points relative to this file: the sources in a checkout, or the build output in an image or the package. */
 const programs = isPlugin
   ? ["../operator/plugin/main.ts", "../dist/plugin/main.js"]
   : ["main.ts", "main.js", "../dist/node/main.js"];
@@ -30,29 +30,29 @@ function isAtLeast(version, least) {
   return true;
 }
 
-/** The platform package's binary, in our own node_modules or in that of whoever installed us. */
-function findNode(folder) {
-  for (let at = folder; ; at = dirname(at)) {
+/** Finds the platform package's Node binary, in the nearest node_modules directory that has one. */
+function findNode(dir) {
+  for (let at = dir; ; at = dirname(at)) {
     const candidate = join(at, "node_modules", ".bin", "node");
     if (existsSync(candidate)) return candidate;
     if (at === dirname(at)) return undefined;
   }
 }
 
-function endWith(message) {
+function exitWith(message) {
   console.error(message);
   process.exit(1);
 }
 
 const self = realpathSync(fileURLToPath(import.meta.url));
 
-// The program ignores these, too, but it takes a while to load. On SIGUSR1 Node would open its inspector.
+// The program also ignores these signals, but takes a while to load. On SIGUSR1 Node would open its inspector.
 for (const signal of ["SIGUSR1", "SIGUSR2"]) process.on(signal, () => {});
 
 if (isAtLeast(process.versions.node, required)) {
   const program = programs.map((path) => join(dirname(self), path)).find(existsSync);
   if (program === undefined) {
-    endWith(
+    exitWith(
       `etcdlike was installed in ${dirname(dirname(self))} without its compiled code: npm makes it when it installs from ` +
         `a git URL, unless scripts are switched off (--ignore-scripts). Allow them, or install a packed file (npm pack).`,
     );
@@ -62,9 +62,9 @@ if (isAtLeast(process.versions.node, required)) {
     process.on("disconnect", () => process.kill(process.pid, "SIGKILL"));
     process.channel.unref();
   }
-  if (process.env.npm_command === "exec") endWithParent();
-  // A quarter of a start is compiling. Where the folder cannot be written, nothing is kept and nothing is lost.
-  // By the environment, since that is how threads get it: without, each one strips and compiles its modules anew.
+  if (process.env.npm_command === "exec") exitWithParent();
+  // Compiling takes a quarter of the startup time. If the directory is not writable, the cache is simply not used.
+  // Worker threads find the cache through the variable; without it, each would strip and compile its modules again.
   process.env.NODE_COMPILE_CACHE ??= join(dirname(dirname(self)), "node_modules", ".cache", "etcdlike");
   module.enableCompileCache(process.env.NODE_COMPILE_CACHE);
   const { main } = await import(pathToFileURL(program).href).catch(explainNativeFailure);
@@ -72,20 +72,20 @@ if (isAtLeast(process.versions.node, required)) {
 } else {
   const node = process.env.ETCDLIKE_NODE_FOUND === undefined ? findNode(dirname(dirname(self))) : undefined;
   if (!runsPinnedNode()) {
-    endWith(
+    exitWith(
       `etcdlike supports ${supported}; on ${platformName()} it needs at least Node ${required.join(".")}, and this is ${process.versions.node}.`,
     );
   }
   if (node === undefined) {
-    endWith(
+    exitWith(
       `etcdlike needs Node ${required.join(".")} or newer; this is ${process.versions.node}. Install Node 24, or run ` +
         `npm install without --omit=optional so that its platform package brings one.`,
     );
   }
-  handOver(node);
+  reExec(node);
 }
 
-/** Undefined with another C library. */
+/** Undefined if the C library is not glibc. */
 function glibcVersion() {
   process.report.excludeNetwork = true;
   return process.report.getReport().header.glibcVersionRuntime;
@@ -104,14 +104,14 @@ function runsPinnedNode() {
   return isPackaged && isAtLeast(glibcVersion() ?? "0", [2, 28]);
 }
 
-/** Exits with one sentence when the error says that LMDB's binary is missing or cannot be loaded. */
+/** Exits with a one-line explanation if LMDB's native binary is missing or cannot be loaded. */
 function explainNativeFailure(error) {
   const isMissing = /^No native build was found|^Cannot find package 'lmdb'/.test(error.message);
   if (!isMissing && error.code !== "ERR_DLOPEN_FAILED") throw error;
   const cause = isMissing
     ? "the optional package lmdb or its binary is not installed"
     : error.message.split("\n")[0];
-  endWith(`etcdlike needs ${supported}, and cannot load its storage engine on ${platformName()}: ${cause}.`);
+  exitWith(`etcdlike needs ${supported}, and cannot load its storage engine on ${platformName()}: ${cause}.`);
 }
 
 /**
@@ -130,22 +130,22 @@ function confineTypeStripping() {
   );
 }
 
-/** Becomes the other Node, so that whoever started this process has the member itself; else stands for it. */
-function handOver(node) {
+/** Replaces this process with the other Node, so that the member keeps this PID. Falls back to a child process. */
+function reExec(node) {
   const environment = { ...process.env, ETCDLIKE_NODE_FOUND: "1" };
   const argv = [isPlugin ? join(dirname(self), "kubectl-bin.mjs") : self, ...process.argv.slice(2)];
-  const become = process.execve ?? executeByLibrary;
-  become.call(process, node, [node, ...argv], environment);
-  // The channel tells the member when this process was killed, so that it does not live on alone.
+  const execve = process.execve ?? executeByLibrary;
+  execve.call(process, node, [node, ...argv], environment);
+  // The IPC channel closes if this process is killed, so that the member does not become an orphan.
   const member = spawn(node, argv, { stdio: ["inherit", "inherit", "inherit", "ipc"], env: environment });
   for (const signal of ["SIGTERM", "SIGINT", "SIGHUP"]) {
     process.on(signal, () => member.kill(signal));
   }
-  member.on("error", (error) => endWith(`etcdlike cannot run ${node}: ${error.message}`));
+  member.on("error", (error) => exitWith(`etcdlike cannot run ${node}: ${error.message}`));
   member.on("exit", (code, signal) => process.exit(code ?? 128 + (constants.signals[signal] ?? 0)));
 }
 
-/** The C library, or undefined where the optional package that calls it is not installed. */
+/** Returns the C library, or undefined if the optional FFI package is not installed. */
 function systemLibrary() {
   const koffi = `@koromix/koffi-${process.platform}-${process.arch}`;
   const require = module.createRequire(self);
@@ -157,17 +157,17 @@ function systemLibrary() {
   return require(koffi).load(null);
 }
 
-/** npx starts the command through a shell, which ends at a signal and hands none on: the member would live on alone. */
-function endWithParent() {
+/** npx starts the command through a shell, which exits on a signal without forwarding it, and would orphan the member. */
+function exitWithParent() {
   const setParentDeathSignal = 1;
   systemLibrary()?.func("int prctl(int, unsigned long)")(setParentDeathSignal, constants.signals.SIGTERM);
 }
 
-/** What process.execve does in a newer Node. Returns only where the library cannot be called. */
+/** A substitute for process.execve in an older Node. Returns only if the C library cannot be called. */
 function executeByLibrary(file, argv, environment) {
   const library = systemLibrary();
   if (library === undefined) return;
-  // Node has its standard streams closed when another program begins.
+  // Node sets close-on-exec on its standard streams, so the flag is cleared.
   const setDescriptorFlags = 2;
   const control = library.func("int fcntl(int, int, int)");
   for (const descriptor of [0, 1, 2]) control(descriptor, setDescriptorFlags, 0);

@@ -1,8 +1,8 @@
-// Makes what runs without the sources: dist/node (a member), dist/operator and dist/plugin, each bundled with its packages.
-// The package and the images hold this; a checkout runs its sources and needs none of it.
+// Builds the distributable programs: dist/node (a member), dist/operator and dist/plugin, each bundled with its packages.
+// The package and the images contain this output; a checkout runs from source and needs no build.
 //
-//   node node/build.mjs             builds; with --into=FOLDER it writes FOLDER/dist
-//   node node/build.mjs --prepare   builds only where npm prepares a package, as it does for `npm pack` and for a git URL
+//   node node/build.mjs             builds; with --into=DIR it writes DIR/dist
+//   node node/build.mjs --prepare   builds only when npm prepares a package, as it does for `npm pack` and for a git URL
 
 // Where no pinned Node is installed, npm runs this file with the user's Node, which may not export globSync.
 import fs, { copyFileSync, mkdirSync, readFileSync, rmSync, writeFileSync } from "node:fs";
@@ -13,12 +13,12 @@ import { fileURLToPath } from "node:url";
 const root = fileURLToPath(new URL("..", import.meta.url));
 const dist = join(process.argv.find((word) => word.startsWith("--into="))?.slice(7) ?? root, "dist");
 
-/** Packages with binaries, which they look for beside them. */
+/** Packages with native binaries, which they load from their own directory. */
 const external = [/^lmdb$/, /^@koromix\//, /^@node-rs\//];
-/** These modules run in a thread or a process of their own. They are started by name, which a bundler does not follow. */
+/** The entry modules of worker threads and child processes. They are started by name, which a bundler does not follow. */
 const startedByName = "node/**/*-{worker,process}.ts";
 
-// npm runs "prepare" after every `npm ci` too. Only where it makes a package does it name what of.
+// npm also runs "prepare" after every `npm ci`. It sets npm_package_resolved only when it builds a package.
 const isWanted = !process.argv.includes("--prepare") || process.env.npm_package_resolved !== undefined;
 if (isWanted) await build();
 
@@ -27,14 +27,14 @@ async function build() {
     console.error(`Building etcdlike needs Node 24; this is ${process.versions.node}.`);
     process.exit(1);
   }
-  // Loaded here, since `npm ci` runs this file too, with any Node, and needs no build.
+  // Imported lazily, since `npm ci` also runs this file, with any Node, and needs no build.
   const { rolldown } = await import("rolldown");
   const { isolatedDeclarationSync } = await import("rolldown/experimental");
   const { bundlePage } = await import("./tools/console/bundle-page.ts");
   rmSync(dist, { recursive: true, force: true });
 
-  /** Returns the chunks that came of it. An entry by itself holds what it needs and nothing of its neighbours. */
-  async function bundle(input, folder) {
+  /** Bundles the entry points and returns the chunks. Separately bundled entries share no chunks. */
+  async function bundle(input, dir) {
     const bundled = await rolldown({ cwd: root, input, external, platform: "node" });
     const { output } = await bundled.generate({
       entryFileNames: "[name].js",
@@ -44,14 +44,14 @@ async function build() {
     });
     await bundled.close();
     const chunks = output.filter(({ type }) => type === "chunk");
-    mkdirSync(join(dist, folder), { recursive: true });
-    for (const { fileName, code } of chunks) writeFileSync(join(dist, folder, fileName), asciiOf(code));
+    mkdirSync(join(dist, dir), { recursive: true });
+    for (const { fileName, code } of chunks) writeFileSync(join(dist, dir, fileName), asciiOf(code));
     return chunks;
   }
 
   const member = await bundle(["node/main.ts", "node/index.ts"], "node");
-  const apart = fs.globSync(startedByName, { cwd: root, exclude: ["**/testing"] });
-  for (const file of apart.sort()) member.push(...(await bundle(file, "node")));
+  const workerEntries = fs.globSync(startedByName, { cwd: root, exclude: ["**/testing"] });
+  for (const file of workerEntries.sort()) member.push(...(await bundle(file, "node")));
   const operator = await bundle("operator/main.ts", "operator");
   const plugin = await bundle("operator/plugin/main.ts", "plugin");
 
@@ -63,19 +63,19 @@ async function build() {
   writeFileSync(join(node, "callers.json"), JSON.stringify(callers));
   const index = readFileSync(join(root, "node", "index.ts"), "utf8");
   writeFileSync(join(node, "index.d.ts"), isolatedDeclarationSync("index.ts", index).code);
-  for (const [folder, chunks] of Object.entries({ node: [...member, page], operator, plugin })) {
+  for (const [dir, chunks] of Object.entries({ node: [...member, page], operator, plugin })) {
     const packages = packagesOf(chunks);
-    writeFileSync(join(dist, folder, "LICENSES"), licensesOf(packages));
-    writeFileSync(join(dist, folder, "bundled.cdx.json"), sbomOf(packages));
+    writeFileSync(join(dist, dir, "LICENSES"), licensesOf(packages));
+    writeFileSync(join(dist, dir, "bundled.cdx.json"), sbomOf(packages));
   }
 }
 
-/** V8 takes two bytes for every character of a file with a single one beyond Latin-1. */
+/** Escapes non-ASCII characters: a single one beyond Latin-1 makes V8 store the whole file with 2 bytes per character. */
 function asciiOf(code) {
   return code.replace(/[^\0-\x7f]/g, (unit) => `\\u${unit.charCodeAt(0).toString(16).padStart(4, "0")}`);
 }
 
-/** Where in the sources the lines stand that may write to the log, which names its callers: {"line": "file:line"}. */
+/** Maps each bundled line that may log to its source location, for the `caller` field: {"line": "file:line"}. */
 function callersIn({ code, map }) {
   const callers = {};
   if (map === null) return callers;
@@ -93,19 +93,19 @@ function callersIn({ code, map }) {
 
 /** The packages that are bundled into these chunks. */
 function packagesOf(chunks) {
-  const folders = new Set(chunks.flatMap(({ moduleIds }) => moduleIds.map(packageFolder)).filter(Boolean));
-  return [...folders].sort().map((folder) => {
-    const { name, version, license } = JSON.parse(readFileSync(join(folder, "package.json"), "utf8"));
-    return { folder, name, version, license };
+  const dirs = new Set(chunks.flatMap(({ moduleIds }) => moduleIds.map(packageDir)).filter(Boolean));
+  return [...dirs].sort().map((dir) => {
+    const { name, version, license } = JSON.parse(readFileSync(join(dir, "package.json"), "utf8"));
+    return { dir, name, version, license };
   });
 }
 
-/** The texts that the packages' licences require us to pass on. */
+/** Returns the licence texts that the packages require us to distribute. */
 function licensesOf(packages) {
   return packages
-    .map(({ folder, name, version, license }) => {
-      const texts = fs.globSync("{LICEN[SC]E,licen[sc]e,COPYING,NOTICE}*", { cwd: folder }).sort();
-      const text = texts.map((file) => readFileSync(join(folder, file), "utf8").trim()).join("\n\n");
+    .map(({ dir, name, version, license }) => {
+      const texts = fs.globSync("{LICEN[SC]E,licen[sc]e,COPYING,NOTICE}*", { cwd: dir }).sort();
+      const text = texts.map((file) => readFileSync(join(dir, file), "utf8").trim()).join("\n\n");
       return `${name} ${version} (${license})\n\n${text}\n`;
     })
     .join(`\n${"-".repeat(80)}\n`);
@@ -123,7 +123,7 @@ function sbomOf(packages) {
   return JSON.stringify({ bomFormat: "CycloneDX", specVersion: "1.5", version: 1, components });
 }
 
-/** The folder of the package that a module belongs to; undefined for our own. */
-function packageFolder(module) {
+/** Returns the directory of the package that a module belongs to; undefined for our own modules. */
+function packageDir(module) {
   return /^\0?(.*\/node_modules\/(?:@[^/]+\/)?[^/]+)\//.exec(module)?.[1];
 }

@@ -3,8 +3,8 @@
 import { main } from "./main.ts";
 
 /**
- * Does what the command `etcdlike` does, in this process: `argv` is what would follow its name. The process ends when the
- * member does, with its exit code.
+ * Runs the `etcdlike` command in this process; `argv` is its arguments. The process exits when the member does, with
+ * the member's exit code.
  */
 export async function run(
   argv: readonly string[],

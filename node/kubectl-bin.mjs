@@ -1,4 +1,4 @@
 #!/usr/bin/env node
-// The command kubectl-etcdlike. The launcher of `etcdlike` finds a recent Node and the program for it too.
+// The kubectl-etcdlike command. It reuses the `etcdlike` launcher to find a recent Node and the plugin's entry point.
 
 import "./bin.mjs?kubectl";

@@ -1,4 +1,4 @@
-// The composition root: the real process around a member. Signals, exit codes and nothing else.
+// The entry point of the process. It handles signals and exit codes, and leaves everything else to the member.
 
 import { readFileSync } from "node:fs";
 import { setTimeout as delay } from "node:timers/promises";
@@ -18,23 +18,23 @@ import { startMember } from "./member/start-member.ts";
 import { onBusError } from "./observe/bus-error.ts";
 import { exitWith, type FatalExitOptions, installFatalExit } from "./observe/fatal-exit.ts";
 import { createLogger } from "./observe/logger.ts";
-import { tellServiceManager } from "./observe/service-manager.ts";
+import { notifySystemd } from "./observe/service-manager.ts";
 import { limitShutdown } from "./observe/shutdown-limit.ts";
 import { writeAll } from "./observe/write-all.ts";
 
-/** Go's names, which etcd logs. */
+/** Go's signal names, which etcd logs. */
 const signalNames: Partial<Record<NodeJS.Signals, string>> = { SIGTERM: "terminated", SIGINT: "interrupt" };
 
 /**
- * How long a signal waits for a start under way. One without a quorum never comes to its end, and a member that has
- * not started owes nobody an answer: what it holds is safe at every moment.
+ * How long a shutdown waits for startup to finish. Without a quorum, startup never finishes. A member that has not
+ * started has no requests to respond to, and its data is safe at every moment.
  */
 const startGraceMs = 3_000;
 
-/** This leaves a large store time to write its postponed index, and ends before systemd's default of 90 s. */
+/** Leaves a large store time to write its postponed index updates, and stays below systemd's default of 90 s. */
 const shutdownSecondsMax = 60;
 
-/** `argv` is without the program's own name. */
+/** `argv` excludes the program name. */
 export async function main(argv: readonly string[], environment: Environment): Promise<void> {
   ignoreSignals();
   configureCollector();
@@ -55,29 +55,29 @@ function decisionOf(argv: readonly string[], environment: Environment): Decision
   return decide({ argv, environment, readFile: (path) => readFileSync(path) });
 }
 
-/** Runs a member until it is told to stop or cannot go on. */
+/** Runs a member until it receives a stop signal or fails. */
 async function runMember({ config, log, fatalExit }: Started, environment: Environment): Promise<void> {
-  const end = (error: unknown): never => exitWith(error, fatalExit);
-  onBusError(config.dataDir, end);
+  const exit = (error: unknown): never => exitWith(error, fatalExit);
+  onBusError(config.dataDir, exit);
   const starting = openFailpoints(environment, log).then(() =>
-    startMember({ config, log, onFatal: end, onUnexpected: end }),
+    startMember({ config, log, onFatal: exit, onUnexpected: exit }),
   );
   let isStopping = false;
-  // Whoever reads "ready" may signal at once, before the start has come to its end.
+  // A supervisor may send a signal as soon as it sees "ready" in the log, before startup has finished.
   const stop = (signal: NodeJS.Signals): void => {
     if (isStopping) return;
     isStopping = true;
     log.info("received signal; shutting down", { signal: signalNames[signal] ?? signal });
-    limitShutdown(shutdownSecondsMax, end);
-    tellServiceManager("STOPPING=1", environment["NOTIFY_SOCKET"], log);
+    limitShutdown(shutdownSecondsMax, exit);
+    notifySystemd("STOPPING=1", environment["NOTIFY_SOCKET"], log);
     Promise.race([starting, delay(startGraceMs)])
       .then((member) => member?.stop())
-      .then(() => endProcess(0), end);
+      .then(() => endProcess(0), exit);
   };
   process.on("SIGTERM", stop);
   process.on("SIGINT", stop);
-  await starting.catch(end);
-  if (!isStopping) tellServiceManager("READY=1", environment["NOTIFY_SOCKET"], log);
+  await starting.catch(exit);
+  if (!isStopping) notifySystemd("READY=1", environment["NOTIFY_SOCKET"], log);
 }
 
 export interface Started {
@@ -87,7 +87,7 @@ export interface Started {
   readonly fatalExit: FatalExitOptions;
 }
 
-/** Returns only when there is a member to run; every other outcome ends the process with its exit code. */
+/** Returns only when there is a member to run; every other outcome exits the process. */
 export function start(
   argv: readonly string[],
   environment: Environment,
@@ -116,7 +116,7 @@ export function start(
   }
 }
 
-/** Ends the process when an output cannot be opened, and says so on stderr. */
+/** Exits with an error on stderr if a log output cannot be opened. */
 function openLog(config: LogConfig): Logger {
   try {
     return createLogger(config);
@@ -144,7 +144,7 @@ function logHost(log: Logger): void {
   }
 }
 
-/** Synchronous, so that nothing is lost in a pipe when the process ends. */
+/** Writes synchronously, so that no output to a pipe is lost at exit. */
 function printToAndExit(descriptor: 1 | 2, text: string, exitCode: number): never {
   writeAll(descriptor, text);
   endProcess(exitCode);

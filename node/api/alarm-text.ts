@@ -1,4 +1,4 @@
-// Alarms in words, as Go prints the message: in the answer to Status, in log lines, health checks and metrics.
+// Formats alarms as Go prints the message, for the Status response, log lines, health checks and metrics.
 
 import { type AlarmMember, AlarmType } from "../wire/rpc.ts";
 
@@ -11,7 +11,7 @@ export function alarmName({ alarm }: Pick<AlarmMember, "alarm">): string {
   return names.get(alarm) ?? String(alarm);
 }
 
-/** For example "memberID:7 alarm:NOSPACE ". A zero is left out. */
+/** For example "memberID:7 alarm:NOSPACE ". A member ID of zero is omitted. */
 export function alarmText(alarm: AlarmMember): string {
   const member = alarm.memberID === 0n ? "" : `memberID:${BigInt.asUintN(64, alarm.memberID)} `;
   return `${member}alarm:${alarmName(alarm)} `;

@@ -29,7 +29,7 @@ const stallSeconds = 60;
 /** Entries are sent in batches, which costs much less CPU than following each commit. */
 const pollMs = 100;
 const confirmEveryMs = 1_000;
-/** A caller that dies must not leave the cluster read-only for long. */
+/** The longest write fence. A client that crashes must not leave the cluster read-only for long. */
 const fenceSecondsMax = 300;
 /** The field `entries` of EntriesResponse. */
 const entriesField = 3;
@@ -41,7 +41,7 @@ export interface ArchiveServiceOptions {
   readonly readOrigin: () => Promise<Origin | undefined>;
 }
 
-/** Every entry that was committed before the time has an index up to this one. */
+/** Every entry that was committed before `timeMs` has an index of at most `index`. */
 type Confirmation = Pick<TimeMark, "timeMs" | "index"> & { readonly resetCount: number };
 
 export class ArchiveService {
@@ -185,7 +185,7 @@ export class ArchiveService {
         yield* this.#send({ startIndex, completeMs, greeting, totals }, entries, call);
         sentMs = clock.nowMs();
       }
-      await (isUpToDate ? api.delay(pollMs) : api.givingWay());
+      await (isUpToDate ? api.delay(pollMs) : api.yieldToLoop());
     }
   }
 
@@ -205,7 +205,7 @@ export class ArchiveService {
       entries: emptyBytes,
       marks: api.replica.timeMarks.within(startIndex, startIndex + entries.length),
     });
-    // As a piece of their own, the entries are not copied again.
+    // The entries are sent as a separate piece, so they are not copied again.
     const packed = packEntries(entries.map(withoutToken), entriesField);
     const first = new MessagePiece(others, { offset: 0, messageBytes: others.length + packed.length });
     try {
@@ -226,22 +226,22 @@ export class ArchiveService {
 }
 
 /** The field `authenticate` of InternalRaftRequest. */
-const loginField = 1012;
+const authenticateField = 1012;
 
-/** A login entry holds a simple token that may still be valid. Tokens are not part of the store, so a replay needs none. */
+/** Strips the simple token from an Authenticate entry: it may still be valid, and a replay does not need it. */
 function withoutToken(entry: Entry): Entry {
-  if (entry.type !== "EntryNormal" || !hasLogin(entry.data)) return entry;
+  if (entry.type !== "EntryNormal" || !hasAuthenticate(entry.data)) return entry;
   const request = codecs.InternalRaftRequest.decode(entry.data);
   const authenticate = { name: request.authenticate?.name ?? "", password: "", simpleToken: "" };
   return { ...entry, data: codecs.InternalRaftRequest.encode({ ...request, authenticate }) };
 }
 
 /** This runs for every entry, so it only skips over the fields. */
-function hasLogin(data: Uint8Array): boolean {
+function hasAuthenticate(data: Uint8Array): boolean {
   try {
     for (const reader = new Reader(data); reader.position < reader.end; ) {
       const tag = reader.tag();
-      if (tag >>> 3 === loginField) return true;
+      if (tag >>> 3 === authenticateField) return true;
       reader.skip(tag);
     }
   } catch (error) {

@@ -1,14 +1,14 @@
-// The port through which the API tells how each call went, for distributed tracing.
+// The interface through which the API reports each RPC for distributed tracing.
 
 import type { Call } from "./call.ts";
 
 export interface CallTracer {
   /**
-   * Called when a call of `method`, such as "etcdserverpb.KV/Range", begins. Returns the function to be called when it
-   * ends, of which only the first call counts, or undefined when nobody wants to know.
+   * Called when an RPC of `method`, such as "etcdserverpb.KV/Range", starts. Returns the function that ends its span
+   * (only the first call has an effect), or undefined if the RPC is not traced.
    */
   begin(method: string, call: Call): EndOfCall | undefined;
 }
 
-/** `code` is gRPC's number of the status, `message` the text of an error. */
+/** `code` is the gRPC status code, and `message` is the error message. */
 export type EndOfCall = (code: number, message: string) => void;

@@ -1,12 +1,12 @@
-// The view that a service handler has of its caller, without transport, status numbers or protobuf runtime.
+// The context of an RPC as a service handler sees it, independent of the transport and the protobuf runtime.
 
 import type { ApiError } from "./errors.ts";
 
-/** One call in progress. */
+/** One RPC in progress. */
 export interface Call {
   /** The first value of each metadata entry (header), by its lower-case name. */
   readonly metadata: ReadonlyMap<string, string>;
-  /** The common name of the client's certificate, if the client showed one and it was verified. */
+  /** The common name of the client's certificate, if the client presented one and it was verified. */
   readonly commonName?: string | undefined;
   /** The client's address; undefined for calls from within the process. */
   readonly peer?: { readonly address: string; readonly port: number } | undefined;
@@ -14,30 +14,30 @@ export interface Call {
   readonly address?: string | undefined;
   /** The connection that the call shares with others, if the transport multiplexes calls. */
   readonly connection?: ClientConnection | undefined;
-  /** The way of the response to the client, for a call with one response. */
+  /** Tracks the delivery of a unary response to the client. */
   readonly delivery?: Delivery | undefined;
-  /** True when the client has gone away or the deadline has passed. */
+  /** True when the client has cancelled or disconnected, or the deadline has passed. */
   readonly isCancelled: boolean;
-  /** Calls `fn` once when the call is cancelled, or at once if it already is. */
+  /** Calls `fn` once when the call is cancelled, or immediately if it already is. */
   onCancel(fn: () => void): void;
-  /** Cancels a stream whose client takes no messages, and tells the client why. */
+  /** Cancels a stream whose client does not read its messages, and sends the error as the status. */
   abort(error: ApiError): void;
 }
 
-/** Learns how much each call loads the member. The transport calls this for every message, so it takes plain arguments. */
+/** Records the traffic of each RPC. The transport calls this for every message, so it takes plain arguments. */
 export interface TrafficPort {
-  /** Notes a unary call that has ended, or a request of a stream. `request` is undefined if it was not decoded. */
+  /** Records a finished unary RPC, or one request of a stream. `request` is undefined if it was not decoded. */
   request(call: Call, path: string, request: unknown, receivedBytes: number, sentBytes: number): void;
-  /** Notes a response of a stream, or a piece of one. `request` is that of a server stream. */
+  /** Records a streamed response, or a piece of one. `request` is set for a server-streaming RPC. */
   streamed(call: Call, path: string, request: unknown, sentBytes: number): void;
 }
 
 export interface ClientConnection {
-  /** True while so many responses wait for the client that its new requests are queued. */
+  /** True while the client has so many unread responses that its new requests are queued. */
   readonly isOverloaded: boolean;
 }
 
-/** Lets admission control see whether a client reads its response, and take the memory back if it does not. */
+/** Lets admission control see whether a client reads its response, and reclaim the memory if it does not. */
 export interface Delivery {
   /** The client's name in log lines. */
   readonly remote: string;
@@ -50,11 +50,11 @@ export interface Delivery {
 /** A handler that returns its response, or a promise of it. It fails by throwing or rejecting with an ApiError. */
 export type UnaryHandler<Request, Response> = (request: Request, call: Call) => Response | Promise<Response>;
 
-/** Receives the result of a call that a DirectHandler serves. Only the first call of `succeed` or `fail` counts. */
+/** Receives the result of a DirectHandler. Only the first call of `succeed` or `fail` has an effect. */
 export interface Answer<Response> {
   /**
-   * Sends the response. `release` is called, once or more, when it was sent or nobody waits for it, so that its memory
-   * is free.
+   * Sends the response. `release` frees the response's memory. It is called at least once, when the response has been
+   * sent or the client has stopped waiting.
    */
   succeed(response: Response, release?: () => void): void;
   /** Sends an ApiError to the client unchanged. Any other error is a bug. */
@@ -62,19 +62,16 @@ export interface Answer<Response> {
 }
 
 /**
- * A handler of a call that is frequent, so it creates no promise. It calls `answer`, at once or later, and may also
+ * A handler for a frequent RPC, which avoids creating a promise. It calls `reply`, synchronously or later, and may also
  * fail by throwing.
  */
 export type DirectHandler<Request, Response> = (
   request: Request,
   call: Call,
-  answer: Answer<Response>,
+  reply: Answer<Response>,
 ) => void;
 
-/**
- * The handler of a call with a stream of responses. The transport takes the next one only when the client has room for
- * it.
- */
+/** A handler for a server-streaming RPC. The transport pulls the next response only when flow control allows it. */
 export type ServerStreamHandler<Request, Response> = (
   request: Request,
   call: Call,

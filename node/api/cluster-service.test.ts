@@ -5,7 +5,7 @@ import type { ReadDone, ReadOutcome } from "../core/replica/read-barrier.ts";
 import { nodeId } from "../lib/ids.ts";
 import { sha1 } from "../lib/sha1.ts";
 import { ClusterService } from "./cluster-service.ts";
-import { LeaderAsker, type LeaderCalls } from "./leader-calls.ts";
+import { type LeaderCalls, LeaderClient } from "./leader-calls.ts";
 import { FakeCall, ManualClock, memberApiOf } from "./testing/member.ts";
 
 for (const outcome of [{ ok: true }, { ok: false, reason: "leaderChanged" }] satisfies ReadOutcome[]) {
@@ -23,7 +23,7 @@ for (const outcome of [{ ok: true }, { ok: false, reason: "leaderChanged" }] sat
     const calls: Pick<LeaderCalls, "promote"> = { promote: async () => ({ ok: true, membersJson: "[]" }) };
     const service = new ClusterService({
       ...{ api, sha1, isStrict: true, isStrictWithLearners: true, nowSeconds: () => 0 },
-      leader: new LeaderAsker({ replica: api.replica, clock }),
+      leader: new LeaderClient({ replica: api.replica, clock }),
       calls: calls as LeaderCalls,
     });
     const promoted = service.memberPromote({ ID: nodeId(4n) }, new FakeCall());

@@ -1,4 +1,4 @@
-// Serves the list of the cluster's members, and the changes that clients make to it.
+// The Cluster service: the member list and membership changes.
 
 import type { MembershipChange } from "../core/membership/change.ts";
 import { bootstrapMemberId, type Sha1 } from "../core/membership/identity.ts";
@@ -22,16 +22,16 @@ import type {
 } from "../wire/rpc.ts";
 import { type Call, membershipOverride } from "./call.ts";
 import { type ApiErrorName, apiError, blockedPeerUrl, managedMembership } from "./errors.ts";
-import type { LeaderAsker, LeaderCalls } from "./leader-calls.ts";
+import type { LeaderCalls, LeaderClient } from "./leader-calls.ts";
 import type { MemberApi } from "./member-api.ts";
 import { Reconfiguration } from "./reconfiguration.ts";
 
-/** The client chooses the peer URLs, so a log line has only their beginning. */
+/** The client chooses the peer URLs, so they are truncated in log lines. */
 const loggedMemberCharsMax = 256;
 
 export interface ClusterServiceOptions {
   readonly api: MemberApi;
-  readonly leader: LeaderAsker;
+  readonly leader: LeaderClient;
   readonly calls: LeaderCalls;
   /** `--strict-reconfig-check`. */
   readonly isStrict: boolean;
@@ -41,10 +41,7 @@ export interface ClusterServiceOptions {
   /** `--membership-manager`. */
   readonly manager?: string;
   readonly sha1: Sha1;
-  /**
-   * Returns the wall clock in seconds. It is part of a new member's id, so a member that is added again gets another
-   * id.
-   */
+  /** Returns the wall-clock time in seconds. It is part of a new member's ID, so a re-added member gets a new ID. */
   readonly nowSeconds: () => number;
 }
 
@@ -78,7 +75,7 @@ export class ClusterService {
     if (blocked !== undefined) throw blockedPeerUrl(blocked);
     this.#requireManager("add", peerUrls.join(","), call);
     const id = bootstrapMemberId(peerUrls, String(Math.floor(nowSeconds())), sha1);
-    refuse(this.#reconfiguration.refusalOfAdd({ isLearner }));
+    throwIf(this.#reconfiguration.checkAdd({ isLearner }));
     const member: Member = { id, name: "", peerUrls, clientUrls: [], isLearner };
     const limit = isLearner ? { learnersMax: this.#api.replica.learnersMax } : {};
     const members = await this.#change({ kind: "add", member, ...limit });
@@ -88,7 +85,7 @@ export class ClusterService {
   async memberRemove({ ID }: MemberRemoveRequest, call: Call): Promise<MemberRemoveResponse> {
     this.#requireManager("remove", hexId(ID), call);
     const id = nodeId(ID);
-    refuse(this.#reconfiguration.refusalOfRemove(id));
+    throwIf(this.#reconfiguration.checkRemove(id));
     const members = await this.#change({ kind: "remove", id });
     return { header: this.#header(), members };
   }
@@ -107,26 +104,26 @@ export class ClusterService {
   async memberPromote({ ID }: MemberPromoteRequest, call: Call): Promise<MemberPromoteResponse> {
     this.#requireManager("promote", hexId(ID), call);
     const members = this.#api.replica.isLeader
-      ? await this.promoteHere(ID)
+      ? await this.promoteAsLeader(ID)
       : await this.#promoteAtLeader(ID, call.metadata.get("token") ?? call.metadata.get("authorization"));
     return { header: this.#header(), members: members.map(memberMessage) };
   }
 
   /** Promotes a learner, also for clients of other members. Throws an ApiError unless this member is the leader. */
-  async promoteHere(ID: bigint): Promise<readonly Member[]> {
+  async promoteAsLeader(ID: bigint): Promise<readonly Member[]> {
     if (!this.#api.replica.isLeader) throw apiError("notLeader");
     const id = nodeId(ID);
-    refuse(this.#reconfiguration.refusalOfPromote(id));
+    throwIf(this.#reconfiguration.checkPromote(id));
     await this.#change({ kind: "promote", id });
     this.#api.options.metrics.learnersPromoted.increment();
     return this.#api.replica.members.list();
   }
 
   /**
-   * Returns a learner that is connected and has nearly all of the log, or undefined if there is none. Only the leader
-   * can tell, so other members return undefined.
+   * Returns a connected learner that has nearly all of the Raft log, or undefined if there is none. Only the leader
+   * tracks progress, so other members return undefined.
    */
-  learnerThatCaughtUp(): NodeId | undefined {
+  caughtUpLearner(): NodeId | undefined {
     const { replica } = this.#api;
     if (!replica.isLeader) return undefined;
     return replica.members.list().find(({ id, name, isLearner }) => {
@@ -135,7 +132,7 @@ export class ClusterService {
     })?.id;
   }
 
-  /** Throws an ApiError if the membership is managed and the request lacks the override. Peers never get here. */
+  /** Throws an ApiError if the membership is managed and the request lacks the override. Peer requests bypass this. */
   #requireManager(change: MembershipChange["kind"], member: string, call: Call): void {
     const { manager = "" } = this.#options;
     if (manager === "" || call.metadata.get(membershipOverride) === "true") return;
@@ -150,17 +147,17 @@ export class ClusterService {
 
   async #promoteAtLeader(ID: bigint, authorization: string | undefined): Promise<readonly Member[]> {
     const { leader, calls } = this.#options;
-    const answer = await leader.ask(async (url) => {
-      const one = await calls.promote(url, nodeId(ID), authorization);
-      return !one.ok && one.reason === "other" ? undefined : one;
+    const response = await leader.send(async (url) => {
+      const result = await calls.promote(url, nodeId(ID), authorization);
+      return !result.ok && result.reason === "other" ? undefined : result;
     });
-    if (answer.ok) {
-      // The client's next MemberList, which need not be linearizable, must show the voter. The promotion stands even
-      // if the barrier fails.
+    if (response.ok) {
+      // The client's next MemberList, which need not be linearizable, must show the voter. The promotion has succeeded
+      // even if the read barrier fails.
       await new Promise((done) => this.#api.replica.readBarrier(done));
-      return decodeMembers(answer.membersJson);
+      return decodeMembers(response.membersJson);
     }
-    switch (answer.reason) {
+    switch (response.reason) {
       case "notFound":
         throw apiError("memberNotFound");
       case "notLearner":
@@ -173,8 +170,8 @@ export class ClusterService {
   }
 
   async #change(change: MembershipChange): Promise<MemberMessage[]> {
-    // The check happens only when the entry is applied. This member may not know yet about changes that other clients
-    // were already told of.
+    // The change is validated only when its entry is applied, because this member may not yet have applied changes that
+    // were already acknowledged to other clients.
     return new Promise((resolve, reject) => {
       this.#api.replica.proposeChange(change, (outcome) => {
         if (!outcome.ok) reject(apiError(outcome.refusal));
@@ -185,13 +182,13 @@ export class ClusterService {
     });
   }
 
-  /** In etcd, the responses about members have no revision. */
+  /** As in etcd, the responses of the Cluster service carry no revision. */
   #header(): ResponseHeader {
     return this.#api.header(0);
   }
 }
 
-function refuse(name: ApiErrorName | undefined): void {
+function throwIf(name: ApiErrorName | undefined): void {
   if (name !== undefined) throw apiError(name);
 }
 

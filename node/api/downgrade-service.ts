@@ -19,21 +19,21 @@ export class DowngradeService {
       case DowngradeAction.VALIDATE: {
         const target = targetOf(version);
         // As in etcd, the response has the version that was current before the check.
-        const answered = this.#version();
+        const versionBefore = this.#version();
         await this.#validate(target);
-        return this.#answer(answered);
+        return this.#response(versionBefore);
       }
       case DowngradeAction.ENABLE: {
         const target = targetOf(version);
         await this.#validate(target);
         await this.#set(true, target);
-        return this.#answer(this.#version());
+        return this.#response(this.#version());
       }
       case DowngradeAction.CANCEL:
         await this.#api.readBarrier();
         // As in etcd, the response is the same when there is no downgrade to cancel.
         if (this.#api.replica.members.downgrade.isEnabled) await this.#set(false, "");
-        return this.#answer(this.#version());
+        return this.#response(this.#version());
       default:
         throw new ApiError("Unknown", "etcdserver: unknown method");
     }
@@ -60,7 +60,7 @@ export class DowngradeService {
     return clusterVersion;
   }
 
-  #answer(clusterVersion: string): DowngradeResponse {
+  #response(clusterVersion: string): DowngradeResponse {
     const { major, minor } = versionOf(clusterVersion);
     return { header: this.#api.header(this.#api.currentRevision), version: `${major}.${minor}` };
   }

@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { ApiError, type ApiErrorName, apiError, apiErrors, errorCodes, rpcErrorText } from "./errors.ts";
 
-test("every text of the table starts with etcd's prefix, but for those that it hands on, and occurs once", () => {
+test('error messages are unique and start with "etcdserver: ", except those that etcd passes through', () => {
   const texts = Object.values(apiErrors).map((entry) => entry.message);
   assert.deepEqual(
     texts.filter((text) => !text.startsWith("etcdserver: ")),
@@ -35,7 +35,7 @@ test("a named error carries its code and text", () => {
   }
 });
 
-test("the text of a watch's cancel reason is Go's form", () => {
+test("formats a watch's cancel reason like a Go gRPC error", () => {
   assert.equal(
     rpcErrorText(apiErrors.permissionDenied),
     "rpc error: code = PermissionDenied desc = etcdserver: permission denied",

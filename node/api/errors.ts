@@ -59,7 +59,7 @@ export const apiErrors = {
 
   memberExists: { code: "FailedPrecondition", message: "etcdserver: member ID already exist" },
   peerUrlExists: { code: "FailedPrecondition", message: "etcdserver: Peer URLs already exists" },
-  // A real member answers this text with Unknown, although client libraries list it as FailedPrecondition.
+  // etcd returns this message with the code Unknown, although client libraries list it as FailedPrecondition.
   notEnoughStartedMembers: {
     code: "Unknown",
     message: "etcdserver: re-configuration failed due to not enough started members",
@@ -91,7 +91,7 @@ export const apiErrors = {
   roleExists: { code: "FailedPrecondition", message: "etcdserver: role name already exists" },
   roleNotFound: { code: "FailedPrecondition", message: "etcdserver: role name not found" },
   roleEmpty: { code: "InvalidArgument", message: "etcdserver: role name is empty" },
-  /** etcd has no such error: it ends when it stores the name. */
+  /** etcd has no such error: it crashes when it stores the name. */
   nameTooLong: {
     code: "InvalidArgument",
     message: `etcdserver: user or role name is longer than ${nameBytesMax} bytes`,
@@ -165,13 +165,13 @@ export const apiErrors = {
   },
   noInflightDowngrade: { code: "FailedPrecondition", message: "etcdserver: no inflight downgrade job" },
 
-  // These are the errors of locks and elections. etcd gives them no code.
+  // The errors of the Lock and Election services. etcd assigns them no gRPC code.
   lockSessionExpired: { code: "Unknown", message: "mutex: session is expired" },
   electionNoLeader: { code: "Unknown", message: "election: no leader" },
   electionNotLeader: { code: "Unknown", message: "election: not leader" },
   leaderKeyMissing: { code: "Unknown", message: `"leader" field must be provided` },
 
-  // This is the text of Go's expired deadline, which etcd returns for a request that found no leader.
+  // The message of Go's context.DeadlineExceeded, which etcd returns for a request that found no leader.
   notProposed: { code: "DeadlineExceeded", message: "context deadline exceeded" },
   /** etcd has no such error: it exits. The cause is only logged, since it may name data of other users. */
   internal: { code: "Internal", message: "etcdserver: internal error; the member's log has the cause" },

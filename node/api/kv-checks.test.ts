@@ -27,7 +27,7 @@ function txn(success: RequestOp[], failure: RequestOp[] = []): TxnRequest {
   return codecs.TxnRequest.create({ success, failure });
 }
 
-function refusal(check: () => void): ApiErrorName | undefined {
+function errorOf(check: () => void): ApiErrorName | undefined {
   try {
     check();
     return undefined;
@@ -37,32 +37,32 @@ function refusal(check: () => void): ApiErrorName | undefined {
   }
 }
 
-test("ranges and puts are refused in etcd's order", () => {
+test("validates ranges and puts in the same order as etcd", () => {
   assert.equal(
-    refusal(() => checkRange(codecs.RangeRequest.create({ sortOrder: 9 }))),
+    errorOf(() => checkRange(codecs.RangeRequest.create({ sortOrder: 9 }))),
     "emptyKey",
   );
   assert.equal(
-    refusal(() => checkRange(codecs.RangeRequest.create({ key, sortOrder: 9 }))),
+    errorOf(() => checkRange(codecs.RangeRequest.create({ key, sortOrder: 9 }))),
     "invalidSortOption",
   );
   assert.equal(
-    refusal(() => checkRange(codecs.RangeRequest.create({ key, sortTarget: -1 }))),
+    errorOf(() => checkRange(codecs.RangeRequest.create({ key, sortTarget: -1 }))),
     "invalidSortOption",
   );
   const both = { key, ignoreValue: true, value: key, ignoreLease: true, lease: 3n as never };
   assert.equal(
-    refusal(() => checkPut(codecs.PutRequest.create(both))),
+    errorOf(() => checkPut(codecs.PutRequest.create(both))),
     "valueProvided",
   );
   assert.equal(
-    refusal(() => checkPut(codecs.PutRequest.create({ ...both, ignoreValue: false }))),
+    errorOf(() => checkPut(codecs.PutRequest.create({ ...both, ignoreValue: false }))),
     "leaseProvided",
   );
 });
 
 const txnCases: readonly [string, TxnRequest, ApiErrorName | undefined][] = [
-  ["an empty one", txn([]), undefined],
+  ["no operations", txn([]), undefined],
   ["an operation without content", txn([{ request: undefined }]), "keyNotFound"],
   ["a nested operation without a key", txn([nested([range("")])]), "emptyKey"],
   ["two puts of one key", txn([put("a"), put("a")]), "duplicateKey"],
@@ -72,9 +72,9 @@ const txnCases: readonly [string, TxnRequest, ApiErrorName | undefined][] = [
   ["a put at the end of a deleted range", txn([remove("a", "b"), put("b")]), undefined],
   ["overlapping deletes", txn([remove("a", "c"), remove("b", "d")]), undefined],
   ["a put and ranges", txn([range("a"), put("a"), range("a")]), undefined],
-  ["a put and one in a nested branch", txn([put("a"), nested([put("a")])]), "duplicateKey"],
-  ["the same put in both branches of a nested one", txn([nested([put("a")], [put("a")])]), undefined],
-  ["a put in two nested ones", txn([nested([put("a")]), nested([], [put("a")])]), "duplicateKey"],
+  ["the same put inside and outside a nested txn", txn([put("a"), nested([put("a")])]), "duplicateKey"],
+  ["the same put in both branches of a nested txn", txn([nested([put("a")], [put("a")])]), undefined],
+  ["one key put by two nested txns", txn([nested([put("a")]), nested([], [put("a")])]), "duplicateKey"],
   ["a nested put under an outer delete", txn([nested([put("b")]), remove("a", "c")]), "duplicateKey"],
   ["an outer put under a nested delete", txn([nested([], [remove("a", "c")]), put("b")]), "duplicateKey"],
   [
@@ -86,46 +86,46 @@ const txnCases: readonly [string, TxnRequest, ApiErrorName | undefined][] = [
 ];
 
 for (const [name, request, expected] of txnCases) {
-  test(`a transaction with ${name} is ${expected === undefined ? "accepted" : `refused: ${expected}`}`, () => {
+  test(`a transaction with ${name} is ${expected === undefined ? "accepted" : `rejected: ${expected}`}`, () => {
     assert.equal(
-      refusal(() => checkTxn(request, 128)),
+      errorOf(() => checkTxn(request, 128)),
       expected,
     );
   });
 }
 
-test("each list may hold the bound, and a nested transaction what the outer one leaves", () => {
+test("--max-txn-ops limits each branch, and a nested transaction gets the remainder", () => {
   const puts = (count: number): RequestOp[] => Array.from({ length: count }, (_, i) => put(`k${i}`));
   assert.equal(
-    refusal(() => checkTxn(txn(puts(128), puts(128)), 128)),
+    errorOf(() => checkTxn(txn(puts(128), puts(128)), 128)),
     undefined,
   );
   assert.equal(
-    refusal(() => checkTxn(txn(puts(129)), 128)),
+    errorOf(() => checkTxn(txn(puts(129)), 128)),
     "tooManyOps",
   );
   assert.equal(
-    refusal(() => checkTxn(txn([nested(puts(127))]), 128)),
+    errorOf(() => checkTxn(txn([nested(puts(127))]), 128)),
     undefined,
   );
   assert.equal(
-    refusal(() => checkTxn(txn([nested(puts(128))]), 128)),
+    errorOf(() => checkTxn(txn([nested(puts(128))]), 128)),
     "tooManyOps",
   );
 });
 
-test("a transaction may put and delete tens of thousands of keys in nested ones", () => {
+test("checks tens of thousands of puts and deletes in nested transactions for duplicate keys", () => {
   const many = (count: number, one: (i: number) => RequestOp): RequestOp[] =>
     Array.from({ length: count }, (_, i) => one(i));
   const tree = (leaf: (i: number) => RequestOp): RequestOp =>
     nested(many(300, (i) => nested(many(100, (j) => leaf(100 * i + j)))));
   const deletes = tree((i) => remove(`d${i}`));
   assert.equal(
-    refusal(() => checkTxn(txn([deletes, tree((i) => put(`p${i}`))]), 1000)),
+    errorOf(() => checkTxn(txn([deletes, tree((i) => put(`p${i}`))]), 1000)),
     undefined,
   );
   assert.equal(
-    refusal(() => checkTxn(txn([deletes, tree((i) => put(`${i < 29_999 ? "p" : "d"}${i}`))]), 1000)),
+    errorOf(() => checkTxn(txn([deletes, tree((i) => put(`${i < 29_999 ? "p" : "d"}${i}`))]), 1000)),
     "duplicateKey",
   );
 });

@@ -1,5 +1,5 @@
-// Checks KV requests before anything else happens. The order of the checks is etcd's, so a request with two mistakes
-// gets the same error.
+// Validates KV requests. The checks run in etcd's order, so a request with two mistakes gets the same error as from
+// etcd.
 
 import { KeyCover } from "../lib/collections/key-cover.ts";
 import { type SortKey, sortKeyOf } from "../lib/collections/sort-key.ts";
@@ -38,8 +38,8 @@ export function checkDeleteRange(request: DeleteRangeRequest): void {
 }
 
 /**
- * Throws ApiError if the transaction is invalid. `opsMax` limits each list. A nested transaction may use what the outer
- * lists leave.
+ * Throws ApiError if the transaction is invalid. `opsMax` limits the compares and each branch. The limit of a nested
+ * transaction is `opsMax` minus the longest list of its parent.
  */
 export function checkTxn(request: TxnRequest, opsMax: number): void {
   checkTxnOps(request, opsMax);
@@ -80,7 +80,7 @@ interface Changes {
   readonly deletes: KeyCover;
 }
 
-/** Refuses operations that change the same key. Most lists have too few changes for that, and return early. */
+/** Rejects operations that change the same key. Most lists have fewer than 2 changes, and return early. */
 function checkChanges(ops: readonly RequestOp[]): void {
   let count = 0;
   for (const { request } of ops) {
@@ -91,8 +91,8 @@ function checkChanges(ops: readonly RequestOp[]): void {
 }
 
 /**
- * Collects the changes of a list of operations. Refuses a key that two operations would put, or that one would put and
- * another delete, if both operations can run. Of a nested transaction, only one branch can run. Deletes may overlap.
+ * Collects the changes of a list of operations. Rejects a key that two operations would put, or that one would put and
+ * another delete, if both operations can run. Only one branch of a nested transaction can run. Deletes may overlap.
  */
 function changesOf(ops: readonly RequestOp[]): Changes {
   let puts = new Set<SortKey>();

@@ -5,7 +5,7 @@ import { KvService } from "./kv-service.ts";
 import { admissionOf } from "./testing/admission.ts";
 import { FakeCall, ManualClock, memberApiOf } from "./testing/member.ts";
 
-test("a client that takes nothing of a RangeStream for 60 s is cut off", async () => {
+test("aborts a RangeStream whose client reads nothing for 60 s", async () => {
   const clock = new ManualClock();
   let isClosed = false;
   const job = {

@@ -1,4 +1,4 @@
-// Serves keys and values. It checks every request, proposes writes, and passes reads to reads/.
+// The KV service. It validates every request, proposes writes, and passes reads to reads/.
 
 import type { Applied } from "../core/apply/outcome.ts";
 import { recordsBytes, returnsFewRecords, txnRecordsBytes } from "../core/apply/response-records.ts";
@@ -26,7 +26,7 @@ import { checkQuota, putBytes, txnBytes } from "./limits/quota.ts";
 import { opsOfDelete, opsOfTxn } from "./limits/response-size.ts";
 import { SizeCheck } from "./limits/size-check.ts";
 import type { MemberApi } from "./member-api.ts";
-import { checkNow, isDoubtful, withRevisionGuards } from "./mixed-txns.ts";
+import { needsPrecheck, precheck, withRevisionGuards } from "./mixed-txns.ts";
 import { streamRange } from "./reads/range-stream.ts";
 import { Reads } from "./reads/reads.ts";
 
@@ -38,27 +38,23 @@ export class KvService {
   readonly #api: MemberApi;
   readonly #reads: Reads;
   readonly #sizeCheck: SizeCheck;
-  readonly #collectYoungGarbage: () => void;
-  /** The most records in the response to a transaction that fit into memory, however large they are. */
+  readonly #minorGc: () => void;
+  /** A transaction that returns at most this many records always fits into memory, so it skips the size check. */
   readonly #keysUnchecked: number;
 
-  /** `collectYoungGarbage` frees memory that was allocated recently and is no longer used. */
-  constructor(api: MemberApi, admission: Admission, collectYoungGarbage: () => void) {
+  /** `minorGc` runs a minor garbage collection. */
+  constructor(api: MemberApi, admission: Admission, minorGc: () => void) {
     this.#api = api;
-    this.#collectYoungGarbage = collectYoungGarbage;
+    this.#minorGc = minorGc;
     this.#sizeCheck = new SizeCheck(api, admission);
     const { poolBytes } = admission.budgets.objects.limits;
     this.#keysUnchecked = Math.max(1, Math.floor(poolBytes / api.options.requestBytesMax));
-    this.#reads = new Reads(api, admission, { collectYoungGarbage, keysUnchecked: this.#keysUnchecked });
+    this.#reads = new Reads(api, admission, { minorGc, keysUnchecked: this.#keysUnchecked });
   }
 
-  range(
-    request: RangeRequest,
-    call: Call,
-    answer: Answer<OutgoingRangeResponse | SharedRangeResponse>,
-  ): void {
+  range(request: RangeRequest, call: Call, reply: Answer<OutgoingRangeResponse | SharedRangeResponse>): void {
     checkRange(request);
-    this.#reads.range(request, call, answer);
+    this.#reads.range(request, call, reply);
   }
 
   /** Reads the first key for a health check. Rejects with the error that a client would get. */
@@ -71,56 +67,56 @@ export class KvService {
       request,
       call,
       reads: this.#reads,
-      collectYoungGarbage: this.#collectYoungGarbage,
+      minorGc: this.#minorGc,
     });
   }
 
-  put(request: PutRequest, call: Call, answer: Answer<OutgoingPutResponse>): void {
+  put(request: PutRequest, call: Call, reply: Answer<OutgoingPutResponse>): void {
     checkQuota(this.#api, putBytes(request));
     checkPut(request);
-    this.#api.proposeFor({ put: request }, "put", this.#api.callers.whoIs(call), answer, putResponse);
+    this.#api.proposeFor({ put: request }, "put", this.#api.callers.userOf(call), reply, putResponse);
   }
 
-  deleteRange(request: DeleteRangeRequest, call: Call, answer: Answer<OutgoingDeleteRangeResponse>): void {
+  deleteRange(request: DeleteRangeRequest, call: Call, reply: Answer<OutgoingDeleteRangeResponse>): void {
     checkDeleteRange(request);
-    const who = this.#api.callers.whoIs(call);
+    const who = this.#api.callers.userOf(call);
     const ops = request.rangeEnd.length > 0 ? opsOfDelete(request) : [];
     const operation = { deleteRange: request };
-    const propose = (held: typeof answer): void =>
+    const propose = (held: typeof reply): void =>
       this.#api.proposeFor(operation, "deleteRange", who, held, deleteRangeResponse);
-    if (ops.length === 0) propose(answer);
-    else this.#sizeCheck.run({ request: operation, ops, call, propose, bytesOf: deletedBytes }, answer);
+    if (ops.length === 0) propose(reply);
+    else this.#sizeCheck.run({ request: operation, ops, call, propose, bytesOf: deletedBytes }, reply);
   }
 
-  txn(request: TxnRequest, call: Call, answer: Answer<OutgoingTxnResponse>): void {
+  txn(request: TxnRequest, call: Call, reply: Answer<OutgoingTxnResponse>): void {
     checkQuota(this.#api, txnBytes(request));
     checkTxn(request, this.#api.options.txnOpsMax);
     if (isReadOnly(request)) {
-      this.#reads.txn(request, call, answer);
+      this.#reads.txn(request, call, reply);
       return;
     }
-    const who = this.#api.callers.whoIs(call);
-    if (!isDoubtful(this.#api, request, who)) this.#proposeTxn(request, who, call, answer);
+    const who = this.#api.callers.userOf(call);
+    if (!needsPrecheck(this.#api, request, who)) this.#proposeTxn(request, who, call, reply);
     else {
-      checkNow(this.#api, request, who, call)
-        .then(() => this.#proposeTxn(request, who, call, answer))
-        .catch((error: unknown) => answer.fail(error));
+      precheck(this.#api, request, who, call)
+        .then(() => this.#proposeTxn(request, who, call, reply))
+        .catch((error: unknown) => reply.fail(error));
     }
   }
 
-  #proposeTxn(request: TxnRequest, who: Requester, call: Call, answer: Answer<OutgoingTxnResponse>): void {
+  #proposeTxn(request: TxnRequest, who: Requester, call: Call, reply: Answer<OutgoingTxnResponse>): void {
     const operation = { txn: withRevisionGuards(request) };
     const respond = operation.txn === request ? txnResponse : txnResponseWithoutGuard(request);
-    const propose = (held: typeof answer): void => this.#api.proposeFor(operation, "txn", who, held, respond);
-    if (returnsFewRecords(request, this.#keysUnchecked)) propose(answer);
+    const propose = (held: typeof reply): void => this.#api.proposeFor(operation, "txn", who, held, respond);
+    if (returnsFewRecords(request, this.#keysUnchecked)) propose(reply);
     else {
       const ops = opsOfTxn(request);
-      this.#sizeCheck.run({ request: operation, ops, call, propose, bytesOf: txnRecordsBytes }, answer);
+      this.#sizeCheck.run({ request: operation, ops, call, propose, bytesOf: txnRecordsBytes }, reply);
     }
   }
 
   async compact(request: CompactionRequest, call: Call): Promise<CompactionResponse> {
-    const who = this.#api.callers.whoIs(call);
+    const who = this.#api.callers.userOf(call);
     const { revision } = await this.#api.propose({ compaction: request }, "compaction", who);
     const header = this.#api.header(revision);
     if (request.physical) {

@@ -4,9 +4,9 @@ import { setImmediate as turn } from "node:timers/promises";
 import type { Replica } from "../core/replica/replica.ts";
 import type { Clock } from "../lib/clock.ts";
 import { type NodeId, nodeId, noNode } from "../lib/ids.ts";
-import { LeaderAsker } from "./leader-calls.ts";
+import { LeaderClient } from "./leader-calls.ts";
 
-test("a request that hangs at the leader goes to the next leader as soon as there is one", async () => {
+test("a forwarded request that hangs is retried as soon as a new leader is elected", async () => {
   const timers = new Set<() => void>();
   const clock: Clock = {
     nowMs: () => 0,
@@ -22,19 +22,19 @@ test("a request that hangs at the leader goes to the next leader as soon as ther
   };
   const members = { get: (id: NodeId) => ({ peerUrls: [`http://m${id}`] }) };
   const replica = { leader: nodeId(1n), requestTimeoutMs: 7_000, members };
-  const asked: string[] = [];
-  const answer = new LeaderAsker({ replica: replica as unknown as Replica, clock }).ask(({ host }) => {
-    asked.push(host);
+  const contacted: string[] = [];
+  const response = new LeaderClient({ replica: replica as unknown as Replica, clock }).send(({ host }) => {
+    contacted.push(host);
     return host === "m1" ? new Promise(() => {}) : Promise.resolve("renewed");
   });
   await fireTimers();
   replica.leader = noNode;
   await fireTimers();
-  assert.deepEqual(asked, ["m1"]);
+  assert.deepEqual(contacted, ["m1"]);
   replica.leader = nodeId(2n);
   await fireTimers();
   await fireTimers();
-  assert.deepEqual(asked, ["m1", "m2"]);
-  assert.equal(await answer, "renewed");
+  assert.deepEqual(contacted, ["m1", "m2"]);
+  assert.equal(await response, "renewed");
   assert.equal(timers.size, 0);
 });

@@ -1,5 +1,5 @@
-// Asks the leader on behalf of a member that does not lead. Only the leader knows how long leases live and how far a
-// learner is, and neither is in the log. So such requests are sent on to the leader's peer URLs.
+// Forwards requests from a follower to the leader's peer URLs. Only the leader knows the remaining TTL of a lease and
+// the progress of a learner, because neither is in the Raft log.
 
 import type { Replica } from "../core/replica/replica.ts";
 import type { Clock } from "../lib/clock.ts";
@@ -13,7 +13,7 @@ type LeaseFailure = {
   readonly reason: "notFound" | "applyTimeout" | "notPrimary";
 };
 
-/** Each function asks one member at one of its peer URLs, and rejects when it gets no response. */
+/** Each method sends one request to a peer URL, and rejects if it gets no response. */
 export interface LeaderCalls {
   renewLease(
     url: URL,
@@ -45,31 +45,31 @@ export interface LeaderCalls {
 
 const retryMs = 50;
 
-export interface LeaderAskerOptions {
+export interface LeaderClientOptions {
   readonly replica: Replica;
   readonly clock: Clock;
 }
 
-export class LeaderAsker {
-  readonly #options: LeaderAskerOptions;
+export class LeaderClient {
+  readonly #options: LeaderClientOptions;
 
-  constructor(options: LeaderAskerOptions) {
+  constructor(options: LeaderClientOptions) {
     this.#options = options;
   }
 
   /**
-   * Asks the leader until it responds. `ask` resolves with undefined when another attempt may succeed. Rejects with an
-   * ApiError when the request timeout has passed.
+   * Retries a request until the leader responds. `send` resolves with undefined if a retry may succeed. Rejects with an
+   * ApiError after the request timeout.
    */
-  async ask<T>(ask: (url: URL) => Promise<T | undefined>): Promise<T> {
+  async send<T>(send: (url: URL) => Promise<T | undefined>): Promise<T> {
     const { replica, clock } = this.#options;
     const deadlineMs = clock.nowMs() + replica.requestTimeoutMs;
     while (clock.nowMs() < deadlineMs) {
       const { leader } = replica;
       const urls = leader === noNode ? [] : (replica.members.get(leader)?.peerUrls ?? []);
       for (const url of urls) {
-        const answer = await this.#unlessReplaced(leader, ask(peerUrlOf(url)).catch(noAnswer));
-        if (answer !== undefined) return answer;
+        const response = await this.#untilNewLeader(leader, send(peerUrlOf(url)).catch(noResponse));
+        if (response !== undefined) return response;
         if (replica.leader !== leader) break;
       }
       await new Promise<void>((resolve) => clock.after(retryMs, resolve));
@@ -78,10 +78,10 @@ export class LeaderAsker {
   }
 
   /**
-   * Resolves with the response, or with undefined once another member leads. A leader that hangs would otherwise hold a
-   * renewal until the call times out, while the lease expires at the next leader.
+   * Resolves with the response, or with undefined once another member is the leader. A hung leader would otherwise
+   * block a renewal until the request times out, while the lease expires on the new leader.
    */
-  #unlessReplaced<T>(leader: NodeId, answer: Promise<T | undefined>): Promise<T | undefined> {
+  #untilNewLeader<T>(leader: NodeId, response: Promise<T | undefined>): Promise<T | undefined> {
     const { replica, clock } = this.#options;
     return new Promise((resolve) => {
       const check = (): void => {
@@ -89,17 +89,15 @@ export class LeaderAsker {
         else timer = clock.after(retryMs, check);
       };
       let timer = clock.after(retryMs, check);
-      void answer.then((one) => {
+      void response.then((result) => {
         timer.cancel();
-        resolve(one);
+        resolve(result);
       });
     });
   }
 }
 
-/**
- * Treats an unreachable leader, or one that has just stopped leading, as no response, so that the caller tries again.
- */
-function noAnswer(): undefined {
+/** Treats an unreachable or former leader as no response, so that the caller retries. */
+function noResponse(): undefined {
   return undefined;
 }

@@ -1,10 +1,10 @@
-// Ends streams that require a leader when the cluster has had none for too long.
+// Closes streams that require a leader when the cluster has had no leader for too long.
 
 import type { Replica } from "../core/replica/replica.ts";
 import type { Clock, Timer } from "../lib/clock.ts";
 import { noNode } from "../lib/ids.ts";
 
-/** A stream that requires a leader ends after this many election timeouts without one. */
+/** A stream that requires a leader is closed after this many election timeouts without a leader. */
 const timeoutsMax = 3;
 
 export class LeaderMonitor {
@@ -25,9 +25,7 @@ export class LeaderMonitor {
     return this.#replica.leader !== noNode;
   }
 
-  /**
-   * Calls `fn` once when there was no leader for three election timeouts. Returns a function that stops the waiting.
-   */
+  /** Calls `fn` once after 3 election timeouts without a leader. Returns a function that unsubscribes. */
   onLeaderLost(fn: () => void): () => void {
     this.#waiting.add(fn);
     this.#timer ??= this.#watch();

@@ -5,7 +5,7 @@ import type { Logger } from "../lib/log.ts";
 import { apiError } from "./errors.ts";
 import type { MemberApi } from "./member-api.ts";
 
-/** Resolves when `to` leads. Rejects with an ApiError when this takes longer than the request timeout. */
+/** Resolves when `to` is the leader. Rejects with an ApiError after the request timeout. */
 export async function moveLeadership(
   api: MemberApi,
   to: NodeId,
@@ -26,7 +26,7 @@ export async function moveLeadership(
  * Transfers leadership before this member stops. As in etcd, the new leader is the voter that has been connected
  * longest.
  */
-export async function leaveLeadership(api: MemberApi, log: Logger): Promise<void> {
+export async function handOffLeadership(api: MemberApi, log: Logger): Promise<void> {
   const { replica } = api;
   const fields = {
     "local-member-id": hexId(replica.nodeId),

@@ -1,4 +1,4 @@
-// Serves leases. Grants and revocations go through the log. Keepalives do not, because only the leader tracks expiry.
+// The Lease service. Grants and revocations go through Raft. Keepalives do not, because only the leader tracks expiry.
 
 import { nobody, type Requester } from "../core/auth/requester.ts";
 import type { ReadOutcome } from "../core/replica/read-barrier.ts";
@@ -19,7 +19,7 @@ import type {
 } from "../wire/rpc.ts";
 import type { Call } from "./call.ts";
 import { apiError } from "./errors.ts";
-import type { LeaderAsker, LeaderCalls } from "./leader-calls.ts";
+import type { LeaderCalls, LeaderClient } from "./leader-calls.ts";
 import { checkQuota, leaseBytes } from "./limits/quota.ts";
 import type { MemberApi } from "./member-api.ts";
 
@@ -27,13 +27,13 @@ import type { MemberApi } from "./member-api.ts";
 const expiredWaitMs = 7000;
 const expiredPollMs = 50;
 
-/** The most leases whose permissions are checked, and the most keys that are read, before other work runs. */
+/** The number of leases whose permissions are checked, or of keys that are read, before yielding to other work. */
 const leasesPerSlice = 200;
 const keysPerSlice = 5000;
 
 export interface LeaseServiceOptions {
   readonly api: MemberApi;
-  readonly leader: LeaderAsker;
+  readonly leader: LeaderClient;
   readonly calls: LeaderCalls;
   readonly newLeaseId: () => bigint;
 }
@@ -46,9 +46,9 @@ export interface LeaseStatus {
 
 export class LeaseService {
   readonly #api: MemberApi;
-  readonly #leader: LeaderAsker;
+  readonly #leader: LeaderClient;
   readonly #calls: LeaderCalls;
-  /** Returns 63 random bits that are not all zero, for clients that let the server choose the id. */
+  /** Returns a random nonzero 63-bit ID, for clients that let the server choose the lease ID. */
   readonly #newLeaseId: () => bigint;
 
   constructor({ api, leader, calls, newLeaseId }: LeaseServiceOptions) {
@@ -61,7 +61,7 @@ export class LeaseService {
   async leaseGrant({ ID, TTL }: LeaseGrantRequest, call: Call): Promise<LeaseGrantResponse> {
     checkQuota(this.#api, leaseBytes);
     const id = ID === 0n ? leaseId(this.#newLeaseId()) : leaseId(ID);
-    const who = this.#api.callers.whoIs(call);
+    const who = this.#api.callers.userOf(call);
     const { revision, applied } = await this.#api.propose({ leaseGrant: { ID: id, TTL } }, "leaseGrant", who);
     return { header: this.#api.header(revision), ID: applied.id, TTL: applied.ttlSeconds, error: "" };
   }
@@ -89,27 +89,27 @@ export class LeaseService {
     const id = leaseId(ID);
     const who = keys ? await this.#requireLease(id, "read", call) : callers.requireUser(call);
     const status = this.#api.replica.isLeader
-      ? await this.statusHere(id, false)
+      ? await this.statusAsLeader(id, false)
       : await this.#statusAtLeader(id);
     const header = this.#api.header(this.#api.currentRevision);
     if (status === undefined) return { header, ID: id, TTL: -1, grantedTTL: 0, keys: [] };
     const { ttlSeconds: TTL, grantedTtlSeconds: grantedTTL } = status;
     if (!keys) return { header, ID: id, TTL, grantedTTL, keys: [] };
-    // The keys are the same on every member, and a lease may have more of them than one answer between members holds.
+    // Keys are read locally: they are the same on every member, and may not fit into one peer response.
     if (!this.#api.replica.isLeader) await this.#api.readBarrier();
-    // The lease may have got more keys since the first check.
+    // More keys may have been attached since the first permission check.
     const attached = await this.#keysOf(id, call, (some) => callers.requireKeys(some, "read", who));
     callers.requireUnchanged(who);
     return { header: this.#api.header(this.#api.currentRevision), ID: id, TTL, grantedTTL, keys: attached };
   }
 
-  /** Returns the status of a lease, as the leader. Undefined if the lease is gone. */
-  async statusHere(id: LeaseId, withKeys: boolean): Promise<LeaseStatus | undefined> {
+  /** Returns the status of a lease, or undefined if it does not exist. This member must be the leader. */
+  async statusAsLeader(id: LeaseId, withKeys: boolean): Promise<LeaseStatus | undefined> {
     await this.#api.readBarrier();
     const keys = withKeys ? await this.#keysOf(id, { isCancelled: false }, () => {}) : [];
     const { lessor, isLeader } = this.#api.replica;
     const status = lessor.status(id, this.#api.options.clock.nowMs());
-    // Only the leader knows the time that is left, and this member may have stopped leading meanwhile.
+    // Only the leader knows the remaining TTL, and this member may have lost leadership while it waited.
     if (!isLeader) throw apiError("leaderChanged");
     if (status === undefined) return undefined;
     return { ttlSeconds: status.remainingSeconds, grantedTtlSeconds: status.ttlSeconds, keys };
@@ -134,7 +134,7 @@ export class LeaseService {
     return { header: this.#api.header(this.#api.currentRevision), leases };
   }
 
-  /** Throws ApiError if the caller lacks the right for any key that is attached to the lease. */
+  /** Throws ApiError if the caller lacks permission for any key that is attached to the lease. */
   async #requireLease(id: LeaseId, action: "read" | "write", call: Call): Promise<Requester> {
     const { callers } = this.#api;
     if (callers.isAuthEnabled) {
@@ -144,8 +144,8 @@ export class LeaseService {
   }
 
   /**
-   * Returns the keys attached to a lease. A key that is put again while very many are read is attached behind the others,
-   * so it may be found twice, but never missed. `check` gets all keys, some at a time, and may throw an ApiError.
+   * Returns the keys attached to a lease. A key that is put again during a long scan moves to the end of the list, so
+   * it may be seen twice, but is never missed. `check` receives all keys in batches, and may throw an ApiError.
    */
   async #keysOf(
     id: LeaseId,
@@ -168,31 +168,31 @@ export class LeaseService {
     return [...unique.values()];
   }
 
-  /** Returns the TTL that counts from now on, or 0 if the lease is gone. */
+  /** Renews a lease. Returns its new TTL, or 0 if it does not exist. */
   async #renew(id: LeaseId, call: Call): Promise<number> {
     const check = (): Promise<Requester> => this.#requireLease(id, "write", call);
-    // If this member has just stopped leading, it asks the new leader, as any other member does.
-    const renewed = this.#api.replica.isLeader ? await this.renewHere(id, check) : undefined;
+    // If this member has just lost leadership, it forwards the renewal like any follower.
+    const renewed = this.#api.replica.isLeader ? await this.renewAsLeader(id, check) : undefined;
     if (renewed !== undefined) return renewed;
     await check();
-    const answer = await this.#leader.ask(async (url) => {
-      const one = await this.#calls.renewLease(url, id);
-      return one.ok || one.reason === "notFound" ? one : undefined;
+    const response = await this.#leader.send(async (url) => {
+      const result = await this.#calls.renewLease(url, id);
+      return result.ok || result.reason === "notFound" ? result : undefined;
     });
-    return answer.ok ? answer.ttlSeconds : 0;
+    return response.ok ? response.ttlSeconds : 0;
   }
 
   async #statusAtLeader(id: LeaseId): Promise<LeaseStatus | undefined> {
-    const answer = await this.#leader.ask(async (url) => {
-      const one = await this.#calls.leaseTimeToLive(url, id, false);
-      return one.ok || one.reason === "notFound" ? one : undefined;
+    const response = await this.#leader.send(async (url) => {
+      const result = await this.#calls.leaseTimeToLive(url, id, false);
+      return result.ok || result.reason === "notFound" ? result : undefined;
     });
-    return answer.ok ? answer : undefined;
+    return response.ok ? response : undefined;
   }
 
-  /** Sleeps for as long as the failpoint says, and holds up no other request. */
+  /** Sleeps for the duration of the failpoint, without blocking other requests. */
   async #pause(points: Failpoints): Promise<void> {
-    const { sleepMs } = points.order("beforeCheckpointInLeaseRenew");
+    const { sleepMs } = points.check("beforeCheckpointInLeaseRenew");
     if (sleepMs > 0) await this.#api.delay(sleepMs);
   }
 
@@ -200,12 +200,12 @@ export class LeaseService {
    * Renews a lease as the leader, also for clients of other members. Returns undefined when this member no longer
    * leads. `check` throws an ApiError if the caller may not renew the lease.
    */
-  async renewHere(id: LeaseId, check?: () => Promise<unknown>): Promise<number | undefined> {
+  async renewAsLeader(id: LeaseId, check?: () => Promise<unknown>): Promise<number | undefined> {
     const { lessor, renewals } = this.#api.replica;
     const { clock } = this.#api.options;
     const deadlineMs = clock.nowMs() + expiredWaitMs;
     while (true) {
-      // The barrier proves that this member still leads, and that every acknowledged grant is applied here.
+      // The barrier proves that this member is still the leader, and has applied every acknowledged grant.
       const barrier = await new Promise<ReadOutcome>((resolve) => renewals.barrier(resolve));
       if (!barrier.ok && barrier.reason === "leaderChanged") return undefined;
       if (!barrier.ok) throw apiError(barrier.reason);
@@ -224,8 +224,7 @@ export class LeaseService {
       }
       if (outcome.reason === "not found") return 0;
       if (outcome.reason === "not primary") return undefined;
-      // The lease has expired and its revocation is on the way, so the response waits for that. A success would not
-      // last.
+      // The lease has expired and is being revoked, so a renewal would not last. Wait for the revocation.
       if (clock.nowMs() > deadlineMs) throw apiError("timeout");
       await this.#api.delay(expiredPollMs);
     }

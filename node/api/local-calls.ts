@@ -1,5 +1,4 @@
-// Calls from within this process. They have the same requests, responses, checks and metrics as those of a client, but
-// no connection.
+// In-process RPCs. They have the same requests, responses, checks and metrics as a client's RPCs, but no connection.
 
 import type { Pieces } from "../wire/codec.ts";
 import type { Delivery, MessagePiece } from "./call.ts";
@@ -12,7 +11,7 @@ export interface LocalCall {
   readonly timeoutMs: number | undefined;
   /** The name of the caller in log lines. */
   readonly peer: string;
-  /** Aborted when nobody waits for the response any more. */
+  /** Aborted when the caller stops waiting for the response. */
   readonly signal: AbortSignal;
   readonly delivery?: Delivery;
 }
@@ -33,8 +32,8 @@ export interface LocalStream {
 }
 
 export interface LocalCalls {
-  /** Makes a call with one response. Rejects with an ApiError. */
+  /** Runs a unary RPC. Rejects with an ApiError. */
   unary(call: LocalCall, request: Uint8Array): Promise<LocalAnswer>;
-  /** Makes a call with streams. It starts with the first `next`, and lasts until it ends or the signal is aborted. */
+  /** Runs a streaming RPC. It starts with the first `next`, and lasts until it finishes or the signal is aborted. */
   stream(call: LocalCall, requests: AsyncIterable<Uint8Array>): LocalStream;
 }

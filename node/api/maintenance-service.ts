@@ -1,4 +1,4 @@
-// Serves the status of a member, hashes over its store, alarms, defragmentation and the transfer of leadership.
+// The Maintenance service: status, hashes, alarms, defragmentation and leadership transfer.
 
 import type { HashKv, HashKvJob } from "../core/mvcc/hash-kv.ts";
 import type { DefragmentOutcome } from "../lib/backend.ts";
@@ -22,7 +22,7 @@ import { alarmText } from "./alarm-text.ts";
 import type { Call } from "./call.ts";
 import { ApiError, apiError, apiErrors, revisionError } from "./errors.ts";
 import { moveLeadership } from "./leadership.ts";
-import { turnToHold } from "./limits/hold-turn.ts";
+import { awaitCompaction } from "./limits/hold-turn.ts";
 import { type MemberApi, readSlice } from "./member-api.ts";
 
 export class MaintenanceService {
@@ -59,7 +59,7 @@ export class MaintenanceService {
   async hash(_request: HashRequest, call: Call): Promise<HashResponse> {
     const { clock, metrics } = this.#api.options;
     const startedMs = clock.nowMs();
-    await turnToHold(this.#api, call);
+    await awaitCompaction(this.#api, call);
     const job = this.#api.replica.store.startHashAll();
     try {
       await this.#api.inSlices(() => job.step(readSlice), call);
@@ -80,7 +80,7 @@ export class MaintenanceService {
     return { header: this.#api.header(this.#api.currentRevision), ...hash };
   }
 
-  /** Defragments the store of this member only. The member goes on serving meanwhile. */
+  /** Defragments the store of this member only. The member keeps serving requests meanwhile. */
   async defragment(_request: DefragmentRequest): Promise<DefragmentResponse> {
     const { replica } = this.#api;
     const outcome = await new Promise<DefragmentOutcome>((resolve) => replica.defragment(resolve));
@@ -91,12 +91,12 @@ export class MaintenanceService {
   async alarm(request: AlarmRequest, call: Call): Promise<AlarmResponse> {
     const { replica } = this.#api;
     if (request.action === AlarmAction.GET) {
-      // After the barrier, this member knows of an alarm that was just raised or lowered through another member.
+      // After the read barrier, this member has applied any alarm change that was just made through another member.
       await this.#api.readBarrier();
       const alarms = replica.applier.alarms.raised(request.alarm);
       return { header: this.#api.header(this.#api.currentRevision), alarms };
     }
-    const who = this.#api.callers.whoIs(call);
+    const who = this.#api.callers.userOf(call);
     const { revision, applied } = await this.#api.propose({ alarm: request }, "alarm", who);
     return { header: this.#api.header(revision), alarms: applied.alarms };
   }

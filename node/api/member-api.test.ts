@@ -9,7 +9,7 @@ function setUp(): { readonly api: MemberApi; readonly clock: TurnClock } {
   return { clock, api: memberApiOf({ store: { replacements: 0 } }, clock) };
 }
 
-test("of many long reads one goes on in a turn, each in its turn", async () => {
+test("concurrent long reads run round-robin, one slice per event loop iteration", async () => {
   const { api, clock } = setUp();
   const call = new FakeCall();
   const steps: string[] = [];
@@ -30,7 +30,7 @@ test("of many long reads one goes on in a turn, each in its turn", async () => {
   assert.deepEqual(steps.slice(3), ["a", "b", "c", "a", "b", "c"]);
 });
 
-test("a read whose client went away ends", async () => {
+test("a long read stops when its client cancels", async () => {
   const { api, clock } = setUp();
   const call = new FakeCall();
   let count = 0;

@@ -14,7 +14,7 @@ import type { Tokens } from "./auth/tokens.ts";
 import type { Answer, Call } from "./call.ts";
 import { apiError, responseDropped } from "./errors.ts";
 
-const logPollMs = 5;
+const walPollMs = 5;
 
 export interface MemberApiOptions {
   readonly replica: Replica;
@@ -23,7 +23,7 @@ export interface MemberApiOptions {
   readonly txnOpsMax: number;
   /** `--max-request-bytes`. */
   readonly requestBytesMax: number;
-  /** New data is refused when the store is larger than this. Zero or less means no quota. */
+  /** New data is rejected when the store is larger than this. Zero or less means no quota. */
   readonly quotaBytes: number;
   readonly metrics: Metrics;
   readonly log: Logger;
@@ -34,7 +34,7 @@ export interface MemberApiOptions {
   readonly usesCertificates: boolean;
 }
 
-/** The limits of one slice of a long read. It takes much less time than there is between two heartbeats. */
+/** The limits of one slice of a long read. A slice takes much less time than the heartbeat interval. */
 export const readSlice = { recordsMax: 1000, bytesMax: 1024 * 1024 } as const;
 
 type Case = Applied["case"];
@@ -44,7 +44,7 @@ export class MemberApi {
   readonly options: MemberApiOptions;
   readonly replica: Replica;
   readonly callers: Callers;
-  readonly #givingWay: (() => void)[] = [];
+  readonly #yielded: (() => void)[] = [];
   #fencedUntilMs: number | undefined;
 
   constructor(options: MemberApiOptions) {
@@ -63,7 +63,7 @@ export class MemberApi {
     return this.replica.store.currentRevision;
   }
 
-  /** Rejects the writes of clients for this time, as a member that has stopped does. */
+  /** Rejects client writes for `durationMs`, with the error of a stopped member. */
   fenceWrites(durationMs: number): void {
     this.#fencedUntilMs = this.options.clock.nowMs() + durationMs;
   }
@@ -73,45 +73,45 @@ export class MemberApi {
   }
 
   /**
-   * Proposes a request for the user `who`. When it was applied here, `respond` builds the response. Puts use this
-   * function, so it creates no promise.
+   * Proposes a request on behalf of the user `who`. Once it is applied locally, `respond` builds the response. This is
+   * the hot path of puts, so it creates no promise.
    */
   proposeFor<C extends Case, Response>(
     operation: Partial<Omit<InternalRaftRequest, "header">>,
     expected: C,
     who: Requester,
-    answer: Answer<Response>,
+    reply: Answer<Response>,
     respond: (header: ResponseHeader, applied: AppliedOf<C>) => Response,
   ): void {
     const done = (outcome: Outcome): void => {
-      if (!outcome.ok) answer.fail(apiError(outcome.refusal));
-      else if (outcome.applied.case === "responseDropped") answer.fail(responseDropped());
+      if (!outcome.ok) reply.fail(apiError(outcome.refusal));
+      else if (outcome.applied.case === "responseDropped") reply.fail(responseDropped());
       else if (outcome.applied.case !== expected) {
-        answer.fail(new Error(`a request was answered as ${outcome.applied.case}, expected ${expected}`));
-      } else answer.succeed(respond(this.header(outcome.revision), outcome.applied as AppliedOf<C>));
+        reply.fail(new Error(`a request was answered as ${outcome.applied.case}, expected ${expected}`));
+      } else reply.succeed(respond(this.header(outcome.revision), outcome.applied as AppliedOf<C>));
     };
     this.#propose(operation, done, who);
   }
 
   /**
-   * Calls `fn` when a read here includes everything that was committed before this call. If `fn` throws, the call fails
-   * with that error.
+   * Calls `fn` when a local read includes everything that was committed before this call. If `fn` throws, the request
+   * fails with that error.
    */
-  afterBarrier(answer: Answer<never>, fn: () => void): void {
+  afterBarrier(reply: Answer<never>, fn: () => void): void {
     this.replica.readBarrier((outcome: ReadOutcome) => {
       if (!outcome.ok) {
-        answer.fail(apiError(outcome.reason));
+        reply.fail(apiError(outcome.reason));
         return;
       }
       try {
         fn();
       } catch (error) {
-        answer.fail(error);
+        reply.fail(error);
       }
     });
   }
 
-  /** Proposes a request and waits until it was applied here. Rejects with an ApiError. */
+  /** Proposes a request and waits until it is applied locally. Rejects with an ApiError. */
   propose<C extends Case>(
     operation: Partial<Omit<InternalRaftRequest, "header">>,
     expected: C,
@@ -128,7 +128,7 @@ export class MemberApi {
     });
   }
 
-  /** As in etcd, a request counts as a success when Raft has taken it, whatever its outcome is. */
+  /** As in etcd, the duration metric counts a request as successful once Raft has accepted it, whatever its outcome. */
   #propose(
     operation: Partial<Omit<InternalRaftRequest, "header">>,
     done: (outcome: Outcome) => void,
@@ -151,25 +151,25 @@ export class MemberApi {
     this.replica.propose(operation, timed, who);
   }
 
-  /** At cluster version 3.7, returns the function that reports the duration of a request that etcd writes to its log. */
+  /** At cluster version 3.7, returns a function that reports the duration of a request that etcd sends through Raft. */
   timeOperation(operation: Partial<InternalRaftRequest>): ((isSuccess: boolean) => void) | undefined {
     if (!this.replica.members.isAt37) return undefined;
     const [field = ""] = Object.keys(operation);
     return this.#timeRequest(field.charAt(0).toUpperCase() + field.slice(1));
   }
 
-  /** Returns an answer that also reports the duration of a read, at cluster version 3.7. */
-  timedRead<Response>(type: "Range" | "ReadonlyTxn", answer: Answer<Response>): Answer<Response> {
-    if (!this.replica.members.isAt37) return answer;
+  /** At cluster version 3.7, wraps the reply so that it also reports the duration of the read. */
+  timedRead<Response>(type: "Range" | "ReadonlyTxn", reply: Answer<Response>): Answer<Response> {
+    if (!this.replica.members.isAt37) return reply;
     const end = this.#timeRequest(type);
     return {
       succeed(response, release) {
         end(true);
-        answer.succeed(response, release);
+        reply.succeed(response, release);
       },
       fail(error) {
         end(false);
-        answer.fail(error);
+        reply.fail(error);
       },
     };
   }
@@ -180,7 +180,7 @@ export class MemberApi {
     return (isSuccess) => metrics.observeRequest(type, isSuccess, (clock.nowMs() - startedMs) / 1000);
   }
 
-  /** Waits until a read here includes everything that was committed before this call. Rejects with an ApiError. */
+  /** Waits until a local read includes everything that was committed before this call. Rejects with an ApiError. */
   readBarrier(): Promise<void> {
     return new Promise((resolve, reject) => {
       this.replica.readBarrier((outcome: ReadOutcome) => {
@@ -191,13 +191,13 @@ export class MemberApi {
   }
 
   /**
-   * Runs work in slices to its end, and lets other work run after each slice. `step` returns true when it was the last
-   * one. Rejects with an ApiError when the client has gone away.
+   * Runs `step` until it returns true, and yields to other work after each slice. Rejects with an ApiError if the
+   * client cancels.
    */
   async inSlices(step: () => boolean, call: Pick<Call, "isCancelled">): Promise<void> {
     const checkStore = this.storeCheck();
     while (!step()) {
-      await this.givingWay();
+      await this.yieldToLoop();
       checkStore();
       if (call.isCancelled) throw apiError("canceled");
     }
@@ -216,20 +216,20 @@ export class MemberApi {
   }
 
   /**
-   * Lets all other work run that is ready now. When several callers wait here, one of them continues in each turn of
-   * the event loop. So turns stay short, and writes and heartbeats are prompt, however many long reads there are.
+   * Yields to all other work that is ready. When several callers wait here, only one resumes per event loop iteration.
+   * So iterations stay short, and writes and heartbeats are not delayed, however many long reads there are.
    */
-  givingWay(): Promise<void> {
+  yieldToLoop(): Promise<void> {
     return new Promise((resolve) => {
-      this.#givingWay.push(resolve);
-      if (this.#givingWay.length === 1) this.#letNextGoOn();
+      this.#yielded.push(resolve);
+      if (this.#yielded.length === 1) this.#resumeNext();
     });
   }
 
-  #letNextGoOn(): void {
+  #resumeNext(): void {
     this.options.clock.defer(() => {
-      this.#givingWay.shift()?.();
-      if (this.#givingWay.length > 0) this.#letNextGoOn();
+      this.#yielded.shift()?.();
+      if (this.#yielded.length > 0) this.#resumeNext();
     });
   }
 
@@ -237,11 +237,11 @@ export class MemberApi {
     return new Promise((resolve) => this.options.clock.after(ms, resolve));
   }
 
-  /** Resolves when the log has synced what it was given so far. Rejects with an ApiError after the request timeout. */
-  async logSynced(): Promise<void> {
+  /** Resolves when the WAL has synced all earlier writes. Rejects with an ApiError after the request timeout. */
+  async walSynced(): Promise<void> {
     const { clock } = this.options;
     const deadlineMs = clock.nowMs() + this.replica.requestTimeoutMs;
-    for (const isSynced = this.replica.markLog(); !isSynced(); await this.delay(logPollMs)) {
+    for (const isSynced = this.replica.markLog(); !isSynced(); await this.delay(walPollMs)) {
       if (clock.nowMs() >= deadlineMs) throw apiError("timeout");
     }
   }

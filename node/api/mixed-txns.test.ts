@@ -3,13 +3,13 @@ import { after, before, test } from "node:test";
 import { nobody } from "../core/auth/requester.ts";
 import { SimpleTokens } from "../core/auth/simple-tokens.ts";
 import { utf8 } from "../lib/bytes.ts";
-import { SimpleLogin } from "../member/login/simple-login.ts";
+import { SimpleTokenProvider } from "../member/login/simple-login.ts";
 import { callerParts } from "../member/testing/caller-parts.ts";
 import { type OneMember, startOneMember } from "../member/testing/one-member.ts";
 import { codecs } from "../wire/codecs.ts";
 import type { OutgoingTxnResponse, RequestOp, TxnRequest } from "../wire/rpc.ts";
-import { isDoubtful, withRevisionGuards } from "./mixed-txns.ts";
-import { answerOf, FakeCall } from "./testing/member.ts";
+import { needsPrecheck, withRevisionGuards } from "./mixed-txns.ts";
+import { FakeCall, responseOf } from "./testing/member.ts";
 
 let member: OneMember;
 
@@ -24,11 +24,11 @@ const txnOf = (success: readonly RequestOp[], failure: readonly RequestOp[] = []
   failure,
 });
 const send = (txn: TxnRequest) =>
-  answerOf<OutgoingTxnResponse>((answer) => callerParts(member.api).kv.txn(txn, new FakeCall(), answer));
+  responseOf<OutgoingTxnResponse>((reply) => callerParts(member.api).kv.txn(txn, new FakeCall(), reply));
 
 before(async () => {
   const simpleTokens = new SimpleTokens({ ttlMs: 60_000, nowMs: () => 0 });
-  const tokens = new SimpleLogin(simpleTokens);
+  const tokens = new SimpleTokenProvider(simpleTokens);
   member = await startOneMember({ tokens, simpleTokens, usesCertificates: false });
   for (let i = 0; i < 3; i++) await send(txnOf([write]));
   await member.api.propose({ compaction: { revision: 3, physical: false } }, "compaction", nobody);
@@ -36,17 +36,17 @@ before(async () => {
 
 after(() => member.stop());
 
-test("a transaction without a range at a revision is proposed at once and unchanged", () => {
+test("a transaction that reads no explicit revision is proposed immediately and unchanged", () => {
   const txn = txnOf([write], [read(0)]);
-  assert.equal(isDoubtful(member.api, txn, nobody), false);
+  assert.equal(needsPrecheck(member.api, txn, nobody), false);
   assert.equal(withRevisionGuards(txn), txn);
 });
 
 test("a transaction whose revisions exist needs no read barrier", () => {
-  assert.equal(isDoubtful(member.api, txnOf([read(3), read(4), write]), nobody), false);
+  assert.equal(needsPrecheck(member.api, txnOf([read(3), read(4), write]), nobody), false);
 });
 
-test("a guard reads at the lowest and the highest revision of its branch", () => {
+test("a revision guard reads at the lowest and the highest revision of its branch", () => {
   const ops = [read(10), write, read(0), read(9), read(200), read(30)];
   const guard = { request: { case: "requestTxn", value: txnOf([read(9, true), read(200, true)]) } } as const;
   assert.deepEqual(withRevisionGuards(txnOf([write], ops)), txnOf([write], [...ops, guard]));
@@ -59,14 +59,14 @@ test("a transaction that reads a compacted or future revision is not proposed", 
   assert.equal(member.api.replica.appliedIndex, appliedIndex);
 });
 
-test("the response has one item for each operation of the client", async () => {
+test("the response has one item per client operation, and omits the revision guard", async () => {
   assert.equal((await send(txnOf([read(3), write], [read(2)]))).responses.length, 2);
   const compare = [codecs.Compare.create({ key })];
   const { succeeded, responses } = await send({ ...txnOf([read(2), write], [read(3)]), compare });
   assert.deepEqual([succeeded, responses.length], [false, 1]);
 });
 
-test("a transaction that is too large gets that error first, as in etcd", async () => {
+test('an oversized transaction fails with "request is too large" before its revisions are checked, as in etcd', async () => {
   const value = codecs.PutRequest.create({ key, value: new Uint8Array(member.api.options.requestBytesMax) });
   await assert.rejects(send(txnOf([read(2), { request: { case: "requestPut", value } }])), /too large/);
 });

@@ -20,10 +20,10 @@ import { apiError } from "./errors.ts";
 import type { MemberApi } from "./member-api.ts";
 
 /**
- * Says whether this member's state, which may be stale, suggests an error that etcd members would miss. A permission
- * that holds at the user's auth revision cannot be lost unnoticed: after any change, all members reject the writes.
+ * Returns true if this member's state, which may be stale, suggests an error that etcd members would miss. A permission
+ * that holds at the user's auth revision needs no further check: after any auth change, all members reject the writes.
  */
-export function isDoubtful({ replica }: MemberApi, txn: TxnRequest, who: Requester): boolean {
+export function needsPrecheck({ replica }: MemberApi, txn: TxnRequest, who: Requester): boolean {
   const { store, applier } = replica;
   if (hasOp(txn, readsAtRevision) && hasOp(txn, (op) => isUnreadable(op, store))) return true;
   if (hasOp(txn, keepsValueOrLease, true) && hasOp(txn, deletesToLastKey, true)) return true;
@@ -34,13 +34,13 @@ export function isDoubtful({ replica }: MemberApi, txn: TxnRequest, who: Request
 }
 
 /** Rejects with an ApiError if the transaction fails on the cluster's current state. */
-export async function checkNow(api: MemberApi, txn: TxnRequest, who: Requester, call: Call): Promise<void> {
+export async function precheck(api: MemberApi, txn: TxnRequest, who: Requester, call: Call): Promise<void> {
   const { applier } = api.replica;
   if (codecs.TxnRequest.encode(txn).length > api.options.requestBytesMax) throw apiError("requestTooLarge");
   await api.readBarrier();
   await api.inSlices(() => applier.access.prepare({ txn }, who), call);
-  const refusal = applier.refusalOfTxn(txn, who);
-  if (refusal !== undefined) throw apiError(refusal);
+  const reason = applier.refusalOfTxn(txn, who);
+  if (reason !== undefined) throw apiError(reason);
 }
 
 /**

@@ -1,5 +1,4 @@
-// Opens a snapshot file while the member goes on serving. The file is for a client, or for a member that is too far
-// behind.
+// Opens a snapshot file for a client or a lagging follower, while the member keeps serving requests.
 
 import type { SnapshotSource } from "../core/replica/snapshot/snapshot-source.ts";
 import type { AppliedState } from "../core/replica/snapshot/snapshotter.ts";
@@ -16,32 +15,32 @@ export interface OpenSnapshot {
 }
 
 /**
- * Flushes the store, and has `openFile` open the file. Resolves with undefined when the caller no longer wants it. Rejects
- * with an ApiError when the store is being replaced.
+ * Flushes the store, and opens the file with `openFile`. Resolves with undefined if the caller cancels. Rejects with an
+ * ApiError when the store is being replaced.
  */
 export async function openSnapshot(
   api: MemberApi,
   openFile: (source: SnapshotSource) => Promise<SnapshotFile | undefined>,
   isCancelled: () => boolean,
-  onBegins?: (source: SnapshotSource) => void,
+  onStart?: (source: SnapshotSource) => void,
 ): Promise<OpenSnapshot | undefined> {
   const { replica } = api;
   const { clock, metrics } = api.options;
   const startMs = clock.nowMs();
   const checkStore = api.storeCheck();
   const source = replica.openSnapshot();
-  onBegins?.(source);
+  onStart?.(source);
   let file: SnapshotFile | undefined;
   try {
     while (!source.step(readSlice)) {
-      await api.givingWay();
+      await api.yieldToLoop();
       checkStore();
       if (isCancelled()) return undefined;
     }
-    // The file is built from what is on disk.
+    // The file is built from the on-disk state, so the write buffer is flushed first.
     await new Promise<void>((done) => replica.flush(done));
     checkStore();
-    // While a snapshot is being installed, nothing was flushed.
+    // The flush has no effect while a snapshot is being installed.
     if (replica.isInstalling) throw apiError("leaderChanged");
     file = await openFile(source);
   } finally {

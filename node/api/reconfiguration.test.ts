@@ -5,8 +5,8 @@ import type { Replica } from "../core/replica/replica.ts";
 import { type NodeId, nodeId } from "../lib/ids.ts";
 import { Reconfiguration } from "./reconfiguration.ts";
 
-/** What the first of `voters` members says, of which `down` are out of reach. */
-function refusal(
+/** Returns the error of a MemberAdd on the first of `voters` members, of which `down` are unreachable. */
+function errorOf(
   { voters, down }: { readonly voters: number; readonly down: number },
   { isLearner, isStrictWithLearners = true }: { isLearner: boolean; isStrictWithLearners?: boolean },
 ): string | undefined {
@@ -20,27 +20,27 @@ function refusal(
     activeSinceMs: (id: NodeId) => (reachable.some((one) => one.id === id) ? 0 : undefined),
   } as unknown as Replica;
   const options = { replica, nowMs: () => 60_000, isStrict: true, isStrictWithLearners };
-  return new Reconfiguration(options).refusalOfAdd({ isLearner });
+  return new Reconfiguration(options).checkAdd({ isLearner });
 }
 
-test("a member is added only where the cluster stands that it never starts, learners too, as with etcd", () => {
+test("adds a voter or learner only if the cluster keeps its quorum should the new member never start, as in etcd", () => {
   for (const isLearner of [false, true]) {
-    const refused = [
+    const rejected = [
       { voters: 1, down: 0 },
       { voters: 3, down: 0 },
       { voters: 3, down: 1 },
       { voters: 5, down: 1 },
       { voters: 5, down: 2 },
-    ].filter((cluster) => refusal(cluster, { isLearner }) === "unhealthy");
-    assert.deepEqual(refused, [
+    ].filter((cluster) => errorOf(cluster, { isLearner }) === "unhealthy");
+    assert.deepEqual(rejected, [
       { voters: 3, down: 1 },
       { voters: 5, down: 2 },
     ]);
   }
 });
 
-test("without the strict check of learners one is added as long as there is a quorum", () => {
+test("without the strict check for learners, a learner is added as long as there is a quorum", () => {
   const learner = { isLearner: true, isStrictWithLearners: false };
-  assert.equal(refusal({ voters: 3, down: 1 }, learner), undefined);
-  assert.equal(refusal({ voters: 3, down: 2 }, learner), "unhealthy");
+  assert.equal(errorOf({ voters: 3, down: 1 }, learner), undefined);
+  assert.equal(errorOf({ voters: 3, down: 2 }, learner), "unhealthy");
 });

@@ -1,6 +1,6 @@
 // Decides whether a membership change endangers the quorum, before the change is proposed. This is etcd's
-// `--strict-reconfig-check`. It counts the members that have started, which it knows because they published themselves,
-// and those that have been connected for long enough.
+// `--strict-reconfig-check`. It counts the members that have started (that is, published their attributes) and the
+// members that have been connected for long enough.
 
 import type { Member } from "../core/membership/member.ts";
 import type { Replica } from "../core/replica/replica.ts";
@@ -30,7 +30,7 @@ export class Reconfiguration {
     this.#options = options;
   }
 
-  refusalOfAdd({ isLearner }: { readonly isLearner: boolean }): ApiErrorName | undefined {
+  checkAdd({ isLearner }: { readonly isLearner: boolean }): ApiErrorName | undefined {
     if (!this.#options.isStrict) return undefined;
     const voters = this.#voters();
     const connected = this.#connectedCount(voters);
@@ -43,11 +43,11 @@ export class Reconfiguration {
     // A cluster of one member can always grow, even right after it was restored.
     if (voters.length === 1 && started === 1) return undefined;
     if (started < quorumOf(voters.length + 1)) return "notEnoughStartedMembers";
-    // The new member counts as one that is down.
+    // The new member is counted as down.
     return connected >= quorumOf(voters.length + 1) ? undefined : "unhealthy";
   }
 
-  refusalOfRemove(id: NodeId): ApiErrorName | undefined {
+  checkRemove(id: NodeId): ApiErrorName | undefined {
     const { replica, isStrict } = this.#options;
     if (!isStrict || replica.members.get(id)?.isLearner === true) return undefined;
     const voters = this.#voters();
@@ -64,12 +64,12 @@ export class Reconfiguration {
    * Returns why a learner may not be promoted. Only the leader can tell, because it knows how much of the log the
    * learner has.
    */
-  refusalOfPromote(id: NodeId): ApiErrorName | undefined {
+  checkPromote(id: NodeId): ApiErrorName | undefined {
     const { replica, isStrict } = this.#options;
     const { progress } = replica.raftStatus;
-    const learner = progress.find((one) => one.id === id);
+    const learner = progress.find((peer) => peer.id === id);
     if (learner === undefined) return "memberNotFound";
-    const own = progress.find((one) => one.id === replica.nodeId);
+    const own = progress.find((peer) => peer.id === replica.nodeId);
     if (learner.match < readyShare * (own?.match ?? 0)) return "learnerNotReady";
     if (!isStrict) return undefined;
     const voters = this.#voters();
@@ -80,10 +80,10 @@ export class Reconfiguration {
   hasCaughtUp(id: NodeId): boolean {
     const { replica } = this.#options;
     const { progress } = replica.raftStatus;
-    const learner = progress.find((one) => one.id === id);
-    const own = progress.find((one) => one.id === replica.nodeId);
+    const learner = progress.find((peer) => peer.id === id);
+    const own = progress.find((peer) => peer.id === replica.nodeId);
     if (learner === undefined || own === undefined) return false;
-    return own.match - learner.match <= lagEntriesMax && this.refusalOfPromote(id) === undefined;
+    return own.match - learner.match <= lagEntriesMax && this.checkPromote(id) === undefined;
   }
 
   #voters(): readonly Member[] {

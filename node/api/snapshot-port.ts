@@ -1,5 +1,5 @@
-// The port that turns a snapshot into an etcd snapshot file. The file is built while it is sent, so nobody waits for
-// the whole file, and it is never written to disk.
+// The interface that turns a snapshot into an etcd snapshot file. The file is built while it is sent, so the receiver
+// does not wait for the whole file, and it is never written to disk.
 
 import type { SnapshotSource } from "../core/replica/snapshot/snapshot-source.ts";
 
@@ -18,10 +18,10 @@ export interface SnapshotFile {
   readonly bytes: number;
   /**
    * Returns the next piece, or undefined after the last one. The caller owns the piece, and makes one call at a time.
-   * It sets `isLastFree` when the piece before is no longer used, so that its memory can hold a later piece.
+   * It sets `isLastFree` if it no longer uses the previous piece, whose buffer can then be reused.
    */
   next(isLastFree?: boolean): Promise<Uint8Array | undefined>;
-  /** The SHA-256 of all pieces. It is known after the last one. */
+  /** The SHA-256 of the file. It is available after the last piece. */
   readonly digest: Uint8Array;
   /** Closes the file, possibly before its end. */
   close(): void;

@@ -11,7 +11,7 @@ interface Setup {
   readonly service: SnapshotService;
   readonly clock: ManualClock;
   readonly compaction: { heldRevision: number | undefined };
-  /** How many snapshots of the replica, and how many files of them, are open. */
+  /** The number of open replica snapshots and of open snapshot files. */
   readonly open: { snapshots: number; files: number };
 }
 
@@ -47,7 +47,7 @@ function setUp({ pieces = [new Uint8Array(300_000).fill(7)], isInstalling = fals
   return { service, clock, compaction, open };
 }
 
-test("the pieces of the file are followed by its SHA-256, with what remains counted down", async () => {
+test("sends the file in chunks with decreasing remainingBytes, followed by its SHA-256", async () => {
   const pieces = [chunkBytes * 3, chunkBytes * 2, 4096].map((length, i) => new Uint8Array(length).fill(i));
   const { service, open } = setUp({ pieces });
   const blobs: Uint8Array[] = [];
@@ -70,7 +70,7 @@ test("the pieces of the file are followed by its SHA-256, with what remains coun
   assert.deepEqual(open, { snapshots: 0, files: 0 });
 });
 
-test("a client that takes nothing for 60 s is cut off", async () => {
+test("aborts a snapshot whose client reads nothing for 60 s", async () => {
   const { service, clock } = setUp();
   const call = new FakeCall();
   const pieces = service.snapshot({}, call)[Symbol.asyncIterator]();
@@ -87,7 +87,7 @@ test("a client that takes nothing for 60 s is cut off", async () => {
   assert.equal(clock.timers.size, 0);
 });
 
-test("a client that reads a piece every 10 s is cut off only while a compaction waits for it", async () => {
+test("aborts a snapshot whose client reads one chunk every 10 s only while a compaction is waiting", async () => {
   const { service, clock, compaction, open } = setUp({ pieces: [new Uint8Array(1000 * chunkBytes)] });
   let nowMs = 0;
   clock.nowMs = () => nowMs;
@@ -105,7 +105,7 @@ test("a client that reads a piece every 10 s is cut off only while a compaction 
   assert.deepEqual(open, { snapshots: 0, files: 0 });
 });
 
-test("a snapshot waits for a compaction that an earlier one has paused", async () => {
+test("a snapshot waits for a compaction that an earlier snapshot has paused", async () => {
   const { service, clock, compaction, open } = setUp();
   compaction.heldRevision = 5;
   const pieces = service.snapshot({}, new FakeCall())[Symbol.asyncIterator]();
@@ -118,7 +118,7 @@ test("a snapshot waits for a compaction that an earlier one has paused", async (
   await pieces.return?.();
 });
 
-test("a client that leaves before the file has begun ends it, and compactions go on", async () => {
+test("a client that cancels before the file is opened leaves no snapshot open", async () => {
   const { service, open } = setUp();
   const call = new FakeCall();
   call.isCancelled = true;
@@ -127,24 +127,24 @@ test("a client that leaves before the file has begun ends it, and compactions go
   assert.deepEqual(open, { snapshots: 0, files: 0 });
 });
 
-test("the fifth snapshot at a time waits for one to end", async () => {
+test("a fifth concurrent snapshot waits for a free slot", async () => {
   const { service } = setUp();
   const running = [1, 2, 3, 4].map(() => service.snapshot({}, new FakeCall())[Symbol.asyncIterator]());
   for (const pieces of running) await pieces.next();
-  let hasBegun = false;
+  let hasStarted = false;
   const fifth = service.snapshot({}, new FakeCall())[Symbol.asyncIterator]();
   const first = fifth.next().then((result) => {
-    hasBegun = true;
+    hasStarted = true;
     return result;
   });
   await new Promise((resolve) => setImmediate(resolve));
-  assert.equal(hasBegun, false);
+  assert.equal(hasStarted, false);
   for (const pieces of running) await pieces.return?.();
   assert.equal((await first).done, false);
   await fifth.return?.();
 });
 
-test("while another member's snapshot takes the store's place, the call is refused and nothing stays open", async () => {
+test("rejects a Snapshot request while a received snapshot is being installed, and leaves nothing open", async () => {
   const { service, open } = setUp({ isInstalling: true });
   const pieces = service.snapshot({}, new FakeCall())[Symbol.asyncIterator]();
   await assert.rejects(pieces.next(), { name: "ApiError", code: "Unavailable" });

@@ -1,8 +1,6 @@
-// Serves the Snapshot call: sends the whole store as an etcd snapshot file in pieces, and the file's SHA-256 as the
-// last one.
+// The Snapshot RPC: sends the whole store as an etcd snapshot file in chunks, followed by the file's SHA-256.
 //
-// The file is built while it is sent, at the speed at which the client takes it. Compactions remove their records
-// afterwards.
+// The file is built while it is sent, as fast as the client reads it. Compactions do not remove records until then.
 
 import type { SnapshotSource } from "../core/replica/snapshot/snapshot-source.ts";
 import type { Logger } from "../lib/log.ts";
@@ -12,14 +10,14 @@ import { codecs } from "../wire/codecs.ts";
 import type { SnapshotRequest, SnapshotResponse } from "../wire/rpc.ts";
 import type { Call } from "./call.ts";
 import { ApiError, apiError } from "./errors.ts";
-import { turnToHold } from "./limits/hold-turn.ts";
+import { awaitCompaction } from "./limits/hold-turn.ts";
 import type { MemberApi } from "./member-api.ts";
 import { openSnapshot } from "./open-snapshot.ts";
 import type { SnapshotFile, SnapshotFiles } from "./snapshot-port.ts";
 
-/** The size of a piece. etcd's is 32 KiB, but Go's gRPC client clears a buffer of 1 MiB for every message above that. */
+/** etcd's chunks have 32 KiB, but Go's gRPC client clears a 1 MiB buffer for every message above that size. */
 export const chunkBytes = 256 * 1024;
-/** The number of snapshots at the same time. Each one needs a thread. */
+/** The maximum number of concurrent snapshots. Each needs a thread. */
 const runningMax = 4;
 const waitingMax = 16;
 const stallSeconds = 60;
@@ -45,21 +43,21 @@ export class SnapshotService {
     this.#log = log;
   }
 
-  /** `onBegins` is called at the moment whose state the file will have. */
+  /** `onStart` is called at the point in time that the snapshot captures. */
   async *snapshot(
     _request: SnapshotRequest,
     call: Call,
-    onBegins?: (source: SnapshotSource) => void,
+    onStart?: (source: SnapshotSource) => void,
   ): AsyncIterable<SnapshotResponse> {
     await this.#enter();
     try {
-      await turnToHold(this.#api, call);
+      await awaitCompaction(this.#api, call);
       const isCancelled = (): boolean => call.isCancelled;
       const opened = await openSnapshot(
         this.#api,
         (source) => this.#files.open(source, isCancelled),
         isCancelled,
-        onBegins,
+        onStart,
       );
       if (opened === undefined) return;
       try {
@@ -90,7 +88,7 @@ export class SnapshotService {
       const text = `etcdserver: the client took ${amount} of the snapshot for ${stallSeconds}s`;
       call.abort(new ApiError("Aborted", text));
     };
-    // Only the time at a yield counts, because the rest is the member's own.
+    // Only the time spent at a yield is the client's delay. The rest is the member's.
     let period = { start: 0, waitedMs: 0 };
     // The transports encode a response before they ask for the next one, so the memory of a block can be reused.
     for (let block = await file.next(); block !== undefined; block = await file.next(true)) {
@@ -137,7 +135,7 @@ export class SnapshotService {
     await new Promise<void>((resolve) => this.#waiting.push(resolve));
   }
 
-  /** Gives the place to the next waiting call, or frees it. */
+  /** Passes the slot to the next waiting request, or frees it. */
   #leave(): void {
     const next = this.#waiting.shift();
     if (next === undefined) this.#running--;

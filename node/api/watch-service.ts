@@ -1,5 +1,5 @@
-// Serves watches. One bidirectional stream carries many of them. Requests and responses are independent: the client's
-// requests are read while its queue of responses has room, and responses are sent as fast as the transport takes them.
+// The Watch service. One bidirectional stream carries many watches. The two directions are independent: requests are
+// read while the stream's response queue is not full, and responses are sent as fast as the transport accepts them.
 
 import { watchKey } from "../core/watch/watch-index.ts";
 import { cancelReasons, type WatchResponse } from "../core/watch/watch-response.ts";
@@ -13,7 +13,7 @@ import { ApiError, apiErrors, rpcErrorText } from "./errors.ts";
 import type { MemberApi } from "./member-api.ts";
 import type { TrafficMeter } from "./usage/traffic-meter.ts";
 
-/** A response with more bytes of events is sent from the bytes that its watchers share, instead of a copy for each. */
+/** A response whose events exceed this size is sent from a buffer that its watchers share, instead of being copied. */
 const copiedBytesMax = 1024 * 1024;
 
 /** The state that the two directions of a stream share. */
@@ -59,7 +59,7 @@ export class WatchService {
       while (true) {
         const response = stream.next();
         if (response !== undefined) {
-          // The hub has ended the watch, but a cancel response cannot follow half a message.
+          // The hub has cancelled the watch, but a cancel response cannot follow half a message.
           if (session.isInMessage && response.canceled) throw interrupted(response);
           session.isInMessage = response.wholeBytes > 0 && response.fragment;
           const startedMs = this.#api.replica.members.isAt37 ? this.#api.options.clock.nowMs() : undefined;
@@ -117,9 +117,9 @@ export class WatchService {
     this.#api.options.log.warn("canceled a watch", fields);
   }
 
-  /** Sleeps for as long as the failpoint says, and holds up no other stream. */
+  /** Sleeps for the duration of the failpoint, without blocking other streams. */
   #pause(points: Failpoints): Promise<void> | undefined {
-    const { sleepMs } = points.order("beforeSendWatchResponse");
+    const { sleepMs } = points.check("beforeSendWatchResponse");
     if (sleepMs === 0) return undefined;
     return new Promise((resolve) => void this.#api.options.clock.after(sleepMs, resolve));
   }
@@ -129,8 +129,8 @@ export class WatchService {
     for await (const { requestUnion } of requests) {
       switch (requestUnion?.case) {
         case "createRequest": {
-          const refusal = this.#refusalOf(requestUnion.value, call);
-          if (refusal !== undefined) stream.refuse(refusal);
+          const reason = this.#denialReason(requestUnion.value, call);
+          if (reason !== undefined) stream.refuse(reason);
           else {
             stream.client = this.#traffic.clientOfStream(call);
             stream.create(requestUnion.value);
@@ -138,7 +138,7 @@ export class WatchService {
           break;
         }
         case "cancelRequest":
-          // A message that has begun has to be completed, so its watch must last that long.
+          // A partly sent message has to be completed before its watch is cancelled.
           while (session.isInMessage) await signal.waitForLower();
           stream.cancel(requestUnion.value.watchId);
           break;
@@ -158,9 +158,9 @@ export class WatchService {
    * Returns why the caller may not watch the range, in the text that clients compare. A watch that was started is not
    * checked again.
    */
-  #refusalOf({ key, rangeEnd, startRevision }: WatchCreateRequest, call: Call): string | undefined {
+  #denialReason({ key, rangeEnd, startRevision }: WatchCreateRequest, call: Call): string | undefined {
     const { callers } = this.#api;
-    // The hub refuses requests that are invalid for every caller.
+    // The hub rejects requests that are invalid regardless of the caller.
     if (!callers.isAuthEnabled || startRevision < 0) return undefined;
     try {
       callers.requirePermission(
@@ -170,8 +170,8 @@ export class WatchService {
       return undefined;
     } catch (error) {
       if (!(error instanceof ApiError)) throw error;
-      const isTold = toldRefusals.some(({ message }) => message === error.message);
-      return rpcErrorText(isTold ? error : apiErrors.permissionDenied);
+      const isExposed = exposedErrors.some(({ message }) => message === error.message);
+      return rpcErrorText(isExposed ? error : apiErrors.permissionDenied);
     }
   }
 
@@ -199,9 +199,9 @@ function interrupted({ compactRevision }: WatchResponse): ApiError {
 }
 
 /** Only these reasons are sent to the client. As in etcd, any other one is reported as a missing permission. */
-const toldRefusals = [apiErrors.invalidAuthToken, apiErrors.authOldRevision, apiErrors.userEmpty] as const;
+const exposedErrors = [apiErrors.invalidAuthToken, apiErrors.authOldRevision, apiErrors.userEmpty] as const;
 
-/** Wakes the code that waits until there is something to read, or until something was read. */
+/** Wakes the sender when a response is ready, and the request reader when a response was sent. */
 class Signal {
   #isRaised = false;
   #onRaise: (() => void) | undefined;

@@ -62,7 +62,7 @@ test("without flags a member has etcd's defaults", async () => {
   assert.equal(await ownMemberProblem(config, sameUrls), undefined);
 });
 
-test("a flag is given as --k=v, --k v, -k v, and a boolean alone", () => {
+test("accepts a flag as --k=v, --k v or -k v, and a boolean flag without a value", () => {
   for (const argv of [["--name=a"], ["--name", "a"], ["-name", "a"], ["-name=a"]]) {
     assert.equal(configOf(argv).name, "a");
   }
@@ -70,7 +70,7 @@ test("a flag is given as --k=v, --k v, -k v, and a boolean alone", () => {
   assert.equal(configOf(["--pre-vote=false"]).preVote, false);
 });
 
-test("a command line that cannot be read gets usage, and Go's message where people look, at the end", () => {
+test("an unparsable command line prints the usage, followed by Go's error message", () => {
   const cases: [string[], string][] = [
     [["--bogus"], "flag provided but not defined: -bogus\n"],
     [["--quota-backend-bytes=abc"], 'invalid value "abc" for flag -quota-backend-bytes: parse error\n'],
@@ -101,7 +101,7 @@ test("a command line that cannot be read gets usage, and Go's message where peop
   }
 });
 
-test("settings that contradict each other get etcd's text", () => {
+test("rejects invalid or contradictory settings with etcd's error messages", () => {
   const cases: [string[], string][] = [
     [
       ["--election-timeout=1000", "--heartbeat-interval=1000"],
@@ -152,14 +152,14 @@ test("settings that contradict each other get etcd's text", () => {
   for (const [argv, text] of cases) assert.equal(errorOf(argv), text);
 });
 
-test("a flag that is not built is refused by name, unless it is set to its default", () => {
+test("rejects an unimplemented flag by name, unless it is set to its default", () => {
   for (const flag of ["discovery=http://x", "experimental-memory-mlock"]) {
     assert.match(errorOf([`--${flag}`]), new RegExp(`^--${flag.split("=")[0]}.* is not implemented yet`));
   }
   assert.equal(configOf(["--auto-tls=false", "--auth-token=simple", "--max-learners=1"]).name, "default");
 });
 
-test("TLS flags that do not go together are refused with etcd's words", () => {
+test("rejects incompatible TLS flags with etcd's error messages", () => {
   const cases: [string[], string][] = [
     [["--cert-file=c"], "KeyFile and CertFile must both be present[key: , cert: c]"],
     [
@@ -187,7 +187,7 @@ test("TLS flags that do not go together are refused with etcd's words", () => {
   for (const [argv, expected] of cases) assert.equal(errorOf(argv), expected);
 });
 
-test("an allow list keeps its names as they are, and one given as an empty text lets nobody in", () => {
+test("an allow list keeps its names verbatim, and an empty string becomes a list with the empty name", () => {
   const lists = ({ clientTls, peerTls, hostWhitelist }: MemberConfig): unknown => [
     clientTls.allowedCns,
     clientTls.allowedHostnames,
@@ -218,7 +218,7 @@ test("flags without effect are accepted with any value", () => {
   configOf(["--v2-deprecation=not-yet", "--feature-gates=StopGRPCServiceOnDefrag=true"]);
 });
 
-test("settings that a later release drops are warned of in etcd's words, whatever their value", () => {
+test("logs etcd's warnings for deprecated settings, regardless of their value", () => {
   const warned = (argv: readonly string[], given: Given = {}): readonly string[] =>
     noticesOf(argv, given)
       .map(({ message }) => message)
@@ -238,14 +238,14 @@ test("settings that a later release drops are warned of in etcd's words, whateve
   ]);
 });
 
-test("an unknown variable that seems to shut a door ends the start, unless that door is shut", () => {
+test("rejects a misspelled security or cluster variable, unless the correct variable is also set", () => {
   const cases: [Record<string, string>, string | undefined][] = [
     [{ ETCD_CA_FILE: "ca.crt" }, "ETCD_TRUSTED_CA_FILE"],
     [{ ETCD_CLIENT_CERT_AUHT: "true" }, "ETCD_CLIENT_CERT_AUTH"],
     [{ ETCD_INITIAL_CLUSTR: "a=http://a:2380" }, "ETCD_INITIAL_CLUSTER"],
     [{ ETCD_CA_FILE: "ca.crt", ETCD_TRUSTED_CA_FILE: "ca.crt" }, undefined],
     [{ ETCD_CA_FILE: "" }, undefined],
-    // Of services called etcd-discovery and etcd-auth.
+    // Kubernetes sets these for Services named etcd-discovery and etcd-auth.
     [{ ETCD_DISCOVERY_PORT: "tcp://10.0.0.1:2379", ETCD_AUTH_SERVICE_HOST: "10.0.0.1" }, undefined],
     [{ ETCD_ENDPOINTS: "http://a:2379", ETCD_VERSION: "3.6.14" }, undefined],
   ];
@@ -255,8 +255,8 @@ test("an unknown variable that seems to shut a door ends the start, unless that 
   }
 });
 
-test("zero, and less, stands for what it stands for in etcd", () => {
-  const standard = configOf([]);
+test("zero and negative values have the same meaning as in etcd", () => {
+  const defaults = configOf([]);
   for (const flag of [
     "max-concurrent-streams=0",
     "snapshot-count=0",
@@ -270,14 +270,14 @@ test("zero, and less, stands for what it stands for in etcd", () => {
     "raft-write-timeout=0",
     "auto-compaction-retention=",
   ]) {
-    assert.deepEqual(configOf([`--${flag}`]), standard, flag);
+    assert.deepEqual(configOf([`--${flag}`]), defaults, flag);
   }
   for (const flag of ["grpc-keepalive-interval=-5s", "grpc-keepalive-timeout=0"]) {
     assert.equal(configOf([`--${flag}`]).grpcKeepaliveIntervalMs, 0, flag);
   }
 });
 
-test("an environment variable is used, one that a flag sets too is refused, an unknown one is warned about", () => {
+test("reads environment variables, rejects those that conflict with a flag, and warns about unknown ones", () => {
   const env = { ETCD_NAME: "from-env", ETCD_HEARTBEAT_INTERVAL: "50", ETCD_BOGUS: "1", ETCDCTL_API: "3" };
   const config = configOf([], { env });
   assert.equal(config.name, "from-env");
@@ -329,13 +329,13 @@ test("with a configuration file every other flag and variable is ignored", () =>
   assert.deepEqual([peerTls.certFile, peerTls.keyFile, peerTls.requiresClientCert], ["c", "k", true]);
 });
 
-test("a configuration file that is not YAML is refused with a text", () => {
+test("rejects a configuration file that is not a YAML mapping", () => {
   const notYaml = /^the configuration file is not valid YAML: /;
   assert.match(errorOf(["--config-file=f"], { file: "a: [" }), notYaml);
   assert.equal(errorOf(["--config-file=f"], { file: "- name" }), "the configuration file is not a mapping");
 });
 
-test("an older name sets the flag it became", () => {
+test("a deprecated alias sets the current flag", () => {
   const config = configOf([
     "--experimental-watch-progress-notify-interval=5s",
     "--experimental-enable-lease-checkpoint",
@@ -346,7 +346,7 @@ test("an older name sets the flag it became", () => {
   assert.equal(config.compactionBatchLimit, 7);
 });
 
-test("retention is hours, a duration or revisions", () => {
+test("--auto-compaction-retention accepts hours, a duration or a number of revisions", () => {
   assert.deepEqual(configOf(["--auto-compaction-retention=30m"]).autoCompaction, {
     mode: "periodic",
     retentionMs: 1_800_000,
@@ -361,7 +361,7 @@ test("retention is hours, a duration or revisions", () => {
   );
 });
 
-test("a new cluster must be this member at its own URLs", async () => {
+test("--initial-cluster must list this member with its advertised peer URLs", async () => {
   const named = configOf(["--name=n", "--initial-advertise-peer-urls=http://10.0.0.1:2380"]);
   assert.deepEqual(named.initialCluster, [{ name: "n", url: "http://10.0.0.1:2380" }]);
   assert.equal(await ownMemberProblem(named, sameUrls), undefined);

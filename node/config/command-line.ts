@@ -40,7 +40,7 @@ export interface CommandLineInput {
   readonly readFile: (path: string) => Uint8Array;
 }
 
-/** The log settings that apply until those of the user are known, or when these are invalid. */
+/** The log settings that apply until the user's settings are parsed, or if those are invalid. */
 export const defaultLog: LogConfig = {
   level: "info",
   format: "json",

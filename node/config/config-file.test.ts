@@ -30,7 +30,7 @@ test("a key sets its flag with the type that it has in etcd", () => {
   for (const [text, expected] of cases) assert.deepEqual(settingsOf(text), expected, text);
 });
 
-test("what can mean only one thing is taken although etcd refuses its type", () => {
+test("accepts unambiguous values of a type that etcd rejects", () => {
   const cases: [string, Record<string, unknown>][] = [
     ["name: 007\ninitial-cluster-token: 1.50", { name: "007", "initial-cluster-token": "1.50" }],
     ["heartbeat-interval: '200'\npre-vote: 'false'", { "heartbeat-interval": 200, "pre-vote": false }],
@@ -43,7 +43,7 @@ test("what can mean only one thing is taken although etcd refuses its type", () 
   for (const [text, expected] of cases) assert.deepEqual(settingsOf(text), expected, text);
 });
 
-test("security settings count in every form in which people write them", () => {
+test("reads security settings in all common spellings and YAML forms", () => {
   const cases: [string, Record<string, unknown>][] = [
     [
       "client-transport-security:\n  cert-file:\n  trusted-ca-file:\n  client-cert-auth: yes\n  auto-tls: false",
@@ -74,13 +74,13 @@ test("security settings count in every form in which people write them", () => {
       "PeerTLSInfo: { AllowedCN: 'Doe, Jane', AllowedHostname: '', CertFile: '' }",
       { "peer-cert-allowed-cn": ["Doe, Jane"] },
     ],
-    // A name that the flag has, in the section of the flag.
+    // The flag's full name is also accepted as a key inside its section.
     ["peer-transport-security: { peer-client-cert-auth: true }", { "peer-client-cert-auth": true }],
   ];
   for (const [text, expected] of cases) assert.deepEqual(settingsOf(text), expected, text);
 });
 
-test("a key about who may connect or which cluster is joined is never passed over", () => {
+test("never ignores an unknown or misplaced key about access control or cluster membership", () => {
   const cases: [string, RegExp][] = [
     [
       "client-transport-security: { client-cert-auht: true }",
@@ -124,7 +124,7 @@ test("a key about who may connect or which cluster is joined is never passed ove
   }
 });
 
-test("other unknown keys, and those that say nothing, are passed over with a warning", () => {
+test("ignores other unknown keys, and unknown keys with empty values, with a warning", () => {
   const notices: Notice[] = [];
   const text = [
     "debug: false",
@@ -150,7 +150,7 @@ test("other unknown keys, and those that say nothing, are passed over with a war
   );
 });
 
-test("a wrong type is refused in Go's words, with the value", () => {
+test("rejects a value of the wrong type with Go's error message and the value", () => {
   const prefix = "error unmarshaling JSON: while decoding JSON: json: cannot unmarshal ";
   const cases: [string, string][] = [
     [
@@ -172,14 +172,14 @@ test("a wrong type is refused in Go's words, with the value", () => {
     assert.throws(() => settingsOf(text), { message: prefix + expected }, text);
 });
 
-test("a URL counts with its scheme in small letters", () => {
+test("converts the scheme of a URL to lower case", () => {
   assert.deepEqual(
     urlsOf(settingsOf("listen-client-urls: HTTP://127.0.0.1:1, http://127.0.0.1:2")["listen-client-urls"]),
     ["http://127.0.0.1:1", "http://127.0.0.1:2"],
   );
 });
 
-test("every flag has its place in the file", () => {
+test("every flag except --config-file has a key in the configuration file", () => {
   const named = new Set<string>();
   const collect = (keys: typeof fileKeys): void => {
     for (const key of keys.values()) {

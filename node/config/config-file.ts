@@ -1,6 +1,6 @@
-// Reads the configuration file into settings by flag name. etcd reads the file as YAML, turns that into JSON, and
-// decodes the JSON into a struct. So keys match in any letter case; of two keys that differ in case alone, the one that
-// is last in byte order counts.
+// Reads the configuration file into settings by flag name. etcd reads the file as YAML, converts it to JSON, and
+// decodes the JSON into a struct. So keys are case-insensitive, and if two keys differ only in case, the last in byte
+// order wins.
 
 import { closest } from "../lib/text/closest.ts";
 import { type FileKey, type FileKeys, fileKeys, findKey, placesInSections } from "./file-keys.ts";
@@ -8,7 +8,7 @@ import { fileValue, isNull } from "./file-value.ts";
 import type { FlagSpec } from "./flag-spec.ts";
 import { flagTable } from "./flags.ts";
 import { ConfigError, type FlagValue, type Notice, type Settings } from "./sources.ts";
-import { keyObjection } from "./unknown-name.ts";
+import { unknownKeyError } from "./unknown-name.ts";
 import { readYaml, YamlError, type YamlMapping, type YamlValue } from "./yaml/document.ts";
 
 /** Returns the settings of a configuration file. Throws ConfigError. */
@@ -34,7 +34,7 @@ class FileReader {
   readonly values = new Map<string, FlagValue>();
   readonly #notices: Notice[];
   /** The key in the file that set each flag. */
-  readonly #places = new Map<string, string>();
+  readonly #paths = new Map<string, string>();
 
   constructor(notices: Notice[]) {
     this.#notices = notices;
@@ -44,53 +44,53 @@ class FileReader {
     for (const [name, value] of inByteOrder(document)) {
       const key = findKey(fileKeys, name);
       if (key !== undefined) this.#readKey(key, value, name);
-      else this.#passOver(name, isBlank(value) ? undefined : keyObjection(name, value));
+      else this.#ignoreUnknown(name, isBlank(value) ? undefined : unknownKeyError(name, value));
     }
   }
 
-  #readKey(key: FileKey, value: YamlValue, place: string): void {
-    if (key.kind === "flag") this.#set(key.spec, value, place);
-    else if (key.kind === "section") this.#readSection(key.keys, value, place);
+  #readKey(key: FileKey, value: YamlValue, path: string): void {
+    if (key.kind === "flag") this.#set(key.spec, value, path);
+    else if (key.kind === "section") this.#readSection(key.keys, value, path);
     else if (isBlank(value)) return;
     else if (key.kind === "name") {
-      this.#set(key.spec, { kind: "list", items: [value], isAnchored: false }, place);
+      this.#set(key.spec, { kind: "list", items: [value], isAnchored: false }, path);
     } else {
-      throw new ConfigError(`"${place}" has no effect in a configuration file: ${key.instead}`);
+      throw new ConfigError(`"${path}" has no effect in a configuration file: ${key.instead}`);
     }
   }
 
-  #readSection(keys: FileKeys, section: YamlValue, place: string): void {
+  #readSection(keys: FileKeys, section: YamlValue, path: string): void {
     if (isNull(section)) return;
     if (section.kind !== "mapping")
-      throw new ConfigError(`invalid ${place}: expected a mapping of keys to values`);
+      throw new ConfigError(`invalid ${path}: expected a mapping of keys to values`);
     for (const [name, value] of inByteOrder(section)) {
       const key = findKey(keys, name) ?? flagKey(name);
-      if (key !== undefined) this.#readKey(key, value, `${place}.${name}`);
-      else this.#passOver(`${place}.${name}`, isNull(value) ? undefined : unknownIn(keys, name));
+      if (key !== undefined) this.#readKey(key, value, `${path}.${name}`);
+      else this.#ignoreUnknown(`${path}.${name}`, isNull(value) ? undefined : unknownIn(keys, name));
     }
   }
 
-  #passOver(place: string, objection: string | undefined): void {
-    if (objection !== undefined) {
-      throw new ConfigError(`unknown key "${place}" in the configuration file: ${objection}`);
+  #ignoreUnknown(path: string, reason: string | undefined): void {
+    if (reason !== undefined) {
+      throw new ConfigError(`unknown key "${path}" in the configuration file: ${reason}`);
     }
     this.#notices.push({
       level: "warn",
       message: "ignored an unknown key in the configuration file",
-      fields: { key: place },
+      fields: { key: path },
     });
   }
 
-  #set(spec: FlagSpec, given: YamlValue, place: string): void {
-    const value = fileValue(spec, given, place);
+  #set(spec: FlagSpec, given: YamlValue, path: string): void {
+    const value = fileValue(spec, given, path);
     if (value === undefined) return;
-    const before = this.#places.get(spec.name) ?? place;
+    const before = this.#paths.get(spec.name) ?? path;
     // The same key in another letter case replaces the value. Two different keys for one setting must agree.
-    const isOther = before.toLowerCase() !== place.toLowerCase();
+    const isOther = before.toLowerCase() !== path.toLowerCase();
     if (isOther && JSON.stringify(this.values.get(spec.name)) !== JSON.stringify(value)) {
-      throw new ConfigError(`"${before}" and "${place}" are the same setting but have different values`);
+      throw new ConfigError(`"${before}" and "${path}" are the same setting but have different values`);
     }
-    this.#places.set(spec.name, place);
+    this.#paths.set(spec.name, path);
     this.values.set(spec.name, value);
   }
 }
@@ -113,7 +113,7 @@ function unknownIn(keys: FileKeys, name: string): string {
     : `did you mean "${meant}"?`;
 }
 
-/** Says whether a value asks for nothing: it is null, false, zero or empty, or it only holds such values. */
+/** Returns true if a value is null, false, zero or empty, or contains only such values. */
 function isBlank(value: YamlValue): boolean {
   if (value.kind === "list") return value.items.every(isBlank);
   if (value.kind === "mapping") return [...value.entries.values()].every(isBlank);

@@ -29,8 +29,8 @@ function effectOf(file: string | Uint8Array): Effect | "refused" {
   return decision.kind === "run" ? shown(decision.config) : "refused";
 }
 
-test("of a file as people write it takes effect what the table says", () => {
-  const standard = effectOf("") as Effect;
+test("each sample configuration file produces the expected settings", () => {
+  const defaults = effectOf("") as Effect;
   for (const { name, file, effect } of configFileCases) {
     if (effect === "refused") {
       assert.equal(effectOf(file), effect, name);
@@ -38,6 +38,6 @@ test("of a file as people write it takes effect what the table says", () => {
     }
     const own = effect["name"] ?? "default";
     const ofName = { "data-dir": `${own}.etcd`, "initial-cluster": `${own}=http://localhost:2380` };
-    assert.deepEqual(effectOf(file), { ...standard, ...ofName, ...effect }, name);
+    assert.deepEqual(effectOf(file), { ...defaults, ...ofName, ...effect }, name);
   }
 });

@@ -1,4 +1,4 @@
-// The warnings that etcd 3.6 logs for settings which a later release drops, whatever their value. They work here as before.
+// The warnings that etcd 3.6 logs for deprecated settings, regardless of their value. The settings still work here.
 
 import type { Notice, Settings } from "./sources.ts";
 
@@ -12,7 +12,7 @@ const warnings: ReadonlyMap<string, string> = new Map([
     "experimental-warning-unary-request-duration",
     "--experimental-warning-unary-request-duration is deprecated, and will be decommissioned in v3.7. Use --warning-unary-request-duration instead.",
   ],
-  ...older("3.6", "3.7", [
+  ...experimental("3.6", "3.7", [
     ["compact-hash-check-enabled", "'--feature-gates=CompactHashCheck=true'"],
     ["compact-hash-check-time", "'--compact-hash-check-time'"],
     ["enable-distributed-tracing", "--enable-distributed-tracing"],
@@ -21,7 +21,7 @@ const warnings: ReadonlyMap<string, string> = new Map([
     ["distributed-tracing-instance-id", "--distributed-tracing-instance-id"],
     ["distributed-tracing-sampling-rate", "--distributed-tracing-sampling-rate"],
   ]),
-  ...older("v3.6", "v3.7", [
+  ...experimental("v3.6", "v3.7", [
     ["txn-mode-write-with-shared-buffer", "'--feature-gates=TxnModeWriteWithSharedBuffer=true'"],
     ["corrupt-check-time", "'--corrupt-check-time'"],
     ["compaction-batch-limit", "'--compaction-batch-limit'"],
@@ -35,8 +35,8 @@ const warnings: ReadonlyMap<string, string> = new Map([
   ]),
 ]);
 
-/** etcd's texts, to the letter, since people search their logs for them. */
-function older(
+/** Builds etcd's exact messages, since users search their logs for them. */
+function experimental(
   since: string,
   until: string,
   names: readonly (readonly [name: string, instead: string])[],

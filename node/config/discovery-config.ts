@@ -1,17 +1,17 @@
-// Builds the settings by which a member without data finds the others of its cluster, with etcd's checks and texts.
+// Builds the discovery settings of a member without data, with etcd's checks and error messages.
 
 import { reader } from "./flag-reader.ts";
 import { ConfigError, type Settings } from "./sources.ts";
 
-/** DNS SRV records name the members. */
+/** Discovery through DNS SRV records. */
 export interface SrvDiscovery {
   readonly kind: "srv";
   readonly domain: string;
-  /** Follows the names of the services; may be empty. */
+  /** The suffix of the SRV service names; may be empty. */
   readonly serviceName: string;
 }
 
-/** The members register in another cluster, and wait until there are as many as somebody wrote down there. */
+/** v3 discovery: the members register in another etcd cluster, and wait until the cluster size stored there is reached. */
 export interface ServiceDiscovery {
   readonly kind: "service";
   readonly token: string;
@@ -20,21 +20,21 @@ export interface ServiceDiscovery {
   readonly requestTimeoutMs: number;
   readonly keepaliveTimeMs: number;
   readonly keepaliveTimeoutMs: number;
-  /** For endpoints without a scheme. */
+  /** Applies only to endpoints without a scheme. */
   readonly usesTls: boolean;
   readonly checksCertificate: boolean;
   readonly certFile: string;
   readonly keyFile: string;
   readonly caFile: string;
-  /** Undefined means that the member does not sign in. */
+  /** Undefined if the member does not authenticate. */
   readonly login: { readonly name: string; readonly password: string } | undefined;
 }
 
 export type Discovery = SrvDiscovery | ServiceDiscovery;
 
 /**
- * Returns undefined when the configuration names the members itself. Throws ConfigError when it says in two ways who
- * they are.
+ * Returns undefined if the configuration lists the members itself. Throws ConfigError if more than one bootstrap method
+ * is set.
  */
 export function buildDiscovery(settings: Settings): Discovery | undefined {
   const get = reader(settings);

@@ -1,6 +1,6 @@
-// The flags by which a member that begins finds the others of its cluster.
+// The flags for DNS and v3 discovery, with which a new member finds the other members.
 
-import { type FlagSpec, flag, refused } from "./flag-spec.ts";
+import { type FlagSpec, flag, unsupported } from "./flag-spec.ts";
 
 export const discoveryFlags: readonly FlagSpec[] = [
   flag(
@@ -83,7 +83,7 @@ export const discoveryFlags: readonly FlagSpec[] = [
     "User name for authenticating to the discovery service, or USER:PASSWORD if --discovery-password is empty.",
   ),
   flag("discovery-password", "string", "", "Password for --discovery-user."),
-  refused(
+  unsupported(
     "discovery",
     "string",
     "",

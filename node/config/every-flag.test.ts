@@ -1,5 +1,5 @@
-// Every flag that is marked as implemented changes the configuration, whichever way it is given. That a running member
-// reads the whole configuration is the matter of node/member/every-setting.test.ts.
+// Every implemented flag changes the configuration, as a flag, a variable or a file key.
+// node/member/every-setting.test.ts checks that a running member reads the whole configuration.
 
 import assert from "node:assert/strict";
 import { test } from "node:test";
@@ -10,10 +10,10 @@ import { environmentName, flagTable } from "./flags.ts";
 
 type Given = Readonly<Record<string, string>>;
 
-/** The discovery service has to be named before anything is said about it. */
+/** The other discovery flags take effect only together with these two. */
 const service = { "discovery-token": "t", "discovery-endpoints": "a:1" };
 
-/** A value other than the default where the flag's kind does not give one, and what else has to be set with it. */
+/** Non-default values for flags that need a specific value, with the other flags that they require. */
 const samples: Readonly<Record<string, string | readonly [value: string, others: Given]>> = {
   "election-timeout": "2000",
   "initial-cluster": "default=http://localhost:2380,b=http://b:2380",
@@ -49,10 +49,10 @@ const samples: Readonly<Record<string, string | readonly [value: string, others:
   metrics: "extensive",
 };
 
-/** These say only that the log is etcd's, and where everything else is read. */
+/** These flags have no configuration field: --logger has one valid value, and --config-file only selects the source. */
 const withoutField = ["logger", "config-file"];
 
-function sampleOf({ name, kind, default: standard }: FlagSpec): readonly [string, Given] {
+function sampleOf({ name, kind, default: fallback }: FlagSpec): readonly [string, Given] {
   const sample = samples[name];
   if (sample !== undefined) return typeof sample === "string" ? [sample, {}] : sample;
   let others: Given = {};
@@ -60,7 +60,7 @@ function sampleOf({ name, kind, default: standard }: FlagSpec): readonly [string
   if (name.startsWith("distributed-tracing-")) others = { "enable-distributed-tracing": "true" };
   switch (kind) {
     case "boolean":
-      return [standard === "true" ? "false" : "true", others];
+      return [fallback === "true" ? "false" : "true", others];
     case "uint":
     case "uint32":
     case "int":
@@ -93,7 +93,7 @@ function configOf(given: Given, way: "flags" | "variables" | "file"): string {
   return JSON.stringify(decision.config);
 }
 
-/** Every section once, as JSON, which is YAML, too. */
+/** Builds a configuration file as JSON, which is also valid YAML. */
 function fileOf(given: Given): string {
   const file: Record<string, unknown> = {};
   for (const [name, value] of Object.entries(given)) {
@@ -108,12 +108,12 @@ const implemented = [...flagTable.values()].filter(
     support === "implemented" && aliasOf === undefined && !withoutField.includes(name),
 );
 
-test("every flag that works changes the configuration, as flag, as variable and in the file", () => {
+test("every implemented flag changes the configuration, as a flag, an environment variable and a file key", () => {
   assert.ok(implemented.length > 70);
   for (const spec of implemented) {
     const [value, others] = sampleOf(spec);
     const given = { ...others, [spec.name]: value };
-    // Whoever says where to listen has to say where clients go.
+    // --listen-client-urls requires --advertise-client-urls.
     if (spec.name === "listen-client-urls") Object.assign(given, { "advertise-client-urls": "http://a:1" });
     const changed = configOf(given, "flags");
     const { [spec.name]: _, ...without } = given;
@@ -124,7 +124,7 @@ test("every flag that works changes the configuration, as flag, as variable and 
   }
 });
 
-/** What cannot be taken away without its other half. */
+/** Baseline values for flags that must be set in pairs. */
 const pairs: Given = {
   ...service,
   "discovery-cert": "a.crt",
@@ -137,12 +137,12 @@ const pairs: Given = {
   ),
 };
 
-test("an older name does what the flag does that it became", () => {
-  const older = [...flagTable.values()].filter(
+test("a deprecated alias has the same effect as the current flag", () => {
+  const aliases = [...flagTable.values()].filter(
     ({ support, aliasOf }) => support === "implemented" && aliasOf !== undefined,
   );
-  assert.ok(older.length > 5);
-  for (const spec of older) {
+  assert.ok(aliases.length > 5);
+  for (const spec of aliases) {
     const current = spec.aliasOf as string;
     const [value, others] = sampleOf({ ...spec, name: current });
     for (const way of ["flags", "variables", "file"] as const) {

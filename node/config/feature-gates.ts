@@ -6,7 +6,7 @@ import type { Parsed } from "./values.ts";
  * How this member treats a gate or a flag:
  * - `implemented`: it works as in etcd.
  * - `inert`: any value is accepted, because the setting has nothing to act on here.
- * - `refused`: the member does not start with another value than the default, and the error names the setting.
+ * - `refused`: any value but the default fails startup with an error that names the setting.
  */
 export type Support = "implemented" | "inert" | "refused";
 
@@ -85,8 +85,8 @@ export const featureGates = {
 /** Every member accepts these gates, but its metrics list them only at cluster version 3.7. */
 export const gatesOf37: readonly string[] = ["FastLeaseKeepAlive", "PriorityRequest"];
 
-function gate(stage: GateSpec["stage"], standard: boolean, support: Support, about: string): GateSpec {
-  return { stage, default: standard, support, about };
+function gate(stage: GateSpec["stage"], fallback: boolean, support: Support, about: string): GateSpec {
+  return { stage, default: fallback, support, about };
 }
 
 export type FeatureGate = keyof typeof featureGates;
@@ -117,9 +117,9 @@ export function parseGates(text: string): Parsed<ReadonlyMap<FeatureGate, boolea
 /** Returns the value of every gate: its own, else that of AllAlpha or AllBeta for its stage, else the default. */
 export function resolveGates(named: ReadonlyMap<FeatureGate, boolean>): FeatureGates {
   const resolved = {} as Record<FeatureGate, boolean>;
-  for (const [name, { stage, default: standard }] of gateEntries) {
+  for (const [name, { stage, default: fallback }] of gateEntries) {
     const whole = named.get(stage === "ALPHA" ? "AllAlpha" : "AllBeta");
-    resolved[name] = named.get(name) ?? (whole === true ? true : standard);
+    resolved[name] = named.get(name) ?? (whole === true ? true : fallback);
   }
   return resolved;
 }

@@ -1,14 +1,14 @@
 // All keys of etcd's configuration file, and the flag that each key sets. Most keys have the name of their flag. Others
-// are in sections, under the names that the fields have in etcd's own structs. Some keys restrict who may connect, or
-// decide which cluster the member joins. These are never ignored: the member either reads them or refuses to start.
-// Otherwise it would let anybody in, or start a cluster of its own.
+// are in sections, under the field names of etcd's Go structs. Some keys restrict who may connect, or decide which
+// cluster the member joins. These are never ignored: the member either reads them or fails to start. Otherwise it could
+// accept unauthorized clients, or bootstrap a separate cluster.
 
 import type { FlagSpec } from "./flag-spec.ts";
 import { flagTable } from "./flags.ts";
 
 export type FileKey =
   | { readonly kind: "flag"; readonly spec: FlagSpec }
-  /** A key that holds a single name for a flag with a list of names; an empty text means no name. */
+  /** A key that holds a single name for a flag that takes a list of names; an empty string means no name. */
   | { readonly kind: "name"; readonly spec: FlagSpec }
   /** A key that must be empty; `instead` tells the user what to write. */
   | { readonly kind: "refused"; readonly instead: string }
@@ -26,7 +26,7 @@ function flags(names: Named, kind: "flag" | "name" = "flag"): [string, FileKey][
   });
 }
 
-function refused(instead: string, names: readonly string[]): [string, FileKey][] {
+function invalid(instead: string, names: readonly string[]): [string, FileKey][] {
   return names.map((name) => [name, { kind: "refused", instead }]);
 }
 
@@ -64,8 +64,8 @@ const peerSecurity: Named = [
 ];
 
 /**
- * The section in the name of etcd's own struct. Its fields that the ordinary section sets as well are refused, because
- * that section overwrites them. The other fields have no other key.
+ * The section ClientTLSInfo or PeerTLSInfo, named after etcd's Go struct. Fields that the ordinary section also sets
+ * are rejected, because that section overwrites them. The remaining fields have no other key.
  */
 function struct(side: "client" | "peer", sectionName: string): FileKey {
   return section([
@@ -77,7 +77,7 @@ function struct(side: "client" | "peer", sectionName: string): FileKey {
       ],
       "name",
     ),
-    ...refused(`set it in the section ${sectionName}`, [
+    ...invalid(`set it in the section ${sectionName}`, [
       "CertFile",
       "KeyFile",
       "ClientCertFile",
@@ -88,12 +88,12 @@ function struct(side: "client" | "peer", sectionName: string): FileKey {
       "AllowedHostnames",
       "SkipClientSANVerify",
     ]),
-    ...refused("use cipher-suites, tls-min-version or tls-max-version instead", [
+    ...invalid("use cipher-suites, tls-min-version or tls-max-version instead", [
       "CipherSuites",
       "MinVersion",
       "MaxVersion",
     ]),
-    ...refused("it is not implemented", ["InsecureSkipVerify", "ServerName", "EmptyCN", "LocalAddr"]),
+    ...invalid("it is not implemented", ["InsecureSkipVerify", "ServerName", "EmptyCN", "LocalAddr"]),
   ]);
 }
 
@@ -109,7 +109,7 @@ const discovery = section([
         ["keepalive-time", "discovery-keepalive-time"],
         ["keepalive-timeout", "discovery-keepalive-timeout"],
       ]),
-      ...refused("remove it, because discovery messages are always small", [
+      ...invalid("remove it, because discovery messages are always small", [
         "max-request-bytes",
         "max-recv-bytes",
       ]),
@@ -123,7 +123,7 @@ const discovery = section([
             ["insecure-transport", "discovery-insecure-transport"],
             ["insecure-skip-tls-verify", "discovery-insecure-skip-tls-verify"],
           ]),
-          ...refused("use a host name from the discovery service's certificate in the endpoints instead", [
+          ...invalid("use a host name from the discovery service's certificate in the endpoints instead", [
             "server-name",
           ]),
         ]),
@@ -141,7 +141,7 @@ const discovery = section([
   ],
 ]);
 
-/** The keys, with their section, of the flags that the file has only in a section. */
+/** The `section.key` path of each flag that appears in the file only inside a section. */
 export const placesInSections: ReadonlyMap<string, string> = new Map([
   ...clientSecurity.map(([key, name]) => [name, `${clientSection}.${key}`] as const),
   ...peerSecurity.map(([key, name]) => [name, `${peerSection}.${key}`] as const),
@@ -167,24 +167,24 @@ export const fileKeys: FileKeys = new Map<string, FileKey>([
     ),
   ],
   ["discovery-config", discovery],
-  ...refused(`set auto-tls in the section ${clientSection} instead`, ["ClientAutoTLS"]),
-  ...refused(`set auto-tls in the section ${peerSection} instead`, ["PeerAutoTLS"]),
-  ...refused("write the key with dashes: host-whitelist", ["HostWhitelist"]),
-  ...refused("write the key with dashes: listen-client-urls", ["ListenClientUrls"]),
-  ...refused("write the key with dashes: listen-client-http-urls", ["ListenClientHttpUrls"]),
-  ...refused("write the key with dashes: listen-peer-urls", ["ListenPeerUrls"]),
-  ...refused("write the key with dashes: listen-metrics-urls", ["ListenMetricsUrls"]),
-  ...refused("write the key with dashes: initial-advertise-peer-urls", ["AdvertisePeerUrls"]),
-  ...refused("write the key with dashes: advertise-client-urls", ["AdvertiseClientUrls"]),
-  ...refused("use feature-gates instead", ["ServerFeatureGate"]),
-  ...refused("only a program that embeds etcd can set it", [
+  ...invalid(`set auto-tls in the section ${clientSection} instead`, ["ClientAutoTLS"]),
+  ...invalid(`set auto-tls in the section ${peerSection} instead`, ["PeerAutoTLS"]),
+  ...invalid("write the key with dashes: host-whitelist", ["HostWhitelist"]),
+  ...invalid("write the key with dashes: listen-client-urls", ["ListenClientUrls"]),
+  ...invalid("write the key with dashes: listen-client-http-urls", ["ListenClientHttpUrls"]),
+  ...invalid("write the key with dashes: listen-peer-urls", ["ListenPeerUrls"]),
+  ...invalid("write the key with dashes: listen-metrics-urls", ["ListenMetricsUrls"]),
+  ...invalid("write the key with dashes: initial-advertise-peer-urls", ["AdvertisePeerUrls"]),
+  ...invalid("write the key with dashes: advertise-client-urls", ["AdvertiseClientUrls"]),
+  ...invalid("use feature-gates instead", ["ServerFeatureGate"]),
+  ...invalid("only a program that embeds etcd can set it", [
     "grpc-additional-server-options",
     "ZapLoggerBuilder",
     "FlagsExplicitlySet",
   ]),
 ]);
 
-/** Finds a key as Go decodes JSON into a struct: by the exact name, else by one that differs in letter case alone. */
+/** Finds a key as Go's JSON decoder does: by its exact name, or else case-insensitively. */
 export function findKey(keys: FileKeys, name: string): FileKey | undefined {
   const exact = keys.get(name);
   if (exact !== undefined) return exact;
@@ -193,7 +193,7 @@ export function findKey(keys: FileKeys, name: string): FileKey | undefined {
   return undefined;
 }
 
-/** Returns a name in lower case. As in Go, two letters outside ASCII count as the `s` and `k` they look like. */
+/** Returns a name in lower case. As in Go, the long s and the Kelvin sign fold to `s` and `k`. */
 function fold(name: string): string {
   return name.replaceAll("\u017f", "s").replaceAll("\u212a", "k").toLowerCase();
 }

@@ -1,5 +1,5 @@
 // Converts a value of the configuration file to the type that its key has in etcd's struct. Some values are accepted
-// although etcd refuses their type, because they can mean only one thing: a number in quotes, a name of digits, a
+// although etcd rejects their type, because they are unambiguous: a quoted number, a name that consists of digits, a
 // duration such as "5s".
 
 import type { FlagSpec } from "./flag-spec.ts";
@@ -18,14 +18,14 @@ type GoType =
   | "int64"
   | "time.Duration";
 
-/** These lists are one text with commas in the file. */
+/** These lists are written as one comma-separated string in the file. */
 const listsInText = new Set(["cors", "host-whitelist"]);
 
 /**
- * Returns the value for a flag, or undefined when the value is empty and the default stays. A certificate validity of
- * zero years counts as empty. `place` is the key with its section, for error texts.
+ * Returns the value for a flag, or undefined if the value is empty and the default applies. A certificate validity of
+ * zero years counts as empty. `path` is the key with its section, for error messages.
  */
-export function fileValue(spec: FlagSpec, value: YamlValue, place: string): FlagValue | undefined {
+export function fileValue(spec: FlagSpec, value: YamlValue, path: string): FlagValue | undefined {
   if (isNull(value)) return undefined;
   const type = goTypeOf(spec);
   const exact = exactValue(type, value);
@@ -35,8 +35,8 @@ export function fileValue(spec: FlagSpec, value: YamlValue, place: string): Flag
   if (text === "" && isUnsetWhenBlank(spec)) return undefined;
   const parsed = text === undefined ? undefined : parseValue(spec, text);
   if (parsed?.ok === true) return parsed.value;
-  if (parsed === undefined || exact === undefined) throw new ConfigError(typeError(type, value, place));
-  throw new ConfigError(`invalid value "${text}" for ${place}: ${parsed.error}`);
+  if (parsed === undefined || exact === undefined) throw new ConfigError(typeError(type, value, path));
+  throw new ConfigError(`invalid value "${text}" for ${path}: ${parsed.error}`);
 }
 
 export function isNull(value: YamlValue): boolean {
@@ -63,7 +63,7 @@ function goTypeOf({ name, kind }: FlagSpec): GoType {
   }
 }
 
-/** Says whether an empty text means "not set" for this flag, as in etcd; for other flags it is a value. */
+/** Returns true if an empty string means "not set" for this flag, as in etcd. For other flags it is a value. */
 function isUnsetWhenBlank({ name, kind }: FlagSpec): boolean {
   return kind === "urls" || kind === "gates" || name === "initial-cluster-state" || listsInText.has(name);
 }
@@ -99,7 +99,7 @@ function integerWithin(value: unknown, range: IntegerRange): number | undefined 
   return typeof integer === "bigint" ? numberWithin(integer, range) : undefined;
 }
 
-/** Returns the texts of a scalar or a list as in the file, or undefined when there is a list or mapping among them. */
+/** Returns the source strings of a scalar or a flat list, or undefined for a mapping or a nested list. */
 function textsOf(value: YamlValue): readonly string[] | undefined {
   if (value.kind === "scalar") return [value.text];
   if (value.kind === "mapping") return undefined;
@@ -111,12 +111,12 @@ function textsOf(value: YamlValue): readonly string[] | undefined {
   return texts;
 }
 
-/** Returns the error for a value of the wrong type, in the words of Go's `encoding/json`. */
-function typeError(type: GoType, value: YamlValue, place: string): string {
+/** Returns the error message of Go's `encoding/json` for a value of the wrong type. */
+function typeError(type: GoType, value: YamlValue, path: string): string {
   const shown = value.kind === "scalar" ? ` (it is ${JSON.stringify(value.text)})` : "";
   return (
     "error unmarshaling JSON: while decoding JSON: " +
-    `json: cannot unmarshal ${jsonKind(value)} into Go struct field configYAML.${place} of type ${type}${shown}`
+    `json: cannot unmarshal ${jsonKind(value)} into Go struct field configYAML.${path} of type ${type}${shown}`
   );
 }
 

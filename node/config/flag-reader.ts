@@ -3,7 +3,7 @@
 import { flagTable } from "./flags.ts";
 import { type FlagValue, parseValue, type Settings } from "./sources.ts";
 
-/** Returns a function that reads a flag: its own value, else the value of its older name, else its default. */
+/** Returns a function that reads a flag: its own value, else the value of its deprecated alias, else its default. */
 export function reader(settings: Settings): <T>(name: string) => T {
   return <T>(name: string): T => {
     const spec = flagTable.get(name);
@@ -16,7 +16,7 @@ export function reader(settings: Settings): <T>(name: string) => T {
 
 export function defaultOf(name: string): FlagValue {
   const spec = flagTable.get(name);
-  // A list of names that was not given is empty. One that was given as an empty text holds the empty name, as in etcd.
+  // A list of names that was not set is empty. If it was set to an empty string, it holds the empty name, as in etcd.
   if (spec?.kind === "names" && spec.default === "") return [];
   const parsed = spec === undefined ? undefined : parseValue(spec, spec.default);
   if (parsed?.ok !== true) throw new Error(`the default of --${name} does not parse`);

@@ -1,10 +1,10 @@
-// Defines a row of the table of flags, and the functions that write the rows.
+// Defines a row of the flag table, and the functions that create rows.
 
 import type { FeatureGate, Support } from "./feature-gates.ts";
 
 export type FlagKind =
   | "string"
-  /** Accepts any text, and also no text at all. */
+  /** Accepts any value, or none. */
   | "ignored"
   | "boolean"
   | "uint"
@@ -26,24 +26,24 @@ export interface FlagSpec {
   /** One line for --help; for a flag that is not implemented, the reason. */
   readonly about: string;
   readonly choices?: readonly string[];
-  /** The current flag that this older name stands for. */
+  /** The current flag of which this is a deprecated alias. */
   readonly aliasOf?: string;
-  /** The feature gate that this older name stands for. */
+  /** The feature gate of which this is a deprecated alias. */
   readonly gate?: FeatureGate;
 }
 
-export function flag(name: string, kind: FlagKind, standard: string, about: string): FlagSpec {
-  return { name, kind, default: standard, support: "implemented", about };
+export function flag(name: string, kind: FlagKind, fallback: string, about: string): FlagSpec {
+  return { name, kind, default: fallback, support: "implemented", about };
 }
 
-export function choice(name: string, standard: string, choices: readonly string[], about: string): FlagSpec {
-  return { name, kind: "choice", default: standard, support: "implemented", about, choices };
+export function choice(name: string, fallback: string, choices: readonly string[], about: string): FlagSpec {
+  return { name, kind: "choice", default: fallback, support: "implemented", about, choices };
 }
 
-export function refused(name: string, kind: FlagKind, standard: string, reason: string): FlagSpec {
-  return { name, kind, default: standard, support: "refused", about: reason };
+export function unsupported(name: string, kind: FlagKind, fallback: string, reason: string): FlagSpec {
+  return { name, kind, default: fallback, support: "refused", about: reason };
 }
 
-export function inert(name: string, kind: FlagKind, standard: string, reason: string): FlagSpec {
-  return { name, kind, default: standard, support: "inert", about: reason };
+export function inert(name: string, kind: FlagKind, fallback: string, reason: string): FlagSpec {
+  return { name, kind, default: fallback, support: "inert", about: reason };
 }

@@ -3,19 +3,19 @@
 
 import { discoveryFlags } from "./discovery-flags.ts";
 import { type FeatureGate, featureGates } from "./feature-gates.ts";
-import { choice, type FlagSpec, flag, inert, refused } from "./flag-spec.ts";
+import { choice, type FlagSpec, flag, inert, unsupported } from "./flag-spec.ts";
 import { observabilityFlags } from "./observability-flags.ts";
 import { secondaryPeerFlags, securityFlags } from "./security-flags.ts";
 
-/** Returns an older name of a flag, which has the kind, default and support of the current one. */
-function older(name: string, current: FlagSpec): FlagSpec {
+/** Returns a deprecated alias, which has the kind, default and support of the current flag. */
+function alias(name: string, current: FlagSpec): FlagSpec {
   return { ...current, name, aliasOf: current.name, about: `Deprecated alias of --${current.name}.` };
 }
 
-function olderGate(name: string, gate: FeatureGate): FlagSpec {
-  const { default: standard, support } = featureGates[gate];
+function gateAlias(name: string, gate: FeatureGate): FlagSpec {
+  const { default: fallback, support } = featureGates[gate];
   const about = `Deprecated form of --feature-gates=${gate}=true|false.`;
-  return { name, kind: "boolean", default: String(standard), support, about, gate };
+  return { name, kind: "boolean", default: String(fallback), support, about, gate };
 }
 
 const otherFormat = "etcdlike's store and WAL have no equivalent setting";
@@ -148,7 +148,7 @@ const memberFlags: readonly FlagSpec[] = [
     "false",
     "Start a new single-member cluster from this member's data. Use it to recover a cluster that has lost quorum.",
   ),
-  refused("memory-mlock", "boolean", "false", "the member cannot lock its memory with mlock"),
+  unsupported("memory-mlock", "boolean", "false", "the member cannot lock its memory with mlock"),
   flag(
     "bootstrap-defrag-threshold-megabytes",
     "uint",
@@ -419,16 +419,16 @@ const experimental = [
   "distributed-tracing-sampling-rate",
 ];
 
-const olderFlags: readonly FlagSpec[] = [
+const aliasFlags: readonly FlagSpec[] = [
   ...currentFlags
     .filter((spec) => experimental.includes(spec.name))
-    .map((spec) => older(`experimental-${spec.name}`, spec)),
-  olderGate("experimental-initial-corrupt-check", "InitialCorruptCheck"),
-  olderGate("experimental-compact-hash-check-enabled", "CompactHashCheck"),
-  olderGate("experimental-txn-mode-write-with-shared-buffer", "TxnModeWriteWithSharedBuffer"),
-  olderGate("experimental-enable-lease-checkpoint", "LeaseCheckpoint"),
-  olderGate("experimental-enable-lease-checkpoint-persist", "LeaseCheckpointPersist"),
-  olderGate("experimental-stop-grpc-service-on-defrag", "StopGRPCServiceOnDefrag"),
+    .map((spec) => alias(`experimental-${spec.name}`, spec)),
+  gateAlias("experimental-initial-corrupt-check", "InitialCorruptCheck"),
+  gateAlias("experimental-compact-hash-check-enabled", "CompactHashCheck"),
+  gateAlias("experimental-txn-mode-write-with-shared-buffer", "TxnModeWriteWithSharedBuffer"),
+  gateAlias("experimental-enable-lease-checkpoint", "LeaseCheckpoint"),
+  gateAlias("experimental-enable-lease-checkpoint-persist", "LeaseCheckpointPersist"),
+  gateAlias("experimental-stop-grpc-service-on-defrag", "StopGRPCServiceOnDefrag"),
 ];
 
 const configFile: FlagSpec = flag(
@@ -439,7 +439,7 @@ const configFile: FlagSpec = flag(
 );
 
 export const flagTable: ReadonlyMap<string, FlagSpec> = new Map(
-  [configFile, ...currentFlags, ...inertFlags, ...olderFlags].map((spec) => [spec.name, spec]),
+  [configFile, ...currentFlags, ...inertFlags, ...aliasFlags].map((spec) => [spec.name, spec]),
 );
 
 export function environmentName(flagName: string): string {
@@ -456,5 +456,5 @@ export const flagGroups: readonly (readonly [title: string, specs: readonly Flag
   ["Logging, metrics and tracing", observabilityFlags],
   ["Specific to etcdlike", ownFlags],
   ["Ignored flags", inertFlags],
-  ["Deprecated aliases", olderFlags],
+  ["Deprecated aliases", aliasFlags],
 ];

@@ -11,16 +11,16 @@ function rotationOf(json?: string): LogRotation | undefined {
   return buildLogConfig(settings).rotation;
 }
 
-test("rotation begins at 100 MiB and keeps every file, unless the settings say otherwise", () => {
-  const standard = {
+test("log rotation defaults to 100 MiB files and keeps all of them", () => {
+  const defaults = {
     fileBytesMax: 100 * 1024 * 1024,
     keepDays: 0,
     keepFiles: 0,
     usesLocalTime: false,
     compresses: false,
   };
-  assert.deepEqual(rotationOf(), standard);
-  assert.deepEqual(rotationOf("{}"), standard);
+  assert.deepEqual(rotationOf(), defaults);
+  assert.deepEqual(rotationOf("{}"), defaults);
   assert.deepEqual(
     rotationOf('{"MaxSize": 1, "maxage": 7, "maxbackups": 3, "localtime": true, "compress": true}'),
     {
@@ -33,7 +33,7 @@ test("rotation begins at 100 MiB and keeps every file, unless the settings say o
   );
 });
 
-test("settings of the rotation that are wrong are refused with the value", () => {
+test("rejects invalid log rotation settings and names the value", () => {
   const cases: readonly [string, RegExp][] = [
     ["", /^improperly formatted log rotation config: /],
     ["{", /^improperly formatted log rotation config: /],
@@ -45,7 +45,7 @@ test("settings of the rotation that are wrong are refused with the value", () =>
   for (const [json, message] of cases) assert.throws(() => rotationOf(json), { message });
 });
 
-test("the log level may be written in capitals, as in etcd", () => {
+test("the log level is case-insensitive, as in etcd", () => {
   const levelOf = (level: string) => buildLogConfig(new Map([["log-level", level]])).level;
   assert.deepEqual(["INFO", "Warn", "debug"].map(levelOf), ["info", "warn", "debug"]);
   assert.throws(() => levelOf("LOUD"), { message: "unknown log level: LOUD" });

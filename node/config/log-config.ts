@@ -1,5 +1,5 @@
-// Builds the settings of the log, with etcd's checks and texts. They come before all others, because later errors are
-// written to this log.
+// Builds the logging settings, with etcd's checks and error messages. They are built first, because errors in the other
+// settings are logged with them.
 
 import { reader } from "./flag-reader.ts";
 import { ConfigError, type Settings } from "./sources.ts";
@@ -8,7 +8,7 @@ const logLevels = ["debug", "info", "warn", "error", "dpanic", "panic", "fatal"]
 export type LogLevel = (typeof logLevels)[number];
 
 export interface LogRotation {
-  /** The size at which a file is put aside. */
+  /** The size at which the file is rotated. */
   readonly fileBytesMax: number;
   /** Zero means that old files are kept whatever their age. */
   readonly keepDays: number;
@@ -23,7 +23,7 @@ export interface LogConfig {
   readonly format: "json" | "console";
   /** Each is "stderr", "stdout", "systemd/journal" or a path; "default" is already replaced. */
   readonly outputs: readonly string[];
-  /** For the output that is a path; undefined means that it grows. */
+  /** Applies to the output that is a file path; undefined disables rotation. */
   readonly rotation: LogRotation | undefined;
 }
 
@@ -91,7 +91,7 @@ function buildRotation(outputs: readonly string[], text: string): LogRotation {
   };
 }
 
-/** The keys count in any case, as in Go. */
+/** Keys are case-insensitive, as in Go. */
 function parseObject(text: string): ReadonlyMap<string, unknown> {
   let parsed: unknown;
   try {

@@ -26,7 +26,7 @@ export interface InitialMember {
 export interface MemberConfig {
   readonly name: string;
   readonly dataDir: string;
-  /** The folder of the write-ahead log; undefined when it is inside the data directory. */
+  /** The WAL directory; undefined when it is inside the data directory. */
   readonly walDir: string | undefined;
   readonly walSegmentBytes: number;
   /** False means that nothing is synced: a power cut loses acknowledged writes and may destroy the data directory. */
@@ -73,7 +73,7 @@ export interface MemberConfig {
   readonly quotaBackendBytes: number | undefined;
   readonly backendBatchIntervalMs: number;
   readonly compactionBatchLimit: number;
-  /** Undefined where it is not set. */
+  /** Undefined if the flag is not set. */
   readonly compactionSleepIntervalMs: number | undefined;
   /** Undefined means that automatic compaction is off. */
   readonly autoCompaction: AutoCompaction | undefined;
@@ -92,11 +92,11 @@ export interface MemberConfig {
 
   readonly watchProgressNotifyIntervalMs: number;
   readonly warningApplyDurationMs: number;
-  /** The time between two comparisons of the members' data; zero turns them off. */
+  /** The interval of the periodic corruption check; zero disables it. */
   readonly corruptCheckTimeMs: number;
-  /** A defragmentation at the start runs only if it frees this much; undefined turns it off. */
+  /** The store is defragmented at startup only if that frees this much; undefined disables it. */
   readonly bootstrapDefragmentBytes: number | undefined;
-  /** The time between two comparisons of the hashes that compactions computed. */
+  /** The interval of the compaction hash check. */
   readonly compactHashCheckTimeMs: number;
   readonly warningUnaryRequestDurationMs: number;
   readonly featureGates: FeatureGates;
@@ -113,7 +113,7 @@ export interface MemberConfig {
   readonly metrics: "basic" | "extensive";
   /** The destination of traces; undefined turns them off. */
   readonly tracing: TracingConfig | undefined;
-  /** Whether clients may take profiles. */
+  /** Whether /debug/pprof is served. */
   readonly hasProfiles: boolean;
   readonly log: LogConfig;
   /** Undefined means the default path, if that file exists. */
@@ -123,11 +123,11 @@ export interface MemberConfig {
 const electionTimeoutMsMax = 50_000;
 const quotaBytesDefault = 2 * 1024 * 1024 * 1024;
 const progressIntervalMsMin = 100;
-/** etcd's members send something on a stream every third part of this time. */
+/** etcd members send a heartbeat on each peer stream at a third of this interval. */
 const raftTimeoutMsMin = 5_000;
 const hourMs = 3_600_000;
 
-/** Members accept messages of up to 512 MiB from each other, as etcd's do. An entry above that would never arrive. */
+/** Members accept peer messages of up to 512 MiB, as in etcd. A larger entry could never be replicated. */
 const requestBytesMax = 511 * 1024 * 1024;
 
 function checkRequestBytes(bytes: number, notices: Notice[]): number {
@@ -154,7 +154,7 @@ export function buildConfig(settings: Settings, { notices, isFile }: ConfigSourc
 
   const urls = (name: string): readonly EndpointUrl[] => {
     const given = get<readonly EndpointUrl[]>(name);
-    // An empty text leaves the default, as in etcd.
+    // An empty string selects the default, as in etcd.
     return given.length > 0 ? given : (defaultOf(name) as readonly EndpointUrl[]);
   };
   const listenClientUrls = urls("listen-client-urls");
@@ -185,7 +185,7 @@ export function buildConfig(settings: Settings, { notices, isFile }: ConfigSourc
     const set = formatDuration(compactHashCheckTimeMs);
     throw new ConfigError(`--compact-hash-check-time must be >0 (set to ${set})`);
   }
-  // In a configuration file the default for the advertised URLs stays, as in etcd.
+  // As in etcd, a configuration file may keep the default of the advertised URLs.
   if (!isFile && settings.has("listen-client-urls") && !settings.has("advertise-client-urls")) {
     throw new ConfigError("--advertise-client-urls is required when --listen-client-urls is set explicitly");
   }
@@ -210,10 +210,10 @@ export function buildConfig(settings: Settings, { notices, isFile }: ConfigSourc
   const walDir = get<string>("wal-dir");
   const terminationLog = get<string>("termination-log");
   const quota = get<number>("quota-backend-bytes");
-  /** Returns the flag's value, or `standard` when it is zero or negative; etcd also treats such a value as not set. */
-  const positive = (flag: string, standard: number): number => {
+  /** Returns the flag's value, or `fallback` if it is zero or negative; etcd also treats such a value as not set. */
+  const positive = (flag: string, fallback: number): number => {
     const value = get<number>(flag);
-    return value > 0 ? value : standard;
+    return value > 0 ? value : fallback;
   };
   const raftTimeoutMs = (flag: string): number => {
     const timeoutMs = get<number>(flag);
@@ -298,7 +298,7 @@ export function buildConfig(settings: Settings, { notices, isFile }: ConfigSourc
   };
 }
 
-/** Returns what is wrong with this member's part of the initial cluster, or undefined when it is right. */
+/** Checks this member's entries in --initial-cluster. Returns an error message, or undefined if they are valid. */
 export async function ownMemberProblem(
   {
     name,
@@ -400,7 +400,7 @@ function buildInitialCluster(
 ): readonly InitialMember[] {
   const get = reader(settings);
   const text = get<string>("initial-cluster");
-  // The discovery service is told of this member alone. DNS names all, this one too.
+  // With the discovery service, the list holds only this member. DNS supplies all members, including this one.
   const isFoundInDns = get<string>("discovery-srv") !== "" || get<string>("discovery-srv-name") !== "";
   if (isFoundInDns && !settings.has("initial-cluster")) return [];
   // When a name but no initial cluster was given, the cluster has this member alone, at its advertised URLs.

@@ -62,5 +62,3 @@ export const observabilityFlags: readonly FlagSpec[] = [
     "Number of requests per million that start a new trace. A request that is already part of a trace follows that trace's sampling decision.",
   ),
 ];
-
-/** Flags that etcd does not have. */

@@ -20,7 +20,7 @@ const options: SameUrlsOptions = {
 
 const same = new SameUrls(silentLogger, { ...options, deadlineMs: 60_000 });
 
-test("URLs are the same in any order, as texts or as addresses", async () => {
+test("URL lists are equal in any order if they match literally or after DNS resolution", async () => {
   const cases: [string[], string[]][] = [
     [["http://a:1"], ["http://a:1"]],
     [["http://nobody:1"], ["http://nobody:1"]],
@@ -38,7 +38,7 @@ test("URLs are the same in any order, as texts or as addresses", async () => {
   for (const [some, others] of cases) assert.equal(await same.difference(some, others), undefined);
 });
 
-test("URLs of another scheme, host, port or number are others, and localhost is only itself", async () => {
+test("URL lists differ in scheme, host, port or length, and localhost is not resolved", async () => {
   const cases: [string[], string[], RegExp][] = [
     [
       ["http://a:1"],
@@ -56,34 +56,34 @@ test("URLs of another scheme, host, port or number are others, and localhost is 
   }
 });
 
-test("a name is asked for again until it is known, and each time it is told so", async () => {
+test("retries a DNS lookup until it succeeds, and logs each failure", async () => {
   let left = 3;
-  const told: unknown[] = [];
+  const warnings: unknown[] = [];
   const log = {
-    warn: (_: string, fields?: Readonly<Record<string, unknown>>) => told.push(fields?.["host"]),
+    warn: (_: string, fields?: Readonly<Record<string, unknown>>) => warnings.push(fields?.["host"]),
   };
   const addressOf = async (host: string): Promise<string> =>
     host !== "late" || --left === 0 ? "10.0.0.1" : Promise.reject(new Error("not yet"));
   const late = new SameUrls(log, { addressOf, deadlineMs: 60_000, retryMs: 1 });
   assert.equal(await late.difference(["http://late:1"], ["http://10.0.0.1:1"]), undefined);
   assert.equal(left, 0);
-  assert.deepEqual(told, ["late", "late"]);
+  assert.deepEqual(warnings, ["late", "late"]);
 });
 
-test("names that stay unknown, or are never answered for, end at one deadline, with the reason", async () => {
-  const asked: string[] = [];
+test("failing and hanging DNS lookups share one deadline, and report the reason", async () => {
+  const lookups: string[] = [];
   const addressOf = (host: string): Promise<string> => {
-    asked.push(host);
+    lookups.push(host);
     return host === "silent" ? new Promise(() => {}) : options.addressOf(host);
   };
-  const hopeless = new SameUrls(silentLogger, { ...options, addressOf });
+  const failing = new SameUrls(silentLogger, { ...options, addressOf });
   assert.match(
-    (await hopeless.difference(["http://nobody:1"], ["http://a:1"])) ?? "",
+    (await failing.difference(["http://nobody:1"], ["http://a:1"])) ?? "",
     /^failed to resolve "http:\/\/nobody:1" \(Error: who is nobody\)$/,
   );
   assert.match(
-    (await hopeless.difference(["http://silent:1"], ["http://nobody:1"])) ?? "",
+    (await failing.difference(["http://silent:1"], ["http://nobody:1"])) ?? "",
     /^failed to resolve "http:\/\/silent:1" \(Error: DNS lookup timed out after 30 ms\)$/,
   );
-  assert.ok(asked.filter((host) => host === "nobody").length < 100, `${asked.length} questions`);
+  assert.ok(lookups.filter((host) => host === "nobody").length < 100, `${lookups.length} lookups`);
 });

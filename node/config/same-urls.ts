@@ -1,7 +1,7 @@
-// Compares two lists of peer URLs as etcd does: they are the same when the texts are equal, or when they are equal
-// after the hosts were resolved. A host counts with its first address; "localhost" and the paths of sockets are not
-// resolved. Hosts that cannot be resolved are tried again until a deadline, because a name may become known only when
-// other members have started. All comparisons of one object share this deadline.
+// Compares two lists of peer URLs as etcd does: they are the same if the strings are equal, either literally or after
+// DNS resolution. A host resolves to its first address; "localhost" and unix socket paths are not resolved. Failed
+// lookups are retried until a deadline, because a name may resolve only once other members have started. All
+// comparisons of one instance share this deadline.
 
 import { lookup } from "node:dns/promises";
 import { setTimeout as sleep } from "node:timers/promises";
@@ -14,7 +14,7 @@ export interface SameUrlsOptions {
   readonly retryMs: number;
 }
 
-/** etcd waits 30 seconds in all, and one second between two attempts. */
+/** etcd waits 30 s in total, and 1 s between attempts. */
 const optionsDefault: SameUrlsOptions = {
   addressOf: async (host) => (await lookup(host)).address,
   deadlineMs: 30_000,
@@ -25,7 +25,7 @@ export class SameUrls {
   readonly #log: Pick<Logger, "warn">;
   readonly #options: SameUrlsOptions;
   readonly #addresses = new Map<string, Promise<string>>();
-  /** Starts with the first host that has to be resolved. */
+  /** Starts with the first DNS lookup. */
   #deadline: AbortSignal | undefined;
 
   constructor(log: Pick<Logger, "warn">, options: SameUrlsOptions = optionsDefault) {
@@ -65,16 +65,16 @@ export class SameUrls {
     const { addressOf, deadlineMs, retryMs } = this.#options;
     this.#deadline ??= AbortSignal.timeout(deadlineMs);
     const deadline = this.#deadline;
-    const noAnswer = new Error(`DNS lookup timed out after ${deadlineMs} ms`);
+    const timeout = new Error(`DNS lookup timed out after ${deadlineMs} ms`);
     const isOver = new Promise<never>((_, reject) => {
-      deadline.addEventListener("abort", () => reject(noAnswer));
+      deadline.addEventListener("abort", () => reject(timeout));
     });
-    let cause: unknown = noAnswer;
+    let cause: unknown = timeout;
     while (!deadline.aborted) {
       try {
         return await Promise.race([addressOf(host), isOver]);
       } catch (error) {
-        if (error !== noAnswer) cause = error;
+        if (error !== timeout) cause = error;
         this.#log.warn("failed to resolve URL Host", { url, host, error });
         await sleep(retryMs, undefined, { signal: deadline }).catch(() => {});
       }

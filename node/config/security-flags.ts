@@ -1,4 +1,4 @@
-// The flags for certificates, TLS and logins.
+// The flags for certificates, TLS and authentication.
 
 import { type FlagSpec, flag, inert } from "./flag-spec.ts";
 

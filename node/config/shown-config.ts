@@ -1,4 +1,4 @@
-// The configuration as etcd logs its own when it starts: the same names, order and forms.
+// Formats the configuration for the startup log line, with the same field names, order and formats as etcd.
 
 import { formatDuration } from "../lib/text/duration.ts";
 import type { AutoCompaction, MemberConfig } from "./member-config.ts";
@@ -38,7 +38,7 @@ export function shownConfig(config: MemberConfig): Readonly<Record<string, unkno
     "auto-compaction-mode": config.autoCompaction?.mode ?? "periodic",
     "auto-compaction-retention": formatDuration(retentionMs(config.autoCompaction)),
     "max-learners": config.learnersMax,
-    // etcd knows only these two stages, whatever is given.
+    // etcd reports only these two values, regardless of the flag.
     "v2-deprecation": config.skipsV2Check ? "write-only-skip-check" : "write-only",
   };
 }
@@ -47,7 +47,7 @@ function texts(urls: readonly EndpointUrl[]): readonly string[] {
   return urls.map(({ text }) => text);
 }
 
-/** etcd keeps a number of revisions as so many nanoseconds. */
+/** etcd stores a revision count as a duration of that many nanoseconds. */
 function retentionMs(compaction: AutoCompaction | undefined): number {
   if (compaction === undefined) return 0;
   return compaction.mode === "periodic" ? compaction.retentionMs : compaction.retentionRevisions / 1e6;

@@ -1,10 +1,10 @@
-// Reads arguments and environment variables into typed values by flag name, the form in which config-file.ts returns
-// the configuration file, too. What the values mean together is decided in member-config.ts.
+// Reads arguments and environment variables into typed values by flag name. config-file.ts returns the same form for
+// the configuration file. member-config.ts validates and combines the values.
 
 import { parseGates } from "./feature-gates.ts";
 import type { FlagSpec } from "./flag-spec.ts";
 import { environmentName, flagTable } from "./flags.ts";
-import { variableObjection } from "./unknown-name.ts";
+import { intendedVariable } from "./unknown-name.ts";
 import {
   int64,
   type Parsed,
@@ -29,12 +29,12 @@ export interface Notice {
   readonly fields: Readonly<Record<string, unknown>>;
 }
 
-/** Thrown when the command line cannot be read. The process prints the usage to stderr and exits with 2. */
+/** Thrown when the command line cannot be parsed. The process prints the usage to stderr and exits with 2. */
 export class UsageError extends Error {
   override readonly name = "UsageError";
 }
 
-/** Thrown when the settings can be read but are wrong. The process logs one line and exits with 1. */
+/** Thrown when the settings parse but are invalid. The process logs one line and exits with 1. */
 export class ConfigError extends Error {
   override readonly name = "ConfigError";
 }
@@ -138,7 +138,7 @@ function isTrue(name: string, text: string): boolean {
 
 export type Environment = Readonly<Record<string, string | undefined>>;
 
-/** Reads the ETCD_* variables. An empty one counts as unset. As in etcd, one that a flag sets as well is refused. */
+/** Reads the ETCD_* variables. An empty variable counts as unset. As in etcd, setting its flag as well is an error. */
 export function readEnvironment(
   environment: Environment,
   given: Settings,
@@ -168,8 +168,8 @@ export function readEnvironment(
   }
   for (const [variable, text] of Object.entries(environment)) {
     if (!variable.startsWith("ETCD_") || known.has(variable)) continue;
-    const meant = text === undefined || text === "" ? undefined : variableObjection(variable);
-    // Files for older releases set both the old and the current name, so the old one is accepted beside the other.
+    const meant = text === undefined || text === "" ? undefined : intendedVariable(variable);
+    // Files for older releases set both the old and the current name, so the old name is accepted in that case.
     if (meant !== undefined && (environment[meant] ?? "") === "") {
       throw new ConfigError(`unknown environment variable ${variable}: did you mean ${meant}?`);
     }

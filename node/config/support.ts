@@ -1,5 +1,5 @@
-// Compares the settings with what this member implements. A flag or gate that is not implemented stops the start with
-// an error that names it; for one without effect, a notice is logged.
+// Checks the settings against what this member implements. An unimplemented flag or gate fails startup with an error
+// that names it. A setting that has no effect only logs a warning.
 
 import { noteDeprecated } from "./deprecated-flags.ts";
 import { type FeatureGate, type FeatureGates, gateEntries, resolveGates } from "./feature-gates.ts";
@@ -7,15 +7,15 @@ import { defaultOf, reader } from "./flag-reader.ts";
 import { flagTable } from "./flags.ts";
 import { ConfigError, type FlagValue, type Notice, type Settings } from "./sources.ts";
 
-/** Throws ConfigError for a flag that is not implemented and not at its default, and for one set by both its names. */
+/** Throws ConfigError if an unimplemented flag differs from its default, or if a flag and its alias are both set. */
 export function checkSupport(settings: Settings, notices: Notice[]): void {
-  refuseUnbuilt(settings);
+  rejectUnsupported(settings);
   noteDeprecated(settings, notices);
   noteInert(settings, notices);
-  refuseBothNames(settings);
+  rejectBothNames(settings);
 }
 
-function refuseUnbuilt(settings: Settings): void {
+function rejectUnsupported(settings: Settings): void {
   for (const [name, value] of settings) {
     const spec = flagTable.get(name);
     if (spec?.support !== "refused" || isSame(value, defaultOf(name))) continue;
@@ -42,7 +42,7 @@ function withoutEffect(flag: string, reason: string): Notice {
   };
 }
 
-function refuseBothNames(settings: Settings): void {
+function rejectBothNames(settings: Settings): void {
   for (const name of settings.keys()) {
     const current = flagTable.get(name)?.aliasOf;
     if (current !== undefined && settings.has(current)) {
@@ -71,8 +71,8 @@ export function buildGates(settings: Settings, notices: Notice[]): FeatureGates 
     named.set(gate, value === true);
   }
   const gates = resolveGates(named);
-  for (const [name, { support, about, default: standard }] of gateEntries) {
-    if (gates[name] === standard) continue;
+  for (const [name, { support, about, default: fallback }] of gateEntries) {
+    if (gates[name] === fallback) continue;
     const flag = `feature-gates=${name}=${gates[name]}`;
     if (support === "refused") throw new ConfigError(`--${flag} is not implemented yet: ${about}`);
     if (support === "inert") notices.push(withoutEffect(flag, about));

@@ -1,10 +1,10 @@
-// Builds the configuration of TLS for the client side and the peer side from their flags, with etcd's checks and texts.
+// Builds the client and peer TLS configurations from their flags, with etcd's checks and error messages.
 
 import { reader } from "./flag-reader.ts";
 import { ConfigError, type Settings } from "./sources.ts";
 
 export interface TlsConfig {
-  /** The start of the names of this side's flags. */
+  /** The prefix of the flags that set this configuration. */
   readonly flagPrefix: "" | "peer-" | "secondary-peer-";
   readonly certFile: string;
   readonly keyFile: string;
@@ -13,20 +13,20 @@ export interface TlsConfig {
   readonly clientKeyFile: string;
   /** When this is empty, certificates of the other side are not checked. */
   readonly trustedCaFile: string;
-  /** When this is true, the other side must show a certificate of the trusted CA. */
+  /** When this is true, the other side must present a certificate signed by the trusted CA. */
   readonly requiresClientCert: boolean;
   /** When this is empty, no certificate is revoked. */
   readonly crlFile: string;
   /**
-   * When one of these lists is not empty, the certificate of the other side must have one of its names; at most one of
-   * the two may be set. A list that was given as an empty text holds the empty name, so nobody who has a name is let
-   * in.
+   * When one of these lists is not empty, the other side's certificate must have one of its names; at most one of the
+   * two may be set. A flag that was set to an empty string yields a list with the empty name, which rejects every
+   * certificate that has a name.
    */
   readonly allowedCns: readonly string[];
   readonly allowedHostnames: readonly string[];
   /**
-   * When this is true, the other side's address must be among the names of its certificate. For clients, this is
-   * checked only where metrics are served.
+   * When this is true, the other side's address must match a SAN of its certificate. For clients, this is checked only
+   * on metrics listeners.
    */
   readonly checksClientAddress: boolean;
   /** "TLS1.2" or "TLS1.3". An empty `maxVersion` means the newest version. */
@@ -34,7 +34,7 @@ export interface TlsConfig {
   readonly maxVersion: string;
   /** Cipher suites by the names that Go gives them. */
   readonly cipherSuites: readonly string[];
-  /** When this is true and no certificate is given, the member makes one itself. */
+  /** When this is true and no certificate is given, the member generates a self-signed certificate. */
   readonly isAuto: boolean;
   readonly validityYears: number;
 }

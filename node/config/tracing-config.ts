@@ -7,7 +7,7 @@ export interface TracingConfig {
   /** HOST:PORT of the collector. */
   readonly address: string;
   readonly serviceName: string;
-  /** Empty when this member has none. */
+  /** Empty if not set. */
   readonly instanceId: string;
   readonly samplingRatePerMillion: number;
 }
@@ -19,8 +19,8 @@ export function buildTracing(settings: Settings): TracingConfig | undefined {
   const get = reader(settings);
   if (!get<boolean>("enable-distributed-tracing")) return undefined;
   const samplingRatePerMillion = get<number>("distributed-tracing-sampling-rate");
-  if (samplingRatePerMillion < 0) throw refused("positive", samplingRatePerMillion);
-  if (samplingRatePerMillion > rateMax) throw refused(`less than ${rateMax}`, samplingRatePerMillion);
+  if (samplingRatePerMillion < 0) throw invalid("positive", samplingRatePerMillion);
+  if (samplingRatePerMillion > rateMax) throw invalid(`less than ${rateMax}`, samplingRatePerMillion);
   return {
     address: get("distributed-tracing-address"),
     serviceName: get("distributed-tracing-service-name"),
@@ -29,8 +29,8 @@ export function buildTracing(settings: Settings): TracingConfig | undefined {
   };
 }
 
-/** The spelling is etcd's. */
-function refused(limit: string, rate: number): ConfigError {
+/** The typo in the message is etcd's. */
+function invalid(limit: string, rate: number): ConfigError {
   return new ConfigError(
     `distributed tracing configurition is not valid: (tracing sampling rate must be ${limit}): ${rate}`,
   );

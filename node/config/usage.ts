@@ -1,4 +1,4 @@
-// Writes the text of --help and the one for a command line that cannot be read.
+// Builds the --help text, and the short usage text for a command line that cannot be parsed.
 
 import type { FlagSpec } from "./flag-spec.ts";
 import { flagGroups } from "./flags.ts";
@@ -13,12 +13,12 @@ const usageLines = [
   "",
 ];
 
-/** Returns the text for a command line that cannot be read. The reason comes last, where people look. */
+/** Returns the usage for a command line that cannot be parsed. The reason comes last, where users see it first. */
 export function briefUsage(reason: string): string {
   return `${usageLines.join("\n")}\n${reason}\n`;
 }
 
-/** Returns the text of --help. `commands` is their list, which only the tools know. */
+/** Returns the text of --help. `commands` is the list of subcommands, which tools/ supplies. */
 export function usage(commands?: string): string {
   const lines = [...usageLines, ...(commands === undefined ? [] : [commands, ""])];
   for (const [title, specs] of flagGroups) {

@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { int64, parseDurationMs, parseInteger, parseUrls, uint32, uint64 } from "./values.ts";
 
-test("durations are Go's", () => {
+test("parses durations in Go's syntax", () => {
   const cases: [string, number | undefined][] = [
     ["0", 0],
     ["5s", 5000],
@@ -22,7 +22,7 @@ test("durations are Go's", () => {
   }
 });
 
-test("integers take Go's prefixes and saturate beyond 2^53", () => {
+test("integers accept Go's base prefixes and saturate beyond 2^53", () => {
   const value = (text: string, range = int64): unknown => {
     const parsed = parseInteger(text, range);
     return parsed.ok ? parsed.value : parsed.error;

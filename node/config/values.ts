@@ -1,5 +1,5 @@
-// Parses the texts of the command line, the environment and the configuration file, by the rules of Go's flag package
-// and with its error texts, which etcd's users know.
+// Parses values from the command line, the environment and the configuration file, with the rules and error messages of
+// Go's flag package, which etcd users know.
 
 import { isIP } from "node:net";
 
@@ -113,12 +113,12 @@ export function withLowerScheme(url: string): string {
   return url.replace(/^[a-z]+:/i, (scheme) => scheme.toLowerCase());
 }
 
-/** Says whether a socket can be bound to the host without a name server. */
+/** Returns true if a socket can be bound to the host without a DNS lookup. */
 export function isBindable(url: EndpointUrl): boolean {
   return url.scheme === "unix" || url.scheme === "unixs" || url.host === "localhost" || isIP(url.host) !== 0;
 }
 
-/** Returns the comma-separated words of a text, without empty and repeated ones. */
+/** Splits a comma-separated string, and drops empty and repeated items. */
 export function parseWords(text: string): readonly string[] {
   return [...new Set(text.split(",").filter((word) => word !== ""))];
 }

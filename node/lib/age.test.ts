@@ -37,7 +37,7 @@ test("rejects a recipient that it cannot encrypt to, and says why", async () => 
   }
 });
 
-test("names a plugin identity as the problem of an identity file, without showing it", () => {
+test("rejects an identity file with a plugin identity, without printing the identity", () => {
   assert.throws(() => parseIdentities("AGE-PLUGIN-YUBIKEY-1QQQ", "key.txt"), {
     message: "key.txt has the identity of an age plugin, which is not supported: decrypt the file with age",
   });

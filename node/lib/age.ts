@@ -56,7 +56,7 @@ export function parseIdentities(text: string, source: string): readonly string[]
   throw new Error(`${source} is not an age identity file: expected lines that begin with ${identityPrefix}`);
 }
 
-/** The key is post-quantum if any of the recipients that it joins is, because a classic key would weaken the file. */
+/** The new key is post-quantum if any of the other recipients is, because a classic key would weaken the file. */
 export async function newIdentity(others: readonly string[] = []) {
   const { generateHybridIdentity, generateX25519Identity, identityToRecipient } = await import(
     "age-encryption"
@@ -73,7 +73,7 @@ export async function* encrypted(pieces: Pieces, recipients: readonly string[]):
   yield* await encrypter.encrypt(webStreamOf(pieces));
 }
 
-/** Rejects with a KeyError if no identity fits, and with an Error if the data are damaged or truncated. */
+/** Rejects with a KeyError if no identity matches, and with an Error if the data is corrupt or truncated. */
 export async function* decrypted(pieces: Pieces, identities: readonly string[]): AsyncGenerator<Uint8Array> {
   const { Decrypter } = await import("age-encryption");
   const decrypter = new Decrypter();

@@ -1,7 +1,6 @@
-// The port between the state machines and the store: named buckets of byte keys and byte values. It has two halves.
-// `Backend` is what mvcc, lease, auth and membership read and write; they always see its latest state. `Engine` is what
-// a storage adapter (LMDB, memory) provides. The overlay (core/mvcc/overlay/overlay.ts) implements `Backend` on top of an
-// `Engine`.
+// The interfaces between the state machines and the store: named buckets of byte keys and byte values. mvcc, lease,
+// auth and membership read and write a `Backend`, and always see its latest state. A storage adapter (LMDB, memory)
+// provides an `Engine`. The write buffer (core/mvcc/overlay/overlay.ts) implements `Backend` on top of an `Engine`.
 
 /** etcd's buckets, in etcd's spelling. Our own indexes are in `ownBuckets`; hashes and snapshots leave them out. */
 const etcdBuckets = [
@@ -18,7 +17,7 @@ const etcdBuckets = [
 ] as const;
 /** etcd's buckets in byte order of their names, which is the order in etcd's file. */
 export const etcdBucketsByName = [...etcdBuckets].sort();
-/** All of etcd's buckets but the one with the history of the keys, in byte order of their names. */
+/** All of etcd's buckets except `key`, in byte order of their names. */
 export const smallBucketsByName = etcdBucketsByName.filter((bucket) => bucket !== "key");
 const ownBuckets = ["index", "index_chunks", "index_history", "lease_keys"] as const;
 export const buckets = [...etcdBuckets, ...ownBuckets] as const;
@@ -36,7 +35,7 @@ export interface KeyRange {
 
 /**
  * A position in a bucket; it starts before the first record. It is valid only until control returns to the event loop,
- * and only as long as nothing is written. Long work opens a new cursor in every slice.
+ * and only as long as nothing is written. A long scan opens a new cursor for every batch.
  */
 export interface Cursor {
   /** Moves to the next record of the range, or returns false at its end. */
@@ -58,20 +57,20 @@ export interface BackendReader {
   recordBytes?(key: Uint8Array): number | undefined;
 }
 
-/** Shows small buckets as they were at one moment, until it is closed. */
+/** A point-in-time view of the small buckets, valid until it is closed. */
 export interface FrozenReader extends Pick<BackendReader, "cursor"> {
   close(): void;
 }
 
-/** Writes are visible to reads at once and become durable with a later flush. Keys and values are copied. */
+/** Writes are visible to reads immediately and become durable with a later flush. Keys and values are copied. */
 export interface Backend extends BackendReader {
   put(bucket: Bucket, key: Uint8Array, value: Uint8Array): void;
-  /** Like `put`, but the caller writes the value into the returned bytes. It must fill all of them at once. */
+  /** Like `put`, but the caller writes the value into the returned bytes. It must fill all of them immediately. */
   reserve(bucket: Bucket, key: Uint8Array, valueBytes: number): Uint8Array;
   delete(bucket: Bucket, key: Uint8Array): void;
   /**
-   * Returns a reader that shows the buckets of `smallBucketsByName` as they are now, whatever is written to them later.
-   * Until it is closed, the former value of each record that changes is kept in memory.
+   * Returns a point-in-time view of the buckets in `smallBucketsByName`, which later writes do not affect. Until it is
+   * closed, the former value of each record that changes is kept in memory.
    */
   freeze(): FrozenReader;
 }
@@ -91,8 +90,8 @@ export interface FlushBatch extends Iterable<EngineOperation> {
    */
   pack?(spare?: ArrayBuffer): Uint8Array<ArrayBuffer>;
   /**
-   * True when the store will hold changes of the key index that are not in their places. Versions of this program that
-   * do not know them must then refuse the store.
+   * True if the store will hold postponed key index updates, which are not yet merged into the index. Releases that do
+   * not support them must then reject the store.
    */
   readonly hasPostponed?: boolean;
 }
@@ -105,18 +104,18 @@ export interface EngineSize {
 }
 
 /**
- * A complete and durable store that was built beside the live one, from a snapshot of another member. It fits only the
- * kind of engine that it was built for. The owner ends it with either `Engine.install` or `discard`.
+ * A complete and durable store that was built next to the live one, from a snapshot of another member. It works only
+ * with the kind of engine that it was built for. The owner must call either `Engine.install` or `discard`.
  *
- * It is announced: the disk records that this store becomes the live one if the log's newest snapshot has its index.
+ * It is "announced": the disk records that this store becomes the live one if the WAL's newest snapshot has its index.
  * After a crash the member then starts with either the old or the new store, and never with one that is older than its
- * log. Only one store is announced at a time, so none may be announced while another is being installed.
+ * WAL. Only one store is announced at a time, so none may be announced while another is being installed.
  */
 export interface StoreGeneration {
   discard(): void;
 }
 
-/** How a defragmentation ended. The store holds the same records in every case. */
+/** The result of a defragmentation. The store holds the same records in every case. */
 export type DefragmentOutcome =
   | { readonly ok: true }
   | { readonly ok: false; readonly reason: "underWay" }
@@ -139,15 +138,15 @@ export interface Engine extends BackendReader {
    */
   flush(operations: FlushBatch, done: () => void): void;
   size(): EngineSize;
-  /** True when a flush that changes both keys writes one page for them. */
+  /** Returns true if both keys are on the same page, so that a flush that changes both writes it once. */
   sharePage(bucket: Bucket, one: Uint8Array, other: Uint8Array): boolean;
   /** Makes the generation live, durably, for all later reads and flushes. Must not be called during a flush. */
   install(generation: StoreGeneration): void;
   /**
-   * Writes the store anew without the free space in its file. Reads and flushes go on meanwhile, and the new file
-   * includes what was flushed until the switch. `done` runs once, when the new file is live or the attempt has failed.
+   * Rewrites the store without the free space in its file. Reads and flushes continue meanwhile, and the new file
+   * includes all flushes up to the switch. `done` runs once, when the new file is live or the attempt has failed.
    */
   defragment(done: (outcome: DefragmentOutcome) => void): void;
-  /** Waits for a flush that is under way, then closes the files. `done` runs when they are closed. */
+  /** Waits for a running flush, then closes the files. `done` runs when they are closed. */
   close(done: () => void): void;
 }

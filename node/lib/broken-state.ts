@@ -1,11 +1,11 @@
-// Tells two kinds of bug apart. An exception in a request's handler normally fails only that request. But one that
-// interrupted a change of the member's state leaves that state unknown, and the member has to exit.
+// Distinguishes two kinds of bug. An exception in a request handler normally fails only that request. But an exception
+// that interrupted a change of the member's state leaves that state unknown, and the member has to exit.
 
 import { FatalError } from "./fatal.ts";
 
 const marked = new WeakSet<object>();
 
-/** Marks an exception that interrupted a change of state, and returns it to be thrown on. */
+/** Marks an exception that interrupted a state change, and returns it to be rethrown. */
 export function asStateBreaking(thrown: unknown): object {
   const error = thrown instanceof Object ? thrown : new Error(String(thrown));
   marked.add(error);
@@ -13,6 +13,6 @@ export function asStateBreaking(thrown: unknown): object {
 }
 
 /** Says whether the member must exit after this exception, wherever it is caught. */
-export function endsMember(thrown: unknown): boolean {
+export function isFatalToMember(thrown: unknown): boolean {
   return thrown instanceof FatalError || (thrown instanceof Object && marked.has(thrown));
 }

@@ -1,4 +1,4 @@
-// The port for time. main.ts provides the machine's clock, the simulator a virtual one.
+// The interface for time. main.ts provides the real clock, and the simulator a virtual clock.
 
 export interface Timer {
   /** Stops the timer, so that its function does not run any more. Harmless when it already ran. */

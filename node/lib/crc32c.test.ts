@@ -13,7 +13,7 @@ function bitByBit(crc: number, bytes: Uint8Array): number {
   return ~c >>> 0;
 }
 
-test("the check values of RFC 3720 and of the CRC catalogue come out", () => {
+test("matches the check values of RFC 3720 and of the CRC catalogue", () => {
   const ascending = Uint8Array.from({ length: 32 }, (_, i) => i);
   assert.equal(updateCrc32c(0, utf8("123456789")), 0xe3069283);
   assert.equal(updateCrc32c(0, new Uint8Array(32)), 0x8a9136aa);
@@ -22,7 +22,7 @@ test("the check values of RFC 3720 and of the CRC catalogue come out", () => {
   assert.equal(updateCrc32c(0, ascending.toReversed()), 0x113fdb5c);
 });
 
-test("any bytes cut anywhere give the value of the bitwise definition", () => {
+test("matches a bitwise implementation for random input that is split at any point", () => {
   const random = new SeededRandom(7);
   for (let round = 0; round < 500; round++) {
     const bytes = Uint8Array.from({ length: random.below(100) }, () => random.below(256));
@@ -34,7 +34,7 @@ test("any bytes cut anywhere give the value of the bitwise definition", () => {
   }
 });
 
-test("long inputs, also in shared memory, give the value of the bitwise definition", () => {
+test("matches a bitwise implementation for long inputs, also in shared memory", () => {
   const random = new SeededRandom(10);
   for (const memory of [new ArrayBuffer(5_000), new SharedArrayBuffer(5_000)]) {
     const bytes = new Uint8Array(memory);
@@ -47,7 +47,7 @@ test("long inputs, also in shared memory, give the value of the bitwise definiti
   }
 });
 
-test("a copy with its value is a copy, from anywhere to anywhere, and touches nothing else", () => {
+test("copyWithCrc32c copies exactly the given range and returns its checksum", () => {
   const random = new SeededRandom(9);
   for (let round = 0; round < 500; round++) {
     const source = Uint8Array.from({ length: 120 }, () => random.below(256));
@@ -71,11 +71,11 @@ test("a copy with its value is a copy, from anywhere to anywhere, and touches no
   }
 });
 
-test("no bytes leave the running value as it is", () => {
+test("empty input leaves the checksum unchanged", () => {
   assert.equal(updateCrc32c(0xdeadbeef, new Uint8Array(0)), 0xdeadbeef);
 });
 
-test("the values of two parts join to the value of the whole", () => {
+test("joinCrc32c combines the checksums of two parts into that of the whole", () => {
   const random = new SeededRandom(8);
   for (const length of [0, 1, 2, 9, 1000, 70_001]) {
     const bytes = Uint8Array.from({ length }, () => random.below(256));
@@ -85,7 +85,7 @@ test("the values of two parts join to the value of the whole", () => {
   }
 });
 
-test("gathered parts of any size give the checksum of the parts in a row", () => {
+test("updateCrc32cWith returns the checksum of the concatenated parts, for any part size", () => {
   const random = new SeededRandom(1);
   const source = new Uint8Array(200_000).map(() => random.below(256));
   for (let round = 0; round < 50; round++) {

@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { spawnSync } from "node:child_process";
 import { test } from "node:test";
 
-/** Leaves V8's threads with much to compile, and hardly any room in the heap for it. */
+/** Keeps V8's compiler threads busy while the heap is almost full. */
 const busyProgram = `
   import { endProcess } from ${JSON.stringify(new URL("./end-process.ts", import.meta.url).href)};
   const steps = Array.from({ length: 4000 }, (_, i) => "if (a % " + (i + 2) + " === 0) s += b * " + i + "; else s ^= a + " + i + ";");
@@ -13,10 +13,10 @@ const busyProgram = `
   endProcess(held.length);
 `;
 
-test("a process ends while V8 compiles with a full heap", () => {
-  const ended = spawnSync(process.execPath, ["--input-type=module-typescript", "-e", busyProgram], {
+test("the process exits while V8 compiles with a full heap", () => {
+  const exited = spawnSync(process.execPath, ["--input-type=module-typescript", "-e", busyProgram], {
     encoding: "utf8",
     timeout: 60_000,
   });
-  assert.deepEqual([ended.signal, ended.status, ended.stderr], [null, 24, ""]);
+  assert.deepEqual([exited.signal, exited.status, exited.stderr], [null, 24, ""]);
 });

@@ -1,14 +1,14 @@
 /// <reference lib="es2024.sharedmemory" />
-// Failpoints: named places at which a test of failures ends, delays or fails what the process does. The names are
-// etcd's. Places call `failpoints.active?.reach(...)`, which costs one property read in a process without failpoints.
+// Failpoints: named places at which a fault test crashes, delays or fails the process. The names are etcd's. The code
+// calls `failpoints.active?.reach(...)`, which costs one property read in a process without failpoints.
 //
-// One thread knows what is set for which point (member/failpoints/failpoint-worker.ts). The others share memory with
-// it: a flag a point, and a mailbox in which a thread that reaches a flagged point asks what to do. It waits for the
-// answer, so this also works in threads whose event loop never runs.
+// One worker thread holds the settings (member/failpoints/failpoint-worker.ts). The other threads share memory with it:
+// one flag per failpoint, and a mailbox through which a thread that reaches an enabled failpoint requests its action.
+// The thread blocks until the response, so this also works in threads whose event loop never runs.
 
 import { getEnvironmentData, setEnvironmentData } from "node:worker_threads";
 
-/** Sorted, as they are listed. The spelling is etcd's, with its mistakes. */
+/** Sorted, as the HTTP API lists them. The spelling is etcd's, including its typos. */
 export const failpointNames = [
   "afterCommit",
   "afterStartDBTxn",
@@ -52,35 +52,35 @@ export const failpointNames = [
 
 export type FailpointName = (typeof failpointNames)[number];
 
-/** The order for the thread that reached a point. A point that ends the process is never answered. */
-export interface FailpointOrder {
+/** The action for a thread that has reached a failpoint. For a panic, the thread gets no response. */
+export interface FailpointEffect {
   readonly sleepMs: number;
   /** The value of a "return" term; undefined for other terms. */
   readonly value?: string | number | boolean | undefined;
 }
 
-const goOn: FailpointOrder = { sleepMs: 0 };
+const noEffect: FailpointEffect = { sleepMs: 0 };
 const numbers: ReadonlyMap<string, number> = new Map(failpointNames.map((name, i) => [name, i]));
 
-/** Positions in the shared integers. The flags of the points follow. */
+/** Indexes into the shared integers. The flags of the failpoints follow. */
 const lock = 0;
-const question = 1;
-const answered = 2;
-const answerLength = 3;
+const request = 1;
+const responded = 2;
+const responseLength = 3;
 const flags = 4;
 const integersCount = flags + failpointNames.length;
-const answerBytesMax = 4096;
+const responseBytesMax = 4096;
 
 /** The memory that all threads of the process share. */
 export class FailpointMemory {
   readonly buffer: SharedArrayBuffer;
   readonly #integers: Int32Array;
-  readonly #answer: Uint8Array;
+  readonly #response: Uint8Array;
 
-  constructor(buffer = new SharedArrayBuffer(integersCount * 4 + answerBytesMax)) {
+  constructor(buffer = new SharedArrayBuffer(integersCount * 4 + responseBytesMax)) {
     this.buffer = buffer;
     this.#integers = new Int32Array(buffer, 0, integersCount);
-    this.#answer = new Uint8Array(buffer, integersCount * 4);
+    this.#response = new Uint8Array(buffer, integersCount * 4);
   }
 
   flag(name: FailpointName, isSet: boolean): void {
@@ -91,41 +91,41 @@ export class FailpointMemory {
     return Atomics.load(this.#integers, flags + numberOf(name)) === 1;
   }
 
-  /** Asks what to do at the point, and waits for the answer. One thread asks at a time. */
-  ask(name: FailpointName): FailpointOrder {
+  /** Requests the action for a failpoint, and blocks until the response. A lock allows one request at a time. */
+  query(name: FailpointName): FailpointEffect {
     const integers = this.#integers;
     while (Atomics.compareExchange(integers, lock, 0, 1) !== 0) Atomics.wait(integers, lock, 1);
-    Atomics.store(integers, answered, 0);
-    Atomics.store(integers, question, numberOf(name) + 1);
-    Atomics.notify(integers, question);
-    Atomics.wait(integers, answered, 0);
-    const length = Atomics.load(integers, answerLength);
-    const order = JSON.parse(Buffer.from(this.#answer.slice(0, length)).toString()) as FailpointOrder;
+    Atomics.store(integers, responded, 0);
+    Atomics.store(integers, request, numberOf(name) + 1);
+    Atomics.notify(integers, request);
+    Atomics.wait(integers, responded, 0);
+    const length = Atomics.load(integers, responseLength);
+    const effect = JSON.parse(Buffer.from(this.#response.slice(0, length)).toString()) as FailpointEffect;
     Atomics.store(integers, lock, 0);
     Atomics.notify(integers, lock);
-    return order;
+    return effect;
   }
 
-  /** Resolves when a thread has reached a point and waits for `answer`. */
-  async nextQuestion(): Promise<FailpointName> {
+  /** Resolves when a thread has reached a failpoint and waits for `respond`. */
+  async nextRequest(): Promise<FailpointName> {
     for (;;) {
-      const number = Atomics.exchange(this.#integers, question, 0);
+      const number = Atomics.exchange(this.#integers, request, 0);
       const name = failpointNames[number - 1];
       if (name !== undefined) return name;
-      await Atomics.waitAsync(this.#integers, question, 0).value;
+      await Atomics.waitAsync(this.#integers, request, 0).value;
     }
   }
 
-  answer(order: FailpointOrder): void {
-    const bytes = Buffer.from(JSON.stringify(order));
-    this.#answer.set(bytes);
-    Atomics.store(this.#integers, answerLength, bytes.length);
-    Atomics.store(this.#integers, answered, 1);
-    Atomics.notify(this.#integers, answered);
+  respond(effect: FailpointEffect): void {
+    const bytes = Buffer.from(JSON.stringify(effect));
+    this.#response.set(bytes);
+    Atomics.store(this.#integers, responseLength, bytes.length);
+    Atomics.store(this.#integers, responded, 1);
+    Atomics.notify(this.#integers, responded);
   }
 }
 
-/** The longest text that a "return" term may hold, so that every answer fits. */
+/** The longest string that a "return" term may hold, so that every response fits the mailbox. */
 export const returnedCharactersMax = 500;
 
 export class Failpoints {
@@ -135,16 +135,16 @@ export class Failpoints {
     this.#memory = memory;
   }
 
-  /** Does what is set for the point; a sleep stops this thread. Returns the value of a "return" term. */
+  /** Executes the failpoint; a sleep blocks this thread. Returns the value of a "return" term. */
   reach(name: FailpointName): string | number | boolean | undefined {
-    const { sleepMs, value } = this.order(name);
+    const { sleepMs, value } = this.check(name);
     if (sleepMs > 0) Atomics.wait(new Int32Array(new SharedArrayBuffer(4)), 0, 0, sleepMs);
     return value;
   }
 
-  /** As `reach`, for a caller that sleeps by itself, without stopping its thread. */
-  order(name: FailpointName): FailpointOrder {
-    return this.#memory.isFlagged(name) ? this.#memory.ask(name) : goOn;
+  /** Like `reach`, but returns the sleep duration to a caller that must not block its thread. */
+  check(name: FailpointName): FailpointEffect {
+    return this.#memory.isFlagged(name) ? this.#memory.query(name) : noEffect;
   }
 }
 

@@ -1,5 +1,5 @@
-// The reasons why a member stops for good. Each has its own exit code, so that a supervisor or the operator can tell
-// "replace me" from "restart me" without reading logs.
+// The reasons for a fatal exit. Each has its own exit code, so that a supervisor or the operator can decide between
+// replacing and restarting the member without reading logs.
 
 /** The exit code of each reason. They avoid 0-2 (usage), the codes that Node uses itself, and 128 + signal. */
 export const exitCodes = {
@@ -25,7 +25,7 @@ export interface FatalDetails {
   readonly index?: number;
 }
 
-/** Stops the member for good. The code that throws it has changed nothing since it saw the fault. */
+/** Causes the member to exit. The code that throws it has changed nothing since it detected the fault. */
 export class FatalError extends Error {
   override readonly name = "FatalError";
   readonly reason: FatalReason;
@@ -38,7 +38,7 @@ export class FatalError extends Error {
   }
 }
 
-/** Returns the FatalError for a failed system call on the log or the store. A full disk has a reason of its own. */
+/** Returns the FatalError for a failed system call on the WAL or the store. A full disk has a separate reason. */
 export function fatalOfSystemError(error: NodeJS.ErrnoException, file: string): FatalError {
   const reason = error.code === "ENOSPC" || error.code === "EDQUOT" ? "DISK_FULL" : "IO_ERROR";
   return new FatalError(reason, `${error.message} (${file})`, { file }, error);

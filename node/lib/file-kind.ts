@@ -3,7 +3,7 @@
 export interface FileKind {
   /** A noun phrase that can follow "the file is". */
   readonly name: string;
-  /** What to do to get at the content; undefined when the file is simply the wrong one. */
+  /** How to unpack the content; undefined when the file is simply the wrong one. */
   readonly advice?: string;
   /** Set for the formats that etcdlike can unpack. */
   readonly packing?: "gzip" | "zstd" | "tar" | "zip" | "age";
@@ -25,7 +25,7 @@ const encrypted = (tool: string, command: string): FileKind => ({
   advice: `decrypt it first (${command})`,
 });
 
-/** Each signature is hexadecimal, with the offset at which it stands. */
+/** Each signature is a pattern over hex digits, with its byte offset in the file. */
 const signatures: readonly (readonly [offset: number, pattern: RegExp, kind: FileKind])[] = [
   [0, /^1f8b08/, { ...compressed("gzip", "gunzip"), packing: "gzip" }],
   [0, /^(28b52ffd|5.2a4d18)/, { ...compressed("zstd", "unzstd"), packing: "zstd" }],

@@ -1,4 +1,4 @@
-// Opaque 64-bit ids. Nobody calculates with them, so they are branded bigints. Everything that the cluster itself
+// Opaque 64-bit IDs. They are never used in arithmetic, so they are branded bigints. Everything that the cluster itself
 // counts (term, index, revision) is a number.
 
 declare const brand: unique symbol;

@@ -1,4 +1,4 @@
-// The port for logs. A log line is a message with fields; the adapter prints it with etcd's keys.
+// The logging interface. A log line is a message with fields; the implementation prints it with etcd's keys.
 
 export type LogFields = Readonly<Record<string, unknown>>;
 

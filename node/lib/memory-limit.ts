@@ -6,10 +6,10 @@ import { cgroupMemoryLimit } from "./memory/cgroup.ts";
 
 export const mebibyte = 1024 * 1024;
 
-/** From this much memory on, everything has its full size. */
-const roomyBytes = 2048 * mebibyte;
-/** Nothing shrinks any further below this: most of it is Node's own. */
-const tightBytes = 128 * mebibyte;
+/** From this memory limit on, buffers and batches have their full size. */
+const highBytes = 2048 * mebibyte;
+/** Sizes do not shrink further below this limit, since Node itself uses most of it. */
+const lowBytes = 128 * mebibyte;
 
 export interface MemoryLimit {
   readonly bytes: number;
@@ -32,12 +32,12 @@ export function memoryLimitBytes(): number {
   return memoryLimit().bytes;
 }
 
-/** True for a file of which most reads must go to the disk, because the page cache counts towards the limit. */
+/** True if the file exceeds the memory limit. The page cache counts towards that, so most reads hit the disk. */
 export function exceedsMemory(fileBytes: number): boolean {
   return fileBytes > memoryLimitBytes();
 }
 
-/** Returns `fullBytes` with 2 GiB of memory or more, and as much less as there is less memory, down to a sixteenth. */
+/** Scales `fullBytes` linearly with the memory limit: from all of it at 2 GiB or more, down to 1/16 at 128 MiB. */
 export function fitToMemory(fullBytes: number, limitBytes = memoryLimitBytes()): number {
-  return Math.floor((fullBytes * Math.min(roomyBytes, Math.max(tightBytes, limitBytes))) / roomyBytes);
+  return Math.floor((fullBytes * Math.min(highBytes, Math.max(lowBytes, limitBytes))) / highBytes);
 }

@@ -1,6 +1,6 @@
-// The port for metrics: the member reports here what happens, as it happens. The calls are cheap; names, labels and the
-// text form belong to the adapter. Values that can be read at any time (sizes, revisions, leadership) are not here,
-// because the adapter reads them when it is scraped.
+// The interface through which the member reports events as metrics. The calls are cheap; names, labels and the
+// exposition format belong to the implementation. Values that can be read at any time (sizes, revisions, leadership)
+// are not here, because they are read at each scrape.
 
 export interface Counter {
   /** Adds `by`, or one. */
@@ -15,18 +15,18 @@ export interface Histogram {
 export interface MetricsOf37 {
   /** `type` is "Range", "ReadonlyTxn", or the name of the request's field in its entry, such as "Put". */
   observeRequest(type: string, isSuccess: boolean, seconds: number): void;
-  /** The time until the transport has taken a response of a watch stream. */
+  /** The time until the transport has accepted a watch response. */
   readonly watchSendSeconds: Readonly<Record<"events" | "perEvent" | "control" | "progress", Histogram>>;
 }
 
 export interface Metrics extends MetricsOf37 {
-  /** The time to write a batch to the log, without its fsync. */
+  /** The time to write a batch to the WAL, without its fsync. */
   readonly walWriteSeconds: Histogram;
   readonly walFsyncSeconds: Histogram;
   readonly walWriteBytes: Counter;
   /** The time of one flush of the store. */
   readonly backendCommitSeconds: Histogram;
-  /** The parts of a flush: to order the changes, to put them into pages, and to write and sync the pages. */
+  /** The phases of a flush: sorting the changes, filling pages, and writing and syncing the pages. */
   readonly backendCommitPhases: {
     readonly order: Histogram;
     readonly fill: Histogram;
@@ -37,7 +37,7 @@ export interface Metrics extends MetricsOf37 {
   readonly snapFsyncSeconds: Histogram;
   readonly snapSaveMarshallingSeconds: Histogram;
   readonly snapSaveTotalSeconds: Histogram;
-  /** The time to make a received snapshot's store durable; below it, the time since the snapshot's first byte. */
+  /** The time to sync a received snapshot's store. The next field is the total time since the snapshot's first byte. */
   readonly snapDbSyncSeconds: Histogram;
   readonly snapDbSaveTotalSeconds: Histogram;
 
@@ -55,9 +55,9 @@ export interface Metrics extends MetricsOf37 {
   readonly compactedKeys: Counter;
   readonly compactionPauseMs: Histogram;
   readonly compactionTotalMs: Histogram;
-  /** The longest slice of a compaction: for so long it held up everything else. */
+  /** The longest batch of a compaction, during which it blocked all other work. */
   readonly indexCompactionPauseMs: Histogram;
-  /** Notes that a compaction has ended now. */
+  /** Records that a compaction has just finished. */
   compactionEnded(): void;
 
   readonly leasesGranted: Counter;

@@ -1,14 +1,14 @@
-// Records of users and roles, whose keys are their names. etcd stores names of up to 32,768 bytes, but LMDB's keys end at
-// 4,026. So all longer names that begin with the same 4,026 bytes share one record under that beginning, which keeps them in
-// order. Its value is a zero byte, with which no protobuf message begins, and the whole records in the form of `arena.ts`.
+// Records of users and roles, keyed by name. etcd stores names of up to 32,768 bytes, but LMDB keys are limited to 4,026.
+// So all longer names with the same first 4,026 bytes share one record under that prefix, which keeps them in order.
+// Its value is a zero byte (no protobuf message starts with one), followed by the records in the format of `arena.ts`.
 
 import type { Backend, BackendReader, Bucket } from "./backend.ts";
 import { compareBytes, concatBytes, equalBytes } from "./bytes.ts";
 import { packArena, packedRecords } from "./collections/arena.ts";
 
-/** This is bbolt's longest key. A longer name ends a real etcd. */
+/** bbolt's maximum key length. A longer name crashes etcd. */
 export const nameBytesMax = 32_768;
-/** This is part of the stored format, so it stays even if the engine should take longer keys. */
+/** This is part of the stored format, so it must not change even if the engine supports longer keys. */
 const storedKeyBytesMax = 4_026;
 const groupMark = 0;
 
@@ -19,7 +19,7 @@ export function isNamedBucket(bucket: Bucket): bucket is NamedBucket {
   return bucket === "authUsers" || bucket === "authRoles";
 }
 
-/** Returns what a stored record of any bucket stands for in etcd's store, in key order: nearly always itself. */
+/** Expands a stored record of any bucket into etcd's records, in key order. Only a group of long names expands. */
 export function etcdRecordsOf(bucket: Bucket, key: Uint8Array, value: Uint8Array): Records {
   const isGroup = isNamedBucket(bucket) && key.length === storedKeyBytesMax && value[0] === groupMark;
   return isGroup ? [...packedRecords(value.subarray(1))] : [[key, value]];
@@ -54,7 +54,7 @@ export function setNamed(
   }
 }
 
-/** Returns the records that are stored where this name belongs. */
+/** Returns the records that share the stored key of this name. */
 function groupOf(reader: BackendReader, bucket: NamedBucket, name: Uint8Array): Records {
   const storedKey = name.subarray(0, storedKeyBytesMax);
   const stored = reader.get(bucket, storedKey);

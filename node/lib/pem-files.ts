@@ -1,6 +1,6 @@
-// Reads certificates and keys from files, for TLS and for JWTs. PEM is accepted however an editor, a shell or a template
-// has encoded it. Any other format is named, with the command that converts it. OpenSSL's own errors are never passed on:
-// they name neither the file nor the problem.
+// Reads certificates and keys from files, for TLS and for JWTs. PEM is accepted however an editor, a shell or a
+// template has encoded it. For any other format, the error names the format and the command that converts it. OpenSSL's
+// own errors are never passed on: they name neither the file nor the problem.
 
 import { createPrivateKey, createPublicKey, type KeyObject, X509Certificate } from "node:crypto";
 import { readFileSync } from "node:fs";
@@ -19,11 +19,11 @@ export interface PairFiles {
   readonly key: NamedFile;
 }
 
-/** The content of a file, and how errors name it. */
+/** The content of a file, and its name in error messages. */
 export interface PemSource {
   readonly name: string;
   readonly bytes: Uint8Array;
-  /** The option that gets the other half of the pair, which has the expected content if the two were swapped. */
+  /** The flag for the other file of the pair, which errors suggest if the two files seem to be swapped. */
   readonly other?: string;
 }
 
@@ -73,9 +73,9 @@ export function secureContextOf(pair: PairFiles | undefined, options: SecureCont
 /** Returns the certificates of a CA file in plain PEM. Throws as `readPair` does. */
 export function readCertificates(file: NamedFile): Buffer {
   const source = readNamed(file);
-  // A TRUSTED CERTIFICATE may carry the mark that it is not trusted, so it does not count here.
+  // A TRUSTED CERTIFICATE block may mark its certificate as distrusted, so such blocks are not accepted here.
   const blocks = blocksOf(source, "certificate", /^CERTIFICATE$/);
-  // As in etcd, a certificate without its end is skipped.
+  // As in etcd, a certificate without an END line is skipped.
   const whole = blocks.filter(({ isTruncated }) => !isTruncated);
   return pemOf(certificatesOf(source, whole.length > 0 ? whole : blocks));
 }
@@ -116,7 +116,7 @@ export function privateKeyOf(source: PemSource): KeyObject {
   return keyOf(source, block, createPrivateKey);
 }
 
-/** Also takes the public key out of a certificate or a private key. */
+/** Also extracts the public key from a certificate or a private key. */
 export function publicKeyOf(source: PemSource): KeyObject {
   const [block] = blocksOf(
     source,
@@ -147,7 +147,7 @@ function keyOf(source: PemSource, block: Block, create: (pem: string) => KeyObje
       `${source.name} is encrypted; only a key without a password can be used (openssl pkey -in FILE -out key.pem)`,
     );
   }
-  // Some tools put PKCS #8 under the label of PKCS #1, or the reverse. Go goes by the content.
+  // Some tools label PKCS #8 as PKCS #1, or the reverse. Go ignores the label and parses the content.
   const kind = /(PRIVATE|PUBLIC) KEY$/.exec(block.label)?.[0];
   const labels = kind === undefined ? [block.label] : [block.label, kind, `RSA ${kind}`, `EC ${kind}`];
   for (const label of labels) {
@@ -303,7 +303,7 @@ function pemOf(certificates: readonly X509Certificate[]): Buffer {
   return Buffer.from(certificates.map((certificate) => certificate.toString()).join(""));
 }
 
-/** Returns undefined when OpenSSL cannot parse its input. The caller says in its own words what that means. */
+/** Returns undefined if OpenSSL cannot parse its input. The caller supplies its own error message. */
 function orUndefined<T>(parse: () => T): T | undefined {
   try {
     return parse();

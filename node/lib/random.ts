@@ -1,5 +1,5 @@
-// The port for randomness, and a seeded implementation. It is xoshiro128** (Blackman and Vigna 2018), with the state
-// filled by splitmix32. All arithmetic is on 32-bit integers, so every machine draws the same sequence.
+// The interface for randomness, and a seeded implementation. It is xoshiro128** (Blackman and Vigna 2018), with the
+// state filled by splitmix32. All arithmetic is on 32-bit integers, so every machine generates the same sequence.
 
 export interface Random {
   /** An integer in [0, bound). `bound` is at least 1 and at most 2^32. */

@@ -1,6 +1,6 @@
 import { createHash } from "node:crypto";
 
-/** Returns the 20 bytes of the digest, from which etcd makes the ids of members and clusters. */
+/** Returns the 20-byte digest, from which etcd derives member and cluster IDs. */
 export function sha1(bytes: Uint8Array): Uint8Array {
   return createHash("sha1").update(bytes).digest();
 }

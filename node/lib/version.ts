@@ -1,7 +1,7 @@
-// The compatible version is the one that clients and tools see where etcd would name its own. The build version is our
-// own and changes independently.
+// The compatible version is the etcd version that a member reports to clients and tools. The build version is
+// etcdlike's own, and changes independently.
 
-/** The etcd release whose behaviour a member has, by the version of its data (core/membership/cluster-version.ts). */
+/** The etcd release that a member emulates, by the version of its data (core/membership/cluster-version.ts). */
 export const compatibleVersions = { "3.6.0": "3.6.17", "3.7.0": "3.7.4" } as const;
 
 /** The version of a cluster and of its stores' layout. */
@@ -13,7 +13,7 @@ export const defaultDataVersion: DataVersion = "3.6.0";
 /** Data of a higher version are rejected. */
 export const highestDataVersion: DataVersion = "3.7.0";
 
-/** The etcd release that the program names where it has no data to go by. */
+/** The etcd release that the program reports when no data version is known. */
 export const compatibleVersion = compatibleVersions[defaultDataVersion];
 
 /** The version of this program. `npm version` copies it here from package.json. */

@@ -1,5 +1,5 @@
-// Every method that a member serves, asked by every kind of client over gRPC and JSON. The methods come from the .proto files,
-// so that one without a row, or without a check, fails here.
+// Calls every RPC method as every kind of client, over gRPC and the JSON gateway. The methods come from the .proto
+// files, so a method without a table row, or without a permission check, fails here.
 
 import assert from "node:assert/strict";
 import { after, before, test } from "node:test";
@@ -8,7 +8,7 @@ import type { Call } from "../api/call.ts";
 import { ElectionService } from "../api/concurrency/election-service.ts";
 import { LockService } from "../api/concurrency/lock-service.ts";
 import { ApiError } from "../api/errors.ts";
-import { answerOf, FakeCall } from "../api/testing/member.ts";
+import { FakeCall, responseOf } from "../api/testing/member.ts";
 import { TrafficMeter } from "../api/usage/traffic-meter.ts";
 import { WatchService } from "../api/watch-service.ts";
 import { root } from "../core/auth/requester.ts";
@@ -23,12 +23,12 @@ import type { Route } from "../network/grpc/routes.ts";
 import { codecs } from "../wire/codecs.ts";
 import { AlarmAction, type InternalRaftRequest, PermissionType, type RequestOp } from "../wire/rpc.ts";
 import { type Method, services } from "../wire/services.ts";
-import { SimpleLogin } from "./login/simple-login.ts";
+import { SimpleTokenProvider } from "./login/simple-login.ts";
 import { callerParts } from "./testing/caller-parts.ts";
 import { type OneMember, startOneMember } from "./testing/one-member.ts";
 import { type ServedRoutes, serveRoutes } from "./testing/served-routes.ts";
 
-/** A refusal that has to do with who asks, or that there is none. */
+/** The result of the access check. "silence" is a stream that closes without a response or an error. */
 type Verdict = "served" | "no user" | "bad token" | "denied" | "silence";
 
 const verdicts: ReadonlyMap<string, Verdict> = new Map([
@@ -44,8 +44,8 @@ let server: ServedRoutes;
 let member: OneMember;
 let routes: ReadonlyMap<string, Route>;
 
-/** Stands for the services that check nothing themselves. A call that gets here was let through. */
-const anything = new Proxy(
+/** A stub for the services that check no permissions themselves. A request that gets here has passed the access check. */
+const stubService = new Proxy(
   {},
   {
     get: () => () => {
@@ -55,7 +55,7 @@ const anything = new Proxy(
 );
 
 before(async () => {
-  const tokens = new SimpleLogin(simpleTokens);
+  const tokens = new SimpleTokenProvider(simpleTokens);
   member = await startOneMember({ tokens, simpleTokens, usesCertificates: true });
   const { api } = member;
   const parts = callerParts(api);
@@ -67,12 +67,12 @@ before(async () => {
     lock: new LockService(parts),
     election: new ElectionService(parts),
     auth: new AuthService(api, passwords),
-    maintenance: anything,
-    downgrade: anything,
-    cluster: anything,
-    snapshot: anything,
-    archive: anything,
-    usage: anything,
+    maintenance: stubService,
+    downgrade: stubService,
+    cluster: stubService,
+    snapshot: stubService,
+    archive: stubService,
+    usage: stubService,
   } as unknown as MemberServices;
   const served = [...memberRoutes(all), ...new HealthService(silentLogger).routes()];
   routes = new Map(refusedToStrangers(served, api).map((route) => [route.path, route]));
@@ -109,7 +109,7 @@ function leasedKey(name: string, id: bigint): Partial<InternalRaftRequest>[] {
   ];
 }
 
-/** Both have the keys from a to c. */
+/** Grants the role a permission for the key range [a, c). */
 function grantOf(name: string, permType: number): Partial<InternalRaftRequest> {
   return { authRoleGrantPermission: { name, perm: { permType, key: utf8("a"), rangeEnd: utf8("c") } } };
 }
@@ -124,15 +124,15 @@ async function change(...requests: readonly Partial<InternalRaftRequest>[]): Pro
   }
 }
 
-/** The first answer of a call. */
-async function ask(path: string, request: object, call: Call): Promise<unknown> {
+/** Calls a handler directly, and returns its first response. */
+async function callHandler(path: string, request: object, call: Call): Promise<unknown> {
   const route = routes.get(path);
   assert.ok(route !== undefined, `${path} is served`);
   switch (route.kind) {
     case "unary":
       return route.handler(request, call);
     case "direct":
-      return answerOf((answer) => route.handler(request, call, answer));
+      return responseOf((reply) => route.handler(request, call, reply));
     case "serverStream":
       return firstOf(route.handler(request, call));
     case "bidi": {
@@ -144,25 +144,25 @@ async function ask(path: string, request: object, call: Call): Promise<unknown> 
   }
 }
 
-async function firstOf(answers: AsyncIterable<unknown>): Promise<unknown> {
-  for await (const answer of answers) return answer;
+async function firstOf(responses: AsyncIterable<unknown>): Promise<unknown> {
+  for await (const reply of responses) return reply;
   return undefined;
 }
 
-/** Like `Ask`, for a client whose certificate has this name. The TLS tests hold how a call comes by it. */
-async function askWithCertificate(path: string, request: object, name: string): Promise<string> {
+/** Like `Send`, for a client whose certificate has this common name. The TLS tests cover how the name is extracted. */
+async function callWithCertificate(path: string, request: object, name: string): Promise<string> {
   try {
-    const answer = await ask(path, request, certified(name));
-    return answer === undefined ? "" : show(answer as object);
+    const reply = await callHandler(path, request, certified(name));
+    return reply === undefined ? "" : show(reply as object);
   } catch (error) {
     if (!(error instanceof ApiError)) throw error;
     return error.message;
   }
 }
 
-function verdictOf(answer: string): Verdict {
-  if (answer === "") return "silence";
-  return [...verdicts].find(([text]) => answer.includes(text))?.[1] ?? "served";
+function verdictOf(reply: string): Verdict {
+  if (reply === "") return "silence";
+  return [...verdicts].find(([text]) => reply.includes(text))?.[1] ?? "served";
 }
 
 function certified(commonName: string): Call {
@@ -170,9 +170,9 @@ function certified(commonName: string): Call {
 }
 
 let logins = 0;
-/** By the key that hangs on each, which no other row touches. */
+/** Lease IDs, by the key attached to each lease. No other row uses these keys. */
 const leases = { b: 5n, x: 6n, y: 7n } as const;
-function signedIn(name: string): string {
+function tokenFor(name: string): string {
   const token = `${name}${++logins}.1`;
   simpleTokens.assign(token, name);
   return token;
@@ -185,12 +185,12 @@ function expired(token: string): string {
 
 interface Row {
   readonly request: object;
-  /** Of who has signed in, and may do nothing but read, or write, a to c. */
+  /** The expected verdicts for authenticated users who may only read, or only write, the range [a, c). */
   readonly reader: Verdict;
   readonly writer: Verdict;
-  /** Of who has not; "no user" unless it says otherwise. */
-  readonly stranger?: Verdict;
-  /** Whoever is refused gets the end of a stream without a word. */
+  /** The expected verdict for an unauthenticated client. The default is "no user". */
+  readonly anonymous?: Verdict;
+  /** True if a rejected client sees the stream close without an error. */
   readonly isSilent?: boolean;
 }
 
@@ -203,7 +203,7 @@ const deletion = (fields: object = {}): object =>
 const user = (request: object = {}): readonly Row[] => [{ request, reader: "served", writer: "served" }];
 const rootOnly = (request: object = {}): readonly Row[] => [{ request, reader: "denied", writer: "denied" }];
 const everybody = (request: object = {}): readonly Row[] => [
-  { request, reader: "served", writer: "served", stranger: "served" },
+  { request, reader: "served", writer: "served", anonymous: "served" },
 ];
 const reading = (request: object): Row => ({ request, reader: "served", writer: "denied" });
 const writing = (request: object): Row => ({ request, reader: "denied", writer: "served" });
@@ -228,7 +228,7 @@ const deleteRows = [
   neither(deletion({ key: utf8("bz"), rangeEnd: utf8("d") })),
 ];
 
-/** The rows of single operations, alone and at every depth of both branches. */
+/** Wraps each single-operation row in a transaction, in both branches and at every nesting depth. */
 function txnRows(): readonly Row[] {
   const ops = [
     ...putRows.map((row) => ({ row, case: "requestPut" })),
@@ -259,7 +259,7 @@ const created = (fields: object): object => ({
   requestUnion: { case: "createRequest", value: codecs.WatchCreateRequest.create(fields) },
 });
 
-/** What the key of a candidate says: who proclaims or resigns compares, and so reads, before writing. */
+/** A leader key. Proclaim and Resign compare it before writing, so they also need read permission. */
 const candidate = { name: key, key: utf8("a/5"), rev: 1, lease: leases.b };
 
 const table: ReadonlyMap<string, readonly Row[]> = new Map<string, readonly Row[]>([
@@ -342,42 +342,44 @@ const table: ReadonlyMap<string, readonly Row[]> = new Map<string, readonly Row[
 
 const methods = Object.values(services).flatMap((service): Method[] => Object.values(service));
 
-test("every method of the .proto files is served and has a row", () => {
+test("every method of the .proto files is served and has a row in the permission table", () => {
   const paths = methods.map(({ path }) => path).sort();
   assert.deepEqual([...routes.keys()].sort(), paths);
   assert.deepEqual([...table.keys()].sort(), paths);
 });
 
-test("every call is served to those whose it is, and to nobody else", async (t) => {
-  let asked = 0;
+test("every method is served to exactly the clients that have permission for it", async (t) => {
+  let callCount = 0;
   for (const method of methods) {
     const { path } = method;
-    for (const { request, reader, writer, stranger = "no user", isSilent } of table.get(path) ?? []) {
-      const check = async (who: string, verdict: Verdict, answer: Promise<string>) => {
-        const told = isSilent === true && verdict !== "served" ? "silence" : verdict;
-        assert.equal(verdictOf(await answer), told, `${path} by ${who}: ${show(request)}`);
-        asked++;
+    for (const { request, reader, writer, anonymous = "no user", isSilent } of table.get(path) ?? []) {
+      const check = async (who: string, verdict: Verdict, reply: Promise<string>) => {
+        const expected = isSilent === true && verdict !== "served" ? "silence" : verdict;
+        assert.equal(verdictOf(await reply), expected, `${path} by ${who}: ${show(request)}`);
+        callCount++;
         if (verdict === "served") await undo(method);
       };
-      const invalid = stranger === "served" ? "served" : "bad token";
+      const invalid = anonymous === "served" ? "served" : "bad token";
       const users = Object.entries({ reader, writer, root: "served" } as const);
-      for (const [way, send] of server.waysTo(method)) {
-        await check(`nobody at ${way}`, stranger, send(request, undefined));
+      for (const [way, send] of server.sendersFor(method)) {
+        await check(`no token at ${way}`, anonymous, send(request, undefined));
         await check(`an unknown token at ${way}`, invalid, send(request, "a.1"));
-        await check(`a token of tomorrow at ${way}`, invalid, send(request, "a.99999999"));
-        await check(`an expired token at ${way}`, invalid, send(request, expired(signedIn(root))));
+        await check(`a future token at ${way}`, invalid, send(request, "a.99999999"));
+        await check(`an expired token at ${way}`, invalid, send(request, expired(tokenFor(root))));
         for (const [name, verdict] of users)
-          await check(`${name} at ${way}`, verdict, send(request, signedIn(name)));
+          await check(`${name} at ${way}`, verdict, send(request, tokenFor(name)));
       }
       for (const [name, verdict] of users) {
-        await check(`the certificate of ${name}`, verdict, askWithCertificate(path, request, name));
+        await check(`the certificate of ${name}`, verdict, callWithCertificate(path, request, name));
       }
     }
   }
-  t.diagnostic(`${methods.length} methods, ${[...table.values()].flat().length} requests, ${asked} calls`);
+  t.diagnostic(
+    `${methods.length} methods, ${[...table.values()].flat().length} requests, ${callCount} calls`,
+  );
 });
 
-/** Brings back what the rows rely on, after a call that took it away. */
+/** Restores the state that the rows rely on, after a request has changed it. */
 async function undo(method: Method): Promise<void> {
   if (method === auth.authDisable) await change({ authEnable: {} });
   if (method === lock.lock) {
@@ -386,7 +388,7 @@ async function undo(method: Method): Promise<void> {
   if (method === lease.leaseRevoke) await change(...leasedKey("y", leases.y));
 }
 
-test("a method that no rule names is nobody's", async () => {
+test("a method without an access rule is denied even to root", async () => {
   const route: Route = { ...(routes.get(maintenance.status.path) as Route), path: "/etcdserverpb.KV/New" };
   const [gated] = refusedToStrangers([route], member.api);
   assert.ok(gated?.kind === "unary");

@@ -1,5 +1,5 @@
-// A setting that nobody reads is a promise that is not kept. node/config/every-flag.test.ts proves that every flag
-// reaches the configuration; here a member runs on a configuration that notes what is read of it.
+// Detects settings that are parsed but never used. node/config/every-flag.test.ts proves that every flag reaches the
+// configuration; here a member runs with a proxy that records which fields of the configuration are read.
 
 import assert from "node:assert/strict";
 import { globSync, readFileSync } from "node:fs";
@@ -14,16 +14,16 @@ import { startMember } from "./start-member.ts";
 
 const root = join(import.meta.dirname, "..");
 
-/** The source of the given folders below node/ and their subfolders, without tests and settings types. */
-function sourcesIn(folders: string): string {
-  return globSync(`${folders}/**/*.ts`, { cwd: root })
+/** The source of the given directories under node/, recursively, without tests and settings types. */
+function sourcesIn(dirs: string): string {
+  return globSync(`${dirs}/**/*.ts`, { cwd: root })
     .filter((file) => !/\.test\.ts$|settings\.ts$|\/testing\//.test(file))
     .map((file) => readFileSync(join(root, file), "utf8"))
     .join("\n");
 }
 
-/** The same object; `read` gets the names that are asked for one by one, and none for a copy of the whole. */
-function noting<T extends object>(object: T, read: Set<string>, path = ""): T {
+/** Returns a proxy that adds each property that is read to `read`. Copying the whole object does not count. */
+function trackReads<T extends object>(object: T, read: Set<string>, path = ""): T {
   let copied: string | symbol | undefined;
   return new Proxy(object, {
     getOwnPropertyDescriptor(target, name) {
@@ -35,7 +35,7 @@ function noting<T extends object>(object: T, read: Set<string>, path = ""): T {
       if (copied !== name) read.add(`${path}${String(name)}`);
       copied = undefined;
       const isSection = typeof value === "object" && value !== null && !Array.isArray(value);
-      return isSection ? noting(value, read, `${path}${String(name)}.`) : value;
+      return isSection ? trackReads(value, read, `${path}${String(name)}.`) : value;
     },
   });
 }
@@ -56,20 +56,20 @@ function configOf(dataDir: string): MemberConfig {
   return decision.config;
 }
 
-test("a member that begins, and starts again, reads every setting", async (t) => {
-  const folder = scratchFolder(t);
-  const config = configOf(`${folder}/data`);
+test("a first start and a restart together read every configuration field", async (t) => {
+  const dir = scratchFolder(t);
+  const config = configOf(`${dir}/data`);
   const read = new Set<string>();
   for (let starts = 0; starts < 2; starts++) {
     const member = await startMember({
-      config: noting(config, read),
+      config: trackReads(config, read),
       log: silentLogger,
       onFatal: (error) => assert.fail(error),
       onUnexpected: (error) => assert.fail(String(error)),
     });
     await member.stop();
   }
-  // What the process around the member is for.
+  // These fields are read by main.ts instead of the member.
   for (const [, name = ""] of readFileSync(`${root}/main.ts`, "utf8").matchAll(/\bconfig\.(\w+)/g))
     read.add(name);
   assert.deepEqual(
@@ -78,8 +78,8 @@ test("a member that begins, and starts again, reads every setting", async (t) =>
   );
 });
 
-test("every gate that does something is asked for by its name", () => {
-  // Some only when their time comes, so the source is looked at.
+test("every implemented feature gate is used in the member's source", () => {
+  // Some gates are read only on rare paths, so the test searches the source.
   const text = sourcesIn("member");
   const gates = gateEntries.filter(
     ([name, { support }]) => support === "implemented" && !name.startsWith("All"),
@@ -91,9 +91,9 @@ test("every gate that does something is asked for by its name", () => {
   );
 });
 
-test("what opens TLS, or checks who connects, reads every setting of the two sides", () => {
+test("the TLS code reads every field of the TLS configuration", () => {
   const text = sourcesIn("{network/tls,member}");
-  // As a member of an object, or taken out of one: `settings.crlFile`, `{ crlFile, ...rest }`.
+  // Matches a property access or a destructuring: `settings.crlFile`, `{ crlFile, ...rest }`.
   const isRead = (name: string): boolean => new RegExp(`\\.${name}\\b|[{,] ${name}[, ]`).test(text);
   assert.deepEqual(
     Object.keys(configOf("unused").peerTls).filter((name) => !isRead(name)),

@@ -1,4 +1,4 @@
-// The defragmentation that a member is asked to begin with.
+// The optional defragmentation at startup.
 
 import type { Replica } from "../core/replica/replica.ts";
 import { sizeFields } from "../core/replica/size-fields.ts";
@@ -9,7 +9,7 @@ import { humanBytes } from "../lib/text/human-bytes.ts";
  * Defragments the store if that frees at least `bytesMin`, as etcd does with --bootstrap-defrag-threshold-megabytes. etcd
  * begins to serve afterwards; this member serves meanwhile.
  */
-export function defragmentFirst(
+export function defragmentAtStartup(
   replica: Pick<Replica, "sizes" | "defragment">,
   bytesMin: number | undefined,
   log: Logger,
@@ -17,7 +17,7 @@ export function defragmentFirst(
   if (bytesMin === undefined) return;
   const { sizes } = replica;
   if (sizes.sizeBytes - sizes.sizeInUseBytes >= bytesMin) {
-    // The replica says in the log how it went. A failure costs room on the disk and nothing else.
+    // The replica logs the result. A failure only leaves disk space unreclaimed.
     replica.defragment(() => {});
     return;
   }

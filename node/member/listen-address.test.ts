@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { type EndpointUrl, parseUrls } from "../config/values.ts";
-import { listenError, vacantAddress } from "./listen-address.ts";
+import { bindAddress, listenError } from "./listen-address.ts";
 
 function urlsOf(text: string): readonly EndpointUrl[] {
   const parsed = parseUrls(text);
@@ -9,18 +9,18 @@ function urlsOf(text: string): readonly EndpointUrl[] {
   return parsed.value;
 }
 
-/** What is bound for each URL of a member that listens on these. */
+/** Returns the bind address for each URL of a comma-separated list. */
 function bound(text: string): readonly unknown[] {
   const urls = urlsOf(text);
-  return urls.map((url) => vacantAddress(url, urls));
+  return urls.map((url) => bindAddress(url, urls));
 }
 
-test("0.0.0.0 takes IPv6 too, as in Go", () => {
+test("0.0.0.0 also listens on IPv6, as in Go", () => {
   assert.deepEqual(bound("http://0.0.0.0:2379"), [{ port: 2379 }]);
   assert.deepEqual(bound("http://127.0.0.1:2379"), [{ host: "127.0.0.1", port: 2379 }]);
 });
 
-test("0.0.0.0 leaves IPv6 to another URL of the port", () => {
+test("0.0.0.0 binds only IPv4 if another URL uses an IPv6 address with the same port", () => {
   assert.deepEqual(bound("http://0.0.0.0:2379,http://[::1]:2379,http://[::1]:2381,http://0.0.0.0:2380"), [
     { host: "0.0.0.0", port: 2379 },
     { port: 2380 },

@@ -1,4 +1,4 @@
-// Turns a listen URL into the address that Node binds, and Node's errors into etcd's texts.
+// Converts a listen URL into the address that Node binds, and Node's errors into etcd's error messages.
 
 import { rmSync } from "node:fs";
 import { isIPv6 } from "node:net";
@@ -6,19 +6,16 @@ import type { MemberConfig } from "../config/member-config.ts";
 import type { EndpointUrl } from "../config/values.ts";
 import { hostPort, type ListenAddress } from "../lib/net/ip-address.ts";
 
-/**
- * Returns the address to bind for a URL, one of `all` that the member listens on. The file of a unix socket that an
- * earlier process has left there is removed.
- */
-export function vacantAddress(url: EndpointUrl, all: readonly EndpointUrl[]): ListenAddress {
+/** Returns the bind address for `url`. `all` lists every listen URL of the member. Removes a stale unix socket file. */
+export function bindAddress(url: EndpointUrl, all: readonly EndpointUrl[]): ListenAddress {
   if (isUnix(url)) {
     rmSync(url.host, { force: true });
     return { path: url.host };
   }
   const { host, port } = url;
-  // Go serves IPv6 at 0.0.0.0, too. Another URL with an IPv6 address of this port could not be bound then.
-  const isEvery = host === "0.0.0.0" && !all.some((other) => other.port === port && isIPv6(other.host));
-  return isEvery ? { port } : { host: bindHost(host), port };
+  // Go also serves IPv6 at 0.0.0.0. That would conflict with another URL that binds an IPv6 address on this port.
+  const isWildcard = host === "0.0.0.0" && !all.some((other) => other.port === port && isIPv6(other.host));
+  return isWildcard ? { port } : { host: bindHost(host), port };
 }
 
 /** Returns every URL that the member listens on. */

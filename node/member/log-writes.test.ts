@@ -2,12 +2,12 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { type LogFields, silentLogger } from "../lib/log.ts";
 import { silentMetrics } from "../lib/silent-metrics.ts";
-import { logWriteReports } from "./log-writes.ts";
+import { walWriteReporter } from "./log-writes.ts";
 
-test("a sync of the log that takes more than a second is logged", () => {
+test("logs a warning for a WAL sync that takes more than 1 s", () => {
   const lines: unknown[] = [];
   const warn = (message: string, fields?: LogFields) => lines.push([message, fields]);
-  const reports = logWriteReports(silentMetrics, { ...silentLogger, warn });
+  const reports = walWriteReporter(silentMetrics, { ...silentLogger, warn });
   for (const syncSeconds of [undefined, 0.9, 1.25]) {
     reports.onWrite({ bytes: 1, writeSeconds: 2, syncSeconds, snapTimes: undefined });
   }

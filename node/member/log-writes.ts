@@ -1,4 +1,4 @@
-// Tells metrics how long the write-ahead log takes, and the log of the member when its disk is slow.
+// Records WAL write and sync latencies in metrics, and logs a warning when the disk is slow.
 
 import type { Logger } from "../lib/log.ts";
 import type { Metrics } from "../lib/metrics.ts";
@@ -8,7 +8,7 @@ import type { LogMetrics } from "../storage/wal/worker-log-store.ts";
 /** A sync that takes longer than this is logged, as by etcd. */
 const slowSyncMs = 1000;
 
-export function logWriteReports(metrics: Metrics, log: Logger): LogMetrics {
+export function walWriteReporter(metrics: Metrics, log: Logger): LogMetrics {
   return {
     onWrite({ bytes, writeSeconds, syncSeconds, snapTimes }) {
       metrics.walWriteBytes.increment(bytes);

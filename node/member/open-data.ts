@@ -1,5 +1,5 @@
-// Opens the data directory of a member: its log, which is created when there is none, and the store of a real etcd,
-// which the member takes over. With --force-new-cluster, the member leaves the cluster that it was part of.
+// Opens the data directory of a member: opens or creates the WAL, and converts an etcd backend if there is one. With
+// --force-new-cluster, the member leaves its former cluster.
 
 import type { MemberConfig } from "../config/member-config.ts";
 import type { Member } from "../core/membership/member.ts";
@@ -27,7 +27,7 @@ import {
 } from "../storage/wal/open-log.ts";
 import { snapName } from "../storage/wal/snap-file.ts";
 import type { Entry } from "../wire/raft.ts";
-import { beginMember, firstEntries, hasBegun } from "./peers/bootstrap.ts";
+import { bootstrap, firstEntries, isBootstrapped } from "./peers/bootstrap.ts";
 import { findCluster } from "./peers/find-cluster.ts";
 import { checkOwnCluster } from "./peers/running-cluster.ts";
 
@@ -35,7 +35,7 @@ export interface MemberData {
   readonly opened: OpenedLog;
   /** The members of the cluster that a member without data joins. */
   readonly existing: readonly Member[];
-  /** The entries that begin the log of a new cluster; none once it has begun. */
+  /** The bootstrap entries of a new cluster's Raft log; empty if the member is already bootstrapped. */
   readonly first: readonly Entry[];
 }
 
@@ -50,8 +50,8 @@ function locationOf({ syncs, walDir, walSegmentBytes }: MemberConfig, dataDir: D
 }
 
 /**
- * Opens the log and leaves the live store closed. Rejects with a FatalError, or with an Error when the member cannot
- * begin.
+ * Opens the WAL and leaves the live store closed. Rejects with a FatalError, or with an Error if the member cannot
+ * bootstrap.
  */
 export async function openData(
   config: MemberConfig,
@@ -64,13 +64,13 @@ export async function openData(
   const checked = await checkDataDir(location);
   if (checked === undefined) {
     const found = await findCluster(config, log);
-    const { nodeId, clusterId, existing } = await beginMember(found, connect, log);
+    const { nodeId, clusterId, existing } = await bootstrap(found, connect, log);
     const opened = createLog(location, { nodeId, clusterId });
     return { opened, existing, first: firstEntries(found, opened.contents) };
   }
   const { reading, snapshot, etcdStore } = checked;
   const ownIndex = checked.own?.index ?? 0;
-  // With a store of ours that is up to date, the decision about v2 data was made at an earlier start.
+  // If etcdlike's own store is up to date, the v2 data was already checked at an earlier start.
   if (checked.takeover !== undefined || ownIndex === 0) {
     const { skipsV2Check } = config;
     checkV2Snapshot(snapshot.data, `${dataDir.snap}/${snapName(snapshot)}`, { skipsV2Check, log });
@@ -107,7 +107,7 @@ export async function openData(
   const kept = config.forceNewCluster
     ? forceNewCluster(location, opened, await storedState(dataDir.member), log)
     : opened;
-  if (!hasBegun(kept.contents)) {
+  if (!isBootstrapped(kept.contents)) {
     return {
       opened: kept,
       existing: [],

@@ -9,18 +9,18 @@ import { silentLogger } from "../lib/log.ts";
 import { freePort, scratchFolder } from "../lib/testing/scratch.ts";
 import { startMember } from "./start-member.ts";
 
-test("profiles of a member open in pprof, on the client's port alone", async (t) => {
-  const folder = scratchFolder(t);
+test("serves profiles that go tool pprof can read, and only on the client port", async (t) => {
+  const dir = scratchFolder(t);
   const [client, metrics] = [await freePort(), await freePort()];
   const urlOf = (port: number): string => `http://127.0.0.1:${port}`;
   const decision = decide({
     argv: [
       "--enable-pprof",
-      `--data-dir=${folder}/data`,
+      `--data-dir=${dir}/data`,
       `--listen-client-urls=${urlOf(client)}`,
       `--advertise-client-urls=${urlOf(client)}`,
       `--listen-metrics-urls=${urlOf(metrics)}`,
-      `--listen-peer-urls=unix://${folder}/peer`,
+      `--listen-peer-urls=unix://${dir}/peer`,
     ],
     environment: {},
     readFile: () => assert.fail("there is no file"),
@@ -34,25 +34,25 @@ test("profiles of a member open in pprof, on the client's port alone", async (t)
     onUnexpected: fail,
   });
   t.after(() => member.stop());
-  const ask = (path: string, port = client): Promise<Response> => fetch(`${urlOf(port)}/debug/pprof/${path}`);
-  // Most of the time stays for the member, which shares the thread.
+  const get = (path: string, port = client): Promise<Response> => fetch(`${urlOf(port)}/debug/pprof/${path}`);
+  // The load leaves most of the time to the member, which runs on the same thread.
   const work = setInterval(() => execBusy(10), 50);
   t.after(() => clearInterval(work));
-  const answers = { profile: await ask("profile?seconds=1"), heap: await ask("heap?gc=1") };
-  for (const [name, answer] of Object.entries(answers)) {
-    assert.equal(answer.headers.get("content-disposition"), `attachment; filename="${name}"`);
-    const file = join(folder, name);
-    writeFileSync(file, Buffer.from(await answer.arrayBuffer()));
+  const responses = { profile: await get("profile?seconds=1"), heap: await get("heap?gc=1") };
+  for (const [name, response] of Object.entries(responses)) {
+    assert.equal(response.headers.get("content-disposition"), `attachment; filename="${name}"`);
+    const file = join(dir, name);
+    writeFileSync(file, Buffer.from(await response.arrayBuffer()));
     const content = gunzipSync(readFileSync(file)).toString("latin1");
     assert.match(content, name === "heap" ? /inuse_space/ : /nanoseconds/);
-    // Machines without Go check the rest by the texts above.
+    // Without Go, only the string checks above apply.
     const pprof = spawnSync("go", ["tool", "pprof", "-top", file], { encoding: "utf8" });
     if (pprof.error === undefined) assert.match(pprof.stdout, name === "heap" ? /flat%/ : /execBusy/);
   }
-  assert.match(await (await ask("")).text(), /go tool pprof/);
-  assert.equal((await ask("goroutine")).status, 404);
-  assert.equal((await ask("profile?seconds=1e9")).status, 400);
-  assert.equal((await ask("", metrics)).status, 404);
+  assert.match(await (await get("")).text(), /go tool pprof/);
+  assert.equal((await get("goroutine")).status, 404);
+  assert.equal((await get("profile?seconds=1e9")).status, 400);
+  assert.equal((await get("", metrics)).status, 404);
 });
 
 function execBusy(ms: number): void {

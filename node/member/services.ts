@@ -1,4 +1,4 @@
-// Creates the services of a member. They know no transport: the gRPC server and the JSON gateway call them.
+// Creates the services of a member. They are independent of the transport: the gRPC server and the gateway call them.
 
 import { randomBytes } from "node:crypto";
 import { ArchiveService } from "../api/archive-service.ts";
@@ -9,7 +9,7 @@ import { ElectionService } from "../api/concurrency/election-service.ts";
 import { LockService } from "../api/concurrency/lock-service.ts";
 import { DowngradeService } from "../api/downgrade-service.ts";
 import { KvService } from "../api/kv-service.ts";
-import { LeaderAsker } from "../api/leader-calls.ts";
+import { LeaderClient } from "../api/leader-calls.ts";
 import { LeaseService } from "../api/lease-service.ts";
 import { Admission } from "../api/limits/admission.ts";
 import { MaintenanceService } from "../api/maintenance-service.ts";
@@ -21,7 +21,7 @@ import { UsageService } from "../api/usage/usage-service.ts";
 import { WatchService } from "../api/watch-service.ts";
 import type { MemberConfig } from "../config/member-config.ts";
 import type { Logger } from "../lib/log.ts";
-import { collectYoungGarbage } from "../lib/memory/garbage.ts";
+import { minorGc } from "../lib/memory/garbage.ts";
 import { sha1 } from "../lib/sha1.ts";
 import type { MemberServices } from "../network/grpc/member-routes.ts";
 import type { PeerCalls } from "../network/peer/peer-calls.ts";
@@ -53,9 +53,9 @@ export function createServices({
   passwords,
   walPath,
 }: ServicesOptions): MemberServices {
-  const leader = new LeaderAsker({ replica: api.replica, clock: realClock });
+  const leader = new LeaderClient({ replica: api.replica, clock: realClock });
   const admission = new Admission(responseBudgets(), { clock: realClock, log });
-  const kv = new KvService(api, admission, collectYoungGarbage);
+  const kv = new KvService(api, admission, minorGc);
   const lease = new LeaseService({ api, leader, calls, newLeaseId });
   const snapshot = new SnapshotService({ api, files: snapshotFiles, log });
   const traffic = new TrafficMeter(api.replica.usage, api.callers);
@@ -92,7 +92,7 @@ export function createServices({
   };
 }
 
-/** Returns 63 random bits that are not all zero. */
+/** Returns a random nonzero 63-bit ID. */
 function newLeaseId(): bigint {
   return BigInt.asUintN(63, randomBytes(8).readBigUInt64LE()) || 1n;
 }

@@ -3,7 +3,7 @@
 
 import { randomBytes } from "node:crypto";
 import { alarmName } from "../api/alarm-text.ts";
-import { leaveLeadership } from "../api/leadership.ts";
+import { handOffLeadership } from "../api/leadership.ts";
 import { MemberApi } from "../api/member-api.ts";
 import { featureGates, gatesOf37 } from "../config/feature-gates.ts";
 import type { MemberConfig } from "../config/member-config.ts";
@@ -30,9 +30,9 @@ import { openClientServers } from "./clients/client-servers.ts";
 import { ConnectionLimit } from "./clients/connection-limit.ts";
 import { HashMonitor } from "./corruption/hash-monitor.ts";
 import { failpointInterference } from "./failpoints/interference.ts";
-import { defragmentFirst } from "./first-defragmentation.ts";
-import { logWriteReports } from "./log-writes.ts";
-import { openLogin } from "./login/open-login.ts";
+import { defragmentAtStartup } from "./first-defragmentation.ts";
+import { walWriteReporter } from "./log-writes.ts";
+import { openTokens } from "./login/open-login.ts";
 import { BcryptPasswords } from "./login/passwords.ts";
 import { replicaSizes } from "./memory/memory-budget.ts";
 import { MemoryPolicy } from "./memory/memory-policy.ts";
@@ -41,7 +41,7 @@ import { hasData, openData } from "./open-data.ts";
 import { AutoPromoter } from "./peers/auto-promoter.ts";
 import { serverNameOf } from "./peers/find-cluster.ts";
 import { localAddressOf } from "./peers/local-address.ts";
-import { peerAnswers } from "./peers/peer-requests.ts";
+import { peerHandlers } from "./peers/peer-requests.ts";
 import { PeerSnapshots } from "./peers/peer-snapshots.ts";
 import { connectToPeers, openPeerTls } from "./peers/peer-tls.ts";
 import { Peers, removedError } from "./peers/peers.ts";
@@ -51,7 +51,7 @@ import { createServices } from "./services.ts";
 export interface MemberOptions {
   readonly config: MemberConfig;
   readonly log: Logger;
-  /** Ends the process. */
+  /** Exits the process. */
   readonly onFatal: (error: FatalError) => never;
   readonly onUnexpected: (error: unknown) => never;
   /** These wrap the log store and the engine that the replica uses. Without them the replica gets the plain ones. */
@@ -90,7 +90,7 @@ export async function startMember(options: MemberOptions): Promise<RunningMember
       isOf37: gatesOf37.includes(name),
     })),
   });
-  // Replaced when there is a replica, which needs the log first.
+  // Replaced once the replica exists, which needs the log store first.
   let isAlone = (): boolean => false;
   const logStore = new WorkerLogStore({
     isAlone: () => isAlone(),
@@ -99,7 +99,7 @@ export async function startMember(options: MemberOptions): Promise<RunningMember
     segmentBytes: config.walSegmentBytes,
     syncs: config.syncs,
     position: opened.position,
-    metrics: logWriteReports(metrics.core, log),
+    metrics: walWriteReporter(metrics.core, log),
     onFatal: options.onFatal,
   });
   const engine = new LmdbEngine({
@@ -113,7 +113,7 @@ export async function startMember(options: MemberOptions): Promise<RunningMember
       write.observe(writeMs / 1000);
     },
   });
-  // A thread that starts when load arrives delays that load, by seconds on a busy host.
+  // Threads start early, because starting one under load delays requests, by seconds on a busy host.
   const threadsStarted = Promise.all([logStore.started, engine.start()]);
   const { contents } = opened;
   const snapshotFiles = new StoreFiles(() => engine.pages);
@@ -138,7 +138,7 @@ export async function startMember(options: MemberOptions): Promise<RunningMember
     onFatal: options.onFatal,
     onUnexpected: options.onUnexpected,
   });
-  const login = openLogin(config, log);
+  const login = openTokens(config, log);
   const replica = createReplica(options, metrics, {
     tokens: login.simpleTokens,
     contents,
@@ -174,7 +174,7 @@ export async function startMember(options: MemberOptions): Promise<RunningMember
     walPath,
   });
   snapshots.attach(api);
-  await peers.listen({ replica, member: peerAnswers({ api, ...services }) });
+  await peers.listen({ replica, member: peerHandlers({ api, ...services }) });
   for (const { id, peerUrls } of existing) peers.transport.addRemote(id, peerUrls);
   const hashes = new HashMonitor({ api, maintenance: services.maintenance, calls: peers.calls, config, log });
   // A member without data has nothing to compare.
@@ -185,7 +185,7 @@ export async function startMember(options: MemberOptions): Promise<RunningMember
   );
   await new Promise<void>((resolve) => replica.start(resolve));
   await threadsStarted;
-  defragmentFirst(replica, config.bootstrapDefragmentBytes, log);
+  defragmentAtStartup(replica, config.bootstrapDefragmentBytes, log);
   const versions = new VersionMonitor({ replica, calls: peers.calls, log });
   const promoter = new AutoPromoter(services.cluster, log);
   const running = [versions.run(), hashes.run(), config.autoPromote ? promoter.run() : undefined];
@@ -205,7 +205,7 @@ export async function startMember(options: MemberOptions): Promise<RunningMember
       versions.stop();
       hashes.stop();
       promoter.stop();
-      await leaveLeadership(api, log);
+      await handOffLeadership(api, log);
       await clientServers.stop();
       await Promise.all(running);
       memory.stop();

@@ -12,8 +12,8 @@ import { startMember } from "./start-member.ts";
 const traceId = "0af7651916cd43dd8448eb211c80319c";
 const spanId = "b7ad6b7169203331";
 
-test("calls of a sampled trace go to the collector as etcd's spans, others do not", async (t) => {
-  const folder = scratchFolder(t);
+test("exports spans like etcd's for the requests of sampled traces only", async (t) => {
+  const dir = scratchFolder(t);
   const collector = await startCollector();
   t.after(() => collector.stop());
   const port = await freePort();
@@ -21,9 +21,9 @@ test("calls of a sampled trace go to the collector as etcd's spans, others do no
   const decision = decide({
     argv: [
       ...["--enable-distributed-tracing", `--distributed-tracing-address=${collector.address}`],
-      ...["--distributed-tracing-instance-id=m1", `--data-dir=${folder}/data`],
+      ...["--distributed-tracing-instance-id=m1", `--data-dir=${dir}/data`],
       ...[`--listen-client-urls=${url}`, `--advertise-client-urls=${url}`],
-      `--listen-peer-urls=unix://${folder}/peer`,
+      `--listen-peer-urls=unix://${dir}/peer`,
     ],
     environment: {},
     readFile: () => assert.fail("there is no file"),
@@ -48,7 +48,7 @@ test("calls of a sampled trace go to the collector as etcd's spans, others do no
   assert.notEqual(await call("etcdserverpb.KV/Range", range(""), "01"), null);
   assert.equal(await call("etcdserverpb.KV/Range", range("b"), "00"), null);
   client.close();
-  // What was not sent yet goes out when the member stops.
+  // Stopping the member flushes the pending spans.
   await member.stop();
   const request = await eventually("the spans to arrive", () => collector.requests[0]);
 
@@ -65,7 +65,7 @@ test("calls of a sampled trace go to the collector as etcd's spans, others do no
     assert.equal(String(span.get(5)?.[0]), "etcdserverpb.KV/Range");
     assert.equal(span.get(6)?.[0], 2n);
     assert.ok((span.get(7)?.[0] as bigint) <= (span.get(8)?.[0] as bigint));
-    const told = inner(span, 9).map(attribute);
+    const spanAttributes = inner(span, 9).map(attribute);
     for (const expected of [
       "rpc.system=grpc",
       "rpc.service=etcdserverpb.KV",
@@ -73,7 +73,7 @@ test("calls of a sampled trace go to the collector as etcd's spans, others do no
       "net.sock.peer.addr=127.0.0.1",
       `rpc.grpc.status_code=${code}`,
     ])
-      assert.ok(told.includes(expected), `${expected} in ${told}`);
+      assert.ok(spanAttributes.includes(expected), `${expected} in ${spanAttributes}`);
   }
 });
 

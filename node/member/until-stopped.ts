@@ -1,7 +1,7 @@
-// Background tasks of a member ask its peers, and a peer that hangs may take a minute to answer. A member that stops
-// does not wait for that.
+// Background tasks send requests to peers, and a request to a hung peer may take a minute. A stopping member does not
+// wait for that.
 
-/** Resolves or rejects as the work does, and resolves at once when the signal comes first. */
+/** Settles like `work`, but resolves immediately if the signal is aborted first. */
 export function untilStopped(work: Promise<void>, signal: AbortSignal): Promise<void> {
   return new Promise((resolve, reject) => {
     const onStop = (): void => resolve();

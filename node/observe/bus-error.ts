@@ -7,8 +7,8 @@ import { constants } from "node:os";
 import { FatalError } from "../lib/fatal.ts";
 import { type Koffi, loadKoffi } from "./system-library.ts";
 
-/** `end` runs on the main thread, while the thread that has faulted waits. */
-export function onBusError(dataDir: string, end: (error: FatalError) => never): void {
+/** `exit` runs on the main thread, while the faulting thread waits. */
+export function onBusError(dataDir: string, exit: (error: FatalError) => never): void {
   let koffi: Koffi;
   try {
     koffi = loadKoffi();
@@ -17,7 +17,7 @@ export function onBusError(dataDir: string, end: (error: FatalError) => never): 
     return;
   }
   const handler = koffi.register(
-    () => end(busError(dataDir)),
+    () => exit(busError(dataDir)),
     koffi.pointer(koffi.proto("void SignalHandler(int)")),
   );
   koffi.load(null).func("void *signal(int, void *)")(constants.signals.SIGBUS, handler);
@@ -34,7 +34,7 @@ function isDiskFull(path: string): boolean {
   try {
     return statfsSync(path).bavail === 0;
   } catch {
-    // A disk that has failed may not tell its size.
+    // A failed disk may not report its size.
     return false;
   }
 }

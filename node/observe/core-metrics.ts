@@ -1,12 +1,12 @@
-// Implements the metrics port of the member's core, and adds metrics that tools look for but that stay at zero here.
+// Implements the core's metrics interface, and adds etcd metrics that tools expect but that are always zero here.
 
 import type { Metrics, MetricsOf37 } from "../lib/metrics.ts";
-import type { Makers } from "./families.ts";
+import type { MetricFactory } from "./families.ts";
 import {
-  BucketedValue,
-  CountedValue,
+  CounterValue,
   doubling,
   gaugeFamily,
+  HistogramValue,
   histogramFamily,
   type Labels,
 } from "./instruments.ts";
@@ -14,9 +14,13 @@ import {
 const diskSeconds = doubling(0.001, 14);
 const applySeconds = doubling(0.0001, 20);
 
-export function coreMetrics({ families, counter, histogram }: Makers): Omit<Metrics, keyof MetricsOf37> {
-  const walWriteBytes = new CountedValue();
-  const putBytes = new CountedValue();
+export function coreMetrics({
+  families,
+  counter,
+  histogram,
+}: MetricFactory): Omit<Metrics, keyof MetricsOf37> {
+  const walWriteBytes = new CounterValue();
+  const putBytes = new CounterValue();
   // etcd exports these two sums as gauges.
   families.push(
     gaugeFamily("etcd_disk_wal_write_bytes_total", "Bytes written to the log.", () => [
@@ -32,7 +36,7 @@ export function coreMetrics({ families, counter, histogram }: Makers): Omit<Metr
       { labels: {}, value: lastCompactionSeconds },
     ]),
   );
-  const ranges = { true: new BucketedValue(applySeconds), false: new BucketedValue(applySeconds) };
+  const ranges = { true: new HistogramValue(applySeconds), false: new HistogramValue(applySeconds) };
   families.push(
     histogramFamily("etcd_server_range_duration_seconds", "Time of a range.", () =>
       Object.entries(ranges)
@@ -42,7 +46,7 @@ export function coreMetrics({ families, counter, histogram }: Makers): Omit<Metr
   );
   const phase = (name: string, help: string) =>
     histogram(`etcd_debugging_disk_backend_commit_${name}_duration_seconds`, help, diskSeconds);
-  const applies = new Map<string, readonly [Labels, BucketedValue]>();
+  const applies = new Map<string, readonly [Labels, HistogramValue]>();
   families.push(
     histogramFamily("etcd_server_apply_duration_seconds", "Time to apply an entry.", () => applies.values()),
   );
@@ -146,7 +150,7 @@ export function coreMetrics({ families, counter, histogram }: Makers): Omit<Metr
       if (child === undefined) {
         child = [
           { version: "v3", op: operation, success: String(isSuccess) },
-          new BucketedValue(applySeconds),
+          new HistogramValue(applySeconds),
         ];
         applies.set(key, child);
       }
@@ -156,7 +160,7 @@ export function coreMetrics({ families, counter, histogram }: Makers): Omit<Metr
 }
 
 /** Adds metrics that dashboards and tools expect. Nothing here ever changes them, so they stay at zero. */
-export function addIdleFamilies({ families, counter }: Makers): void {
+export function addZeroFamilies({ families, counter }: MetricFactory): void {
   counter("etcd_debugging_store_expires_total", "Keys of the v2 store that expired.");
   counter("etcd_debugging_store_watch_requests_total", "Watches of the v2 store.");
   counter("etcd_grpc_proxy_events_coalescing_total", "Events coalesced by a proxy.");

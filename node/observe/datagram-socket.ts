@@ -1,4 +1,4 @@
-// Sends datagrams to unix sockets, which Node cannot open: through the C library, which the binary part of koffi calls.
+// Sends datagrams to unix sockets. Node does not support these, so the C library is called through koffi (FFI).
 
 import { loadKoffi } from "./system-library.ts";
 
@@ -16,7 +16,7 @@ export class DatagramSocket {
   readonly #sendTo: (...values: unknown[]) => number;
   readonly #close: (...values: unknown[]) => number;
 
-  /** `name` is a path, or an abstract name that begins with @. Throws an Error when there are no such sockets here. */
+  /** `name` is a path, or an abstract name that begins with @. Throws an Error if the socket cannot be created. */
   constructor(name: string) {
     this.#address = addressOf(name);
     const library = this.#koffi.load(null);
@@ -27,7 +27,7 @@ export class DatagramSocket {
     if (this.#descriptor < 0) throw new Error(`no socket of datagrams: errno ${this.#koffi.errno()}`);
   }
 
-  /** Never waits. Throws an Error when nobody takes the message, or when it is too long. */
+  /** Never blocks. Throws an Error if the receiver does not accept the message, or if it is too long. */
   send(message: Uint8Array): void {
     const { length } = this.#address;
     const flags = noSignal | dontWait;

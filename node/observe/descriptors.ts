@@ -1,10 +1,10 @@
-// File descriptors of this process, as the system counts them.
+// Reports the open file descriptors of this process, and their limit.
 
 import { existsSync, readdirSync, readFileSync } from "node:fs";
 
 const limitsFile = "/proc/self/limits";
 
-/** Zero where the system does not tell it. */
+/** Zero if the OS does not report the number. */
 export function openDescriptors(): number {
   try {
     return readdirSync(process.platform === "linux" ? "/proc/self/fd" : "/dev/fd").length;
@@ -13,9 +13,7 @@ export function openDescriptors(): number {
   }
 }
 
-/**
- * The soft limit, which Node raises to the hard one when it starts, as Go does. Zero where the system does not tell it.
- */
+/** The soft limit, which Node raises to the hard limit at startup, as Go does. Zero if the OS does not report it. */
 export function descriptorLimit(): number {
   if (!existsSync(limitsFile)) return 0;
   const line = readFileSync(limitsFile, "utf8").match(/^Max open files\s+(\d+)/m);

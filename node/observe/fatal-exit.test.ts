@@ -5,11 +5,11 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { test } from "node:test";
 import { exitCodes, FatalError, type FatalReason } from "../lib/fatal.ts";
-import { lastWords } from "./fatal-exit.ts";
+import { terminationMessage } from "./fatal-exit.ts";
 
-test("every reason has its own exit code in its last words", () => {
+test("every fatal reason has a distinct exit code in the termination message", () => {
   const codes = (Object.keys(exitCodes) as FatalReason[]).map((reason) => {
-    const { exitCode, line } = lastWords(
+    const { exitCode, line } = terminationMessage(
       new FatalError(reason, "text", { file: "f", offset: 8 }),
       new Date(0),
     );
@@ -29,15 +29,15 @@ test("every reason has its own exit code in its last words", () => {
   assert.equal(new Set(codes).size, codes.length);
 });
 
-test("text in last words stays text", () => {
-  const { line } = lastWords(new Error("\x9b2J\u202e"), new Date(0));
+test("escapes control characters in the termination message", () => {
+  const { line } = terminationMessage(new Error("\x9b2J\u202e"), new Date(0));
   assert.match(line, /"msg":"\\u009b2J\\u202e"/);
 });
 
-test("a process that fails fatally leaves one line on stderr and the same in the termination log", () => {
-  const folder = mkdtempSync(join(tmpdir(), "etcdlike-exit-"));
+test("a fatal error writes the same single line to stderr and the termination log", () => {
+  const dir = mkdtempSync(join(tmpdir(), "etcdlike-exit-"));
   try {
-    const path = join(folder, "termination-log");
+    const path = join(dir, "termination-log");
     const run = (body: string) =>
       spawnSync(
         process.execPath,
@@ -48,10 +48,10 @@ test("a process that fails fatally leaves one line on stderr and the same in the
            import { FatalError } from ${JSON.stringify(new URL("../lib/fatal.ts", import.meta.url).href)};
            ${body}`,
         ],
-        { encoding: "utf8", env: { ...process.env, LAST_WORDS: path } },
+        { encoding: "utf8", env: { ...process.env, TERMINATION_LOG: path } },
       );
     const fatal = run(
-      `exitWith(new FatalError("WAL_DAMAGED", "crc", { file: "w", offset: 16, index: 3 }), { terminationLog: process.env.LAST_WORDS });`,
+      `exitWith(new FatalError("WAL_DAMAGED", "crc", { file: "w", offset: 16, index: 3 }), { terminationLog: process.env.TERMINATION_LOG });`,
     );
     assert.equal(fatal.status, exitCodes.WAL_DAMAGED);
     assert.equal(fatal.stderr.split("\n").length, 2);
@@ -60,13 +60,13 @@ test("a process that fails fatally leaves one line on stderr and the same in the
     assert.deepEqual([reason, file, offset, index], ["WAL_DAMAGED", "w", 16, 3]);
 
     const bug = run(
-      `installFatalExit({ terminationLog: process.env.LAST_WORDS }); Promise.reject(new TypeError("a bug"));`,
+      `installFatalExit({ terminationLog: process.env.TERMINATION_LOG }); Promise.reject(new TypeError("a bug"));`,
     );
     assert.equal(bug.status, 1);
-    const words = JSON.parse(bug.stderr) as Record<string, unknown>;
-    assert.equal(words["msg"], "a bug");
-    assert.match(String(words["stack"]), /TypeError: a bug\n/);
+    const fields = JSON.parse(bug.stderr) as Record<string, unknown>;
+    assert.equal(fields["msg"], "a bug");
+    assert.match(String(fields["stack"]), /TypeError: a bug\n/);
   } finally {
-    rmSync(folder, { recursive: true });
+    rmSync(dir, { recursive: true });
   }
 });

@@ -1,4 +1,4 @@
-// Ends the process after a fatal error. It writes one line of JSON to stderr and to the termination log, where a
+// Exits the process after a fatal error. It writes one line of JSON to stderr and to the termination log, where a
 // supervisor finds the reason, and exits with the code of that reason.
 
 import { existsSync, writeFileSync } from "node:fs";
@@ -12,21 +12,21 @@ import { writeAll } from "./write-all.ts";
 /** The file from which Kubernetes reads a container's termination message. */
 const defaultTerminationLog = "/dev/termination-log";
 
-/** The exit code for errors without a reason of their own: a bug, or an error that nobody expected. */
+/** The exit code for errors without a FatalReason: bugs and other unexpected errors. */
 const unexpectedExitCode = 1;
-/** A reader that hangs must not keep a member alive that cannot go on. */
-const patienceMs = 1000;
+/** A blocked stderr reader must not keep a failed member alive. */
+const timeoutMs = 1000;
 
-export interface LastWords {
+export interface TerminationMessage {
   readonly exitCode: number;
   /** One JSON object, without a line feed. */
   readonly line: string;
 }
 
-export function lastWords(error: unknown, at: Date): LastWords {
+export function terminationMessage(error: unknown, at: Date): TerminationMessage {
   const isFatal = error instanceof FatalError;
   const exitCode = isFatal ? exitCodes[error.reason] : unexpectedExitCode;
-  const words = {
+  const fields = {
     level: "fatal",
     ts: timestamp(at),
     caller: "observe/fatal-exit.ts",
@@ -36,7 +36,7 @@ export function lastWords(error: unknown, at: Date): LastWords {
     ...(isFatal ? error.details : {}),
     ...(isFatal || !(error instanceof Error) ? {} : { stack: error.stack }),
   };
-  return { exitCode, line: plainText(JSON.stringify(words)) };
+  return { exitCode, line: plainText(JSON.stringify(fields)) };
 }
 
 export interface FatalExitOptions {
@@ -44,10 +44,10 @@ export interface FatalExitOptions {
   readonly terminationLog: string | undefined;
 }
 
-/** Writes the last line and ends the process at once. The caller must have saved everything that it wants to keep. */
+/** Writes the termination message and exits immediately. The caller must have saved everything that it wants to keep. */
 export function exitWith(error: unknown, { terminationLog }: FatalExitOptions): never {
-  const { exitCode, line } = lastWords(error, new Date());
-  writeAll(2, `${line}\n`, patienceMs);
+  const { exitCode, line } = terminationMessage(error, new Date());
+  writeAll(2, `${line}\n`, timeoutMs);
   const path = terminationLog ?? (existsSync(defaultTerminationLog) ? defaultTerminationLog : undefined);
   if (path !== undefined) {
     try {
@@ -56,25 +56,25 @@ export function exitWith(error: unknown, { terminationLog }: FatalExitOptions): 
       writeAll(2, `cannot write ${path}: ${String(writeError)}\n`);
     }
   }
-  endAtOnce(exitCode);
+  exitImmediately(exitCode);
 }
 
 /**
- * Ends the process without what native code does at a regular exit. When a write fails, LMDB puts a text of more than 100
- * bytes into memory for 100. Closing the store could then end the process with SIGABRT, which hides the reason from its
+ * Exits without running native exit handlers. When a write fails, LMDB overflows a 100-byte buffer with its error
+ * message. Closing the store could then abort the process with SIGABRT, which hides the real reason from the
  * supervisor.
  */
-function endAtOnce(exitCode: number): never {
-  const end = systemExit();
-  if (end !== undefined) {
-    // Log lines that wait are written then.
+function exitImmediately(exitCode: number): never {
+  const exit = systemExit();
+  if (exit !== undefined) {
+    // The exit listeners flush buffered log lines.
     process.emit("exit", exitCode);
-    end(exitCode);
+    exit(exitCode);
   }
   endProcess(exitCode);
 }
 
-/** Undefined where the optional package that calls the C library is not installed. */
+/** Returns libc's `_exit`, or undefined if the optional FFI package is not installed. */
 function systemExit(): ((exitCode: number) => unknown) | undefined {
   try {
     return loadKoffi().load(null).func("void _exit(int)");
@@ -83,7 +83,7 @@ function systemExit(): ((exitCode: number) => unknown) | undefined {
   }
 }
 
-/** Makes uncaught errors and rejections end the process in the same way. */
+/** Handles uncaught exceptions and unhandled rejections with `exitWith`. */
 export function installFatalExit(options: FatalExitOptions): void {
   process.on("uncaughtException", (error) => exitWith(error, options));
   process.on("unhandledRejection", (reason) => exitWith(reason, options));

@@ -1,10 +1,10 @@
-// Counts the calls of every gRPC method by code. All counters exist from the start: dashboards tell zero from missing.
+// Counts the RPCs of every method by code. All counters exist from the start: dashboards distinguish 0 from missing.
 
 import { type ErrorCode, errorCodes } from "../api/errors.ts";
 import type { GrpcMetrics, MethodMetrics } from "../network/grpc/metrics.ts";
 import { type MethodKind, methods } from "../wire/services.ts";
-import type { Makers } from "./families.ts";
-import { BucketedValue, CountedValue, type Family, histogramFamily, type Labels } from "./instruments.ts";
+import type { MetricFactory } from "./families.ts";
+import { CounterValue, type Family, HistogramValue, histogramFamily, type Labels } from "./instruments.ts";
 
 const callSeconds = [0.005, 0.01, 0.025, 0.05, 0.1, 0.25, 0.5, 1, 2.5, 5, 10];
 
@@ -15,7 +15,7 @@ const grpcTypes: Readonly<Record<MethodKind, string>> = {
   bidi: "bidi_stream",
 };
 
-/** Services that etcd leaves out of these metrics or does not have. Its alerts would count the end of a stream as a failure. */
+/** Services that etcd omits from these metrics or does not have. Its alerts would count a closed stream as a failure. */
 const unmeasured = new Set([
   "v3lockpb.Lock",
   "v3electionpb.Election",
@@ -23,19 +23,19 @@ const unmeasured = new Set([
   "etcdlikepb.Usage",
 ]);
 
-/** So many client versions are counted separately. Others count as "unknown", since a client can send any text. */
+/** The limit of distinct client versions. Further ones count as "unknown", since a client can send any string. */
 const clientVersionsMax = 100;
 
 class MethodCounts implements MethodMetrics {
   readonly labels: Labels;
   readonly handledByCode = new Float64Array(errorCodes.length);
-  readonly seconds = new BucketedValue(callSeconds);
+  readonly seconds = new HistogramValue(callSeconds);
   startedTotal = 0;
   receivedTotal = 0;
   sentTotal = 0;
-  readonly #bytes: { readonly received: CountedValue; readonly sent: CountedValue };
+  readonly #bytes: { readonly received: CounterValue; readonly sent: CounterValue };
 
-  constructor(labels: Labels, bytes: { readonly received: CountedValue; readonly sent: CountedValue }) {
+  constructor(labels: Labels, bytes: { readonly received: CounterValue; readonly sent: CounterValue }) {
     this.labels = labels;
     this.#bytes = bytes;
   }
@@ -61,7 +61,7 @@ class MethodCounts implements MethodMetrics {
   }
 }
 
-export function grpcMetrics({ families, counter }: Makers, isExtensive: boolean): GrpcMetrics {
+export function grpcMetrics({ families, counter }: MetricFactory, isExtensive: boolean): GrpcMetrics {
   const bytes = {
     received: counter("etcd_network_client_grpc_received_bytes_total", "Bytes received from gRPC clients."),
     sent: counter("etcd_network_client_grpc_sent_bytes_total", "Bytes sent to gRPC clients."),
@@ -107,8 +107,8 @@ export function grpcMetrics({ families, counter }: Makers, isExtensive: boolean)
     );
   }
   const clients = new Map<string, Labels & { type: string }>();
-  const clientTotals = new Map<string, CountedValue>();
-  let last: { readonly type: string; readonly version: string; readonly value: CountedValue } | undefined;
+  const clientTotals = new Map<string, CounterValue>();
+  let last: { readonly type: string; readonly version: string; readonly value: CounterValue } | undefined;
   families.push({
     name: "etcd_server_client_requests_total",
     help: "Requests by the version of the client.",
@@ -123,7 +123,7 @@ export function grpcMetrics({ families, counter }: Makers, isExtensive: boolean)
       return counts;
     },
     clientRequest(type, version) {
-      // This runs for every call. Most calls come from the same kind of client as the call before.
+      // This runs for every RPC. Most RPCs have the same type and client version as the previous one.
       if (last !== undefined && last.type === type && last.version === version) {
         last.value.increment();
         return;
@@ -133,7 +133,7 @@ export function grpcMetrics({ families, counter }: Makers, isExtensive: boolean)
       if (value === undefined) {
         const known = clientTotals.size < clientVersionsMax ? version : "unknown";
         key = `${type} ${known}`;
-        value = clientTotals.get(key) ?? new CountedValue();
+        value = clientTotals.get(key) ?? new CounterValue();
         clientTotals.set(key, value);
         clients.set(key, { client_api_version: known, type });
       }

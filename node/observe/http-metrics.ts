@@ -1,10 +1,10 @@
 // The metrics of the HTTP listeners: health requests, the results of their checks, and scrapes.
 
 import type { HealthMetrics } from "../network/http/status-port.ts";
-import type { Makers } from "./families.ts";
+import type { MetricFactory } from "./families.ts";
 import { gaugeFamily } from "./instruments.ts";
 
-export function healthMetrics({ families, counter }: Makers): HealthMetrics {
+export function healthMetrics({ families, counter }: MetricFactory): HealthMetrics {
   const successes = counter("etcd_server_health_success", "Health requests answered with true.");
   const failures = counter("etcd_server_health_failures", "Health requests answered with false.");
   const results = new Map<
@@ -48,7 +48,7 @@ export function healthMetrics({ families, counter }: Makers): HealthMetrics {
   };
 }
 
-export function scrapeMetrics({ families }: Makers): { inFlight: number; succeeded: number } {
+export function scrapeMetrics({ families }: MetricFactory): { inFlight: number; succeeded: number } {
   const state = { inFlight: 0, succeeded: 0 };
   families.push(
     gaugeFamily("promhttp_metric_handler_requests_in_flight", "Scrapes being served.", () => [

@@ -4,7 +4,7 @@
 import type { Metric } from "prom-client";
 import type { Counter, Histogram } from "../lib/metrics.ts";
 
-export class CountedValue implements Counter {
+export class CounterValue implements Counter {
   value = 0;
 
   increment(by = 1): void {
@@ -12,9 +12,9 @@ export class CountedValue implements Counter {
   }
 }
 
-export class BucketedValue implements Histogram {
+export class HistogramValue implements Histogram {
   readonly bounds: readonly number[];
-  /** The number of observations in each bucket, not cumulated. The last bucket is for values above all bounds. */
+  /** The number of observations in each bucket, not cumulative. The last bucket is for values above all bounds. */
   readonly counts: Float64Array;
   sum = 0;
 
@@ -63,7 +63,7 @@ export interface Family {
   readonly samples: () => readonly (Sample | NamedSample)[];
 }
 
-export function counterFamily(name: string, help: string, counter: CountedValue): Family {
+export function counterFamily(name: string, help: string, counter: CounterValue): Family {
   return { name, help, type: "counter", samples: () => [{ labels: {}, value: counter.value }] };
 }
 
@@ -74,7 +74,7 @@ export function gaugeFamily(name: string, help: string, samples: () => readonly 
 export function histogramFamily(
   name: string,
   help: string,
-  children: () => Iterable<readonly [Labels, BucketedValue]>,
+  children: () => Iterable<readonly [Labels, HistogramValue]>,
 ): Family {
   return {
     name,
@@ -88,7 +88,7 @@ export function histogramFamily(
 function histogramSamples(
   name: string,
   labels: Labels,
-  { bounds, counts, sum }: BucketedValue,
+  { bounds, counts, sum }: HistogramValue,
 ): NamedSample[] {
   const samples: NamedSample[] = [];
   let total = 0;

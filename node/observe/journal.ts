@@ -1,11 +1,11 @@
-// Sends log lines to systemd's journal, with its own protocol: one datagram a line, which names the fields.
+// Sends log lines to the systemd journal with its native protocol: one datagram of named fields per line.
 
 import { dirname } from "node:path";
 import { DatagramSocket } from "./datagram-socket.ts";
-import type { AboutLine, LogOutput } from "./log-output.ts";
+import type { LineInfo, LogOutput } from "./log-output.ts";
 
 const journalSocket = "/run/systemd/journal/socket";
-/** Syslog's numbers. */
+/** The syslog priorities. */
 const priorities = { trace: 7, debug: 7, info: 6, warn: 4, error: 3, fatal: 2 } as const;
 
 export class JournalOutput implements LogOutput {
@@ -13,27 +13,27 @@ export class JournalOutput implements LogOutput {
   readonly #fallback: LogOutput;
 
   /**
-   * Lines that the journal does not take at once, or that are too long for a datagram, go to `fallback`. Throws an Error
-   * when there is no journal.
+   * Lines that the journal does not accept immediately, or that are too long for a datagram, go to `fallback`. Throws
+   * an Error when there is no journal.
    */
   constructor(fallback: LogOutput, socketName = journalSocket) {
     this.#fallback = fallback;
     this.#socket = new DatagramSocket(socketName);
-    // The journal takes a datagram without fields, and makes no entry of it.
+    // Probes the socket: the journal accepts a datagram without fields, and creates no entry for it.
     this.#socket.send(Buffer.from("\n"));
   }
 
-  write(line: string, about: AboutLine): void {
+  write(line: string, info: LineInfo): void {
     const fields = {
-      PRIORITY: String(priorities[about.level]),
-      PACKAGE: dirname(about.caller),
+      PRIORITY: String(priorities[info.level]),
+      PACKAGE: dirname(info.caller),
       SYSLOG_IDENTIFIER: "etcdlike",
       MESSAGE: line.trimEnd(),
     };
     try {
       this.#socket.send(Buffer.concat(Object.entries(fields).map(([name, value]) => field(name, value))));
     } catch {
-      this.#fallback.write(line, about);
+      this.#fallback.write(line, info);
     }
   }
 }

@@ -8,9 +8,9 @@ import { eventually } from "../lib/testing/eventually.ts";
 import { scratchFolder } from "../lib/testing/scratch.ts";
 import { type LogOutput, StreamOutput } from "./log-output.ts";
 
-const about = { level: "info", caller: "a/b.ts:1" } as const;
+const info = { level: "info", caller: "a/b.ts:1" } as const;
 
-test("lines wait for a slow reader, and beyond the bound they are dropped and counted", async (t) => {
+test("buffers lines for a slow reader, and drops and counts lines beyond the limit", async (t) => {
   const path = join(scratchFolder(t), "pipe");
   execFileSync("mkfifo", [path]);
   const reader = openSync(path, constants.O_RDONLY | constants.O_NONBLOCK);
@@ -25,7 +25,7 @@ test("lines wait for a slow reader, and beyond the bound they are dropped and co
   });
   const count = 400;
   const line = `${"x".repeat(1023)}\n`;
-  for (let i = 0; i < count; i++) output.write(line, about);
+  for (let i = 0; i < count; i++) output.write(line, info);
   let read = 0;
   const buffer = Buffer.alloc(1 << 20);
   await eventually("the reader to get what was kept", () => {
@@ -39,14 +39,14 @@ test("lines wait for a slow reader, and beyond the bound they are dropped and co
   try {
     read += readSync(reader, buffer);
   } catch {
-    // It was empty already.
+    // The pipe was already empty.
   }
   assert.equal(read, (count - dropped) * line.length);
-  output.write("later\n", about);
+  output.write("later\n", info);
   assert.equal(readSync(reader, buffer), 6);
 });
 
-test("a process that ends leaves no line behind in its buffer", async (t) => {
+test("flushes all buffered lines when the process exits", async (t) => {
   const file = join(scratchFolder(t), "lines");
   const module = JSON.stringify(join(import.meta.dirname, "logger.ts"));
   const program = `
@@ -60,7 +60,7 @@ test("a process that ends leaves no line behind in its buffer", async (t) => {
   assert.equal(readFileSync(file, "utf8").split("\n").length, 3001);
 });
 
-test("a process goes on while nobody reads its standard output", async (t) => {
+test("logging does not block a process whose stdout is not read", async (t) => {
   const file = join(scratchFolder(t), "done");
   const module = JSON.stringify(join(import.meta.dirname, "logger.ts"));
   const program = `

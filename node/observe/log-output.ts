@@ -1,29 +1,30 @@
-// Writes log lines to their outputs. Writing one never stops the member: a regular file takes it at once, and what a
-// pipe or terminal does not take waits in a buffer. Once that is full, further lines are dropped and counted.
+// Writes log lines to their outputs. Logging never blocks the member: a regular file accepts a line immediately, and
+// lines that a pipe or terminal does not accept are buffered. Once the buffer is full, further lines are dropped and
+// counted.
 
 import { constants, fstatSync, openSync, writeSync } from "node:fs";
 import { Socket } from "node:net";
 import type { Level } from "pino";
 
-export interface AboutLine {
+export interface LineInfo {
   readonly level: Level;
-  /** The place in the sources, as "folder/file.ts:line". */
+  /** The source location, as "directory/file.ts:line". */
   readonly caller: string;
 }
 
 export interface LogOutput {
   /** `line` ends with a line feed. */
-  write(line: string, about: AboutLine): void;
+  write(line: string, info: LineInfo): void;
 }
 
-/** Room for some thousand lines, which is what a member says in the seconds in which a reader hangs. */
+/** Holds a few thousand lines, which is what a member logs while a reader stalls for some seconds. */
 const waitingBytesMaxDefault = 1024 * 1024;
 const retryMs = 50;
-/** The end of the process waits a second for a reader. */
+/** At exit, the process waits up to 1 s for a slow reader. */
 const exitAttempts = 20;
 
 export interface StreamOutputOptions {
-  /** Called when lines are taken again, with the number of those that were dropped. */
+  /** Called with the number of dropped lines when the output accepts lines again. */
   readonly onDropped: (lines: number) => void;
   readonly waitingBytesMax?: number;
 }
@@ -31,7 +32,7 @@ export interface StreamOutputOptions {
 export class StreamOutput implements LogOutput {
   readonly #descriptor: number;
   readonly #options: StreamOutputOptions;
-  /** The rest of a line, and whole lines. */
+  /** The unwritten lines. The first may be partly written. */
   readonly #waiting: Uint8Array[] = [];
   #waitingBytes = 0;
   #dropped = 0;
@@ -66,7 +67,7 @@ export class StreamOutput implements LogOutput {
       if (written < next.length) {
         this.#waiting[0] = next.subarray(written);
         this.#timer = setTimeout(() => this.#flush(), retryMs).unref();
-        this.#flushesAtExit ||= process.once("exit", () => this.#flushForGood()) === process;
+        this.#flushesAtExit ||= process.once("exit", () => this.#flushBlocking()) === process;
         return;
       }
       this.#waiting.shift();
@@ -76,8 +77,8 @@ export class StreamOutput implements LogOutput {
     if (dropped > 0) this.#options.onDropped(dropped);
   }
 
-  /** A reader that is only slow gets the last lines, too. */
-  #flushForGood(): void {
+  /** Blocks briefly at exit, so that a slow reader also gets the last lines. */
+  #flushBlocking(): void {
     const pause = new Int32Array(new SharedArrayBuffer(4));
     for (let left = exitAttempts; left > 0 && this.#waiting.length > 0; left--) {
       this.#flush();
@@ -86,7 +87,7 @@ export class StreamOutput implements LogOutput {
   }
 }
 
-/** Returns how many bytes were taken. A line that a closed pipe or a full disk does not take is lost: it counts as taken. */
+/** Returns the number of bytes written. A line that a closed pipe or a full disk rejects is lost, and counts as written. */
 function writtenOf(descriptor: number, bytes: Uint8Array): number {
   try {
     return writeSync(descriptor, bytes);
@@ -96,18 +97,17 @@ function writtenOf(descriptor: number, bytes: Uint8Array): number {
 }
 
 /**
- * Returns a descriptor for standard output or error that does not wait for a reader. Whether one waits belongs to the
- * open file, which the process may share with the shell that started it. So it opens a pipe or terminal anew. Sockets,
- * and pipes of another user, cannot be opened again; they are what service managers and containers give to a process
- * alone.
+ * Returns a non-blocking descriptor for stdout or stderr. O_NONBLOCK belongs to the open file description, which the
+ * process may share with the shell that started it, so a pipe or terminal is reopened. Sockets, and pipes of another
+ * user, cannot be reopened; but service managers and container runtimes do not share those with other processes.
  */
-export function withoutWaiting(descriptor: 1 | 2): number {
+export function nonBlocking(descriptor: 1 | 2): number {
   const stat = fstatSync(descriptor);
   if (stat.isFile()) return descriptor;
   try {
     return openSync(`/proc/self/fd/${descriptor}`, constants.O_WRONLY | constants.O_NONBLOCK);
   } catch {
-    // Node makes a descriptor answer at once when it wraps it; nothing is written through the wrapper.
+    // Wrapping the descriptor in a Socket makes it non-blocking; nothing is written through the wrapper.
     if (!stat.isCharacterDevice()) new Socket({ fd: descriptor, readable: false }).unref();
     return descriptor;
   }

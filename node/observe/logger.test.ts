@@ -7,13 +7,13 @@ import type { Logger } from "../lib/log.ts";
 import { createLogger, type LoggerOptions } from "./logger.ts";
 
 function linesOf(options: Pick<LoggerOptions, "level" | "format">, write: (log: Logger) => void): string[] {
-  const folder = mkdtempSync(join(tmpdir(), "etcdlike-log-"));
+  const dir = mkdtempSync(join(tmpdir(), "etcdlike-log-"));
   try {
-    const path = join(folder, "member.log");
+    const path = join(dir, "member.log");
     write(createLogger({ ...options, outputs: [path], rotation: undefined }));
     return readFileSync(path, "utf8").split("\n").slice(0, -1);
   } finally {
-    rmSync(folder, { recursive: true });
+    rmSync(dir, { recursive: true });
   }
 }
 
@@ -27,7 +27,7 @@ test("a JSON line has etcd's keys in etcd's order", () => {
   );
 });
 
-test("a console line has zap's columns", () => {
+test("the console format has the same columns as zap's", () => {
   const [plain = "", fields = ""] = linesOf({ level: "debug", format: "console" }, (log) => {
     log.debug("plain");
     log.warn("with fields", { a: 1, b: ["x"] });
@@ -51,9 +51,9 @@ test("lines below the level are not written", () => {
 });
 
 test("every output gets every line, in both formats", () => {
-  const folder = mkdtempSync(join(tmpdir(), "etcdlike-log-"));
+  const dir = mkdtempSync(join(tmpdir(), "etcdlike-log-"));
   try {
-    const outputs = [join(folder, "one"), join(folder, "two")];
+    const outputs = [join(dir, "one"), join(dir, "two")];
     for (const format of ["json", "console"] as const) {
       createLogger({ level: "info", format, outputs, rotation: undefined }).info("said twice");
     }
@@ -61,6 +61,6 @@ test("every output gets every line, in both formats", () => {
     assert.equal(one?.split("\n").filter((line) => line.includes("said twice")).length, 2);
     assert.equal(two, one);
   } finally {
-    rmSync(folder, { recursive: true });
+    rmSync(dir, { recursive: true });
   }
 });

@@ -1,5 +1,5 @@
-// Implements the log port with pino, with the keys and shapes of etcd's log lines. Writes are synchronous, so a logged
-// line is written even if the process ends right after it. Only this folder uses pino and prom-client.
+// Implements the Logger interface with pino, with the keys and formats of etcd's log lines. Writes are synchronous, so
+// a line is written even if the process exits right after it. Only this directory uses pino and prom-client.
 
 import { openSync, readFileSync } from "node:fs";
 import { basename } from "node:path";
@@ -8,7 +8,7 @@ import { hexId } from "../lib/ids.ts";
 import type { LogFields, Logger } from "../lib/log.ts";
 import { plainLine, plainText } from "../lib/text/plain-text.ts";
 import { JournalOutput } from "./journal.ts";
-import { type LogOutput, StreamOutput, withoutWaiting } from "./log-output.ts";
+import { type LogOutput, nonBlocking, StreamOutput } from "./log-output.ts";
 import { RotatingFile, type Rotation } from "./rotating-file.ts";
 
 export interface LoggerOptions {
@@ -17,7 +17,7 @@ export interface LoggerOptions {
   readonly format: "json" | "console";
   /** Each is "stderr", "stdout", "systemd/journal" or the path of a file, to which lines are appended. */
   readonly outputs: readonly string[];
-  /** For the files; undefined means that they grow. */
+  /** Applies to file outputs; undefined disables rotation. */
   readonly rotation: Rotation | undefined;
 }
 
@@ -32,9 +32,9 @@ export function createLogger({ level, format, outputs: names, rotation }: Logger
   };
   const outputs = [...new Set(names)].map((name) => openOutput(name, rotation, onDropped));
   const toAll: LogOutput = {
-    write(line, about) {
+    write(line, info) {
       const text = plainText(line);
-      for (const output of outputs) output.write(text, about);
+      for (const output of outputs) output.write(text, info);
     },
   };
   const write = format === "json" ? jsonWriter(toAll, level) : consoleWriter(toAll);
@@ -86,7 +86,7 @@ function spacedJson(fields: Record<string, unknown>): string {
   return `{${pairs.join(", ")}}`;
 }
 
-/** Returns the time in zap's layout. That has six digits after the second; the clock provides three of them. */
+/** Formats the time in zap's layout, which has 6 fractional digits. The clock provides only the first 3. */
 export function timestamp(at: Date): string {
   return `${at.toISOString().slice(0, -1)}000Z`;
 }
@@ -107,14 +107,14 @@ function printableValue(value: unknown): unknown {
   return Array.isArray(value) ? value.map(printableValue) : value;
 }
 
-/** The place in the sources by compiled file and line. The build writes this table; sources run without one. */
+/** Source locations by bundled file and line. The build writes this table; it is empty when running from source. */
 const callersOfBuilt: Readonly<Record<string, Readonly<Record<string, string>>>> = import.meta.url.endsWith(
   ".js",
 )
   ? JSON.parse(readFileSync(new URL("callers.json", import.meta.url), "utf8"))
   : {};
 
-/** Returns "folder/file.ts:line" for the code that called the log method. */
+/** Returns "directory/file.ts:line" for the code that called the log method. */
 function callerOfMethod(): string {
   const limit = Error.stackTraceLimit;
   Error.stackTraceLimit = 3;
@@ -135,11 +135,11 @@ function openOutput(
   const open = (descriptor: number): LogOutput => new StreamOutput(descriptor, { onDropped });
   switch (name) {
     case "stdout":
-      return open(withoutWaiting(1));
+      return open(nonBlocking(1));
     case "stderr":
-      return open(withoutWaiting(2));
+      return open(nonBlocking(2));
     case "systemd/journal":
-      return new JournalOutput(open(withoutWaiting(2)));
+      return new JournalOutput(open(nonBlocking(2)));
     default:
       return rotation === undefined ? open(openSync(name, "a")) : new RotatingFile(name, rotation);
   }

@@ -1,20 +1,20 @@
 // The metrics that etcd 3.7 has added. They are exported only while the cluster is at that version.
 
 import type { Histogram, MetricsOf37 } from "../lib/metrics.ts";
-import { BucketedValue, doubling, type Family, histogramFamily, type Labels } from "./instruments.ts";
+import { doubling, type Family, HistogramValue, histogramFamily, type Labels } from "./instruments.ts";
 
 const seconds = doubling(0.001, 14);
 
 /** Adds its families to `families`. */
 export function metricsOf37(families: Family[]): MetricsOf37 {
-  const requests = new Map<string, readonly [Labels, BucketedValue]>();
+  const requests = new Map<string, readonly [Labels, HistogramValue]>();
   families.push(
     histogramFamily("etcd_server_request_duration_seconds", "Time of a request, by its type.", () =>
       requests.values(),
     ),
   );
   const watchSend = (name: string, help: string): Histogram => {
-    const value = new BucketedValue(seconds);
+    const value = new HistogramValue(seconds);
     const family = `etcd_debugging_server_watch_send_loop_${name}_seconds`;
     families.push(histogramFamily(family, help, () => [[{}, value]]));
     return value;
@@ -24,7 +24,7 @@ export function metricsOf37(families: Family[]): MetricsOf37 {
       const key = isSuccess ? type : `${type} failed`;
       let child = requests.get(key);
       if (child === undefined) {
-        child = [{ type, success: String(isSuccess) }, new BucketedValue(seconds)];
+        child = [{ type, success: String(isSuccess) }, new HistogramValue(seconds)];
         requests.set(key, child);
       }
       child[1].observe(tookSeconds);

@@ -4,7 +4,7 @@ import { nodeId } from "../lib/ids.ts";
 import type { Family } from "./instruments.ts";
 import { peerMetrics } from "./peer-metrics.ts";
 
-test("what peers do shows under etcd's names and labels", () => {
+test("exports peer metrics under etcd's names and labels", () => {
   const families: Family[] = [];
   const metrics = peerMetrics({ families }, nodeId(0xa1));
   const samplesOf = (name: string) => {
@@ -40,7 +40,7 @@ test("what peers do shows under etcd's names and labels", () => {
   assert.deepEqual(samplesOf("snapshot_receive_inflights_total"), []);
 });
 
-test("senders that make up names do not fill the memory", () => {
+test("limits the number of series when senders use arbitrary IDs", () => {
   const families: Family[] = [];
   const metrics = peerMetrics({ families }, nodeId(1));
   for (let i = 0; i < 1000; i++) metrics.receivedFailure(`10.0.${i >> 8}.${i & 255}`);

@@ -2,12 +2,12 @@
 
 import { hexId, type NodeId } from "../lib/ids.ts";
 import type { PeerMetrics } from "../network/peer/port.ts";
-import type { Makers } from "./families.ts";
-import { BucketedValue, CountedValue, doubling, histogramFamily, type Labels } from "./instruments.ts";
+import type { MetricFactory } from "./families.ts";
+import { CounterValue, doubling, HistogramValue, histogramFamily, type Labels } from "./instruments.ts";
 
 type LabelName = "To" | "From" | "Remote";
 
-/** At most this many peers have a series of their own. Later ones share one, because a sender can claim any id. */
+/** At most this many peers get separate series. Further peers share one, because a sender can claim any ID. */
 const peersMax = 64;
 const others = "others";
 
@@ -37,7 +37,7 @@ class ByPeer<T> {
 }
 
 /** Creates the metrics. Call this once, when the member knows its id. */
-export function peerMetrics({ families }: Pick<Makers, "families">, local: NodeId): PeerMetrics {
+export function peerMetrics({ families }: Pick<MetricFactory, "families">, local: NodeId): PeerMetrics {
   const localId = hexId(local);
   const labelsBy =
     (label: LabelName) =>
@@ -48,8 +48,8 @@ export function peerMetrics({ families }: Pick<Makers, "families">, local: NodeI
     help: string,
     label: LabelName,
     type: "counter" | "gauge" = "counter",
-  ): ByPeer<CountedValue> => {
-    const children = new ByPeer(labelsBy(label), () => new CountedValue());
+  ): ByPeer<CounterValue> => {
+    const children = new ByPeer(labelsBy(label), () => new CounterValue());
     const samples = () => [...children.values()].map(([labels, { value }]) => ({ labels, value }));
     families.push({ name: `etcd_network_${name}`, help, type, samples });
     return children;
@@ -59,13 +59,13 @@ export function peerMetrics({ families }: Pick<Makers, "families">, local: NodeI
     help: string,
     label: LabelName,
     bounds: readonly number[],
-  ): ByPeer<BucketedValue> => {
-    const children = new ByPeer(labelsBy(label), () => new BucketedValue(bounds));
+  ): ByPeer<HistogramValue> => {
+    const children = new ByPeer(labelsBy(label), () => new HistogramValue(bounds));
     families.push(histogramFamily(`etcd_network_${name}`, help, () => children.values()));
     return children;
   };
   const snapshots = (kind: "send" | "receive", label: "To" | "From") => ({
-    underWay: counted(`snapshot_${kind}_inflights_total`, "Snapshots under way.", label, "gauge"),
+    inFlight: counted(`snapshot_${kind}_inflights_total`, "Snapshots under way.", label, "gauge"),
     successes: counted(`snapshot_${kind}_success`, "Snapshots that arrived.", label),
     failures: counted(`snapshot_${kind}_failures`, "Snapshots that failed.", label),
     seconds: timed(
@@ -108,15 +108,15 @@ export function peerMetrics({ families }: Pick<Makers, "families">, local: NodeI
       if (!isActive) disconnected.of(remote).increment();
     },
     roundTripSeconds: (to, seconds) => roundTrips.of(to).observe(seconds),
-    snapshotSendStarted: (to) => sends.underWay.of(to).increment(),
+    snapshotSendStarted: (to) => sends.inFlight.of(to).increment(),
     snapshotSendEnded(to, seconds) {
-      sends.underWay.of(to).increment(-1);
+      sends.inFlight.of(to).increment(-1);
       end(sends, to, seconds);
     },
     snapshotReceiveRefused: (from) => receives.failures.of(from).increment(),
-    snapshotReceiveStarted: (from) => receives.underWay.of(from).increment(),
+    snapshotReceiveStarted: (from) => receives.inFlight.of(from).increment(),
     snapshotReceiveEnded(from, seconds) {
-      receives.underWay.of(from).increment(-1);
+      receives.inFlight.of(from).increment(-1);
       end(receives, from, seconds);
     },
   };

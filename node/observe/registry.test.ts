@@ -36,7 +36,7 @@ const reading: StatusReading = {
   authRevision: 1,
 };
 
-test("a histogram has etcd's buckets, cumulated", async () => {
+test("a histogram has etcd's buckets, with cumulative counts", async () => {
   const metrics = createMetrics({ isExtensive: false, features: [] });
   metrics.core.walFsyncSeconds.observe(0.003);
   metrics.core.walFsyncSeconds.observe(0.004);
@@ -60,13 +60,13 @@ test("a histogram has etcd's buckets, cumulated", async () => {
   ]);
 });
 
-test("bounds are written as Go writes them", async () => {
+test("formats bucket bounds as Go does", async () => {
   const text = await createMetrics({ isExtensive: false, features: [] }).scrape();
   assert.match(text, /^etcd_debugging_lease_ttl_total_bucket\{le="1\.048576e\+06"\} 0$/m);
   assert.match(text, /^etcd_server_range_duration_seconds_bucket\{success="true",le="52\.4288"\} 0$/m);
 });
 
-test("labels are written in etcd's order, which people match lines by", async () => {
+test("writes labels in the same order as etcd, since users match on whole lines", async () => {
   const metrics = createMetrics({
     isExtensive: true,
     features: [{ name: "LeaseCheckpoint", stage: "ALPHA", isOn: true }],
@@ -77,7 +77,7 @@ test("labels are written in etcd's order, which people match lines by", async ()
   metrics.health.check("readyz", "data_corruption", true);
   const lines = (await metrics.scrape())
     .split("\n")
-    // Those of Node's own metrics have no like in etcd.
+    // Node's own metrics have no counterpart in etcd.
     .filter((line) => line.includes('",') && !line.startsWith("nodejs_"));
   assert.ok(lines.length > 500);
   for (const line of lines) {
@@ -87,7 +87,7 @@ test("labels are written in etcd's order, which people match lines by", async ()
   }
 });
 
-test("gauges of the member are asked for once at every scrape", async () => {
+test("reads the member's status once per scrape", async () => {
   const metrics = createMetrics({
     isExtensive: false,
     features: [{ name: "LeaseCheckpoint", stage: "ALPHA", isOn: true }],
@@ -111,7 +111,7 @@ test("gauges of the member are asked for once at every scrape", async () => {
   assert.match(first, /^process_resident_memory_bytes [1-9]\d*$/m);
 });
 
-test("every measured method has a series for each code, and durations only when extensive", async () => {
+test("every measured method has a series for each code, and a duration histogram only with --metrics=extensive", async () => {
   const count = (text: string, start: string): number =>
     text.split("\n").filter((line) => line.startsWith(start)).length;
   const measured = methods.filter(({ service }) => !/Lock|Election|Archive|Usage/.test(service)).length;
@@ -122,7 +122,7 @@ test("every measured method has a series for each code, and durations only when 
   assert.equal(count(extensive, "grpc_server_handling_seconds_count"), measured);
 });
 
-test("clients cannot make series without end", async () => {
+test("limits the number of series for client versions", async () => {
   const metrics = createMetrics({ isExtensive: false, features: [] });
   for (let i = 0; i < 1000; i++) metrics.grpc.clientRequest("unary", `made up ${i}`);
   const lines = (await metrics.scrape())
@@ -134,7 +134,7 @@ test("clients cannot make series without end", async () => {
   );
 });
 
-test("members are known until they are removed, and an alarm keeps its series when it is lowered", async () => {
+test("a removed member and a disarmed alarm keep their series, with the value 0", async () => {
   const metrics = createMetrics({ isExtensive: false, features: [] });
   let { alarms } = reading;
   metrics.attachStatus(() => ({ ...reading, alarms }));

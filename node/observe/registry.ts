@@ -7,17 +7,17 @@ import { buildVersion } from "../lib/version.ts";
 import type { GrpcMetrics } from "../network/grpc/metrics.ts";
 import type { HealthMetrics } from "../network/http/status-port.ts";
 import type { PeerMetrics } from "../network/peer/port.ts";
-import { addIdleFamilies, coreMetrics } from "./core-metrics.ts";
+import { addZeroFamilies, coreMetrics } from "./core-metrics.ts";
 import { descriptorLimit, openDescriptors } from "./descriptors.ts";
-import type { Makers } from "./families.ts";
+import type { MetricFactory } from "./families.ts";
 import { grpcMetrics } from "./grpc-metrics.ts";
 import { healthMetrics, scrapeMetrics } from "./http-metrics.ts";
 import {
-  BucketedValue,
-  CountedValue,
+  CounterValue,
   counterFamily,
   type Family,
   gaugeFamily,
+  HistogramValue,
   histogramFamily,
   type Labels,
   promMetric,
@@ -28,7 +28,7 @@ import { runtimeFamilies } from "./runtime-metrics.ts";
 import { oncePerTurn, type StatusReading, statusFamilies } from "./status.ts";
 
 export interface RegistryOptions {
-  /** Adds histograms of call durations. */
+  /** Adds histograms of RPC durations. */
   readonly isExtensive: boolean;
   readonly features: readonly {
     readonly name: string;
@@ -43,7 +43,7 @@ export interface MemberMetrics {
   readonly grpc: GrpcMetrics;
   readonly health: HealthMetrics;
   /** Counts requests that failed because of a bug. */
-  readonly internalErrors: CountedValue;
+  readonly internalErrors: CounterValue;
   /** Adds the gauges that are read from the member at every scrape. Call this once, when the member exists. */
   attachStatus(read: () => StatusReading): void;
   /** Returns the metrics for the peer adapter. Call this once, when the member knows its id. */
@@ -56,23 +56,23 @@ export const metricsContentType = "text/plain; version=0.0.4; charset=utf-8";
 
 export function createMetrics({ isExtensive, features }: RegistryOptions): MemberMetrics {
   const families: Family[] = [];
-  const makers: Makers = {
+  const factory: MetricFactory = {
     families,
     counter(name, help) {
-      const value = new CountedValue();
+      const value = new CounterValue();
       families.push(counterFamily(name, help, value));
       return value;
     },
     histogram(name, help, bounds, labels = {}) {
-      const value = new BucketedValue(bounds);
+      const value = new HistogramValue(bounds);
       families.push(histogramFamily(name, help, () => [[labels, value]]));
       return value;
     },
   };
   let isAt37 = (): boolean => false;
   const familiesOf37: Family[] = [];
-  const core = { ...coreMetrics(makers), ...metricsOf37(familiesOf37) };
-  addIdleFamilies(makers);
+  const core = { ...coreMetrics(factory), ...metricsOf37(familiesOf37) };
+  addZeroFamilies(factory);
   families.push(
     labelGauge("etcd_server_go_version", "The runtime's version, as a label.", {
       server_go_version: `node${process.version}`,
@@ -91,13 +91,13 @@ export function createMetrics({ isExtensive, features }: RegistryOptions): Membe
     ]),
   );
   families.push(...runtimeFamilies());
-  const grpc = grpcMetrics(makers, isExtensive);
-  const health = healthMetrics(makers);
-  const internalErrors = makers.counter(
+  const grpc = grpcMetrics(factory, isExtensive);
+  const health = healthMetrics(factory);
+  const internalErrors = factory.counter(
     "etcdlike_server_internal_errors_total",
     "Client requests that failed because of a bug in the member.",
   );
-  const scrapes = scrapeMetrics(makers);
+  const scrapes = scrapeMetrics(factory);
 
   const registry = new Registry();
   for (const family of families) registry.registerMetric(promMetric(family));

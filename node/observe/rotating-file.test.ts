@@ -14,42 +14,42 @@ const grows: Rotation = {
   compresses: false,
 };
 
-/** Writes lines of ten bytes, a second apart, and returns the files there are in the end. */
+/** Writes 10-byte lines, 1 s apart, and returns the names of the resulting files. */
 async function filesAfter(
-  folder: string,
+  dir: string,
   lines: number,
   rotation: Partial<Rotation>,
 ): Promise<readonly string[]> {
   let ms = Date.UTC(2026, 0, 2, 3, 4, 5, 678);
-  const file = new RotatingFile(join(folder, "member.log"), { ...grows, ...rotation }, () => new Date(ms));
+  const file = new RotatingFile(join(dir, "member.log"), { ...grows, ...rotation }, () => new Date(ms));
   for (let i = 0; i < lines; i++) {
     file.write(`line ${String(i).padStart(4, "0")}\n`);
     ms += 1000;
   }
-  await file.tidied();
-  return readdirSync(folder).sort();
+  await file.cleanedUp();
+  return readdirSync(dir).sort();
 }
 
-test("a full file is put aside under the time, as etcd names it", async (t) => {
-  const folder = scratchFolder(t);
-  assert.deepEqual(await filesAfter(folder, 5, {}), [
+test("rotates a full file to a timestamped name, as etcd does", async (t) => {
+  const dir = scratchFolder(t);
+  assert.deepEqual(await filesAfter(dir, 5, {}), [
     "member-2026-01-02T03-04-07.678.log",
     "member-2026-01-02T03-04-09.678.log",
     "member.log",
   ]);
   assert.equal(
-    readFileSync(join(folder, "member-2026-01-02T03-04-07.678.log"), "utf8"),
+    readFileSync(join(dir, "member-2026-01-02T03-04-07.678.log"), "utf8"),
     "line 0000\nline 0001\n",
   );
-  assert.equal(readFileSync(join(folder, "member.log"), "utf8"), "line 0004\n");
+  assert.equal(readFileSync(join(dir, "member.log"), "utf8"), "line 0004\n");
 });
 
-test("old files go by their number and age, others stay", async (t) => {
-  const folder = scratchFolder(t);
+test("deletes rotated files by count and age, and keeps unrelated files", async (t) => {
+  const dir = scratchFolder(t);
   const others = ["member-2025.log", "member-2020-01-01T00-00-00.000.txt", "other.log"];
   const ancient = "member-2025-12-24T00-00-00.000.log";
-  for (const name of [...others, ancient]) writeFileSync(join(folder, name), "");
-  const found = await filesAfter(folder, 9, { keepFiles: 2, keepDays: 7 });
+  for (const name of [...others, ancient]) writeFileSync(join(dir, name), "");
+  const found = await filesAfter(dir, 9, { keepFiles: 2, keepDays: 7 });
   assert.deepEqual(
     found,
     [
@@ -64,12 +64,12 @@ test("old files go by their number and age, others stay", async (t) => {
   assert.deepEqual(await filesAfter(aged, 1, { keepDays: 7 }), ["member.log"]);
 });
 
-test("old files are compressed where that is asked for", async (t) => {
-  const folder = scratchFolder(t);
-  assert.deepEqual(await filesAfter(folder, 3, { compresses: true }), [
+test("compresses rotated files if configured", async (t) => {
+  const dir = scratchFolder(t);
+  assert.deepEqual(await filesAfter(dir, 3, { compresses: true }), [
     "member-2026-01-02T03-04-07.678.log.gz",
     "member.log",
   ]);
-  const packed = readFileSync(join(folder, "member-2026-01-02T03-04-07.678.log.gz"));
+  const packed = readFileSync(join(dir, "member-2026-01-02T03-04-07.678.log.gz"));
   assert.equal(gunzipSync(packed).toString(), "line 0000\nline 0001\n");
 });

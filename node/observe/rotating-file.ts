@@ -1,5 +1,5 @@
-// A log file that is put aside when it is full, with the names that etcd gives to the files put aside: the time goes
-// between name and extension. The old ones are compressed and removed in the background, one after the other.
+// A log file that is rotated when it is full. As in etcd, a rotated file has a timestamp between its name and its
+// extension. Rotated files are compressed and removed in the background, one at a time.
 
 import {
   closeSync,
@@ -38,9 +38,9 @@ export class RotatingFile implements LogOutput {
   readonly #now: () => Date;
   #descriptor: number;
   #bytes: number;
-  /** The tidying under way; undefined when there is none. */
-  #tidying: Promise<void> | undefined;
-  #tidiesAgain = false;
+  /** The running cleanup of rotated files, if any. */
+  #cleanup: Promise<void> | undefined;
+  #needsCleanup = false;
 
   /** Throws the system's error when the file cannot be opened. */
   constructor(path: string, rotation: Rotation, now = () => new Date()) {
@@ -50,7 +50,7 @@ export class RotatingFile implements LogOutput {
     mkdirSync(dirname(path), { recursive: true });
     this.#descriptor = openSync(path, "a", modeDefault);
     this.#bytes = fstatSync(this.#descriptor).size;
-    this.#tidy();
+    this.#startCleanup();
   }
 
   write(line: string): void {
@@ -59,13 +59,13 @@ export class RotatingFile implements LogOutput {
     try {
       this.#bytes += writeSync(this.#descriptor, bytes);
     } catch {
-      // The disk is full or gone. The member goes on, and the line is lost.
+      // The disk is full or has failed. The line is lost, and the member keeps running.
     }
   }
 
   /** Resolves when old files are compressed and removed. */
-  async tidied(): Promise<void> {
-    while (this.#tidying !== undefined) await this.#tidying;
+  async cleanedUp(): Promise<void> {
+    while (this.#cleanup !== undefined) await this.#cleanup;
   }
 
   #rotate(): void {
@@ -78,30 +78,30 @@ export class RotatingFile implements LogOutput {
       closeSync(this.#descriptor);
       this.#descriptor = next;
     } catch {
-      // Lines go on to the file that is open, and the next attempt comes when as much again was written.
+      // Keep writing to the open file, and retry after another `fileBytesMax` bytes.
     }
     this.#bytes = 0;
-    this.#tidy();
+    this.#startCleanup();
   }
 
-  #tidy(): void {
-    this.#tidiesAgain = this.#tidying !== undefined;
-    if (this.#tidiesAgain) return;
-    this.#tidying = this.#tidyOnce()
+  #startCleanup(): void {
+    this.#needsCleanup = this.#cleanup !== undefined;
+    if (this.#needsCleanup) return;
+    this.#cleanup = this.#cleanUp()
       // A file that cannot be compressed or removed is tried again at the next rotation.
       .catch(() => {})
       .then(() => {
-        this.#tidying = undefined;
-        if (this.#tidiesAgain) this.#tidy();
+        this.#cleanup = undefined;
+        if (this.#needsCleanup) this.#startCleanup();
       });
   }
 
-  async #tidyOnce(): Promise<void> {
+  async #cleanUp(): Promise<void> {
     const { keepFiles, keepDays, compresses, usesLocalTime } = this.#rotation;
     const oldest = timeText(new Date(this.#now().getTime() - keepDays * dayMs), usesLocalTime);
-    const folder = dirname(this.#path);
+    const dir = dirname(this.#path);
     for (const [at, { name, time }] of this.#oldFiles().entries()) {
-      const path = join(folder, name);
+      const path = join(dir, name);
       if ((keepFiles > 0 && at >= keepFiles) || (keepDays > 0 && time < oldest))
         rmSync(path, { force: true });
       else if (compresses && !name.endsWith(compressed)) await compress(path);
@@ -127,13 +127,13 @@ function partsOf(path: string): { readonly prefix: string; readonly extension: s
   return { prefix: `${basename(path, extension)}-`, extension };
 }
 
-/** Returns a time that sorts as text, and that file names may hold. */
+/** Returns a timestamp that sorts as a string and is valid in a file name. */
 function timeText(at: Date, isLocal: boolean): string {
   const shifted = isLocal ? new Date(at.getTime() - at.getTimezoneOffset() * 60_000) : at;
   return shifted.toISOString().slice(0, -1).replaceAll(":", "-");
 }
 
-/** Compresses a file, and overwrites the result of a compression that was cut short. */
+/** Compresses a file, and overwrites the output of an interrupted compression. */
 async function compress(path: string): Promise<void> {
   await pipeline(
     createReadStream(path),

@@ -1,5 +1,5 @@
-// The metrics that Go's Prometheus library adds to every process. Dashboards made for etcd draw them, so they have the
-// values of this process here. What V8 does not tell, or has no counterpart for, is zero.
+// The metrics that Go's Prometheus library adds to every process. etcd dashboards plot them, so they carry the
+// equivalent values of this process. A value that V8 does not report, or has no counterpart for, is zero.
 
 import { availableParallelism } from "node:os";
 import { PerformanceObserver, performance } from "node:perf_hooks";
@@ -8,7 +8,7 @@ import { addressSpaceLimitBytes } from "../lib/memory/address-space.ts";
 import { readKernelFile } from "../lib/memory/kernel-file.ts";
 import type { Family, NamedSample, Sample } from "./instruments.ts";
 
-/** Go's quantiles are those of so many collections. */
+/** As in Go, the quantiles cover this many recent GC pauses. */
 const pausesMax = 256;
 const quantiles = [0, 0.25, 0.5, 0.75, 1];
 /** Go's library reports this for a limit that is not set. */
@@ -19,7 +19,7 @@ class Collections {
   readonly #lastSeconds: number[] = [];
   count = 0;
   sumSeconds = 0;
-  /** Unix time, or zero before the first one. */
+  /** Unix time, or zero before the first GC. */
   lastEndSeconds = 0;
 
   constructor() {
@@ -92,7 +92,7 @@ export function runtimeFamilies(): readonly Family[] {
 
 type Gauge = readonly [name: string, help: string, value: () => number];
 
-/** The heap includes the buffers, as in Go, which V8 keeps outside of it. */
+/** As in Go, the heap figures include buffers, although V8 keeps them outside of its heap. */
 function gauges(collections: Collections): readonly Gauge[] {
   const used = (): number => {
     const { used_heap_size, external_memory } = getHeapStatistics();
@@ -146,7 +146,7 @@ function gauges(collections: Collections): readonly Gauge[] {
   ];
 }
 
-/** Reads a number of the kernel's IP counters, whose names and values stand in two lines. */
+/** Reads one of the kernel's IP counters. The file has a line of names followed by a line of values. */
 function octets(column: string): number {
   const [names = [], values = []] = readKernelFile("/proc/self/net/netstat")
     .split("\n")

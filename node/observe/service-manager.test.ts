@@ -5,7 +5,7 @@ import { join } from "node:path";
 import { test } from "node:test";
 import type { LogFields, Logger } from "../lib/log.ts";
 import { silentLogger } from "../lib/log.ts";
-import { tellServiceManager } from "./service-manager.ts";
+import { notifySystemd } from "./service-manager.ts";
 import { listenForDatagrams } from "./testing/datagram-listener.ts";
 
 function recorder(): { readonly log: Logger; readonly warnings: LogFields[] } {
@@ -13,10 +13,10 @@ function recorder(): { readonly log: Logger; readonly warnings: LogFields[] } {
   return { warnings, log: { ...silentLogger, warn: (_message, fields = {}) => warnings.push(fields) } };
 }
 
-test("a state arrives as one datagram, at a path and at an abstract name", () => {
-  const folder = mkdtempSync(join(tmpdir(), "etcdlike-notify-"));
+test("sends each state as one datagram, to a socket path or an abstract socket name", () => {
+  const dir = mkdtempSync(join(tmpdir(), "etcdlike-notify-"));
   try {
-    const path = join(folder, "notify");
+    const path = join(dir, "notify");
     const abstract = `etcdlike-notify-${process.pid}`;
     for (const [address, name] of [
       [path, path],
@@ -24,8 +24,8 @@ test("a state arrives as one datagram, at a path and at an abstract name", () =>
     ] as const) {
       const manager = listenForDatagrams(address);
       const { log, warnings } = recorder();
-      tellServiceManager("READY=1", name, log);
-      tellServiceManager("STOPPING=1", name, log);
+      notifySystemd("READY=1", name, log);
+      notifySystemd("STOPPING=1", name, log);
       assert.deepEqual([manager.received(), manager.received(), manager.received()].map(String), [
         "READY=1",
         "STOPPING=1",
@@ -35,27 +35,27 @@ test("a state arrives as one datagram, at a path and at an abstract name", () =>
       manager.close();
     }
   } finally {
-    rmSync(folder, { recursive: true });
+    rmSync(dir, { recursive: true });
   }
 });
 
-test("a socket that is gone and a name that is none are logged, and the member goes on", () => {
+test("logs a warning for a missing socket or an invalid name, and does not throw", () => {
   for (const [name, reason] of [
     ["/nowhere/notify", /errno 2$/],
     [`/${"x".repeat(200)}`, /errno 22$/],
     ["vsock:2:1234", /begins with neither \/ nor @/],
   ] as const) {
     const { log, warnings } = recorder();
-    tellServiceManager("READY=1", name, log);
+    notifySystemd("READY=1", name, log);
     assert.equal(warnings.length, 1, name);
     assert.match(String(warnings[0]?.["error"]), reason);
   }
 });
 
-test("without a service manager nothing is said", () => {
+test("does nothing if NOTIFY_SOCKET is unset or empty", () => {
   for (const name of [undefined, ""]) {
     const { log, warnings } = recorder();
-    tellServiceManager("READY=1", name, log);
+    notifySystemd("READY=1", name, log);
     assert.deepEqual(warnings, []);
   }
 });

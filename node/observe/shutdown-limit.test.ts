@@ -2,18 +2,18 @@ import assert from "node:assert/strict";
 import { spawnSync } from "node:child_process";
 import { test } from "node:test";
 
-function shutDown(hang: string, onLate: string) {
+function shutDown(hang: string, onTimeout: string) {
   const script = `
     import { ignoreSignals } from "${new URL("../lib/ignore-signals.ts", import.meta.url)}";
     import { limitShutdown } from "${new URL("./shutdown-limit.ts", import.meta.url)}";
     ignoreSignals();
-    ${onLate}
+    ${onTimeout}
     ${hang}`;
   const options = { encoding: "utf8", timeout: 60_000, killSignal: "SIGKILL" } as const;
   return spawnSync(process.execPath, ["--input-type=module", "--eval", script], options);
 }
 
-test("a shutdown that waits for ever is reported", () => {
+test("reports a shutdown that exceeds its timeout", () => {
   const { stdout } = shutDown(
     "setInterval(() => {}, 1000);",
     `const timer = globalThis.setTimeout;
@@ -23,7 +23,7 @@ test("a shutdown that waits for ever is reported", () => {
   assert.equal(stdout, "the shutdown did not finish within 60 s\n");
 });
 
-test("a shutdown that blocks the main thread is ended by the kernel", {
+test("SIGALRM kills a process whose shutdown blocks the main thread", {
   skip: process.platform !== "linux",
 }, () => {
   const { signal } = shutDown(

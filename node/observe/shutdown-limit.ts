@@ -1,15 +1,15 @@
-// Bounds a shutdown, whatever it waits for. Everything that a member has acknowledged is in its WAL, so it may exit at
-// any moment.
+// Enforces a timeout on shutdown. Everything that a member has acknowledged is in its WAL, so it may exit at any
+// moment.
 
 import { constants } from "node:os";
 import { type Koffi, loadKoffi } from "./system-library.ts";
 
 /**
- * Calls `onLate` when the process still runs after `seconds`. A timer cannot fire while the main thread is blocked, as
- * it is when the exit waits for a thread. So after a quarter more of that time, the kernel ends the process with SIGALRM.
+ * Calls `onTimeout` if the process still runs after `seconds`. A timer cannot fire while the main thread is blocked, as
+ * it is when the exit waits for a thread. So after 1.25 times that time, the kernel kills the process with SIGALRM.
  */
-export function limitShutdown(seconds: number, onLate: (error: Error) => void): void {
-  setTimeout(() => onLate(new Error(`the shutdown did not finish within ${seconds} s`)), seconds * 1000);
+export function limitShutdown(seconds: number, onTimeout: (error: Error) => void): void {
+  setTimeout(() => onTimeout(new Error(`the shutdown did not finish within ${seconds} s`)), seconds * 1000);
   let library: ReturnType<Koffi["load"]>;
   try {
     library = loadKoffi().load(null);

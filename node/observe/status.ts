@@ -20,7 +20,7 @@ export interface StatusReading {
   readonly isDefragmenting: boolean;
   readonly committedIndex: number;
   readonly appliedIndex: number;
-  /** The last entry of the log, committed or not. */
+  /** The last entry of the Raft log, committed or not. */
   readonly lastLogEntry: { readonly term: number; readonly index: number };
   readonly pendingProposals: number;
   readonly quotaBackendBytes: number;
@@ -111,10 +111,10 @@ function knownPeers({ memberId, memberIds, removedIds }: StatusReading): readonl
   return [...memberIds.map((id) => sample(id, 1)), ...removedIds.map((id) => sample(id, 0))];
 }
 
-/** So many alarms have a series that stays. Clients may raise one in the name of any number. */
-const loweredAlarmsMax = 100;
+/** At most this many alarms keep their series after being disarmed, since clients may raise alarms for any member ID. */
+const disarmedAlarmsMax = 100;
 
-/** The alarms: one while it is raised, zero once it was lowered. */
+/** The alarm gauge: 1 while an alarm is active, and 0 once it is disarmed. */
 function alarmFamily(latest: () => StatusReading): Family {
   const seen = new Map<string, Labels>();
   return gaugeFamily("etcd_debugging_server_alarms", "Alarms of all members.", () => {
@@ -124,7 +124,7 @@ function alarmFamily(latest: () => StatusReading): Family {
         return [Object.values(labels).join(), labels];
       }),
     );
-    for (const [key, labels] of raised) if (seen.size < loweredAlarmsMax) seen.set(key, labels);
+    for (const [key, labels] of raised) if (seen.size < disarmedAlarmsMax) seen.set(key, labels);
     return [...new Map([...seen, ...raised])].map(([key, labels]) => ({
       labels,
       value: Number(raised.has(key)),

@@ -1,21 +1,21 @@
-// The C library, for the few calls that Node lacks. The binary part of koffi calls it.
+// Loads koffi's native binary, which calls the C library for the few functions that Node lacks.
 
 import { createRequire } from "node:module";
 
 /**
- * The functions of koffi that are used here. Its own declarations are in a package with an install script, which is
- * why that package is not installed.
+ * The functions of koffi that are used here. Its own type declarations are in a package that has an install script, and
+ * is therefore not installed.
  */
 export interface Koffi {
   load(library: null): { func(prototype: string): (...values: unknown[]) => number };
   errno(): number;
-  /** These three make a C function pointer of a JavaScript function. */
+  /** These three functions turn a JavaScript function into a C function pointer. */
   proto(prototype: string): unknown;
   pointer(type: unknown): unknown;
   register(callback: () => void, type: unknown): unknown;
 }
 
-/** Throws an Error where the optional package is not installed. */
+/** Throws an Error if the optional package is not installed. */
 export function loadKoffi(): Koffi {
   const name = `@koromix/koffi-linux-${process.arch}`;
   try {

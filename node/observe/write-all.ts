@@ -6,10 +6,10 @@ import { plainText } from "../lib/text/plain-text.ts";
 const retryMs = 10;
 
 /**
- * Writes the whole text, safe for terminals. Gives up when the reader has closed the other end, and when it takes
- * nothing for `patienceMs`.
+ * Writes the whole text, with terminal control characters escaped. Gives up if the reader has closed the pipe, or reads
+ * nothing for `timeoutMs`.
  */
-export function writeAll(descriptor: 1 | 2, text: string, patienceMs = Number.POSITIVE_INFINITY): void {
+export function writeAll(descriptor: 1 | 2, text: string, timeoutMs = Number.POSITIVE_INFINITY): void {
   const bytes = Buffer.from(plainText(text));
   const pause = new Int32Array(new SharedArrayBuffer(4));
   let waitedMs = 0;
@@ -18,8 +18,8 @@ export function writeAll(descriptor: 1 | 2, text: string, patienceMs = Number.PO
       written += writeSync(descriptor, bytes, written);
       waitedMs = 0;
     } catch (error) {
-      // A full pipe is emptied soon, so the loop tries again. A closed one will never be.
-      if ((error as NodeJS.ErrnoException).code !== "EAGAIN" || waitedMs >= patienceMs) return;
+      // A full pipe is retried, because it should drain soon. A closed pipe never will.
+      if ((error as NodeJS.ErrnoException).code !== "EAGAIN" || waitedMs >= timeoutMs) return;
       Atomics.wait(pause, 0, 0, retryMs);
       waitedMs += retryMs;
     }

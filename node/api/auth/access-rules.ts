@@ -1,15 +1,15 @@
-// Says who may call each method of each service. While authentication is on, nobody may call a method that is not
-// listed here. A matrix made from the descriptors of the services tests this.
+// The access rule of each RPC method. While authentication is enabled, a method that is not listed here is rejected for
+// all clients. The test checks every method in the service descriptors.
 
 import { AlarmAction, type AlarmRequest } from "../../wire/rpc.ts";
 import { services } from "../../wire/services.ts";
 
 export type AccessRule =
   | "everybody"
-  /** Any user who has signed in. */
+  /** Any authenticated user. */
   | "user"
   | "root"
-  /** It depends on the request. Either the handler checks it, or the entry is checked when it is applied. */
+  /** The permission depends on the request. The handler checks it, or it is checked when the entry is applied. */
   | "request";
 
 const { kv, watch, lease, cluster, maintenance, auth, lock, election, health, archive, usage } = services;
@@ -55,7 +55,7 @@ const rules: ReadonlyMap<string, AccessRule> = new Map<string, AccessRule>([
   ...Object.values(health).map(({ path }): [string, AccessRule] => [path, "everybody"]),
 ]);
 
-/** Returns the rule for a call, or undefined when nobody may make it. */
+/** Returns the rule for a request, or undefined if the method is not listed. */
 export function accessRuleOf(path: string, request: unknown): AccessRule | undefined {
   if (path === maintenance.alarm.path) {
     return (request as AlarmRequest).action === AlarmAction.GET ? "user" : "root";

@@ -3,7 +3,7 @@ import { after, before, test } from "node:test";
 import { nobody } from "../../core/auth/requester.ts";
 import { SimpleTokens } from "../../core/auth/simple-tokens.ts";
 import { textOf, utf8 } from "../../lib/bytes.ts";
-import { SimpleLogin } from "../../member/login/simple-login.ts";
+import { SimpleTokenProvider } from "../../member/login/simple-login.ts";
 import { type OneMember, startOneMember } from "../../member/testing/one-member.ts";
 import { codecs } from "../../wire/codecs.ts";
 import { PermissionType } from "../../wire/rpc.ts";
@@ -15,14 +15,14 @@ import type { Passwords } from "./tokens.ts";
 let member: OneMember;
 let service: AuthService;
 /** Runs while a password is compared. */
-let meanwhile = async (): Promise<void> => {};
+let duringCompare = async (): Promise<void> => {};
 let compared = 0;
 
 const passwords: Passwords = {
   hash: async (password) => `hash of ${password}`,
   async matches(password, hash) {
     compared++;
-    await meanwhile();
+    await duringCompare();
     return hash !== undefined && textOf(hash) === `hash of ${password}`;
   },
 };
@@ -32,7 +32,7 @@ const userAdd = (fields: object) => service.userAdd(codecs.AuthUserAddRequest.cr
 
 before(async () => {
   const simpleTokens = new SimpleTokens({ ttlMs: 60_000, nowMs: () => 0 });
-  const tokens = new SimpleLogin(simpleTokens);
+  const tokens = new SimpleTokenProvider(simpleTokens);
   member = await startOneMember({ tokens, simpleTokens, usesCertificates: false });
   service = new AuthService(member.api, passwords);
   await userAdd({ name: "root", password: "secret" });
@@ -42,7 +42,7 @@ before(async () => {
 
 after(() => member.stop());
 
-test("without authentication there is nothing to sign in to", async () => {
+test("Authenticate fails while authentication is disabled", async () => {
   await assert.rejects(service.authenticate({ name: "root", password: "secret" }, call), /is not enabled/);
   assert.equal(compared, 0);
 });
@@ -69,14 +69,14 @@ async function typesOfPrefix(role: string): Promise<readonly number[]> {
 }
 
 for (const [name, held, granted, expected, entries] of [
-  ["lowering to read removes the write right", [READWRITE], READ, [READ], 3],
-  ["lowering to write removes the read right", [READWRITE], WRITE, [WRITE], 3],
-  ["a change from read to write removes the read right", [READ], WRITE, [WRITE], 3],
+  ["narrowing a grant to read removes write access", [READWRITE], READ, [READ], 3],
+  ["narrowing a grant to write removes read access", [READWRITE], WRITE, [WRITE], 3],
+  ["a change from read to write removes read access", [READ], WRITE, [WRITE], 3],
   ["a repeated grant repairs a role that has duplicates", [READWRITE, READ], READ, [READ], 3],
-  ["raising takes one entry and adds a duplicate, as in etcd", [READ], READWRITE, [READ, READWRITE], 1],
+  ["widening takes one entry and adds a duplicate, as in etcd", [READ], READWRITE, [READ, READWRITE], 1],
   ["an unchanged grant takes one entry and adds a duplicate, as in etcd", [READ], READ, [READ, READ], 1],
 ] as const) {
-  test(`beside another permission at the same key, ${name}`, async () => {
+  test(`with another permission at the same key, ${name}`, async () => {
     await addRoleWithDuplicates(name, held);
     const { appliedIndex } = member.api.replica;
     await grant(name, granted);
@@ -85,24 +85,24 @@ for (const [name, held, granted, expected, entries] of [
   });
 }
 
-test("concurrent grants that lower the same permission all succeed", async () => {
+test("concurrent grants that narrow the same permission all succeed", async () => {
   await addRoleWithDuplicates("same", [READWRITE]);
   await Promise.all([grant("same", READ), grant("same", READ)]);
   assert.deepEqual(new Set(await typesOfPrefix("same")), new Set([READ]));
 });
 
-test("of concurrent grants of different rights, one takes effect", async () => {
+test("exactly one of two concurrent grants with different permission types takes effect", async () => {
   await addRoleWithDuplicates("different", [READWRITE]);
   await Promise.all([grant("different", READ), grant("different", WRITE)]);
   assert.equal(new Set(await typesOfPrefix("different")).size, 1);
 });
 
-test("what is stored of a password is its hash", () => {
+test("stores only the hash of a password", () => {
   const { records } = member.api.replica.applier.auth;
   assert.equal(textOf(records.user("root")?.password ?? new Uint8Array()), "hash of secret");
 });
 
-test("a login is for who knows the password", async () => {
+test("Authenticate issues a token only for the correct password", async () => {
   await service.userGrantRole({ user: "root", role: "root" }, call);
   await service.enable({}, call);
   const { token, header } = await service.authenticate({ name: "root", password: "secret" }, call);
@@ -119,7 +119,7 @@ test("a login is for who knows the password", async () => {
   }
 });
 
-test("a login outlasts a change of the leader, but not changes without end", async (t) => {
+test("Authenticate survives one leader change, but fails if the leader keeps changing", async (t) => {
   const login = () => service.authenticate({ name: "root", password: "secret" }, call);
   const changed = () => Promise.reject(apiError("leaderChanged"));
   const { mock } = t.mock.method(member.api, "readBarrier");
@@ -129,33 +129,33 @@ test("a login outlasts a change of the leader, but not changes without end", asy
   await assert.rejects(login(), /leader changed/);
 });
 
-test("a password that was changed while it was compared is not good any more", async () => {
+test("rejects a password that was changed during the comparison", async () => {
   const change = (password: string) =>
     service.userChangePassword({ name: "ada", password, hashedPassword: "" }, call);
-  meanwhile = async () => {
-    meanwhile = async () => {};
+  duringCompare = async () => {
+    duringCompare = async () => {};
     await change("second");
   };
   await assert.rejects(
     service.authenticate({ name: "ada", password: "first" }, call),
     /invalid user ID or password/,
   );
-  meanwhile = async () => {
-    meanwhile = async () => {};
+  duringCompare = async () => {
+    duringCompare = async () => {};
     await service.roleAdd({ name: "new" }, call);
   };
   assert.notEqual((await service.authenticate({ name: "ada", password: "second" }, call)).token, "");
 });
 
-test("a hash is made only for who may give a password", async () => {
+test("checks the caller's permission before it hashes a password", async () => {
   await assert.rejects(
     service.userAdd(codecs.AuthUserAddRequest.create({ name: "eve", password: "a" }), new FakeCall()),
     /user name is empty/,
   );
-  assert.equal(member.api.callers.whoIs(new FakeCall()), nobody);
+  assert.equal(member.api.callers.userOf(new FakeCall()), nobody);
 });
 
-test("a user without a password gets none, and the one that was sent stays out of the Raft log", async (t) => {
+test("a password sent for a no-password user is neither stored nor written to the Raft log", async (t) => {
   const propose = t.mock.method(member.api, "propose");
   await userAdd({ name: "both", password: "sent", hashedPassword: "!", options: { noPassword: true } });
   const { password, hashedPassword } = propose.mock.calls[0]?.arguments[0].authUserAdd ?? {};

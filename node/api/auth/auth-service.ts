@@ -1,5 +1,5 @@
-// Serves users, roles and logins. Passwords are hashed and compared here before anything is proposed, so the log and
-// the other members only see hashes. Whether the caller may make a change is decided when the change is applied.
+// The Auth service. Passwords are hashed and compared here before anything is proposed, so the Raft log and the other
+// members only see hashes. The caller's permission for a change is checked when the change is applied.
 
 import type { AuthStore } from "../../core/auth/auth-store.ts";
 import { nobody, type Requester, root } from "../../core/auth/requester.ts";
@@ -51,7 +51,7 @@ import { apiError, apiErrors } from "../errors.ts";
 import type { MemberApi } from "../member-api.ts";
 import type { Passwords } from "./tokens.ts";
 
-/** The permission that is shown for the role root, whatever is stored for it. */
+/** The permission that RoleGet reports for the root role, regardless of what is stored. */
 const rootPermission: Permission = {
   permType: PermissionType.READWRITE,
   key: emptyBytes,
@@ -59,24 +59,24 @@ const rootPermission: Permission = {
 };
 
 /**
- * The number of attempts of a login. It starts again when users or roles have changed meanwhile, and each attempt
- * compares the password, which is expensive.
+ * The maximum number of attempts of Authenticate. It is retried when users or roles change concurrently, and each
+ * attempt compares the password, which is expensive.
  */
 const loginAttemptsMax = 8;
 
-/** Replacing a permission takes a second attempt only if another client grants other rights for its range meanwhile. */
+/** Replacing a permission needs a retry only if another client concurrently grants another type for the same range. */
 const replaceAttemptsMax = 3;
 
 type Request = Partial<Omit<InternalRaftRequest, "header" | "ID">>;
 
-interface Headed {
+interface WithHeader {
   readonly header: ResponseHeader;
 }
 
 export class AuthService {
   readonly #api: MemberApi;
   readonly #passwords: Passwords;
-  /** Permissions are replaced one at a time, because two replacements in step would keep undoing each other. */
+  /** Permissions are replaced one at a time, because two concurrent replacements could keep undoing each other. */
   #lastReplacement: Promise<void> = Promise.resolve();
 
   constructor(api: MemberApi, passwords: Passwords) {
@@ -90,11 +90,11 @@ export class AuthService {
   }
 
   /**
-   * Signs a user in. The password must be right at the revision at which the login is applied. If users or roles have
-   * changed since the check, the login starts again.
+   * Authenticates a user. The password must be correct at the auth revision at which the entry is applied. If users or
+   * roles have changed since the check, the attempt is repeated.
    */
   async authenticate({ name, password }: AuthenticateRequest, call: Call): Promise<AuthenticateResponse> {
-    // etcd's Go client logs in whenever it reopens a stream, and ends its watches for good if that returns an error.
+    // etcd's Go client authenticates whenever it reopens a stream, and closes its watches permanently if that fails.
     await this.#api.readBarrier().catch((error: Error) => {
       if (error.message !== apiErrors.leaderChanged.message) throw error;
       return this.#api.readBarrier();
@@ -184,16 +184,16 @@ export class AuthService {
   }
 
   /**
-   * Grants a permission. A grant replaces only the first of the permissions that start at its key, and otherwise adds a
-   * duplicate, beside which the old rights stay. All members must apply entries as etcd does, so further entries revoke
-   * the duplicates and grant the permission again.
+   * Grants a permission. A grant replaces only the first of the permissions that start at its key. Otherwise it adds a
+   * duplicate, and the old permission stays in effect. All members must apply entries as etcd does, so further entries
+   * revoke the duplicates and grant the permission again.
    */
   async roleGrantPermission(
     request: AuthRoleGrantPermissionRequest,
     call: Call,
   ): Promise<AuthRoleGrantPermissionResponse> {
     const { name, perm } = request;
-    const who = this.#api.callers.whoIs(call);
+    const who = this.#api.callers.userOf(call);
     const { revision } = await this.#api.propose({ authRoleGrantPermission: request }, "authChange", who);
     if (perm !== undefined && this.#api.replica.applier.auth.keepsOtherRights(name, perm)) {
       const replace = (): Promise<void> => this.#replacePermission(name, perm, who);
@@ -223,8 +223,8 @@ export class AuthService {
     throw apiError("authOldRevision");
   }
 
-  async #change(request: Request, call: Call): Promise<Headed> {
-    const who: Requester = this.#api.callers.whoIs(call);
+  async #change(request: Request, call: Call): Promise<WithHeader> {
+    const who: Requester = this.#api.callers.userOf(call);
     const { revision } = await this.#api.propose(request, "authChange", who);
     return { header: this.#api.header(revision) };
   }
@@ -238,14 +238,14 @@ export class AuthService {
     return this.#api.replica.applier.auth;
   }
 
-  /** Checks the password, and returns the revision of users and roles at which it was right. */
+  /** Checks the password, and returns the auth revision at which it was correct. */
   async #checkPassword(name: string, password: string, call: Call): Promise<number> {
     const { isEnabled, revision, records } = this.#api.replica.applier.auth;
     if (!isEnabled) throw apiError("authNotEnabled");
     const user = records.user(name);
     if (user?.options?.noPassword === true) throw apiError("noPasswordUser");
-    const isRight = await this.#passwords.matches(password, user?.password, call);
-    if (!isRight) throw apiError("authFailed");
+    const isCorrect = await this.#passwords.matches(password, user?.password, call);
+    if (!isCorrect) throw apiError("authFailed");
     return revision;
   }
 
@@ -267,7 +267,7 @@ export class AuthService {
   }
 }
 
-/** Throws ApiError before the name gets into the log, where it would end every real etcd of the cluster. */
+/** Rejects an overlong name before it reaches the Raft log, where it would crash every etcd member of the cluster. */
 function checkName({ name }: { readonly name: string }): void {
   if (bytesOfString(name).length > nameBytesMax) throw apiError("nameTooLong");
 }

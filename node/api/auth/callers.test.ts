@@ -3,17 +3,17 @@ import { test } from "node:test";
 import { nobody, root } from "../../core/auth/requester.ts";
 import { SimpleTokens } from "../../core/auth/simple-tokens.ts";
 import { utf8 } from "../../lib/bytes.ts";
-import { JwtLogin } from "../../member/login/jwt-login.ts";
+import { JwtProvider } from "../../member/login/jwt-login.ts";
 import { callerParts } from "../../member/testing/caller-parts.ts";
 import { startOneMember } from "../../member/testing/one-member.ts";
 import { codecs } from "../../wire/codecs.ts";
 import type { Answer } from "../call.ts";
 import { rangeOp } from "../concurrency/key-queue.ts";
-import { answerOf, FakeCall } from "../testing/member.ts";
+import { FakeCall, responseOf } from "../testing/member.ts";
 
-test("a token whose auth revision is above the store's reads nothing, and still writes, as in etcd", async (t) => {
+test("a token whose auth revision is above the store's is rejected for reads and accepted for writes, as in etcd", async (t) => {
   const signing = { method: "HS256", canSign: true, sign: () => Buffer.of(1), verify: () => true };
-  const tokens = new JwtLogin({ signing, ttlMs: 60_000, nowMs: () => 0 });
+  const tokens = new JwtProvider({ signing, ttlMs: 60_000, nowMs: () => 0 });
   const simpleTokens = new SimpleTokens({ ttlMs: 60_000, nowMs: () => 0 });
   const { api, stop } = await startOneMember({ tokens, simpleTokens, usesCertificates: false });
   t.after(stop);
@@ -25,11 +25,11 @@ test("a token whose auth revision is above the store's reads nothing, and still 
     await api.propose(request, "authChange", nobody);
   }
   const { kv } = callerParts(api);
-  const outcomeOf = (ahead: number, send: (call: FakeCall, answer: Answer<unknown>) => void) => {
+  const outcomeOf = (ahead: number, send: (call: FakeCall, reply: Answer<unknown>) => void) => {
     const call = new FakeCall();
     const authRevision = api.replica.applier.auth.revision + ahead;
     call.metadata.set("token", tokens.issue({ username: root, authRevision, token: "" }));
-    return answerOf((answer) => send(call, answer)).then(
+    return responseOf((reply) => send(call, reply)).then(
       () => "served",
       (error: Error) => error.message,
     );
@@ -43,10 +43,10 @@ test("a token whose auth revision is above the store's reads nothing, and still 
       [0, "served"],
       [1, "etcdserver: revision of auth store is old"],
     ] as const) {
-      assert.equal(await outcomeOf(ahead, (call, answer) => kv.range(range, call, answer)), expected);
-      assert.equal(await outcomeOf(ahead, (call, answer) => kv.txn(txn, call, answer)), expected);
+      assert.equal(await outcomeOf(ahead, (call, reply) => kv.range(range, call, reply)), expected);
+      assert.equal(await outcomeOf(ahead, (call, reply) => kv.txn(txn, call, reply)), expected);
     }
   }
   const put = codecs.PutRequest.create({ key });
-  assert.equal(await outcomeOf(1, (call, answer) => kv.put(put, call, answer)), "served");
+  assert.equal(await outcomeOf(1, (call, reply) => kv.put(put, call, reply)), "served");
 });

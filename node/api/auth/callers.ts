@@ -1,8 +1,9 @@
-// Identifies the user of a request by its token or certificate, and rejects what this user may not do by the rules of
-// core/apply/access.ts. Everything is allowed while authentication is off.
+// Identifies the user of a request by its token or certificate, and enforces the permissions of core/apply/access.ts.
+// Everything is allowed while authentication is disabled.
 //
-// A log entry carries its user and the auth revision, and every member checks both when it applies the entry. A read is checked
-// in the event loop turn in which it is served. member/access.test.ts calls every method as every kind of client.
+// A Raft entry carries its user and the auth revision, and every member checks both when it applies the entry. A read
+// is checked in the event loop iteration that serves it. member/access.test.ts calls every method as every kind of
+// client.
 
 import type { AuthRefusal, AuthStore } from "../../core/auth/auth-store.ts";
 import type { KeyRanges } from "../../core/auth/key-ranges.ts";
@@ -35,10 +36,10 @@ export class Callers {
   }
 
   /**
-   * Returns the user of a call. Returns `nobody` if the client shows neither token nor certificate, and while
-   * authentication is off. Throws ApiError for an invalid token.
+   * Returns the user of a request. The user is anonymous if the client presents neither token nor certificate, or if
+   * authentication is disabled. Throws ApiError for an invalid token.
    */
-  whoIs(caller: Caller): Requester {
+  userOf(caller: Caller): Requester {
     const who = this.#identify(caller);
     if (who === undefined) throw apiError("invalidAuthToken");
     return who;
@@ -59,12 +60,12 @@ export class Callers {
     return { username: commonName, authRevision: revision };
   }
 
-  /** Returns the same user as of now. It serves to clean up after a call whose token may have expired. */
-  afterwards({ username }: Requester): Requester {
+  /** Returns the same user at the current auth revision, for cleaning up after a request whose token may have expired. */
+  forCleanup({ username }: Requester): Requester {
     return username === "" ? nobody : { username, authRevision: this.#auth.revision };
   }
 
-  /** Says whether the token is so new that this member has not applied its log entry yet. */
+  /** Returns true if this member has not yet applied the Raft entry that created the caller's token. */
   isAhead(caller: Caller): boolean {
     const token = this.#auth.isEnabled ? tokenOf(caller) : undefined;
     if (token === undefined) return false;
@@ -72,32 +73,29 @@ export class Callers {
     return tokens.indexOf(token) > replica.appliedIndex;
   }
 
-  /** Throws ApiError if the caller has not signed in. */
+  /** Throws ApiError if the caller is not authenticated. */
   requireUser(caller: Caller): Requester {
-    const who = this.whoIs(caller);
+    const who = this.userOf(caller);
     if (this.#auth.isEnabled && who.authRevision === 0) throw apiError("userEmpty");
     return who;
   }
 
   /** Throws ApiError unless the caller is root. */
   requireRoot(caller: Caller): Requester {
-    const who = this.whoIs(caller);
-    refuse(this.#auth.refusalOfRoot(who));
+    const who = this.userOf(caller);
+    throwIf(this.#auth.refusalOfRoot(who));
     return who;
   }
 
   /** Returns the caller, and the keys that it may read. Throws ApiError if the caller is not a user. */
   requireReader(caller: Caller): { readonly who: Requester; readonly readable: KeyRanges } {
-    const who = this.whoIs(caller);
+    const who = this.userOf(caller);
     const readable = this.#auth.readableBy(who);
     if (typeof readable === "string") throw apiError(readable);
     return { who, readable };
   }
 
-  /**
-   * Throws ApiError if the caller may not make the request. This is for requests that are answered at once from this
-   * member's state.
-   */
+  /** Throws ApiError if the caller lacks permission for a request that is served directly from this member's state. */
   require(request: Partial<InternalRaftRequest>, caller: Caller): Requester {
     const who = this.requirePermission(request, caller);
     // A token from before a restore can have a revision above the store's, and would outlive a change of password.
@@ -107,42 +105,42 @@ export class Callers {
 
   /**
    * Like `require`, but accepts a token whose auth revision is above this member's, as etcd does for watches and
-   * writes: this member may only be behind the one that issued it.
+   * writes: this member may simply lag behind the member that issued the token.
    */
   requirePermission(request: Partial<InternalRaftRequest>, caller: Caller): Requester {
     if (!this.#auth.isEnabled) return nobody;
-    const who = this.whoIs(caller);
-    refuse(this.#options.replica.applier.access.refusalOf(request, who));
+    const who = this.userOf(caller);
+    throwIf(this.#options.replica.applier.access.refusalOf(request, who));
     return who;
   }
 
-  /** Throws ApiError if the caller lacks the right for any key that is attached to the lease. */
+  /** Throws ApiError if the caller lacks permission for any key that is attached to the lease. */
   requireLease(id: LeaseId, action: "read" | "write", caller: Caller): Requester {
     const who = this.requireUser(caller);
-    if (this.#auth.isEnabled) refuse(this.#options.replica.applier.access.refusalOfLease(id, action, who));
+    if (this.#auth.isEnabled) throwIf(this.#options.replica.applier.access.refusalOfLease(id, action, who));
     return who;
   }
 
   /**
-   * Prepares `requireLease` in slices, because the lease may have very many keys. Returns true after the last one. Throws
-   * ApiError for an invalid token.
+   * Runs one slice of the work for `requireLease`, because the lease may have very many keys. Returns true after the
+   * last slice. Throws ApiError for an invalid token.
    */
   prepareLease(id: LeaseId, action: "read" | "write", caller: Caller): boolean {
     return (
       !this.#auth.isEnabled ||
-      this.#options.replica.applier.access.prepareLease(id, action, this.whoIs(caller))
+      this.#options.replica.applier.access.prepareLease(id, action, this.userOf(caller))
     );
   }
 
-  /** Throws ApiError if the caller lacks the right for any of these keys. */
+  /** Throws ApiError if the caller lacks permission for any of these keys. */
   requireKeys(keys: readonly Uint8Array[], action: "read" | "write", who: Requester): void {
     if (this.#auth.refusalOfRoot(who) === undefined) return;
-    for (const key of keys) refuse(this.#auth.refusalOf(who, action, key));
+    for (const key of keys) throwIf(this.#auth.refusalOf(who, action, key));
   }
 
   /**
-   * Throws ApiError if users or roles have changed since `who` was identified, because `who` may have lost the right to
-   * see the response.
+   * Throws ApiError if users or roles have changed since the user was identified, because the user may have lost the
+   * permission to see the response.
    */
   requireUnchanged({ authRevision }: Requester): void {
     if (authRevision !== 0 && authRevision !== this.#auth.revision) throw apiError("authOldRevision");
@@ -153,8 +151,8 @@ export class Callers {
   }
 }
 
-function refuse(refusal: AuthRefusal | undefined): void {
-  if (refusal !== undefined) throw apiError(refusal);
+function throwIf(reason: AuthRefusal | undefined): void {
+  if (reason !== undefined) throw apiError(reason);
 }
 
 /** Returns the token of a call. gRPC clients send it as `token`, clients of the JSON gateway as `authorization`. */

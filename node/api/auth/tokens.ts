@@ -1,20 +1,20 @@
-// The ports for the tokens and passwords with which clients prove who they are.
+// The interfaces for the tokens and passwords with which clients authenticate.
 
 import type { Requester } from "../../core/auth/requester.ts";
 import type { Call } from "../call.ts";
 
-/** A login that this member has applied. */
+/** An Authenticate request that this member has applied. */
 export interface Login {
   readonly username: string;
   readonly authRevision: number;
-  /** The token in the log, for the kind of tokens that members learn from the log. */
+  /** The simple token, which members learn from the Raft log. */
   readonly token: string;
 }
 
 export interface Tokens {
   /**
-   * Returns random text that goes into the log with a login. It is empty for signed tokens, which members verify
-   * without the log.
+   * Returns the random prefix of a simple token, which is proposed with the Authenticate entry. It is empty for JWTs,
+   * which members verify without the Raft log.
    */
   newPrefix(): string;
   /** Returns the token for the client. Throws ApiError if this member can only verify tokens. */
@@ -33,8 +33,8 @@ export interface Passwords {
   /** Returns the hash in bcrypt's text form. */
   hash(password: string): Promise<string>;
   /**
-   * Says whether the password matches. Without a hash, it takes the same time and returns false. Rejects when the client
-   * has gone before its turn.
+   * Returns true if the password matches. Without a hash, it takes the same time and returns false. Rejects if the
+   * client cancels while the comparison is queued.
    */
   matches(
     password: string,

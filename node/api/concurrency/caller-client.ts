@@ -1,5 +1,5 @@
-// Locks and elections are made of reads, transactions and watches. This client sends them to the other services of the same
-// member on behalf of the caller, so that the caller's permissions and the usual checks apply.
+// Locks and elections are built from reads, transactions and watches. This client sends them to the other services of
+// the same member on behalf of the caller, so that the caller's permissions and the usual checks apply.
 
 import type { Requester } from "../../core/auth/requester.ts";
 import type { WatchResponse } from "../../core/watch/watch-response.ts";
@@ -28,12 +28,12 @@ export interface CallerClientParts {
   readonly lease: Pick<LeaseService, "leaseGrant">;
 }
 
-/** This is the TTL of the lease that a caller gets who names none. */
+/** The TTL of the lease that is granted when a request specifies no lease. */
 const leaseTtlSeconds = 60;
 
 export interface KeyRange {
   readonly key: Uint8Array;
-  /** An empty one means the key alone. */
+  /** Empty for a single key. */
   readonly rangeEnd?: Uint8Array;
 }
 
@@ -42,7 +42,7 @@ export interface KeysRead {
   readonly kvs: readonly KeyValue[];
 }
 
-/** Each call has a client of its own. */
+/** There is one client per Lock or Election RPC. */
 export class CallerClient {
   readonly #parts: CallerClientParts;
   readonly #call: Call;
@@ -55,7 +55,7 @@ export class CallerClient {
   constructor(parts: CallerClientParts, call: Call) {
     this.#parts = parts;
     this.#call = call;
-    this.#who = parts.api.callers.whoIs(call);
+    this.#who = parts.api.callers.userOf(call);
     call.onCancel(() => this.#wake());
   }
 
@@ -63,7 +63,7 @@ export class CallerClient {
     return this.#isInterrupted || this.#call.isCancelled;
   }
 
-  /** Ends this client's waiting as if the call were cancelled, but leaves the call open. */
+  /** Stops this client's wait as if the call were cancelled, but leaves the call open. */
   interrupt(): void {
     this.#isInterrupted = true;
     this.#wake();
@@ -74,8 +74,8 @@ export class CallerClient {
     this.#call.abort(error);
   }
 
-  /** Returns the named lease. If none is named, it grants one, which expires unless the client keeps it alive. */
-  async leaseOr(named: LeaseId): Promise<LeaseId> {
+  /** Returns the given lease. If it is 0, grants a new lease, which expires unless the client keeps it alive. */
+  async leaseOrGrant(named: LeaseId): Promise<LeaseId> {
     if (named !== 0n) return named;
     const { api, lease } = this.#parts;
     api.callers.requireUser(this.#call);
@@ -83,7 +83,7 @@ export class CallerClient {
     return ID;
   }
 
-  /** Reads current keys. They are copies, because callers keep them while they wait. */
+  /** Reads keys linearizably. Returns copies, because callers keep them while they wait. */
   async range(fields: Partial<RangeRequest>): Promise<KeysRead> {
     const { api } = this.#parts;
     const request = codecs.RangeRequest.create(fields);
@@ -105,33 +105,33 @@ export class CallerClient {
 
   async deleteRange(fields: Partial<DeleteRangeRequest>): Promise<DeleteRangeResponse> {
     const { request, response } = services.kv.deleteRange;
-    const bytes = await encoded(response, (answer) =>
-      this.#parts.kv.deleteRange(request.create(fields), this.#call, answer),
+    const bytes = await encoded(response, (reply) =>
+      this.#parts.kv.deleteRange(request.create(fields), this.#call, reply),
     );
     return response.decode(bytes);
   }
 
   async txn(fields: Partial<TxnRequest>): Promise<TxnResponse> {
     const { request, response } = services.kv.txn;
-    const bytes = await encoded(response, (answer) =>
-      this.#parts.kv.txn(request.create(fields), this.#call, answer),
+    const bytes = await encoded(response, (reply) =>
+      this.#parts.kv.txn(request.create(fields), this.#call, reply),
     );
     return response.decode(bytes);
   }
 
   /**
-   * Proposes a transaction that cleans up after the call, and resolves whatever its outcome is. If it fails, the keys are
-   * deleted when their lease ends.
+   * Proposes a transaction that cleans up after the RPC, and resolves regardless of its outcome. If it fails, the keys
+   * are deleted when their lease expires.
    */
-  leave(fields: Partial<TxnRequest>): Promise<unknown> {
+  cleanUp(fields: Partial<TxnRequest>): Promise<unknown> {
     const { api } = this.#parts;
-    const who = api.callers.afterwards(this.#who);
+    const who = api.callers.forCleanup(this.#who);
     return new Promise((done) => api.replica.propose({ txn: codecs.TxnRequest.create(fields) }, done, who));
   }
 
   /**
-   * Watches keys that the caller has just been allowed to read. It ends when the call is cancelled or when the watch is, for
-   * example by a compaction; then the keys have to be read again. A client runs one watch at a time.
+   * Watches keys whose read permission was just checked. Returns when the call or the watch is cancelled, for example
+   * by a compaction; the keys must then be read again. A client runs one watch at a time.
    */
   async *watch(
     { key, rangeEnd = emptyBytes }: KeyRange,
@@ -153,10 +153,10 @@ export class CallerClient {
   }
 }
 
-/** Encodes the answer as soon as it is there, because what it holds may be freed afterwards. */
+/** Encodes the response as soon as it arrives, because its buffers may be freed afterwards. */
 function encoded<Response>(
   { encode }: { readonly encode: (response: Response) => Uint8Array },
-  begin: (answer: Answer<Response>) => void,
+  begin: (reply: Answer<Response>) => void,
 ): Promise<Uint8Array> {
   return new Promise((resolve, reject) => {
     begin({
@@ -169,7 +169,7 @@ function encoded<Response>(
   });
 }
 
-/** Replaces the codes of etcd's errors by Unknown, as etcd does in the answers of locks and elections. */
+/** Replaces the gRPC code of etcd's errors with Unknown, as etcd's Lock and Election services do. */
 export async function withoutCodes<T>(work: Promise<T>): Promise<T> {
   try {
     return await work;

@@ -4,7 +4,7 @@ import { SimpleTokens } from "../../core/auth/simple-tokens.ts";
 import { emptyBytes, textOf, utf8 } from "../../lib/bytes.ts";
 import { leaseId } from "../../lib/ids.ts";
 import { eventually } from "../../lib/testing/eventually.ts";
-import { SimpleLogin } from "../../member/login/simple-login.ts";
+import { SimpleTokenProvider } from "../../member/login/simple-login.ts";
 import { callerParts } from "../../member/testing/caller-parts.ts";
 import { type OneMember, startOneMember } from "../../member/testing/one-member.ts";
 import type { LeaderKey } from "../../wire/rpc.ts";
@@ -16,7 +16,7 @@ let service: ElectionService;
 
 before(async () => {
   const simpleTokens = new SimpleTokens({ ttlMs: 60_000, nowMs: () => 0 });
-  const tokens = new SimpleLogin(simpleTokens);
+  const tokens = new SimpleTokenProvider(simpleTokens);
   member = await startOneMember({ tokens, simpleTokens, usesCertificates: false });
   const parts = callerParts(member.api);
   service = new ElectionService(parts);
@@ -44,15 +44,15 @@ async function leaderOf(name: string): Promise<string> {
 
 const notLeader = { code: "Unknown", message: "election: not leader" };
 
-test("the first candidate leads until it resigns, and the next one follows", async () => {
+test("the first candidate leads until it resigns, and then the next candidate leads", async () => {
   await assert.rejects(leaderOf("a"), { code: "Unknown", message: "election: no leader" });
   const first = await campaign("a", 1n, "one");
   const next = campaign("a", 2n, "two");
   assert.equal(await leaderOf("a"), "a/1 one");
-  assert.deepEqual(await campaign("a", 1n, "again"), first, "a leader that campaigns proclaims");
+  assert.deepEqual(await campaign("a", 1n, "again"), first, "the leader's campaign updates its value");
   assert.equal(await leaderOf("a"), "a/1 again");
   await service.resign({ leader: { ...first, rev: 1 } }, new FakeCall());
-  assert.equal(await leaderOf("a"), "a/1 again", "the key of another term is no proof");
+  assert.equal(await leaderOf("a"), "a/1 again", "a stale leader key cannot resign");
   await service.resign({ leader: first }, new FakeCall());
   const second = await next;
   assert.equal(await leaderOf("a"), "a/2 two");
@@ -61,14 +61,14 @@ test("the first candidate leads until it resigns, and the next one follows", asy
   assert.equal(await leaderOf("a"), "a/2 more");
 });
 
-test("a leader has to be named", async () => {
+test("Proclaim and Resign require the leader key", async () => {
   const missing = { code: "Unknown", message: `"leader" field must be provided` };
   const call = new FakeCall();
   await assert.rejects(service.proclaim({ leader: undefined, value: emptyBytes }, call), missing);
   await assert.rejects(service.resign({ leader: undefined }, call), missing);
 });
 
-test("a candidate that goes away leaves no key behind", async () => {
+test("deletes the key of a candidate that cancels its campaign", async () => {
   await campaign("b", 1n, "one");
   const call = new FakeCall();
   const waiting = campaign("b", 2n, "two", call);
@@ -80,7 +80,7 @@ test("a candidate that goes away leaves no key behind", async () => {
   await assert.rejects(leaderOf("b"), /no leader/);
 });
 
-test("an observer sees every leader and what it proclaims, and may come before the first", async () => {
+test("Observe reports every leader and proclaimed value, even if it starts before the first campaign", async () => {
   const call = new FakeCall();
   const seen = service.observe({ name: utf8("c") }, call);
   const next = async (): Promise<string> => {
@@ -102,7 +102,7 @@ test("an observer sees every leader and what it proclaims, and may come before t
   assert.equal((await end).done, true);
 });
 
-test("a candidate whose lease ends while it waits does not become the leader", async () => {
+test("a waiting candidate whose lease is revoked does not become the leader", async () => {
   const { lease } = callerParts(member.api);
   await lease.leaseGrant({ ID: leaseId(9n), TTL: 600 }, new FakeCall());
   const first = await campaign("d", 1n, "one");
@@ -113,7 +113,7 @@ test("a candidate whose lease ends while it waits does not become the leader", a
   await assert.rejects(waiting, notLeader);
 });
 
-test("a candidate that waits when the member stops has left the election before its call fails", async () => {
+test("on shutdown, a waiting candidate's key is deleted before its Campaign fails", async () => {
   const first = await campaign("e", 1n, "one");
   const call = new FakeCall();
   const waiting = campaign("e", 2n, "two", call);

@@ -1,5 +1,5 @@
-// Serves elections to clients that have no recipe of their own. The candidate whose key was created first leads until it
-// resigns or its lease ends. The key's value is what the leader proclaims.
+// The Election service, for clients whose library has no election recipe. The candidate whose key was created first
+// leads until it resigns or its lease expires. The key's value is the leader's proclaimed value.
 
 import { equalBytes } from "../../lib/bytes.ts";
 import type { LeaseId } from "../../lib/ids.ts";
@@ -20,7 +20,7 @@ import { EventType } from "../../wire/rpc.ts";
 import type { Call } from "../call.ts";
 import { ApiError, apiError } from "../errors.ts";
 import { CallerClient, type CallerClientParts, withoutCodes } from "./caller-client.ts";
-import { createdAt, firstIn, KeyQueue, leaving, putOp, rangeOp, revisionOf } from "./key-queue.ts";
+import { createdAt, deleteTxn, firstIn, KeyQueue, putOp, rangeOp, revisionOf } from "./key-queue.ts";
 import { QueueWaiters } from "./queue-waiters.ts";
 
 interface Candidate {
@@ -62,14 +62,14 @@ export class ElectionService {
     }
   }
 
-  /** Fails the campaigns that wait, after removing their keys. */
+  /** Fails the waiting campaigns after deleting their keys. */
   stop(): void {
     this.#waiters.stop();
   }
 
   async #campaign(queue: KeyQueue, { lease, value }: Candidate, call: Call): Promise<CampaignResponse> {
     const client = new CallerClient(this.#parts, call);
-    const id = await client.leaseOr(lease);
+    const id = await client.leaseOrGrant(lease);
     const key = queue.keyOf(id);
     const queued = await client.txn({
       compare: [createdAt(key, 0)],
@@ -80,16 +80,16 @@ export class ElectionService {
     const rev = before?.createRevision ?? revisionOf(queued);
     const leader: LeaderKey = { name: queue.name, key, rev, lease: id };
     if (before !== undefined && !equalBytes(before.value, value)) await put(client, leader, value);
-    const place = { queue, key, createRevision: rev, isNew: queued.succeeded };
-    // etcd does not look again, and tells a candidate whose lease has ended that it leads.
-    if ((await this.#waiters.wait(client, place)) === undefined) throw apiError("electionNotLeader");
+    const queuedKey = { queue, key, createRevision: rev, isNew: queued.succeeded };
+    // etcd does not check the key again, and reports a candidate whose lease has expired as the leader.
+    if ((await this.#waiters.wait(client, queuedKey)) === undefined) throw apiError("electionNotLeader");
     return { header: queued.header, leader };
   }
 
   async #proclaim({ leader, value }: ProclaimRequest, call: Call): Promise<ProclaimResponse> {
     if (leader === undefined) throw apiError("leaderKeyMissing");
     const client = new CallerClient(this.#parts, call);
-    const lease = await client.leaseOr(leader.lease);
+    const lease = await client.leaseOrGrant(leader.lease);
     const { header } = await put(client, { ...leader, lease }, value);
     return { header };
   }
@@ -102,7 +102,7 @@ export class ElectionService {
 
   async #resign({ leader }: ResignRequest, call: Call): Promise<ResignResponse> {
     if (leader === undefined) throw apiError("leaderKeyMissing");
-    const { header } = await new CallerClient(this.#parts, call).txn(leaving(leader.key, leader.rev));
+    const { header } = await new CallerClient(this.#parts, call).txn(deleteTxn(leader.key, leader.rev));
     return { header };
   }
 
@@ -117,7 +117,7 @@ export class ElectionService {
     }
   }
 
-  /** Waits for the first put after the revision. Returns undefined if the watch ends before. */
+  /** Waits for the first put after the revision. Returns undefined if the watch is cancelled first. */
   async #nextPut(client: CallerClient, queue: KeyQueue, revision: number) {
     for await (const { events } of client.watch(queue.range, revision + 1)) {
       for (const event of events) {
@@ -147,13 +147,13 @@ export class ElectionService {
   }
 }
 
-/** Throws ApiError if the key is not the leader's any more. */
+/** Updates the leader's value. Throws ApiError if the key no longer belongs to the leader. */
 async function put(
   client: CallerClient,
   { key, rev, lease }: LeaderKey,
   value: Uint8Array,
 ): Promise<TxnResponse> {
-  const answer = await client.txn({ compare: [createdAt(key, rev)], success: [putOp(key, value, lease)] });
-  if (!answer.succeeded) throw apiError("electionNotLeader");
-  return answer;
+  const response = await client.txn({ compare: [createdAt(key, rev)], success: [putOp(key, value, lease)] });
+  if (!response.succeeded) throw apiError("electionNotLeader");
+  return response;
 }

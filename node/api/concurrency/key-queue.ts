@@ -1,7 +1,7 @@
-// Orders the clients that want the same lock, or to lead in the same election. Each of them creates a key below the name.
-// The key ends with the id of its lease and is deleted with it. The client whose key was created first holds the lock, or
-// leads. The others wait until the key right before their own is deleted. Go clients with the recipes of clientv3 create the
-// same keys, so both kinds of client wait in one queue.
+// Orders the clients that compete for the same lock or election. Each client creates a key under the name's prefix. The
+// key ends with the ID of the client's lease and is attached to that lease. The client with the oldest key holds the
+// lock, or leads. The others wait until the key directly before theirs is deleted. The recipes of Go's clientv3 create
+// the same keys, so both kinds of client wait in one queue.
 
 import { concatBytes, utf8 } from "../../lib/bytes.ts";
 import type { LeaseId } from "../../lib/ids.ts";
@@ -47,7 +47,7 @@ export class KeyQueue {
     return concatBytes([this.#prefix, utf8(lease.toString(16))]);
   }
 
-  /** This request reads the key that was created first. */
+  /** The request that reads the oldest key. */
   get first(): RangeRequest {
     return codecs.RangeRequest.create({
       ...this.range,
@@ -68,7 +68,7 @@ export class KeyQueue {
     }
   }
 
-  /** Reads the key right before this one. If all waited for the first key, each unlock would wake them all. */
+  /** Reads the preceding key in the queue. If every client watched the first key, each unlock would wake them all. */
   #lastBefore(client: CallerClient, createRevision: number): Promise<KeysRead> {
     return client.range({
       ...this.range,
@@ -91,12 +91,12 @@ export function firstIn(op: ResponseOp | undefined): KeyValue | undefined {
   return op?.response?.case === "responseRange" ? op.response.value.kvs[0] : undefined;
 }
 
-/** Returns the revision of an answer. Every answer has a header. */
+/** Returns the revision in a response's header, which is always present. */
 export function revisionOf({ header }: { readonly header: ResponseHeader | undefined }): number {
   return header?.revision ?? 0;
 }
 
-/** Is true if the key was created at the revision. For revision 0 it is true if the key does not exist. */
+/** Builds a compare that holds if the key was created at the revision, or, for revision 0, if it does not exist. */
 export function createdAt(key: Uint8Array, createRevision: number): Compare {
   return codecs.Compare.create({
     key,
@@ -113,8 +113,8 @@ export function rangeOp(value: RangeRequest): RequestOp {
   return { request: { case: "requestRange", value } };
 }
 
-/** Deletes the key if it was created at the revision. */
-export function leaving(key: Uint8Array, createRevision: number): Partial<TxnRequest> {
+/** Builds a transaction that deletes the key if it was created at the revision. */
+export function deleteTxn(key: Uint8Array, createRevision: number): Partial<TxnRequest> {
   const deletion = codecs.DeleteRangeRequest.create({ key });
   return {
     compare: [createdAt(key, createRevision)],

@@ -5,7 +5,7 @@ import { SimpleTokens } from "../../core/auth/simple-tokens.ts";
 import { textOf, utf8 } from "../../lib/bytes.ts";
 import { leaseId } from "../../lib/ids.ts";
 import { eventually } from "../../lib/testing/eventually.ts";
-import { SimpleLogin } from "../../member/login/simple-login.ts";
+import { SimpleTokenProvider } from "../../member/login/simple-login.ts";
 import { callerParts } from "../../member/testing/caller-parts.ts";
 import { type OneMember, startOneMember } from "../../member/testing/one-member.ts";
 import { codecs } from "../../wire/codecs.ts";
@@ -19,7 +19,7 @@ let service: LockService;
 
 before(async () => {
   member = await startOneMember({
-    tokens: new SimpleLogin(simpleTokens),
+    tokens: new SimpleTokenProvider(simpleTokens),
     simpleTokens,
     usesCertificates: false,
   });
@@ -51,14 +51,14 @@ function keysOf(name: string): readonly string[] {
   return found.kvs.map((kv) => textOf(codecs.KeyValue.decode(kv).key));
 }
 
-/** Waits until there are so many keys: every client that waits has one. */
+/** Waits until the lock has `count` keys: one for the holder and one for each waiting client. */
 async function queued(name: string, count: number): Promise<void> {
   await eventually(() => keysOf(name).length === count);
 }
 
-test("a lock goes to those who wait in the order in which they came", async () => {
+test("waiting clients acquire the lock in arrival order", async () => {
   assert.equal(await lock("a", 3n), "a/3");
-  assert.equal(await lock("a", 3n), "a/3", "who has it gets it again");
+  assert.equal(await lock("a", 3n), "a/3", "the holder acquires the lock again");
   const got: string[] = [];
   const second = lock("a", 2n).then((key) => got.push(key));
   await queued("a", 2);
@@ -72,14 +72,14 @@ test("a lock goes to those who wait in the order in which they came", async () =
   assert.deepEqual(got, ["a/2", "a/1"]);
 });
 
-test("who names no lease gets one of 60 s, which nobody keeps alive", async () => {
+test("a Lock request without a lease is granted a 60 s lease", async () => {
   assert.equal(await lock("b", 0n), "b/65");
   const status = member.api.replica.lessor.status(leaseId(0x65n), 0);
   assert.equal(status?.ttlSeconds, 60);
   await assert.rejects(lock("b", 99n), { code: "Unknown", message: "etcdserver: requested lease not found" });
 });
 
-test("a client that goes away leaves the queue, and whoever is behind it moves up", async () => {
+test("a client that cancels leaves the queue, and the next client moves up", async () => {
   await lock("c", 1n);
   const call = new FakeCall();
   const leaving = lock("c", 2n, call);
@@ -93,7 +93,7 @@ test("a client that goes away leaves the queue, and whoever is behind it moves u
   assert.equal(await last, "c/3");
 });
 
-test("a client whose lease ends while it waits does not get the lock", async () => {
+test("a waiting client whose lease is revoked does not acquire the lock", async () => {
   await change({ leaseGrant: { ID: leaseId(9n), TTL: 600 } });
   await lock("d", 1n);
   const waiting = lock("d", 9n);
@@ -103,7 +103,7 @@ test("a client whose lease ends while it waits does not get the lock", async () 
   await assert.rejects(waiting, { code: "Unknown", message: "mutex: session is expired" });
 });
 
-test("a client that is gone when its key is created does not keep the lock", async () => {
+test("a client that cancels before its key is created does not keep the lock", async () => {
   const call = new FakeCall();
   const locking = lock("g", 1n, call);
   call.cancel();
@@ -111,7 +111,7 @@ test("a client that is gone when its key is created does not keep the lock", asy
   await queued("g", 0);
 });
 
-test("calls that wait when the member stops, or come later, have removed their keys before they fail", async () => {
+test("on shutdown, waiting and new Lock requests delete their keys before they fail", async () => {
   const stopping = new LockService(callerParts(member.api));
   await lock("h", 1n);
   const calls = [new FakeCall(), new FakeCall()] as const;
@@ -124,7 +124,7 @@ test("calls that wait when the member stops, or come later, have removed their k
   for (const call of calls) assert.equal(call.aborted?.message, "etcdserver: server stopped");
 });
 
-test("with authentication on, the caller's permissions count, also for leaving when the token has expired", async () => {
+test("enforces the caller's permissions, and deletes the key of a cancelled request even if its token has expired", async () => {
   const asRoot = () => ({ username: root, authRevision: member.api.replica.applier.auth.revision });
   const perm = { permType: PermissionType.READWRITE, key: utf8("e/"), rangeEnd: utf8("e0") };
   for (const request of [
@@ -144,7 +144,7 @@ test("with authentication on, the caller's permissions count, also for leaving w
     return call;
   };
   simpleTokens.assign("ada.1", "ada");
-  // Others have keys on the leases so far, and those are not hers.
+  // The earlier leases have keys attached that this user may not access.
   for (const id of [11n, 12n]) await change({ leaseGrant: { ID: leaseId(id), TTL: 600 } }, asRoot());
   for (const lease of [0n, 11n]) {
     await assert.rejects(lock("e", lease), { code: "Unknown", message: "etcdserver: user name is empty" });

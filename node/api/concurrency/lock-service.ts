@@ -1,5 +1,5 @@
-// Serves locks to clients that have no recipe of their own. The holder of a lock owns a key. The lock is free again when
-// Unlock deletes the key or when its lease ends.
+// The Lock service, for clients whose library has no lock recipe. The holder of a lock owns a key. The lock is released
+// when Unlock deletes the key or when its lease expires.
 
 import { emptyBytes } from "../../lib/bytes.ts";
 import type { LeaseId } from "../../lib/ids.ts";
@@ -27,14 +27,14 @@ export class LockService {
     return withoutCodes(this.#unlock(key, call));
   }
 
-  /** Fails the calls that wait for a lock, after removing their keys. */
+  /** Fails the waiting Lock requests after deleting their keys. */
   stop(): void {
     this.#waiters.stop();
   }
 
   async #lock(queue: KeyQueue, lease: LeaseId, call: Call): Promise<LockResponse> {
     const client = new CallerClient(this.#parts, call);
-    const id = await client.leaseOr(lease);
+    const id = await client.leaseOrGrant(lease);
     const key = queue.keyOf(id);
     const own = codecs.RangeRequest.create({ key });
     const queued = await client.txn({

@@ -1,17 +1,17 @@
-// The Lock or Campaign calls that wait for their turn in a queue of keys. A call that fails removes its key: otherwise
-// that key would get the lock later, and hold it for nobody until its lease ends.
+// Tracks the Lock and Campaign requests that wait in a key queue. A request that fails deletes its key. Otherwise the
+// orphaned key would acquire the lock later, and hold it until its lease expires.
 
 import type { ResponseHeader } from "../../wire/rpc.ts";
 import { apiError } from "../errors.ts";
 import type { CallerClient } from "./caller-client.ts";
-import { type KeyQueue, leaving } from "./key-queue.ts";
+import { deleteTxn, type KeyQueue } from "./key-queue.ts";
 
 /** A key in a queue. */
 export interface QueuedKey {
   readonly queue: KeyQueue;
   readonly key: Uint8Array;
   readonly createRevision: number;
-  /** False when the key existed before. It then belongs to another call with the same lease, and is never removed. */
+  /** False if the key already existed. It then belongs to another request with the same lease, and is never deleted. */
   readonly isNew: boolean;
 }
 
@@ -20,8 +20,8 @@ export class QueueWaiters {
   #isStopped = false;
 
   /**
-   * Waits until no older key is left, and then reads the key again. Returns the header of that read, or undefined when
-   * the key is gone, as when its lease has ended. Throws ApiError.
+   * Waits until no older key is left, and then reads the key again. Returns the header of that read, or undefined if
+   * the key was deleted, for example because its lease expired. Throws ApiError.
    */
   async wait(client: CallerClient, queued: QueuedKey): Promise<ResponseHeader | undefined> {
     const { queue, key, createRevision, isNew } = queued;
@@ -31,12 +31,12 @@ export class QueueWaiters {
       await queue.waitForTurn(client, createRevision);
       const { header, kvs } = await client.range({ key });
       if (client.isCancelled) throw apiError("canceled");
-      // The key may also have been created again, behind other keys.
+      // The key may have been deleted and recreated, which puts it behind other keys.
       return kvs[0]?.createRevision === createRevision ? header : undefined;
     } catch (error) {
-      const left = isNew ? client.leave(leaving(key, createRevision)) : undefined;
+      const left = isNew ? client.cleanUp(deleteTxn(key, createRevision)) : undefined;
       if (this.#isStopped) {
-        // The member waits for its calls before it stops. A client that tries again elsewhere finds the key gone.
+        // Shutdown waits for open requests, so a client that retries on another member finds the key deleted.
         await left;
         client.abort(apiError("stopped"));
       }
@@ -46,7 +46,7 @@ export class QueueWaiters {
     }
   }
 
-  /** Makes all waiting calls, and later ones, remove their keys and fail with UNAVAILABLE. */
+  /** Causes all waiting and future requests to delete their keys and fail with UNAVAILABLE. */
   stop(): void {
     this.#isStopped = true;
     for (const client of this.#waiting) client.interrupt();

@@ -1,9 +1,9 @@
-// Admission control for requests with large responses. etcd answers all of them at once, with memory to match. Here a
-// request whose response does not fit the budget drops what it has read, waits in a queue, and runs again at its turn.
+// Admission control for requests with large responses. etcd serves them all concurrently, with unbounded memory. Here a
+// request whose response does not fit the budget drops what it has read, waits in a queue, and is retried.
 //
-// The queue is fair: the requests of a connection run in order, and connections take turns. A connection that is
-// saturated with unread responses is skipped, so it only delays itself. While a request waits, responses that their
-// clients do not read are evicted. The queue knows no transport and no kind of request.
+// The queue is fair: the requests of a connection run in order, and connections are served round-robin. A connection
+// that is saturated with unread responses is skipped, so it only delays itself. While a request waits, responses that
+// their clients do not read are evicted. The queue is independent of the transport and the request type.
 
 import { must } from "../../lib/assert.ts";
 import type { Clock } from "../../lib/clock.ts";
@@ -19,19 +19,19 @@ import {
 } from "./response-budget.ts";
 import { UnreadResponses } from "./unread-responses.ts";
 
-/** A request that changes nothing before its response has memory. */
-export interface Repeatable<Response> {
+/** A request that has no side effects until memory is reserved for its response, so it can be retried. */
+export interface Retryable<Response> {
   readonly call: Call;
   /** Returns the encoded size of the request. */
   requestBytes(): number;
-  /** Calls `answer`, at once or later, or throws. After an OverBudget it is called again. */
-  attempt(answer: Answer<Response>): void;
+  /** Calls `reply`, synchronously or later, or throws. It is called again after an OverBudget error. */
+  attempt(reply: Answer<Response>): void;
 }
 
 interface Waiter {
   readonly call: Call;
   readonly bytes: number;
-  /** Of the OverBudget of its last attempt. The error itself would keep what was read, by its stack. */
+  /** Copied from the last attempt's OverBudget. Keeping the error would retain the read data through its stack trace. */
   fits: () => boolean;
   attempt(): void;
 }
@@ -42,10 +42,10 @@ interface Lane {
   bytes: number;
 }
 
-/** A call without a shared connection is a client of its own. */
+/** A call without a shared connection counts as a separate client. */
 type Client = ClientConnection | Call;
 
-/** The memory of a waiting call beside its request. */
+/** The memory overhead of a queued call, in addition to its request. */
 const callBytes = 1024;
 /** Waiting requests are decoded and can take many times their size, so the queue stays well below the budget. */
 const queueBytes = { min: 8 * 1024 * 1024, max: 32 * 1024 * 1024 } as const;
@@ -57,10 +57,10 @@ export class Admission {
   readonly #clock: Clock;
   readonly #unread: UnreadResponses<Client>;
   readonly #queueBytesMax: number;
-  /** In the order of their turns. No lane is empty. */
+  /** In round-robin order. No lane is empty. */
   readonly #lanes = new Map<Client, Lane>();
   #queueBytes = 0;
-  /** The request that has its turn. One at a time has, because only its response shows how much memory is left. */
+  /** The request being attempted. Only one runs at a time, because only its response shows how much memory is left. */
   #serving: Waiter | undefined;
 
   constructor(budgets: ResponseBudgets, { clock, log }: { readonly clock: Clock; readonly log: Logger }) {
@@ -73,27 +73,27 @@ export class Admission {
   }
 
   /** Attempts the request now, and queues it if it is over the budget. */
-  run<Response>(work: Repeatable<Response>, answer: Answer<Response>): void {
+  run<Response>(work: Retryable<Response>, reply: Answer<Response>): void {
     attempt(work, {
-      succeed: (response, release) => answer.succeed(response, release),
+      succeed: (response, release) => reply.succeed(response, release),
       fail: (error) => {
-        if (error instanceof OverBudget) this.enqueue(work, answer, error.fits);
-        else answer.fail(error);
+        if (error instanceof OverBudget) this.enqueue(work, reply, error.fits);
+        else reply.fail(error);
       },
     });
   }
 
-  /** Attempts the request at its turn, once it `fits`. `answer` gets "too many requests" if the queue is full. */
-  enqueue<Response>(work: Repeatable<Response>, answer: Answer<Response>, fits = always): void {
+  /** Queues the request until it is next and `fits`. Fails it with "too many requests" if the queue is full. */
+  enqueue<Response>(work: Retryable<Response>, reply: Answer<Response>, fits = always): void {
     const { call } = work;
     const lane = this.#lanes.get(clientOf(call)) ?? { waiters: new Set(), bytes: 0 };
     if (this.#queueBytes >= this.#queueBytesMax || lane.bytes >= this.#queueBytesMax / 2) {
-      answer.fail(apiError("tooManyRequests"));
+      reply.fail(apiError("tooManyRequests"));
       return;
     }
     const outcome: Answer<Response> = {
       succeed: (response, release) => {
-        answer.succeed(response, release);
+        reply.succeed(response, release);
         this.#remove(waiter);
       },
       fail: (error) => {
@@ -103,7 +103,7 @@ export class Admission {
           this.wake();
           return;
         }
-        answer.fail(error);
+        reply.fail(error);
         this.#remove(waiter);
       },
     };
@@ -114,8 +114,8 @@ export class Admission {
     this.#queueBytes += bytes;
     this.#lanes.set(clientOf(call), lane);
     call.onCancel(() => {
-      // Later, because a transport that cancels a call still has to tell the client its own reason.
-      if (this.#remove(waiter)) this.#clock.defer(() => answer.fail(apiError("canceled")));
+      // Deferred, so that a transport that cancels a call can send its own error to the client first.
+      if (this.#remove(waiter)) this.#clock.defer(() => reply.fail(apiError("canceled")));
     });
     this.wake();
   }
@@ -134,8 +134,8 @@ export class Admission {
   }
 
   /**
-   * Throws OverBudget unless the call may share a finished response. Otherwise a response that ever new clients ask for
-   * would keep its memory from those who wait.
+   * Throws OverBudget unless the call may share a finished response. Otherwise a steady flow of new clients could keep
+   * that response in memory forever and starve the queued requests.
    */
   checkSharing(call: Call, { bytes, isInPool }: Reservation): void {
     const access = this.#accessOf(call, bytes);
@@ -143,7 +143,7 @@ export class Admission {
       throw new OverBudget(this.budgets.encoded, 0);
   }
 
-  /** Watches a finished response until its client has read it. Returns the `release` for `Answer.succeed`. */
+  /** Tracks a finished response until its client has read it. Returns the `release` for `Reply.succeed`. */
   track(call: Call, bytes: number, release: () => void): () => void {
     const forget = this.#unread.add(clientOf(call), call, bytes);
     return () => {
@@ -153,7 +153,7 @@ export class Admission {
     };
   }
 
-  /** Reserves and tracks a response that was read at once, unless it is small. Throws as `Reservation.resize`. */
+  /** Reserves and tracks a response that was read in one step, unless it is small. Throws like `Reservation.resize`. */
   admitWhole(call: Call, bytes: number): (() => void) | undefined {
     if (bytes <= smallResponseBytes) return undefined;
     const reservation = this.reserve("encoded", [call]);
@@ -161,7 +161,7 @@ export class Admission {
     return this.track(call, bytes, reservation.release);
   }
 
-  /** Gives the next request its turn if it fits. Transports call this when a connection may no longer be overloaded. */
+  /** Starts the next queued request if it fits. Transports call this when a connection may no longer be overloaded. */
   wake(): void {
     if (this.#lanes.size === 0 || this.#serving !== undefined) return;
     const next = this.#next();
@@ -192,7 +192,7 @@ export class Admission {
     return this.#serving === undefined && this.#next() === undefined ? "all" : "reserve";
   }
 
-  /** Returns false if the request had left the queue before. */
+  /** Returns false if the request had already left the queue. */
   #remove(waiter: Waiter): boolean {
     const client = clientOf(waiter.call);
     const lane = this.#lanes.get(client);
@@ -201,14 +201,14 @@ export class Admission {
     this.#queueBytes -= waiter.bytes;
     const hadTurn = this.#serving === waiter;
     if (hadTurn) this.#serving = undefined;
-    // A connection that had its turn goes to the end.
+    // A connection that was just served moves to the end of the round-robin order.
     if (hadTurn || lane.waiters.size === 0) this.#lanes.delete(client);
     if (lane.waiters.size > 0) this.#lanes.set(client, lane);
     this.wake();
     return true;
   }
 
-  /** Evicts stalled responses, oldest first, as long as they keep a request waiting. */
+  /** Evicts stalled responses, oldest first, as long as they block a queued request. */
   #evict(): void {
     for (const { client, stalledSeconds, evict } of this.#unread.stalledFor(stallSeconds.others)) {
       const isOwnWaiting = this.#lanes.has(client) && stalledSeconds >= stallSeconds.own;
@@ -225,11 +225,11 @@ function clientOf(call: Call): Client {
   return call.connection ?? call;
 }
 
-function attempt<Response>(work: Repeatable<Response>, answer: Answer<Response>): void {
+function attempt<Response>(work: Retryable<Response>, reply: Answer<Response>): void {
   try {
-    work.attempt(answer);
+    work.attempt(reply);
   } catch (error) {
-    answer.fail(error);
+    reply.fail(error);
   }
 }
 

@@ -1,4 +1,4 @@
-// Readers that overlap without end must not keep a compaction from finishing.
+// Continuously overlapping readers must not starve a compaction.
 
 import assert from "node:assert/strict";
 import { test } from "node:test";
@@ -10,7 +10,7 @@ import { MemoryEngine } from "../../storage/testing/memory-engine.ts";
 import { codecs } from "../../wire/codecs.ts";
 import { MaintenanceService } from "../maintenance-service.ts";
 import { FakeCall, memberApiOf, TurnClock } from "../testing/member.ts";
-import { turnToHold } from "./hold-turn.ts";
+import { awaitCompaction } from "./hold-turn.ts";
 
 const limits = { recordsMax: 500, bytesMax: 1 << 20 };
 const all = codecs.RangeRequest.create({ key: utf8("k"), rangeEnd: utf8("l") });
@@ -36,7 +36,7 @@ for (const [name, open] of Object.entries<(store: Store) => { close(): void }>({
   "range streams": (store) => jobOf(store.startRangeStream(all, 1000)),
   "KV hashes": (store) => jobOf(store.startHashKv(0)),
 })) {
-  test(`a compaction waits for the ${name} that began before it, and not for later ones`, () => {
+  test(`a compaction waits for the ${name} that started before it, and not for later ones`, () => {
     const store = newStore();
     let reader = open(store);
     const txn = store.beginWrite();
@@ -68,7 +68,7 @@ test("a view that is opened during a compaction reads the compact revision while
   assert.equal(store.compaction.removed, 1000);
 });
 
-test("a compaction finishes between overlapping Hash requests, and they are all answered", async () => {
+test("a compaction finishes between overlapping Hash requests, which all succeed", async () => {
   const store = newStore();
   const clock = new TurnClock();
   const service = new MaintenanceService(memberApiOf({ store }, clock));
@@ -88,14 +88,14 @@ test("a compaction finishes between overlapping Hash requests, and they are all 
   assert.equal(store.pinCount, 0);
 });
 
-test("a request that waits for a paused compaction ends when its client goes away", async () => {
+test("a request that waits for a paused compaction fails when its client cancels", async () => {
   const store = newStore();
   const clock = new TurnClock();
   store.holdRemovals();
   store.compact(store.currentRevision);
   while (store.compaction.step(limits) !== "waiting for readers");
   const call = new FakeCall();
-  const turn = turnToHold(memberApiOf({ store }, clock), call);
+  const turn = awaitCompaction(memberApiOf({ store }, clock), call);
   call.cancel();
   for (const { fn } of clock.timers) fn();
   await assert.rejects(turn, { code: "Canceled" });

@@ -1,5 +1,5 @@
-// Snapshots and hashes of the whole store pause a compaction while they run. If they overlapped without end, it would
-// never finish. So a compaction that was paused once goes first, and new snapshots and hashes wait for it.
+// Snapshots and hashes of the whole store pause a compaction while they run. If they kept overlapping, it would never
+// finish. So a compaction that was already paused has priority, and new snapshots and hashes wait for it.
 
 import type { Call } from "../call.ts";
 import { apiError } from "../errors.ts";
@@ -7,8 +7,8 @@ import type { MemberApi } from "../member-api.ts";
 
 const pollMs = 20;
 
-/** Resolves when the caller may pause compactions. Rejects with an ApiError when the client has gone away. */
-export async function turnToHold(api: MemberApi, call: Pick<Call, "isCancelled">): Promise<void> {
+/** Resolves when the caller may pause compactions. Rejects with an ApiError if the client cancels. */
+export async function awaitCompaction(api: MemberApi, call: Pick<Call, "isCancelled">): Promise<void> {
   const { compaction } = api.replica.store;
   const { heldRevision } = compaction;
   if (heldRevision === undefined) return;

@@ -1,12 +1,12 @@
-// Enforces the quota. Before a request that adds data is proposed, its estimated size is compared with the space that
-// the store has left. The estimate is etcd's. The first request that does not fit raises the NOSPACE alarm. From then
-// on, every member refuses new data until an administrator disarms the alarm.
+// Enforces the backend quota. Before a request that adds data is proposed, its estimated size is compared with the
+// remaining quota. The estimate is the same as etcd's. The first request that does not fit raises the NOSPACE alarm.
+// From then on, every member rejects new data until an administrator disarms the alarm.
 
 import { AlarmAction, AlarmType, type PutRequest, type RequestOp, type TxnRequest } from "../../wire/rpc.ts";
 import { apiError } from "../errors.ts";
 import type { MemberApi } from "../member-api.ts";
 
-/** etcd's estimates for the space that a key takes besides its bytes, and for a whole lease. */
+/** etcd's size estimates: the overhead of a put in addition to its key and value, and the size of a lease. */
 const putOverheadBytes = 256;
 export const leaseBytes = 64;
 

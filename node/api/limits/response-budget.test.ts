@@ -4,7 +4,7 @@ import { type Access, OverBudget, ResponseBudget } from "./response-budget.ts";
 
 const all = (): Access => "all";
 
-test("responses hold no more than the pool together, and released memory is free again", () => {
+test("the total size of responses is limited to the pool, and released memory can be reused", () => {
   const budget = new ResponseBudget({ poolBytes: 100, loneBytesMax: 1_000, reserveBytes: 0 });
   const [one, two] = [budget.open(all), budget.open(all)];
   one.resize(60);
@@ -30,7 +30,7 @@ test("a response that is alone may exceed the pool, up to a limit that the error
   assert.throws(() => alone.resize(2_001), { code: "ResourceExhausted", message: /more than 2000 bytes/ });
 });
 
-test("small responses use the reserve, and neither wait for a lone response nor keep it from growing", () => {
+test("small responses use the reserve, and neither wait for an oversized response nor block its growth", () => {
   const budget = new ResponseBudget({ poolBytes: 100, loneBytesMax: 1_000, reserveBytes: 10 });
   const [large, small] = [budget.open(all), budget.open(() => "reserve")];
   large.resize(5);

@@ -1,17 +1,17 @@
-// Counts the memory of responses, from the first record that is read until the last byte was sent or nobody waits for it.
-// Without a limit, many large responses at once could exhaust the member's memory.
+// Accounts for the memory of a response, from its first record until its last byte is sent or its client stops waiting.
+// Without a limit, many concurrent large responses could exhaust the member's memory.
 //
-// Responses share a pool. One that is alone in the pool may exceed it, as far as the process can bear. Beside the pool is
-// a reserve in which every response begins, so that small ones are served while large ones fill the pool or wait for it.
+// Responses share a pool. A response that is alone in the pool may exceed it, up to `loneBytesMax`. Every response
+// starts in a separate reserve, so that small responses are served while large ones fill the pool or wait for it.
 
 import { assert } from "../../lib/assert.ts";
 import { ApiError, apiErrors } from "../errors.ts";
 
-/** Responses take memory in two places, which have limits of their own. */
+/** Responses use two kinds of memory, each with a separate budget. */
 export interface ResponseBudgets {
   /** Encoded bytes, which are outside of the heap. */
   readonly encoded: ResponseBudget;
-  /** Records and keys as objects on the heap: what a transaction reads, and what is being sorted. */
+  /** Records and keys as heap objects: the results of a transaction, and the input of a sort. */
   readonly objects: ResponseBudget;
 }
 
@@ -22,7 +22,7 @@ export interface BudgetLimits {
   readonly reserveBytes: number;
 }
 
-/** The parts of the budget that a response may enter. */
+/** The parts of the budget that a response may use. */
 export type Access = "none" | "reserve" | "all";
 
 /** The memory of one response. The caller that opened it releases it; further calls of `release` do nothing. */
@@ -39,7 +39,7 @@ export interface Reservation {
   release(): void;
 }
 
-/** A response up to this size needs no reservation if it is read at once. */
+/** A response up to this size needs no reservation if it is read in one step. */
 export const smallResponseBytes = 64 * 1024;
 
 export class ResponseBudget {
@@ -59,7 +59,7 @@ export class ResponseBudget {
     return this.#used.pool + this.#used.reserve;
   }
 
-  /** Calls `listener`, in place of an earlier one, whenever a response holds less than before. */
+  /** Calls `listener` whenever a response frees memory. It replaces any earlier listener. */
   onFreed(listener: () => void): void {
     this.#onFreed = listener;
   }
@@ -69,7 +69,7 @@ export class ResponseBudget {
     return this.#fitsReserve(bytes) || this.#fitsPool(bytes, 0);
   }
 
-  /** `accessFor` is asked whenever the response grows, until it is in the pool. */
+  /** `accessFor` is called whenever the response grows, until the response has moved to the pool. */
   open(accessFor: (bytes: number) => Access): Reservation {
     const { loneBytesMax, reserveBytes } = this.limits;
     let held = 0;
@@ -122,9 +122,9 @@ export class ResponseBudget {
   }
 }
 
-/** The request has to wait for memory. A client that cannot be queued gets it as "too many requests". */
+/** The request has to wait for memory. If it cannot be queued, the client receives "too many requests". */
 export class OverBudget extends ApiError {
-  /** Says whether the response fits now, as far as it had grown. It may need more. */
+  /** Returns true if the size that the response had reached fits now. The complete response may need more. */
   readonly fits: () => boolean;
 
   constructor(budget: ResponseBudget, bytes: number) {

@@ -14,7 +14,7 @@ const all = { key: utf8("k"), rangeEnd: utf8("l") };
 const one = { key: utf8("k1"), rangeEnd: new Uint8Array() };
 const filledRevision = 2;
 
-/** A hundred keys of 2 kB. */
+/** Creates a store with 100 keys of 2 kB. */
 function newStore(): Store {
   const store = new Store(new Overlay(new MemoryEngine()));
   const txn = store.beginWrite();
@@ -46,13 +46,13 @@ function txn(...ops: RequestOp[]): readonly SizedOp[] {
   return opsOfTxn(codecs.TxnRequest.create({ success: ops.slice(0, 1), failure: ops.slice(1) }));
 }
 
-test("a deletion counts when its previous values are asked for", () => {
+test("the size estimate of a deletion includes the previous values only with prevKv", () => {
   const request = codecs.DeleteRangeRequest.create(all);
   assert.deepEqual(opsOfDelete(request), []);
   assert.equal(isTooLarge(opsOfDelete({ ...request, prevKv: true })), true);
 });
 
-test("a transaction counts with the ranges of both branches, as far as their limits go", () => {
+test("the size estimate of a transaction includes the ranges of both branches, up to their limits", () => {
   assert.deepEqual(txn(range({ countOnly: true })), []);
   assert.equal(isTooLarge(txn(range({ keysOnly: true }))), false);
   assert.equal(isTooLarge(txn(...Array(10).fill(range({ keysOnly: true })))), true);
@@ -63,14 +63,14 @@ test("a transaction counts with the ranges of both branches, as far as their lim
   assert.equal(isTooLarge(txn(...Array(60).fill(nested(range(one))))), true);
 });
 
-test("a sorted range counts with everything that it sorts, whatever its limit", () => {
+test("the size estimate of a sorted range includes all sorted records, regardless of its limit", () => {
   const first = { limit: 1, sortOrder: SortOrder.ASCEND };
   assert.equal(isTooLarge(txn(range({ ...first, sortTarget: SortTarget.VALUE }))), true);
   assert.equal(isTooLarge(txn(range({ ...first, sortTarget: SortTarget.VALUE, keysOnly: true }))), true);
   assert.equal(isTooLarge(txn(range({ ...first, sortTarget: SortTarget.MOD }))), false);
 });
 
-test("a range counts at its own revision, and not at all if that cannot be read", () => {
+test("a range is estimated at its requested revision, and as empty if that revision is unavailable", () => {
   const store = newStore();
   const deletion = store.beginWrite();
   deletion.deleteRange(all);
@@ -82,7 +82,7 @@ test("a range counts at its own revision, and not at all if that cannot be read"
   assert.equal(isTooLarge(txn(range({ revision: filledRevision })), store), false);
 });
 
-test("a range counts with what the transaction itself has put before it", () => {
+test("the size estimate of a range includes earlier puts of the same transaction", () => {
   const large = put({ key: utf8("new"), value: new Uint8Array(30_000) });
   const reads = Array(4).fill(range({ key: utf8("n"), rangeEnd: utf8("o") }));
   assert.equal(isTooLarge(txn(nested(large, ...reads))), true);
@@ -90,7 +90,7 @@ test("a range counts with what the transaction itself has put before it", () => 
   assert.equal(isTooLarge(txn(nested(large, ...Array(4).fill(range(one))))), false);
 });
 
-test("a transaction that returns a few single keys needs no check", () => {
+test("a transaction that returns a few single keys needs no size check", () => {
   const get = range(one);
   const failure = [nested(get, put({ prevKv: true }))];
   const request = codecs.TxnRequest.create({ success: [get, put({})], failure });
@@ -99,7 +99,7 @@ test("a transaction that returns a few single keys needs no check", () => {
   assert.equal(returnsFewRecords(codecs.TxnRequest.create({ success: [range()] }), 1000), false);
 });
 
-test("many single keys are looked at in one slice, and long ranges in several", () => {
+test("estimates many single keys in one slice, and long ranges in several slices", () => {
   const store = newStore();
   const slices = (ops: readonly SizedOp[], recordsMax: number): number => {
     const size = new ResponseSize(store.openView(), ops);

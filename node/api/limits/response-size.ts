@@ -1,6 +1,6 @@
-// Estimates the memory that a write takes for its response: the previous values of keys, and the ranges of a transaction
-// with the keys that they sort. It runs the same range jobs as the write will, and drops what they find. Other writes
-// may change the result before the entry is applied, so the apply has a limit of its own.
+// Estimates the memory that a write needs for its response: the previous values of keys, and the ranges of a
+// transaction with the keys that they sort. It runs the same range jobs as the write will, and discards the results.
+// Other writes may change the result before the entry is applied, so the apply loop enforces a separate limit.
 
 import type { FixedView } from "../../core/mvcc/range/fixed-view.ts";
 import { endOf, type RangeJob, recordOverheadBytes, type SliceLimits } from "../../core/mvcc/range/range.ts";
@@ -57,12 +57,12 @@ export class ResponseSize {
     return this.#bytes;
   }
 
-  /** The most memory at one time so far, including the keys and values that a range sorts. */
+  /** The peak memory so far, including the keys and values that a range sorts. */
   get peakBytes(): number {
     return this.#peakBytes;
   }
 
-  /** Does one slice, of many short ranges or a part of a long one. Returns true when it was the last one. */
+  /** Runs one slice: many short ranges, or a part of a long range. Returns true after the last slice. */
   step(limits: SliceLimits): boolean {
     const bytesEnd = this.#bytes + limits.bytesMax;
     for (let records = 0; records < limits.recordsMax && this.#bytes < bytesEnd; ) {
@@ -84,7 +84,7 @@ export class ResponseSize {
     return this.#job === undefined && this.#next >= this.#ops.length;
   }
 
-  /** Returns the work that this took, in records. */
+  /** Starts an operation. Returns its cost, measured in records. */
   #begin(op: SizedOp): number {
     if ("put" in op) {
       this.#puts.push(op.put);
@@ -101,10 +101,10 @@ export class ResponseSize {
   }
 }
 
-/** So many keys are compared with a range in the time that reading one record takes. */
+/** The number of key comparisons that take as long as reading one record. */
 const comparisonsPerRecord = 20;
 
-/** Returns the most memory that the transaction's own puts add to one of its ranges. */
+/** Returns an upper bound on the memory that the transaction's own puts add to one of its ranges. */
 function ownPutsBytes({ key, rangeEnd, keysOnly, limit }: RangeRequest, puts: readonly PutRequest[]): number {
   const end = endOf(key, rangeEnd);
   let sumBytes = 0;

@@ -3,7 +3,7 @@ import { test } from "node:test";
 import { nobody } from "../../core/auth/requester.ts";
 import { SimpleTokens } from "../../core/auth/simple-tokens.ts";
 import { utf8 } from "../../lib/bytes.ts";
-import { SimpleLogin } from "../../member/login/simple-login.ts";
+import { SimpleTokenProvider } from "../../member/login/simple-login.ts";
 import { callerParts } from "../../member/testing/caller-parts.ts";
 import { startOneMember } from "../../member/testing/one-member.ts";
 import { codecs } from "../../wire/codecs.ts";
@@ -11,23 +11,23 @@ import type { OutgoingDeleteRangeResponse, OutgoingTxnResponse } from "../../wir
 import type { Answer } from "../call.ts";
 import { FakeCall } from "../testing/member.ts";
 
-/** Resolves with the response, whose memory is free a moment later, as when a client has read it. */
-function answerOf<Response>(ask: (answer: Answer<Response>) => void): Promise<Response> {
+/** Resolves with the response, and releases its memory shortly afterwards, as if a client had read it. */
+function responseOf<Response>(send: (reply: Answer<Response>) => void): Promise<Response> {
   return new Promise((resolve, fail) => {
     const succeed = (response: Response, release = (): void => {}): void => {
       setImmediate(release);
       resolve(response);
     };
-    ask({ succeed, fail });
+    send({ succeed, fail });
   });
 }
 
-test("transactions and deletions whose responses do not fit together take turns, and each is applied once", async (t) => {
+test("transactions and deletions whose responses do not fit together run sequentially, and each is applied once", async (t) => {
   const simpleTokens = new SimpleTokens({ ttlMs: 60_000, nowMs: () => 0 });
-  const tokens = new SimpleLogin(simpleTokens);
+  const tokens = new SimpleTokenProvider(simpleTokens);
   const { api, stop } = await startOneMember({ tokens, simpleTokens, usesCertificates: false });
   t.after(stop);
-  // Its responses share 1 MiB.
+  // The response budget of this service is 1 MiB.
   const { kv } = callerParts(api);
   const ranges = ["a", "b", "c"].map((name) => ({ key: utf8(name), rangeEnd: utf8(`${name}0`) }));
   for (const { key } of ranges) {
@@ -39,14 +39,14 @@ test("transactions and deletions whose responses do not fit together take turns,
   const reads = ranges.map((range) => {
     const read = { case: "requestRange", value: codecs.RangeRequest.create(range) } as const;
     const request = codecs.TxnRequest.create({ success: [{ request: read }] });
-    return answerOf<OutgoingTxnResponse>((answer) => kv.txn(request, new FakeCall(), answer));
+    return responseOf<OutgoingTxnResponse>((reply) => kv.txn(request, new FakeCall(), reply));
   });
   for (const response of await Promise.all(reads))
     assert.ok(codecs.TxnResponse.encode(response).length > 600_000);
 
   const deletions = ranges.map((range) => {
     const request = codecs.DeleteRangeRequest.create({ ...range, prevKv: true });
-    return answerOf<OutgoingDeleteRangeResponse>((answer) => kv.deleteRange(request, new FakeCall(), answer));
+    return responseOf<OutgoingDeleteRangeResponse>((reply) => kv.deleteRange(request, new FakeCall(), reply));
   });
   for (const { deleted, prevKvs } of await Promise.all(deletions)) {
     assert.deepEqual([deleted, prevKvs.length], [1, 1]);

@@ -1,5 +1,5 @@
-// Reserves memory for the response to a write before the write is proposed, because it cannot wait or fail once it is
-// applied.
+// Reserves memory for the response to a write before the write is proposed, because an applied write can no longer wait
+// or fail.
 
 import { codecs } from "../../wire/codecs.ts";
 import type { Callers } from "../auth/callers.ts";
@@ -14,7 +14,7 @@ export interface CheckedWrite<Response> {
   readonly request: Parameters<Callers["require"]>[0];
   readonly ops: readonly SizedOp[];
   readonly call: Call;
-  propose(answer: Answer<Response>): void;
+  propose(reply: Answer<Response>): void;
   /** Returns the memory that the real response takes. */
   bytesOf(response: Response): number;
 }
@@ -29,25 +29,25 @@ export class SizeCheck {
   }
 
   /**
-   * Proposes the write once its response has a reservation, which it keeps until it is sent. `answer` gets
-   * ResourceExhausted instead if the response would exceed the budget.
+   * Proposes the write once memory is reserved for its response. The reservation lasts until the response is sent.
+   * Fails with ResourceExhausted instead if the response would exceed the budget.
    */
-  run<Response>(write: CheckedWrite<Response>, answer: Answer<Response>): void {
+  run<Response>(write: CheckedWrite<Response>, reply: Answer<Response>): void {
     const { call, request } = write;
     const { create, encode } = codecs.InternalRaftRequest;
     const requestBytes = (): number => encode(create(request)).length;
     this.#admission.run<Reservation>(
       { call, requestBytes, attempt: (reserved) => void this.#reserve(write, reserved) },
       {
-        succeed: (reservation) => this.#propose(write, reservation, answer),
-        fail: (error) => answer.fail(error),
+        succeed: (reservation) => this.#propose(write, reservation, reply),
+        fail: (error) => reply.fail(error),
       },
     );
   }
 
   async #reserve<Response>(
     { request, ops, call }: CheckedWrite<Response>,
-    answer: Answer<Reservation>,
+    reply: Answer<Reservation>,
   ): Promise<void> {
     const { poolBytes, loneBytesMax } = this.#admission.budgets.objects.limits;
     const view = this.#api.replica.store.openView();
@@ -56,7 +56,7 @@ export class SizeCheck {
     const step = (): boolean => {
       const isDone = size.step(readSlice);
       if (size.bytes > poolBytes || size.peakBytes > loneBytesMax) {
-        // The error tells how much data there is, so it is only for callers that may read it.
+        // The error reveals the size of the data, so the caller's read permission is checked first.
         this.#api.callers.require(request, call);
         throw responseTooLarge(size.bytes > poolBytes ? poolBytes : loneBytesMax);
       }
@@ -67,27 +67,27 @@ export class SizeCheck {
       await this.#api.inSlices(step, call);
     } catch (error) {
       reservation.release();
-      answer.fail(error);
+      reply.fail(error);
       return;
     } finally {
       view.close();
     }
-    answer.succeed(reservation);
+    reply.succeed(reservation);
   }
 
   #propose<Response>(
     { call, propose, bytesOf }: CheckedWrite<Response>,
     reservation: Reservation,
-    answer: Answer<Response>,
+    reply: Answer<Response>,
   ): void {
     const fail = (error: unknown): void => {
       reservation.release();
-      answer.fail(error);
+      reply.fail(error);
     };
     const succeed = (response: Response): void => {
       // Writes that were applied since the check may have made the response larger.
       if (!reservation.overdraw(bytesOf(response))) fail(responseDropped());
-      else answer.succeed(response, this.#admission.track(call, reservation.bytes, reservation.release));
+      else reply.succeed(response, this.#admission.track(call, reservation.bytes, reservation.release));
     };
     try {
       propose({ succeed, fail });

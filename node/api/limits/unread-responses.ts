@@ -1,6 +1,5 @@
-// Tracks the finished responses that hold memory until their clients have read them, and measures which of them are
-// stalled. It counts ticks of its own timer instead of reading the clock, so a pause of the member is not held against
-// its clients.
+// Tracks the finished responses that hold memory until their clients have read them, and detects stalled responses. It
+// counts timer ticks instead of reading the clock, so a pause of the member does not count as a stall of its clients.
 
 import type { Clock } from "../../lib/clock.ts";
 import type { Logger } from "../../lib/log.ts";
@@ -29,7 +28,7 @@ interface Unread<Client> {
   readBytes: number;
 }
 
-/** Less than this is no progress, or a client could hold its memory for ever by reading a few bytes at a time. */
+/** The least that counts as progress. Otherwise a client could hold memory forever by reading a few bytes at a time. */
 const progressMin = { bytes: 64 * 1024, share: 0.01 } as const;
 
 export class UnreadResponses<Client> {
@@ -43,7 +42,7 @@ export class UnreadResponses<Client> {
     this.#options = options;
   }
 
-  /** Returns a function that forgets the response. Further calls of it do nothing. */
+  /** Returns an idempotent function that stops tracking the response. */
   add(client: Client, call: Call, bytes: number): () => void {
     const unread = { client, call, bytes, stalledSeconds: 0, readBytes: 0 };
     this.#responses.add(unread);

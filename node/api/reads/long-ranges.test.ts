@@ -15,18 +15,18 @@ import { FakeCall, memberApiOf, TurnClock } from "../testing/member.ts";
 const keyCount = 3500;
 const valueBytes = 100;
 const prefix = Uint8Array.of(0x6b);
-const behindPrefix = Uint8Array.of(0x6c);
+const prefixEnd = Uint8Array.of(0x6c);
 
-interface Asked {
+interface PendingRange {
   readonly outcome: { response?: RangeResponse; error?: unknown };
-  /** What the answer holds is free. */
+  /** Releases the memory of the response. */
   release(): void;
   cancel(): void;
 }
 
-class Rig {
+class Harness {
   readonly store = new Store(new Overlay(new MemoryEngine()));
-  readonly answers: ResponseBudget;
+  readonly encoded: ResponseBudget;
   readonly objects: ResponseBudget;
   readonly clock = new TurnClock();
   readonly #service: KvService;
@@ -41,7 +41,7 @@ class Rig {
       term: 3,
     };
     const admission = admissionOf(this.clock, { poolBytes, loneBytesMax });
-    this.answers = admission.budgets.encoded;
+    this.encoded = admission.budgets.encoded;
     this.objects = admission.budgets.objects;
     this.#service = new KvService(memberApiOf(replica, this.clock), admission, () => {});
   }
@@ -52,15 +52,15 @@ class Rig {
     txn.end();
   }
 
-  /** Asks for all keys. */
-  ask(fields: Partial<RangeRequest> = {}): Asked {
+  /** Sends a Range request for all keys. */
+  send(fields: Partial<RangeRequest> = {}): PendingRange {
     const request = codecs.RangeRequest.create({
       key: prefix,
-      rangeEnd: behindPrefix,
+      rangeEnd: prefixEnd,
       serializable: true,
       ...fields,
     });
-    const outcome: Asked["outcome"] = {};
+    const outcome: PendingRange["outcome"] = {};
     let release: (() => void) | undefined;
     const call = new FakeCall();
     this.#service.range(request, call, {
@@ -75,83 +75,83 @@ class Rig {
     return { outcome, release: () => release?.(), cancel: () => call.cancel() };
   }
 
-  /** What is kept for a while is kept no longer. */
+  /** Expires the cached response. */
   expire(): void {
     for (const { fn } of this.clock.timers) fn();
     this.clock.timers.clear();
   }
 }
 
-function expectAll({ outcome }: Asked, revision: number): void {
+function expectAll({ outcome }: PendingRange, revision: number): void {
   assert.equal(outcome.error, undefined);
   assert.equal(outcome.response?.count, keyCount);
   assert.equal(outcome.response?.kvs.length, keyCount);
   assert.equal(outcome.response?.header?.revision, revision);
 }
 
-test("equal ranges at once are read and held once, and what is free again is gone", async () => {
-  const rig = new Rig();
-  const revision = rig.store.currentRevision;
-  const asked = [rig.ask(), rig.ask(), rig.ask()];
-  await rig.clock.turn();
-  asked.push(rig.ask({ revision }));
-  // One reading of four slices, the first of them at once.
-  assert.ok((await rig.clock.settle()) <= 3);
-  for (const one of asked) expectAll(one, revision);
-  const { bytes } = rig.answers;
+test("identical concurrent ranges share one read and one response, whose memory is freed after the last release", async () => {
+  const harness = new Harness();
+  const revision = harness.store.currentRevision;
+  const requests = [harness.send(), harness.send(), harness.send()];
+  await harness.clock.turn();
+  requests.push(harness.send({ revision }));
+  // The shared read has 4 slices, and the first runs synchronously.
+  assert.ok((await harness.clock.settle()) <= 3);
+  for (const one of requests) expectAll(one, revision);
+  const { bytes } = harness.encoded;
   assert.ok(bytes > keyCount * valueBytes && bytes < 3 * keyCount * valueBytes, `${bytes} bytes`);
-  // As long as one of them is under way it is given to others too, at once.
-  for (const one of asked.slice(1)) one.release();
-  const late = rig.ask();
+  // While the response is being sent to any client, new requests get it immediately.
+  for (const one of requests.slice(1)) one.release();
+  const late = harness.send();
   expectAll(late, revision);
   late.release();
   late.release();
-  assert.equal(rig.answers.bytes, bytes);
-  asked[0]?.release();
-  assert.equal(rig.answers.bytes, 0);
-  // The last one is kept until its time is over.
-  const soon = rig.ask();
+  assert.equal(harness.encoded.bytes, bytes);
+  requests[0]?.release();
+  assert.equal(harness.encoded.bytes, 0);
+  // The last response stays cached until it expires.
+  const soon = harness.send();
   expectAll(soon, revision);
-  assert.equal(rig.answers.bytes, bytes);
+  assert.equal(harness.encoded.bytes, bytes);
   soon.release();
-  rig.expire();
-  const anew = rig.ask();
-  assert.equal(anew.outcome.response, undefined);
-  await rig.clock.settle();
-  expectAll(anew, revision);
-  anew.release();
-  assert.equal(rig.answers.bytes, 0);
-  assert.equal(rig.store.pinCount, 0);
+  harness.expire();
+  const afterExpiry = harness.send();
+  assert.equal(afterExpiry.outcome.response, undefined);
+  await harness.clock.settle();
+  expectAll(afterExpiry, revision);
+  afterExpiry.release();
+  assert.equal(harness.encoded.bytes, 0);
+  assert.equal(harness.store.pinCount, 0);
 });
 
-test("a range whose store is replaced after any of its slices is refused", async () => {
+test("a range fails if the store is replaced after any of its slices", async () => {
   for (const turnsBefore of [0, 1]) {
-    const rig = new Rig();
-    const asked = rig.ask();
-    for (let i = 0; i < turnsBefore; i++) await rig.clock.turn();
-    rig.store.restored();
-    await rig.clock.settle();
-    const { response, error } = asked.outcome;
-    assert.equal(response?.count, undefined, "no answer has keys of two stores");
+    const harness = new Harness();
+    const requests = harness.send();
+    for (let i = 0; i < turnsBefore; i++) await harness.clock.turn();
+    harness.store.restored();
+    await harness.clock.settle();
+    const { response, error } = requests.outcome;
+    assert.equal(response?.count, undefined, "no response mixes keys of two stores");
     assert.ok(error instanceof ApiError && error.code === "Unavailable");
-    assert.equal(rig.answers.bytes, 0);
+    assert.equal(harness.encoded.bytes, 0);
   }
 });
 
-test("another revision or another request is read for itself", async () => {
-  const rig = new Rig();
-  const revision = rig.store.currentRevision;
-  const first = rig.ask();
-  rig.put("k000000");
-  const newer = rig.ask();
-  const older = rig.ask({ revision });
-  const keysOnly = rig.ask({ keysOnly: true });
-  const limited = rig.ask({ limit: 2000 });
-  await rig.clock.settle();
+test("ranges with different revisions or options do not share a response", async () => {
+  const harness = new Harness();
+  const revision = harness.store.currentRevision;
+  const first = harness.send();
+  harness.put("k000000");
+  const newer = harness.send();
+  const older = harness.send({ revision });
+  const keysOnly = harness.send({ keysOnly: true });
+  const limited = harness.send({ limit: 2000 });
+  await harness.clock.settle();
   expectAll(first, revision);
   expectAll(newer, revision + 1);
   expectAll(older, revision + 1);
-  const modRevision = ({ outcome }: Asked) => outcome.response?.kvs[0]?.modRevision;
+  const modRevision = ({ outcome }: PendingRange) => outcome.response?.kvs[0]?.modRevision;
   assert.equal(modRevision(first), 2);
   assert.equal(modRevision(newer), revision + 1);
   assert.equal(modRevision(older), 2);
@@ -159,131 +159,132 @@ test("another revision or another request is read for itself", async () => {
   assert.equal(limited.outcome.response?.kvs.length, 2000);
   assert.ok(limited.outcome.response.more);
   for (const one of [first, newer, older, keysOnly, limited]) one.release();
-  assert.equal(rig.answers.bytes, 0);
-  assert.equal(rig.store.pinCount, 0);
+  assert.equal(harness.encoded.bytes, 0);
+  assert.equal(harness.store.pinCount, 0);
 });
 
-test("a reading goes on while somebody waits, and ends with the last who goes away", async () => {
-  const rig = new Rig();
-  const [one, two] = [rig.ask(), rig.ask()];
+test("a shared read continues while any client waits, and stops when the last client cancels", async () => {
+  const harness = new Harness();
+  const [one, two] = [harness.send(), harness.send()];
   one.cancel();
-  await rig.clock.settle();
+  await harness.clock.settle();
   assert.equal(one.outcome.response, undefined);
-  expectAll(two, rig.store.currentRevision);
+  expectAll(two, harness.store.currentRevision);
   two.release();
-  rig.expire();
+  harness.expire();
 
-  const [three, four] = [rig.ask(), rig.ask()];
-  await rig.clock.turn();
+  const [three, four] = [harness.send(), harness.send()];
+  await harness.clock.turn();
   three.cancel();
   four.cancel();
-  assert.equal(rig.answers.bytes, 0);
-  assert.equal(rig.store.pinCount, 0);
-  // Whoever comes now is not tied to what was given up.
-  const five = rig.ask();
-  await rig.clock.settle();
-  expectAll(five, rig.store.currentRevision);
+  assert.equal(harness.encoded.bytes, 0);
+  assert.equal(harness.store.pinCount, 0);
+  // A new request does not join the abandoned read.
+  const five = harness.send();
+  await harness.clock.settle();
+  expectAll(five, harness.store.currentRevision);
   assert.equal(four.outcome.response, undefined);
   five.release();
-  assert.equal(rig.store.pinCount, 0);
+  assert.equal(harness.store.pinCount, 0);
 });
 
-test("ranges without room wait until the answers before them are taken, and come in their order", async () => {
-  const rig = new Rig(keyCount * valueBytes);
-  const alone = rig.ask();
-  await rig.clock.settle();
+test("ranges over the memory budget wait until earlier responses are released, and are served in order", async () => {
+  const harness = new Harness(keyCount * valueBytes);
+  const alone = harness.send();
+  await harness.clock.settle();
   const limits = [3000, 3001, 3002];
-  const later = limits.map((limit) => rig.ask({ limit }));
-  const cancelled = rig.ask({ limit: 2999 });
+  const later = limits.map((limit) => harness.send({ limit }));
+  const cancelled = harness.send({ limit: 2999 });
   let before = alone;
   for (const [i, one] of later.entries()) {
-    await rig.clock.settle();
+    await harness.clock.settle();
     assert.deepEqual(one.outcome, {});
-    assert.equal(rig.store.pinCount, 0, "a call that waits holds no view of the store");
+    assert.equal(harness.store.pinCount, 0, "a call that waits holds no view of the store");
     before.release();
-    await rig.clock.settle();
+    await harness.clock.settle();
     assert.equal(one.outcome.response?.kvs.length, limits[i]);
     before = one;
   }
   cancelled.cancel();
   before.release();
-  await rig.clock.settle();
+  await harness.clock.settle();
   assert.equal(cancelled.outcome.response, undefined);
-  assert.equal(rig.answers.bytes, 0);
-  assert.equal(rig.store.pinCount, 0);
+  assert.equal(harness.encoded.bytes, 0);
+  assert.equal(harness.store.pinCount, 0);
 });
 
-test("ranges that arrive together are all answered, in memory that holds one of them", async () => {
-  const rig = new Rig(keyCount * valueBytes);
-  const asked = Array.from({ length: 20 }, (_, i) => rig.ask({ limit: keyCount - i }));
-  for (let round = 0; round < asked.length; round++) {
-    await rig.clock.settle();
-    assert.ok(rig.answers.bytes < 2 * keyCount * valueBytes, `${rig.answers.bytes} bytes`);
-    for (const one of asked) one.release();
+test("concurrent ranges all succeed within a budget that fits only one response", async () => {
+  const harness = new Harness(keyCount * valueBytes);
+  const requests = Array.from({ length: 20 }, (_, i) => harness.send({ limit: keyCount - i }));
+  for (let round = 0; round < requests.length; round++) {
+    await harness.clock.settle();
+    assert.ok(harness.encoded.bytes < 2 * keyCount * valueBytes, `${harness.encoded.bytes} bytes`);
+    for (const one of requests) one.release();
   }
-  for (const [i, { outcome }] of asked.entries()) assert.equal(outcome.response?.kvs.length, keyCount - i);
+  for (const [i, { outcome }] of requests.entries()) assert.equal(outcome.response?.kvs.length, keyCount - i);
 });
 
-test("clients that keep asking for a range that is being sent do not keep its memory from one that waits", async () => {
-  const rig = new Rig(keyCount * valueBytes);
-  const first = rig.ask();
-  await rig.clock.settle();
-  const waiting = rig.ask({ limit: 3000 });
-  await rig.clock.settle();
-  const equal = rig.ask();
+test("new requests for a response that is being sent do not starve a queued range", async () => {
+  const harness = new Harness(keyCount * valueBytes);
+  const first = harness.send();
+  await harness.clock.settle();
+  const waiting = harness.send({ limit: 3000 });
+  await harness.clock.settle();
+  const equal = harness.send();
   first.release();
-  await rig.clock.settle();
+  await harness.clock.settle();
   assert.equal(waiting.outcome.response?.kvs.length, 3000);
   waiting.release();
-  await rig.clock.settle();
-  expectAll(equal, rig.store.currentRevision);
+  await harness.clock.settle();
+  expectAll(equal, harness.store.currentRevision);
   equal.release();
-  assert.equal(rig.answers.bytes, 0);
+  assert.equal(harness.encoded.bytes, 0);
 });
 
-test("a large value waits like a long range and is read at its turn, while a small one is answered at once", async () => {
-  const rig = new Rig(keyCount * valueBytes);
-  rig.put("large", 100_000);
-  const alone = rig.ask();
-  await rig.clock.settle();
-  const get = (key: string): Asked => rig.ask({ key: Buffer.from(key), rangeEnd: new Uint8Array() });
+test("a read of a large value is queued like a long range, while a small value is returned immediately", async () => {
+  const harness = new Harness(keyCount * valueBytes);
+  harness.put("large", 100_000);
+  const alone = harness.send();
+  await harness.clock.settle();
+  const get = (key: string): PendingRange =>
+    harness.send({ key: Buffer.from(key), rangeEnd: new Uint8Array() });
   const large = get("large");
   assert.equal(get("k000000").outcome.response?.count, 1);
-  await rig.clock.settle();
+  await harness.clock.settle();
   assert.equal(large.outcome.response, undefined);
-  rig.put("large", 100_001);
+  harness.put("large", 100_001);
   alone.release();
-  await rig.clock.settle();
-  assert.equal((large.outcome as Asked["outcome"]).response?.kvs[0]?.value.length, 100_001);
-  assert.ok(rig.answers.bytes > 100_000);
+  await harness.clock.settle();
+  assert.equal((large.outcome as PendingRange["outcome"]).response?.kvs[0]?.value.length, 100_001);
+  assert.ok(harness.encoded.bytes > 100_000);
   large.release();
-  assert.equal(rig.answers.bytes, 0);
+  assert.equal(harness.encoded.bytes, 0);
 });
 
-test("a range that the process could not bear is refused, even when it is alone", async () => {
+test("rejects a range above the limit for a single response, even if no other range is running", async () => {
   const limit = keyCount * valueBytes;
-  const rig = new Rig(limit / 10, limit);
-  const refused = [
-    rig.ask({ sortTarget: SortTarget.MOD, sortOrder: SortOrder.DESCEND, limit: 1 }),
-    rig.ask(),
+  const harness = new Harness(limit / 10, limit);
+  const rejected = [
+    harness.send({ sortTarget: SortTarget.MOD, sortOrder: SortOrder.DESCEND, limit: 1 }),
+    harness.send(),
   ];
-  for (const { outcome } of refused) {
-    await rig.clock.settle();
+  for (const { outcome } of rejected) {
+    await harness.clock.settle();
     assert.ok(
       outcome.error instanceof ApiError && outcome.error.message.includes(`more than ${limit} bytes`),
     );
   }
-  const keysOnly = rig.ask({ keysOnly: true });
-  await rig.clock.settle();
-  expectAll(keysOnly, rig.store.currentRevision);
+  const keysOnly = harness.send({ keysOnly: true });
+  await harness.clock.settle();
+  expectAll(keysOnly, harness.store.currentRevision);
   keysOnly.release();
-  assert.equal(rig.answers.bytes + rig.objects.bytes, 0);
-  assert.equal(rig.store.pinCount, 0);
+  assert.equal(harness.encoded.bytes + harness.objects.bytes, 0);
+  assert.equal(harness.store.pinCount, 0);
 });
 
-test("of many long ranges that arrive together, one reads a whole slice at once", async () => {
-  const rig = new Rig();
-  const { store } = rig;
+test("when many long ranges arrive together, only the first reads a full slice synchronously", async () => {
+  const harness = new Harness();
+  const { store } = harness;
   let records = 0;
   const startRange = store.startRange.bind(store);
   store.startRange = (request) => {
@@ -296,10 +297,10 @@ test("of many long ranges that arrive together, one reads a whole slice at once"
     };
     return started;
   };
-  const asked = Array.from({ length: 20 }, (_, i) => rig.ask({ limit: keyCount - i }));
+  const requests = Array.from({ length: 20 }, (_, i) => harness.send({ limit: keyCount - i }));
   assert.ok(records <= 3_000, `${records} records may be read before other work runs`);
-  await rig.clock.settle();
-  for (const [i, { outcome, release }] of asked.entries()) {
+  await harness.clock.settle();
+  for (const [i, { outcome, release }] of requests.entries()) {
     assert.equal(outcome.response?.kvs.length, keyCount - i);
     release();
   }

@@ -1,6 +1,6 @@
-// Reads ranges that take more than one slice. Calls for the same range at the same revision share one response, while
-// it is being read or sent. So however many clients list a prefix at once, it is read and held in memory only once.
-// Such calls rarely come at the very same moment, so the last response is kept a little longer if it is not large.
+// Reads ranges that take more than one slice. Requests for the same range at the same revision share one response while
+// it is being read or sent. So however many clients list a prefix concurrently, it is read and held in memory only
+// once. Such requests rarely arrive at the same instant, so the last response is cached briefly unless it is large.
 
 import type { RangeJob, SliceLimits } from "../../core/mvcc/range/range.ts";
 import { equalBytes } from "../../lib/bytes.ts";
@@ -13,22 +13,20 @@ import type { Admission } from "../limits/admission.ts";
 import type { Reservation } from "../limits/response-budget.ts";
 import { type MemberApi, readSlice } from "../member-api.ts";
 
-export interface LongRangeUser {
-  /**
-   * Receives the response. The caller of the range calls `leave`, once or more, when it no longer needs the response.
-   */
+export interface Subscriber {
+  /** Receives the response. The receiver calls `leave`, at least once, when it no longer needs the response. */
   succeed(range: SharedRange, leave: () => void): void;
   fail(error: unknown): void;
 }
 
-const keptMs = 1000;
+const cacheMs = 1000;
 const smallSlice: SliceLimits = { recordsMax: 100, bytesMax: 64 * 1024 };
-/** A write takes two or three turns of the event loop, and waits for a slice in each. */
-const sliceBesideWrites: SliceLimits = { recordsMax: 400, bytesMax: 384 * 1024 };
-/** After so many slices without a write, they have their full size again. */
+/** Smaller slices while writes are running: a write takes 2 or 3 event loop iterations, and waits for a slice in each. */
+const sliceDuringWrites: SliceLimits = { recordsMax: 400, bytesMax: 384 * 1024 };
+/** Slices return to their full size after this many slices without a write. */
 const quietSlicesMin = 16;
 
-interface Kept {
+interface Cached {
   readonly range: LongRange;
   readonly timer: Timer;
 }
@@ -36,37 +34,38 @@ interface Kept {
 export class LongRanges {
   readonly #api: MemberApi;
   readonly #admission: Admission;
-  /** The ranges that calls wait for or are being answered with. There are at most as many as there are calls. */
+  /** The ranges that are being read or sent. There is at most one per open request. */
   readonly #live = new Set<LongRange>();
-  #kept: Kept | undefined;
-  #hasBegun = false;
+  #cached: Cached | undefined;
+  #hasFullSlice = false;
 
   constructor(api: MemberApi, admission: Admission) {
     this.#api = api;
     this.#admission = admission;
   }
 
-  /** Returns a range that is being read or sent for the same request at `revision`, or the one that was kept. */
+  /** Returns the range that is being read, sent or cached for the same request at `revision`, if any. */
   find(request: RangeRequest, revision: number): LongRange | undefined {
     for (const range of this.#live) if (range.isFor(request, revision)) return range;
-    const range = this.#kept?.range;
+    const range = this.#cached?.range;
     return range?.isFor(request, revision) === true ? range : undefined;
   }
 
   /**
-   * The limits of a range's first slice, which is read at once. Of many long ranges that arrive in one turn of the event
-   * loop only the first reads a whole slice, so that the turn stays short. The others read as much as answers most ranges.
+   * The limits of a range's first slice, which is read synchronously. Only the first long range of an event loop
+   * iteration reads a full slice, so that the iteration stays short. The others read a small slice, which completes
+   * most ranges.
    */
   get firstSlice(): SliceLimits {
-    return this.#hasBegun ? smallSlice : readSlice;
+    return this.#hasFullSlice ? smallSlice : readSlice;
   }
 
   /** Continues a job whose first slice is done. The caller must `join` the range before any other code runs. */
   read(job: RangeJob, request: RangeRequest): LongRange {
-    if (!this.#hasBegun) {
-      this.#hasBegun = true;
+    if (!this.#hasFullSlice) {
+      this.#hasFullSlice = true;
       this.#api.options.clock.defer(() => {
-        this.#hasBegun = false;
+        this.#hasFullSlice = false;
       });
     }
     const range = new LongRange(this.#api, {
@@ -76,19 +75,19 @@ export class LongRanges {
       onUsed: () => this.#live.add(range),
       onUnused: () => {
         this.#live.delete(range);
-        if (range.shared?.isKept === true) this.#keep(range);
+        if (range.shared?.isKept === true) this.#cache(range);
       },
     });
     return range;
   }
 
-  /** Keeps a range for a while, in place of the one before. */
-  #keep(range: LongRange): void {
-    this.#kept?.timer.cancel();
-    const timer = this.#api.options.clock.after(keptMs, () => {
-      this.#kept = undefined;
+  /** Caches a range briefly, replacing the previously cached range. */
+  #cache(range: LongRange): void {
+    this.#cached?.timer.cancel();
+    const timer = this.#api.options.clock.after(cacheMs, () => {
+      this.#cached = undefined;
     });
-    this.#kept = { range, timer };
+    this.#cached = { range, timer };
   }
 }
 
@@ -101,13 +100,13 @@ interface LongRangeParts {
   readonly job: RangeJob;
   readonly request: RangeRequest;
   readonly admission: Admission;
-  /** Called when the first user joins. */
+  /** Called when the first subscriber joins. */
   readonly onUsed: () => void;
-  /** Called when the last user has left. */
+  /** Called when the last subscriber has left. */
   readonly onUnused: () => void;
 }
 
-interface Waiting extends LongRangeUser {
+interface Waiting extends Subscriber {
   readonly leave: () => void;
 }
 
@@ -116,9 +115,9 @@ export class LongRange {
   readonly #parts: LongRangeParts;
   readonly #replacements: number;
   readonly #waiting = new Set<Waiting>();
-  /** The calls of the users: those that wait, and those that have the response and did not leave yet. */
+  /** The calls of the subscribers: those that wait, and those that have the response and have not left yet. */
   readonly #calls = new Set<Call>();
-  /** Set while there are users. */
+  /** Set while there are subscribers. */
   #reservations: Reservations | undefined;
   readonly #kvs = new PackedKvs();
   #shared: SharedRange | undefined;
@@ -133,14 +132,14 @@ export class LongRange {
     );
   }
 
-  /** Says whether this range answers the same request at `revision`. */
+  /** Returns true if this range is a valid response to `request` at `revision`. */
   isFor(request: RangeRequest, revision: number): boolean {
     const { job, request: own } = this.#parts;
     const isSameStore = this.#api.replica.store.replacements === this.#replacements;
     return isSameStore && job.revision === revision && isSameRange(own, request);
   }
 
-  /** True when nobody waits for the range or uses it. */
+  /** True when the range has no subscribers. */
   get isCancelled(): boolean {
     return this.#calls.size === 0;
   }
@@ -150,8 +149,8 @@ export class LongRange {
     return this.#shared;
   }
 
-  /** Gives the response to the user when it is complete. A user whose call is cancelled leaves. */
-  join(call: Call, user: LongRangeUser): void {
+  /** Passes the response to the subscriber when it is complete. A subscriber whose call is cancelled is removed. */
+  join(call: Call, subscriber: Subscriber): void {
     this.#calls.add(call);
     try {
       if (this.#reservations === undefined) this.#begin();
@@ -159,7 +158,7 @@ export class LongRange {
         this.#parts.admission.checkSharing(call, this.#reservations.encoded);
     } catch (error) {
       this.#calls.delete(call);
-      user.fail(error);
+      subscriber.fail(error);
       return;
     }
     const leave = once(() => {
@@ -167,16 +166,16 @@ export class LongRange {
       this.#calls.delete(call);
       if (this.#calls.size === 0) this.#end();
     });
-    const waiting: Waiting = { ...user, leave };
+    const waiting: Waiting = { ...subscriber, leave };
     if (this.#shared !== undefined) {
-      user.succeed(this.#shared, leave);
+      subscriber.succeed(this.#shared, leave);
       return;
     }
     this.#waiting.add(waiting);
     call.onCancel(leave);
   }
 
-  /** Reads the slices after the first one, as long as there is memory for them and somebody waits. */
+  /** Reads the remaining slices, as long as they fit the budget and a subscriber waits. */
   async #read(): Promise<void> {
     const { job } = this.#parts;
     let revision = this.#api.currentRevision;
@@ -184,12 +183,12 @@ export class LongRange {
     const step = (): boolean => {
       quietSlices = revision === this.#api.currentRevision ? quietSlices + 1 : 0;
       revision = this.#api.currentRevision;
-      const isDone = job.step(quietSlices < quietSlicesMin ? sliceBesideWrites : readSlice);
+      const isDone = job.step(quietSlices < quietSlicesMin ? sliceDuringWrites : readSlice);
       this.#hold();
       return isDone;
     };
     const checkStore = this.#api.storeCheck();
-    await this.#api.givingWay();
+    await this.#api.yieldToLoop();
     checkStore();
     if (this.isCancelled) throw apiError("canceled");
     await this.#api.inSlices(step, this);
@@ -199,18 +198,18 @@ export class LongRange {
     const { more, count } = this.#parts.job.answer();
     const shared = new SharedRange(this.#kvs, more, count);
     this.#shared = shared;
-    for (const user of this.#waiting) user.succeed(shared, user.leave);
+    for (const subscriber of this.#waiting) subscriber.succeed(shared, subscriber.leave);
     this.#waiting.clear();
   }
 
   #fail(error: unknown): void {
-    for (const user of this.#waiting) {
-      user.leave();
-      user.fail(error);
+    for (const subscriber of this.#waiting) {
+      subscriber.leave();
+      subscriber.fail(error);
     }
   }
 
-  /** Reserves the memory. Throws an ApiError if there is none. */
+  /** Reserves the memory. Throws an ApiError if the budget is exhausted. */
   #begin(): void {
     const { admission } = this.#parts;
     this.#reservations = {
@@ -226,7 +225,7 @@ export class LongRange {
     this.#parts.onUsed();
   }
 
-  /** Puts away what the last slice found. Throws an ApiError if there is no memory for it. */
+  /** Stores the records of the last slice. Throws an ApiError if they exceed the budget. */
   #hold(): void {
     const { job } = this.#parts;
     this.#kvs.add(job.takeKvs());
@@ -247,7 +246,7 @@ export class LongRange {
   }
 }
 
-/** The result lets go of `fn` when it has called it, so that a call which is queued does not keep what was read. */
+/** Wraps `fn` so that it runs once and is then dropped. Otherwise a queued request would retain the data it had read. */
 function once(fn: (() => void) | undefined): () => void {
   return () => {
     const due = fn;

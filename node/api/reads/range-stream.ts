@@ -16,12 +16,10 @@ import { checkRange } from "../kv-checks.ts";
 import { type MemberApi, readSlice } from "../member-api.ts";
 import type { Reads } from "./reads.ts";
 
-/** After this many streamed bytes, their garbage is collected. */
+/** A minor GC runs after this many streamed bytes. */
 const garbageBytesMax = 4 * 1024 * 1024;
 
-/**
- * An open RangeStream keeps compactions from removing records, so a client that takes nothing for this long is cut off.
- */
+/** An open RangeStream blocks compactions from removing records, so it is aborted if its client stalls for this long. */
 const stallSeconds = 60;
 
 const noCustomOrder = "RangeStream does not support custom sort orders";
@@ -30,13 +28,13 @@ interface StreamedRange {
   readonly request: RangeRequest;
   readonly call: Call;
   readonly reads: Reads;
-  readonly collectYoungGarbage: () => void;
+  readonly minorGc: () => void;
 }
 
 /** Yields the chunks of a range. Throws an ApiError for a request that is invalid, not permitted or compacted. */
 export async function* streamRange(
   api: MemberApi,
-  { request, call, reads, collectYoungGarbage }: StreamedRange,
+  { request, call, reads, minorGc }: StreamedRange,
 ): AsyncGenerator<OutgoingRangeStreamResponse> {
   checkRange(request);
   const isByKey = request.sortTarget === SortTarget.KEY;
@@ -74,17 +72,17 @@ export async function* streamRange(
       // almost nothing is in use, so a collection here takes a fraction of a millisecond and keeps the memory flat.
       if (garbageBytes < garbageBytesMax) continue;
       garbageBytes = 0;
-      collectYoungGarbage();
+      minorGc();
     }
   } finally {
     job.close();
   }
 }
 
-/** etcd accepts a sort target without an order, and sorts each chunk on its own. That is right only if there is one chunk. */
+/** etcd accepts a sort target without an order and sorts each chunk separately, which is correct only for one chunk. */
 function sortedChunk(
   { options: { requestBytesMax } }: MemberApi,
-  { request, call, reads }: Omit<StreamedRange, "collectYoungGarbage">,
+  { request, call, reads }: Omit<StreamedRange, "minorGc">,
 ): Promise<Uint8Array> {
   return new Promise((resolve, fail) => {
     const succeed = (response: OutgoingRangeResponse | SharedRangeResponse, release?: () => void): void => {
@@ -108,7 +106,7 @@ async function nextChunk(
   checkStore();
   let progress = job.step(readSlice);
   while (progress.kind === "working") {
-    await api.givingWay();
+    await api.yieldToLoop();
     checkStore();
     progress = job.step(readSlice);
   }

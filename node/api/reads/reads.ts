@@ -1,6 +1,6 @@
-// Serves ranges and read-only transactions whose requests were checked. A read passes the read barrier unless it is
-// serializable, then the caller's permissions, then admission control. Long reads run in slices, so that heartbeats are sent
-// on time. It is tested through the KV service.
+// Serves validated ranges and read-only transactions. A read passes the read barrier (unless it is serializable), the
+// permission check and admission control, in that order. Long reads run in slices, so that heartbeats are sent on time.
+// This file is tested through the KV service.
 
 import { type ReadTxnOutcome, readLongTxn } from "../../core/apply/long-reads.ts";
 import { hasLongOps } from "../../core/apply/long-requests.ts";
@@ -20,18 +20,18 @@ import type {
 } from "../../wire/rpc.ts";
 import type { Answer, Call } from "../call.ts";
 import { apiError, revisionError } from "../errors.ts";
-import type { Admission, Repeatable } from "../limits/admission.ts";
+import type { Admission, Retryable } from "../limits/admission.ts";
 import { OverBudget } from "../limits/response-budget.ts";
 import type { MemberApi } from "../member-api.ts";
 import { type LongRange, LongRanges } from "./long-ranges.ts";
 import { SlowReads } from "./slow-reads.ts";
 
-/** A range that is being answered. */
+/** A Range request in progress. */
 interface Read {
   readonly request: RangeRequest;
   readonly call: Call;
-  readonly answer: Answer<OutgoingRangeResponse | SharedRangeResponse>;
-  /** When it arrived. What it waits for its barrier counts. */
+  readonly reply: Answer<OutgoingRangeResponse | SharedRangeResponse>;
+  /** The arrival time, so the duration includes the wait for the read barrier. */
   readonly startedMs: number;
 }
 
@@ -39,12 +39,12 @@ const passed: ReadOutcome = { ok: true };
 
 const firstKey = codecs.RangeRequest.create({ key: Uint8Array.of(0), limit: 1, keysOnly: true });
 
-/** After this many bytes of dropped responses, their garbage is collected. */
+/** A minor GC runs after this many bytes of dropped responses. */
 const garbageBytesMax = 4 * 1024 * 1024;
 
 interface ReadsOptions {
-  readonly collectYoungGarbage: () => void;
-  /** The most records in the response to a transaction that fit into memory, however large they are. */
+  readonly minorGc: () => void;
+  /** A transaction that returns at most this many records always fits into memory, so it skips the size check. */
   readonly keysUnchecked: number;
 }
 
@@ -54,7 +54,7 @@ export class Reads {
   readonly #options: ReadsOptions;
   readonly #longRanges: LongRanges;
   readonly #slowReads: SlowReads;
-  /** The bytes of responses that were read at once and dropped since the last collection. */
+  /** The size of the responses that were read in one step and then dropped, since the last minor GC. */
   #droppedBytes = 0;
 
   constructor(api: MemberApi, admission: Admission, options: ReadsOptions) {
@@ -65,25 +65,21 @@ export class Reads {
     this.#slowReads = new SlowReads(api.options);
   }
 
-  range(
-    request: RangeRequest,
-    call: Call,
-    answer: Answer<OutgoingRangeResponse | SharedRangeResponse>,
-  ): void {
+  range(request: RangeRequest, call: Call, reply: Answer<OutgoingRangeResponse | SharedRangeResponse>): void {
     const startedMs = this.#api.options.clock.nowMs();
-    const read = { request, call, answer: this.#api.timedRead("Range", answer), startedMs };
+    const read = { request, call, reply: this.#api.timedRead("Range", reply), startedMs };
     if (request.serializable) this.#range(read, passed);
     else this.#api.replica.readBarrier((barrier) => this.#range(read, barrier));
   }
 
   /**
-   * Reads the first key for a health check, whoever asks. Rejects with the error that a client would get. A linearizable
-   * one also waits for the log, as every such read of etcd does: a member whose disk hangs must not count as healthy.
+   * Reads the first key for a health check, without a permission check. Rejects with the error that a client would get.
+   * As in etcd, a linearizable read also waits for the WAL: a member whose disk hangs must not count as healthy.
    */
   async probe({ isSerializable }: { readonly isSerializable: boolean }): Promise<void> {
     const startedMs = this.#api.options.clock.nowMs();
     try {
-      if (!isSerializable) await Promise.all([this.#api.readBarrier(), this.#api.logSynced()]);
+      if (!isSerializable) await Promise.all([this.#api.readBarrier(), this.#api.walSynced()]);
       const found = this.#readOne(firstKey);
       if (this.#slowReads.isSlow(startedMs)) {
         const response = rangeResponse(this.#api.header(found.revision), found);
@@ -95,25 +91,25 @@ export class Reads {
     }
   }
 
-  /** Serves a transaction that only reads. */
-  txn(request: TxnRequest, call: Call, answer: Answer<OutgoingTxnResponse>): void {
-    const read = this.#timedTxn(request, this.#api.timedRead("ReadonlyTxn", answer));
+  /** Serves a read-only transaction. */
+  txn(request: TxnRequest, call: Call, reply: Answer<OutgoingTxnResponse>): void {
+    const read = this.#timedTxn(request, this.#api.timedRead("ReadonlyTxn", reply));
     if (isSerializable(request)) this.#readTxn(request, call, read);
     else this.#api.afterBarrier(read, () => this.#readTxn(request, call, read));
   }
 
-  /** Returns an answer that logs the transaction if it comes late. */
-  #timedTxn(request: TxnRequest, answer: Answer<OutgoingTxnResponse>): Answer<OutgoingTxnResponse> {
+  /** Wraps the reply so that it logs the transaction if it is slow. */
+  #timedTxn(request: TxnRequest, reply: Answer<OutgoingTxnResponse>): Answer<OutgoingTxnResponse> {
     const startedMs = this.#api.options.clock.nowMs();
     const slowReads = this.#slowReads;
     return {
       succeed(response, release) {
         if (slowReads.isSlow(startedMs)) slowReads.logTxn(request, startedMs, { response });
-        answer.succeed(response, release);
+        reply.succeed(response, release);
       },
       fail(error) {
         if (slowReads.isSlow(startedMs)) slowReads.logTxn(request, startedMs, { error });
-        answer.fail(error);
+        reply.fail(error);
       },
     };
   }
@@ -121,7 +117,7 @@ export class Reads {
   async #readLongTxn(
     request: TxnRequest,
     { call, who }: { readonly call: Call; readonly who: Requester },
-    answer: Answer<OutgoingTxnResponse>,
+    reply: Answer<OutgoingTxnResponse>,
   ): Promise<void> {
     const header = this.#api.header(this.#api.currentRevision);
     const view = this.#api.replica.store.openView();
@@ -140,16 +136,16 @@ export class Reads {
       if (outcome?.ok !== true) throw apiError(must(outcome, "the last slice has the outcome").refusal);
       const { succeeded, responses } = outcome.value;
       const release = this.#admission.track(call, reservation.bytes, reservation.release);
-      answer.succeed({ header, succeeded, responses }, release);
+      reply.succeed({ header, succeeded, responses }, release);
     } catch (error) {
       reservation.release();
-      answer.fail(error);
+      reply.fail(error);
     } finally {
       view.close();
     }
   }
 
-  #readTxn(request: TxnRequest, call: Call, answer: Answer<OutgoingTxnResponse>): void {
+  #readTxn(request: TxnRequest, call: Call, reply: Answer<OutgoingTxnResponse>): void {
     const isLong = hasLongOps(request) || !returnsFewRecords(request, this.#options.keysUnchecked);
     const attempt = (attempted: Answer<OutgoingTxnResponse>): void => {
       const who = this.#api.callers.require({ txn: request }, call);
@@ -157,34 +153,33 @@ export class Reads {
       else this.#readShortTxn(request, call, attempted);
     };
     const requestBytes = (): number => codecs.TxnRequest.encode(request).length;
-    this.#admission.run({ call, attempt, requestBytes }, answer);
+    this.#admission.run({ call, attempt, requestBytes }, reply);
   }
 
-  #readShortTxn(request: TxnRequest, call: Call, answer: Answer<OutgoingTxnResponse>): void {
+  #readShortTxn(request: TxnRequest, call: Call, reply: Answer<OutgoingTxnResponse>): void {
     const header = this.#api.header(this.#api.currentRevision);
     const outcome = this.#api.replica.applier.readTxn(request);
     if (!outcome.ok) throw apiError(outcome.refusal);
     const { succeeded, responses } = outcome.value;
     const release = this.#admitWhole(call, txnRecordsBytes(outcome.value));
-    answer.succeed({ header, succeeded, responses }, release);
+    reply.succeed({ header, succeeded, responses }, release);
   }
 
-  /** Answers a range once its barrier has ended. A single key is frequent, so it is tried without any closure first. */
+  /** Serves a range after its read barrier. Single-key reads are frequent, so their first attempt creates no closure. */
   #range(read: Read, barrier: ReadOutcome): void {
     try {
       if (!barrier.ok) throw apiError(barrier.reason);
       if (read.request.rangeEnd.length === 0) this.#attemptRange(read);
-      else this.#admission.run(this.#repeatable(read), read.answer);
+      else this.#admission.run(this.#retryable(read), read.reply);
     } catch (error) {
-      if (error instanceof OverBudget)
-        this.#admission.enqueue(this.#repeatable(read), read.answer, error.fits);
+      if (error instanceof OverBudget) this.#admission.enqueue(this.#retryable(read), read.reply, error.fits);
       else this.#failRange(read, error);
     }
   }
 
-  #repeatable(read: Read): Repeatable<OutgoingRangeResponse | SharedRangeResponse> {
-    const attempt = (answer: Read["answer"]): void => {
-      const attempted = { ...read, answer };
+  #retryable(read: Read): Retryable<OutgoingRangeResponse | SharedRangeResponse> {
+    const attempt = (reply: Read["reply"]): void => {
+      const attempted = { ...read, reply };
       try {
         this.#attemptRange(attempted);
       } catch (error) {
@@ -197,11 +192,11 @@ export class Reads {
   #attemptRange(read: Read): void {
     const { request, call } = read;
     const who = this.#api.callers.require({ range: request }, call);
-    if (request.rangeEnd.length === 0) this.#answerRange(read, this.#readOne(request));
+    if (request.rangeEnd.length === 0) this.#respond(read, this.#readOne(request));
     else this.#readSeveral(read, who);
   }
 
-  /** Reads one key at once. Throws an ApiError when the revision cannot be read. */
+  /** Reads one key synchronously. Throws an ApiError when the revision cannot be read. */
   #readOne(request: RangeRequest): RangeAnswer {
     const startedMs = this.#api.options.clock.nowMs();
     const outcome = this.#api.replica.store.range(request);
@@ -210,7 +205,7 @@ export class Reads {
     return outcome;
   }
 
-  /** Reads a range. What is more than one slice is read together with all who ask for the same. */
+  /** Reads a range of keys. A range that takes more than one slice is shared with identical requests. */
   #readSeveral(read: Read, who: Requester): void {
     const { request } = read;
     const startedMs = this.#api.options.clock.nowMs();
@@ -223,22 +218,22 @@ export class Reads {
     const same = this.#longRanges.find(request, job.revision);
     if (same !== undefined) {
       job.close();
-      this.#answerFrom(same, read, who);
+      this.#respondShared(same, read, who);
       return;
     }
     try {
       if (job.step(this.#longRanges.firstSlice)) {
         this.#measureRange(startedMs, true);
-        this.#answerRange(read, job.answer());
+        this.#respond(read, job.answer());
       }
     } catch (error) {
       job.close();
       throw error;
     }
-    if (!job.isDone) this.#answerFrom(this.#longRanges.read(job, request), read, who);
+    if (!job.isDone) this.#respondShared(this.#longRanges.read(job, request), read, who);
   }
 
-  /** Many requests may read and drop a large response in one turn of the event loop, in which V8 would collect nothing. */
+  /** Triggers minor GCs: many requests may drop a large response in one event loop iteration, where V8 collects nothing. */
   #admitWhole(call: Call, bytes: number): (() => void) | undefined {
     try {
       return this.#admission.admitWhole(call, bytes);
@@ -246,29 +241,29 @@ export class Reads {
       this.#droppedBytes += bytes;
       if (this.#droppedBytes >= garbageBytesMax) {
         this.#droppedBytes = 0;
-        this.#options.collectYoungGarbage();
+        this.#options.minorGc();
       }
       throw error;
     }
   }
 
   /** Throws OverBudget if the response has to wait. */
-  #answerRange({ request, call, answer, startedMs }: Read, found: RangeAnswer): void {
+  #respond({ request, call, reply, startedMs }: Read, found: RangeAnswer): void {
     const release = this.#admitWhole(call, recordsBytes(found.kvs));
     const response = rangeResponse(this.#api.header(found.revision), found);
     if (this.#slowReads.isSlow(startedMs)) this.#slowReads.logRange(request, startedMs, { response });
-    answer.succeed(response, release);
+    reply.succeed(response, release);
   }
 
-  #failRange({ request, answer, startedMs }: Read, error: unknown): void {
+  #failRange({ request, reply, startedMs }: Read, error: unknown): void {
     // A range that has to wait is read again, and is logged then.
     if (!(error instanceof OverBudget) && this.#slowReads.isSlow(startedMs)) {
       this.#slowReads.logRange(request, startedMs, { error });
     }
-    answer.fail(error);
+    reply.fail(error);
   }
 
-  #answerFrom(range: LongRange, read: Read, who: Requester): void {
+  #respondShared(range: LongRange, read: Read, who: Requester): void {
     const startedMs = this.#api.options.clock.nowMs();
     const revision = this.#api.currentRevision;
     range.join(read.call, {
@@ -285,7 +280,7 @@ export class Reads {
         if (this.#slowReads.isSlow(read.startedMs)) {
           this.#slowReads.logRange(read.request, read.startedMs, { response });
         }
-        read.answer.succeed(response, this.#admission.track(read.call, shared.size, leave));
+        read.reply.succeed(response, this.#admission.track(read.call, shared.size, leave));
       },
       fail: (error) => {
         if (!(error instanceof OverBudget)) this.#measureRange(startedMs, false);

@@ -1,5 +1,5 @@
-// Logs reads that took long, in etcd's words. Reads are not applied, but dashboards and people look for both under one
-// message. Requests and responses are put into words only for a line that is written.
+// Logs slow reads with etcd's "apply request took too long" message. Reads are not applied, but dashboards and
+// operators search for that message. Requests and responses are formatted only when a line is logged.
 
 import type { Clock } from "../../lib/clock.ts";
 import type { Logger } from "../../lib/log.ts";
@@ -36,7 +36,7 @@ export class SlowReads {
     this.#options = options;
   }
 
-  /** Says whether a read that began then has taken long by now. This runs for every read. */
+  /** Returns true if a read that started at `startedMs` has exceeded the threshold. This runs for every read. */
   isSlow(startedMs: number): boolean {
     const { clock, slowApplyMs } = this.#options;
     return clock.nowMs() - startedMs > slowApplyMs;
@@ -100,7 +100,7 @@ export class SlowReads {
   }
 }
 
-/** etcd measures a response before its header has more than the revision. */
+/** etcd measures the size of a response while its header holds only the revision. */
 function withShortHeader<Response extends { readonly header?: unknown }>(response: Response): Response {
   const header = response.header as ResponseHeader | undefined;
   return { ...response, header: codecs.ResponseHeader.create({ revision: header?.revision ?? 0 }) };

@@ -1,4 +1,4 @@
-// Helpers for the tests of services: a replica with what a test defines, a clock that a test controls, and calls.
+// Helpers for service tests: a stub replica, manual clocks and fake calls.
 
 import type { Replica } from "../../core/replica/replica.ts";
 import type { Clock, Timer } from "../../lib/clock.ts";
@@ -51,7 +51,7 @@ export class ManualClock implements Clock {
   }
 }
 
-/** A clock that also runs deferred functions only on command, one turn of the event loop after the other. */
+/** A clock that also runs deferred functions only on command, one event loop iteration at a time. */
 export class TurnClock extends ManualClock {
   #deferred: (() => void)[] = [];
 
@@ -66,7 +66,7 @@ export class TurnClock extends ManualClock {
     await new Promise((resolve) => setImmediate(resolve));
   }
 
-  /** Runs turns until nothing is left to do, and returns their number. */
+  /** Runs iterations until nothing is deferred, and returns their number. */
   async settle(): Promise<number> {
     let turns = 0;
     for (; this.#deferred.length > 0; turns++) await this.turn();
@@ -74,8 +74,8 @@ export class TurnClock extends ManualClock {
   }
 }
 
-/** Runs a direct handler, and releases its response at once, as a transport does when it has sent it. */
-export function answerOf<Response>(begin: (answer: Answer<Response>) => void): Promise<Response> {
+/** Runs a direct handler, and immediately releases its response, as a transport does after sending it. */
+export function responseOf<Response>(begin: (reply: Answer<Response>) => void): Promise<Response> {
   return new Promise((resolve, fail) => {
     begin({
       succeed(response, release) {
@@ -101,7 +101,7 @@ export class FakeCall implements Call {
     this.aborted = error;
   }
 
-  /** Cancels the call, as when the client goes away. */
+  /** Cancels the call, as if the client had disconnected. */
   cancel(): void {
     this.isCancelled = true;
     for (const fn of this.#onCancel.splice(0)) fn();

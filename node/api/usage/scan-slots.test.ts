@@ -3,7 +3,7 @@ import { test } from "node:test";
 import { setImmediate as turn } from "node:timers/promises";
 import { ScanSlots } from "./scan-slots.ts";
 
-test("scans beyond the slots wait in order, a cancelled one leaves the queue, and a full queue rejects", async () => {
+test("excess scans wait in order, a cancelled scan leaves the queue, and a full queue rejects new scans", async () => {
   const slots = new ScanSlots(2);
   const cancels: (() => void)[] = [];
   const releases = new Map<number, () => void>();

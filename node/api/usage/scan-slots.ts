@@ -1,4 +1,4 @@
-// Bounds the number of scans that run at once. Further requests wait in a bounded queue, in the order of their arrival.
+// Limits the number of concurrent scans. Further requests wait in a bounded FIFO queue.
 
 import type { Call } from "../call.ts";
 import { apiError } from "../errors.ts";

@@ -1,7 +1,7 @@
-// Builds the lists of a TopResponse from the member's counts, for one viewer.
+// Builds the lists of a TopResponse from the member's counters, filtered by the viewer's permissions.
 //
-// A viewer without the root role gets the keys that it may read, and only its own traffic and watchers. The traffic of other
-// users on its prefixes is left out too, because a range or a transaction that starts there can reach into other keys.
+// A viewer without the root role gets the keys that it may read, and only its own traffic and watchers. Other users'
+// traffic on the viewer's prefixes is omitted too, because a range or txn that starts there can cover other keys.
 
 import type { KeyRanges } from "../../core/auth/key-ranges.ts";
 import { keptKeyBytes, type UsageRows } from "../../core/usage/recent-usage.ts";

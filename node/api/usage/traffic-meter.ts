@@ -1,5 +1,5 @@
 // Counts requests and responses by client and by prefix, for the Usage service. The transport reports each of them here.
-// Only for samples does the meter find out who the client is and which key the request names.
+// The client and the key are looked up only for sampled messages.
 
 import { isReadOnly } from "../../core/apply/txn.ts";
 import { groupBytesMax } from "../../core/usage/key-group.ts";
@@ -32,7 +32,7 @@ type KeyOf = (request: never) => Uint8Array | undefined;
 const ownKey = ({ key }: { readonly key: Uint8Array }): Uint8Array => key;
 const ownName = ({ name }: { readonly name: Uint8Array }): Uint8Array => name;
 
-/** For each method that names keys, the key whose prefix gets the traffic. */
+/** For each method that names keys, the key to whose prefix the traffic is attributed. */
 const keyOfPath: ReadonlyMap<string, KeyOf> = new Map<string, KeyOf>([
   ...[kv.range, kv.rangeStream, kv.put, kv.deleteRange, lock.unlock].map(
     ({ path }) => [path, ownKey] as const,

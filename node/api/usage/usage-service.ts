@@ -1,6 +1,6 @@
-// Serves the Usage service: what fills the store, and who loads this member. It reads this member's state without a read
-// barrier, so it also works without a quorum. A scan visits only the keys that the caller may read, so no figure and no
-// next key depends on other keys. It is tested against real members in test/e2e/usage.
+// The Usage service: storage by prefix, and load by client. It reads this member's state without a read barrier, so it
+// also works without a quorum. A scan visits only the keys that the caller may read, so neither the totals nor the next
+// key reveal other keys. It is tested against real members in test/e2e/usage.
 
 import { scanByKey, scanBySize } from "../../core/mvcc/usage/children.ts";
 import { KeyPattern } from "../../core/mvcc/usage/key-pattern.ts";
@@ -28,30 +28,30 @@ import { topOf } from "./top.ts";
 
 const pageLimits = { usual: 100, max: 1000 };
 const largestKeysMax = 20;
-/** Two lists of this size, and a last key of the largest usual size in each, nearly fit gRPC's default limit of 4 MiB. */
+/** Key bytes per list. Two lists, each ending with a key of the default maximum size, nearly fit gRPC's 4 MiB limit. */
 const keyBytesMax = 256 * 1024;
-/** A request takes a few tenths of a second for this many. */
+/** Searching this many entries takes a few tenths of a second. */
 const searchEntriesMax = 250_000;
 /** The records of a page are scattered over the store, so each can cost a page read. */
 const pageVersionsMax = 25_000;
 /** Matching the longest pattern with a key of a megabyte takes some tens of milliseconds. */
 const patternBytesMax = 256;
-/** A scan runs slices for this long before other work gets its turn. */
+/** A scan runs slices for this long before it yields to other work. */
 const turnMs = 2;
 const otherRequestsMax = 16;
 const slash = 0x2f;
 
 export interface ScanLimits {
-  /** The memory that one scan of sizes may take. */
+  /** The memory limit of one size scan. */
   readonly bytesMax: number;
-  /** The number of such scans that run at once. */
+  /** The maximum number of concurrent size scans. */
   readonly countMax: number;
 }
 
 export class UsageService {
   readonly #api: MemberApi;
   readonly #batchVersionsMax: number;
-  /** The other requests have their own slots, so that they do not wait for scans of the whole store. */
+  /** Size scans have separate slots, so that other requests do not wait for scans of the whole store. */
   readonly #sizeSlots: ScanSlots;
   readonly #otherSlots = new ScanSlots(otherRequestsMax);
 
@@ -107,10 +107,10 @@ export class UsageService {
   async top(request: TopRequest, call: Call): Promise<TopResponse> {
     const limit = limitOf(request.limit, topLimits);
     const { callers, replica, options } = this.#api;
-    // Merging full tables takes some milliseconds, so requests take turns.
+    // Merging full tables takes a few milliseconds, so concurrent requests are limited and yield first.
     const release = await this.#otherSlots.take(call);
     try {
-      await this.#api.givingWay();
+      await this.#api.yieldToLoop();
       const { who, readable } = callers.requireReader(call);
       const isRoot = replica.applier.auth.refusalOfRoot(who) === undefined;
       replica.usage.noteWatchers(replica.hub.streams, this.#api.currentRevision);
@@ -125,7 +125,7 @@ export class UsageService {
     }
   }
 
-  /** Runs a scan over the keys with the prefix, from the start key on, that the caller may read. Rejects with an ApiError. */
+  /** Scans the keys under the prefix that the caller may read, beginning at the start key. Rejects with an ApiError. */
   async #scan<Result extends object>(
     slots: ScanSlots,
     request: Pick<ChildrenRequest, "prefix" | "startKey" | "limit">,
@@ -158,8 +158,8 @@ export class UsageService {
     const { clock } = this.#api.options;
     const checkStore = this.#api.storeCheck();
     for (;;) {
-      // Scans take turns from their first slice on, so many requests in one read of a socket do not add up.
-      await this.#api.givingWay();
+      // Yield even before the first slice, so that many requests from one socket read do not block the event loop.
+      await this.#api.yieldToLoop();
       checkStore();
       if (call.isCancelled) throw apiError("canceled");
       const endMs = clock.nowMs() + turnMs;

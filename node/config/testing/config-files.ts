@@ -1,14 +1,14 @@
-// Configuration files as people write them, with the settings that take effect. A unit test checks our reader against
-// this table, and the conformance suite a real etcd.
+// Realistic configuration files, with the settings that they produce. A unit test checks etcdlike against this table,
+// and the conformance suite checks a real etcd.
 
-/** The settings in the names and forms of etcd's log. Settings that have their default are left out. */
+/** The settings as in etcd's startup log line. Settings at their default are omitted. */
 export type Effect = Readonly<Record<string, unknown>>;
 
 export interface ConfigFileCase {
   readonly name: string;
   readonly file: string | Uint8Array;
   readonly effect: Effect | "refused";
-  /** What a real etcd does, if it differs, and the reason why this member does not do the same. */
+  /** The result in a real etcd if it differs, and the reason for the difference. */
   readonly etcd?: { readonly effect: Effect | "refused"; readonly reason: string };
 }
 
@@ -85,17 +85,17 @@ const longCluster = `a=http://localhost:2380,${Array.from({ length: 500 }, (_, i
 /** Files that this member and etcd read in the same way. */
 const alike: readonly Row[] = [
   ["etcd's sample", sample, ofSample],
-  ["lines of Windows", sample.replaceAll("\n", "\r\n"), ofSample],
+  ["CRLF line endings", sample.replaceAll("\n", "\r\n"), ofSample],
   ["a byte-order mark", `\ufeff${sample}`, ofSample],
   ["UTF-16", Buffer.from(`\ufeff${sample}`, "utf16le"), ofSample],
-  ["UTF-16 of the other kind", Buffer.from(`\ufeff${sample}`, "utf16le").swap16(), ofSample],
-  ["nothing", "", {}],
-  ["comments alone", "# name: a\n  # name: b\n", {}],
+  ["big-endian UTF-16", Buffer.from(`\ufeff${sample}`, "utf16le").swap16(), ofSample],
+  ["an empty file", "", {}],
+  ["only comments", "# name: a\n  # name: b\n", {}],
   ["JSON", '{"name": "a", "snapshot-count": 5}', { ...a, "snapshot-count": 5 }],
   ["several documents", "---\nname: a\n---\nname: b\n", a],
   ["a directive", "%YAML 1.1\n---\nname: a\n", a],
   [
-    "a comment behind a value",
+    "a comment after a value",
     "name: a # b\ninitial-cluster-token: b#c",
     { ...a, "initial-cluster-token": "b#c" },
   ],
@@ -104,7 +104,7 @@ const alike: readonly Row[] = [
   ["keys and values in quotes", "'name': \"a\"", a],
   ["tags", "name: !!str 5\nsnapshot-count: !!int 5", { name: "5", "snapshot-count": 5 }],
   ["escapes", 'name: "caf\\u00e9\\x21"', { name: "café!" }],
-  ["letters of all kinds", "name: été-名", { name: "été-名" }],
+  ["non-ASCII letters", "name: été-名", { name: "été-名" }],
   [
     "yes, no, on and off",
     "pre-vote: no\nforce-new-cluster: off\ninitial-election-tick-advance: Yes",
@@ -116,12 +116,12 @@ const alike: readonly Row[] = [
     { "snapshot-count": 8, "max-request-bytes": 1_048_576 },
   ],
   [
-    "numbers with an exponent or lines",
+    "numbers with an exponent or underscores",
     "snapshot-count: 1e3\nquota-backend-bytes: 8_589_934_592",
     { "snapshot-count": 1000, "quota-backend-bytes": 8_589_934_592 },
   ],
   [
-    "a text that looks like a number too large",
+    "a string that looks like an overflowing number",
     "initial-cluster-token: 12e4567",
     { "initial-cluster-token": "12e4567" },
   ],
@@ -138,12 +138,12 @@ const alike: readonly Row[] = [
     { "auto-compaction-mode": "revision", "auto-compaction-retention": "5m0s" },
   ],
   [
-    "a text over several lines",
+    "a multi-line string",
     `name: a\ninitial-cluster:\n  a=http://localhost:2380,\n  b=http://b:2380`,
     { ...a, "initial-cluster": " b=http://b:2380,a=http://localhost:2380" },
   ],
   [
-    "quotes and brackets that go on at the left",
+    "unindented continuation lines",
     'name: a\ninitial-cluster-token: "b\nc"\nlog-outputs: [\nstderr\n]\nsnapshot-count: 5',
     { ...a, "initial-cluster-token": "b c", "snapshot-count": 5 },
   ],
@@ -161,7 +161,7 @@ const alike: readonly Row[] = [
   ],
   ["names of old releases", "name: a\ndebug: false\nproxy-failure-wait: 5000\nlog-package-levels:", a],
   [
-    "a section with a name of its own",
+    "a section from an anchor",
     "x-tls: &tls {cert-file: c, key-file: k}\nclient-transport-security: *tls",
     { "client-tls": secured() },
   ],
@@ -180,17 +180,17 @@ const alike: readonly Row[] = [
   ["a control character", "name: a\u0007", "refused"],
   ["a tab before a key", "client-transport-security:\n\tauto-tls: true", "refused"],
   ["an open bracket", "name: [a", "refused"],
-  ["an alias of nothing", "name: *a", "refused"],
+  ["an undefined alias", "name: *a", "refused"],
   ["a list of keys", "- name: a", "refused"],
   ["ini instead of YAML", "name=a\ndata-dir=b", "refused"],
   ["a word for a number", "heartbeat-interval: fast", "refused"],
-  ["a number for a truth value that is none", "pre-vote: 2", "refused"],
+  ["a number for a boolean", "pre-vote: 2", "refused"],
   ["a fraction for a count", "snapshot-count: 1.5", "refused"],
   ["a negative count", "snapshot-count: -1", "refused"],
   ["a template that was never filled in", "name: {{ inventory_hostname }}", "refused"],
   ["a URL without a port", "listen-client-urls: http://127.0.0.1", "refused"],
   ["a host name to listen on", "listen-client-urls: http://a.example:2379", "refused"],
-  ["a state that is none", "initial-cluster-state: joining", "refused"],
+  ["an invalid cluster state", "initial-cluster-state: joining", "refused"],
   [
     "one setting by two names",
     "max-learners: 2\nwarning-apply-duration: 5\nexperimental-warning-apply-duration: 6",
@@ -198,31 +198,31 @@ const alike: readonly Row[] = [
   ],
 ];
 
-/** The reason for accepting these: the value can mean only one thing, and earlier releases accepted it. */
-const taken = "etcd refuses the type";
+/** etcdlike accepts these files, because each value is unambiguous and earlier releases accepted it. */
+const rejectedByEtcd = "etcd rejects the type";
 const lenient: readonly Row[] = [
   ["numbers in quotes", "snapshot-count: '5'", { "snapshot-count": 5 }],
-  ["truth in quotes", "pre-vote: 'false'", { "pre-vote": false }],
+  ["a quoted boolean", "pre-vote: 'false'", { "pre-vote": false }],
   ["a duration as text", "name: a\ngrpc-keepalive-min-time: 5s", a],
   ["a name of digits", "name: 007", { name: "007" }],
   [
-    "a list where a text is expected",
+    "a list where a string is expected",
     "listen-client-urls:\n- http://127.0.0.1:2379",
     { "listen-client-urls": ["http://127.0.0.1:2379"] },
   ],
-  ["a text where a list is expected", "name: a\nlog-outputs: stderr", a],
+  ["a string where a list is expected", "name: a\nlog-outputs: stderr", a],
   ["a retention without quotes", "auto-compaction-retention: 1", { "auto-compaction-retention": "1h0m0s" }],
   ["an empty section of peers", "name: a\npeer-transport-security:", a],
 ];
 
-const passedOver = "etcd passes it over, and the doors are open, or a cluster of its own is founded";
+const ignoredByEtcd = "etcd ignores the key, and then leaves access open or bootstraps a separate cluster";
 const strict: readonly Row[] = [
   ["a misspelt section", "client-transport-securty: {client-cert-auth: true}", {}],
   ["a misspelt key in a section", "client-transport-security: {client-cert-auht: true}", {}],
   ["a key of etcd 2 in a section", "name: a\npeer-transport-security: {ca-file: c}", a],
   ["a key outside its section", "name: a\nclient-cert-auth: true", a],
   ["underscores for dashes", "initial_cluster_state: existing", {}],
-  ["everything below a section that is none", "etcd:\n  initial-cluster: a=http://a:2380", {}],
+  ["keys inside an unknown section", "etcd:\n  initial-cluster: a=http://a:2380", {}],
 ];
 
 export const configFileCases: readonly ConfigFileCase[] = [
@@ -231,13 +231,13 @@ export const configFileCases: readonly ConfigFileCase[] = [
     name,
     file,
     effect,
-    etcd: { effect: "refused", reason: taken } as const,
+    etcd: { effect: "refused", reason: rejectedByEtcd } as const,
   })),
   ...strict.map(([name, file, effect]) => ({
     name,
     file,
     effect: "refused" as const,
-    etcd: { effect, reason: passedOver },
+    etcd: { effect, reason: ignoredByEtcd },
   })),
   {
     name: "a key of the peers' section by the name of its flag",
@@ -246,13 +246,13 @@ export const configFileCases: readonly ConfigFileCase[] = [
     etcd: {
       effect: { "peer-tls": secured({ "trusted-ca": "c" }) },
       reason:
-        "guides for Kubernetes write it so; etcd asks for certificates all the same, as it knows whom to trust",
+        "Kubernetes guides use this key; etcd requires certificates anyway, because a trusted CA is set",
     },
   },
   {
-    name: "files put together, each with its byte-order mark",
+    name: "concatenated files, each with its byte-order mark",
     file: "name: a\n\ufeffsnapshot-count: 5",
     effect: { ...a, "snapshot-count": 5 },
-    etcd: { effect: a, reason: "etcd takes the mark for a part of the key, and passes it over" },
+    etcd: { effect: a, reason: "etcd treats the mark as part of the key, and ignores that key" },
   },
 ];

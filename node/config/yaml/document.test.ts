@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { readYaml, YamlError, type YamlValue } from "./document.ts";
 
-/** As etcd's parser turns it into JSON, with the keys in order. */
+/** Formats a value as the JSON that etcd's parser produces, with sorted keys. */
 function jsonOf(value: YamlValue): string {
   if (value.kind === "list") return `[${value.items.map(jsonOf).join()}]`;
   if (value.kind === "mapping") {
@@ -60,7 +60,7 @@ test("plain values have the types of YAML 1.1", () => {
   for (const [text, expected] of cases) assert.equal(read(`k: ${text}`), `{"k":${expected}}`, text);
 });
 
-test("a key counts as it stands last, and a merged mapping where it stands", () => {
+test("parses repeated keys, merge keys, aliases and unindented continuation lines as etcd does", () => {
   const cases: [string, string][] = [
     ["a: 1\na: 2", '{"a":2}'],
     ["x: &x { a: 1, b: 2 }\nz: { <<: *x, b: 3 }", '{"x":{"a":1,"b":2},"z":{"a":1,"b":3}}'],
@@ -82,23 +82,23 @@ test("a key counts as it stands last, and a merged mapping where it stands", () 
   for (const [text, expected] of cases) assert.equal(read(text), expected, text);
 });
 
-test("a file is UTF-8 or marked UTF-16, and ends its lines as it likes", () => {
+test("reads UTF-8 and UTF-16 with a byte-order mark, with any line endings", () => {
   const text = "a: é\nb: 名";
   const expected = '{"a":"é","b":"名"}';
   const littleEndian = Buffer.from(`\ufeff${text}`, "utf16le");
   const cases: [string, Uint8Array][] = [
     ["UTF-8", Buffer.from(text)],
-    ["UTF-8 with a mark", Buffer.from(`\ufeff${text}`)],
-    ["UTF-16, little end first", littleEndian],
-    ["UTF-16, big end first", Buffer.from(littleEndian).swap16()],
-    ["files put together", Buffer.from(`\ufeff${text.replace("\n", "\n\ufeff")}`)],
-    ["lines of Windows", Buffer.from(`${text}\n`.replaceAll("\n", "\r\n"))],
-    ["lines of an old Macintosh", Buffer.from(`${text}\n`.replaceAll("\n", "\r"))],
+    ["UTF-8 with a BOM", Buffer.from(`\ufeff${text}`)],
+    ["UTF-16LE", littleEndian],
+    ["UTF-16BE", Buffer.from(littleEndian).swap16()],
+    ["concatenated files", Buffer.from(`\ufeff${text.replace("\n", "\n\ufeff")}`)],
+    ["CRLF line endings", Buffer.from(`${text}\n`.replaceAll("\n", "\r\n"))],
+    ["CR line endings", Buffer.from(`${text}\n`.replaceAll("\n", "\r"))],
   ];
   for (const [name, bytes] of cases) assert.equal(jsonOf(readYaml(bytes)), expected, name);
 });
 
-test("what is no text, or no YAML, is refused with its line", () => {
+test("rejects invalid encodings and invalid YAML, and names the line", () => {
   const cases: [string | Uint8Array, RegExp][] = [
     [Buffer.from("a: 1\nb: caf\xe9\n", "latin1"), /^line 2: the bytes are not valid UTF-8$/],
     [Buffer.from("a: 1", "utf16le"), /^line 1: control characters are not allowed \(U\+0000\)$/],

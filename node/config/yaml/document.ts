@@ -1,7 +1,6 @@
-// Reads a YAML file as etcd does. The `yaml` package finds the structure. The meaning is decided here, because it is
-// that of YAML 1.1 with the habits of etcd's parser: of a repeated key the last value counts, the keys of a merged
-// mapping ("<<") count as if they were written at that place, and only the first document is read. This file knows
-// nothing of etcd's keys.
+// Reads a YAML file as etcd does. The `yaml` package parses the structure. This file interprets it as YAML 1.1 with the
+// quirks of etcd's parser: the last value of a repeated key wins, the keys of a merged mapping ("<<") count as if they
+// were written at that position, and only the first document is read. It knows nothing of etcd's keys.
 
 import {
   type Document,
@@ -54,7 +53,7 @@ export function readYaml(bytes: Uint8Array): YamlValue {
   for (let indented = 0; ; indented++) {
     const { document, lines, error } = parse(text);
     if (error === undefined) return new Reader(lines).read(document?.contents ?? null);
-    const at = indented < indentedMax ? tooFarLeft(error, text) : undefined;
+    const at = indented < indentedMax ? underIndented(error, text) : undefined;
     if (at === undefined) throw new YamlError(`line ${lines.linePos(error.pos[0]).line}: ${error.message}`);
     text = text.slice(0, at) + deepIndent + text.slice(at);
   }
@@ -82,17 +81,17 @@ function parse(text: string): Parsed {
 }
 
 /**
- * Returns the start of a line that the package refuses because it is not indented far enough. It continues a text in
- * quotes or a list in brackets, where etcd allows any indentation and spaces have no meaning. So the caller indents the
+ * Returns the start of a line that the package rejects as insufficiently indented. Such a line continues a quoted
+ * string or a flow collection, where etcd allows any indentation and spaces have no meaning. So the caller indents the
  * line and parses again.
  */
-function tooFarLeft({ code, message, pos }: YAMLError, text: string): number | undefined {
+function underIndented({ code, message, pos }: YAMLError, text: string): number | undefined {
   if (code === "BAD_INDENT" && message.startsWith("Flow ")) return pos[0];
   const isOpenQuote = code === "MISSING_CHAR" && message.startsWith("Missing closing ");
   return isOpenQuote && text[pos[0]] === "\n" ? pos[0] + 1 : undefined;
 }
 
-/** This is deeper than any key in a file that people write. */
+/** Deeper than the indentation of any key in a realistic file. */
 const deepIndent = " ".repeat(100);
 /** At most this many lines are indented, since each costs another parse of the file. */
 const indentedMax = 200;
@@ -107,12 +106,12 @@ function textOf(bytes: Uint8Array): string {
 }
 
 /**
- * The largest number of values in a file, with every alias replaced by its value. A few lines with aliases can stand
- * for more than fits into memory.
+ * The maximum number of values in a file after alias expansion. A few lines with aliases can expand to more than fits
+ * into memory.
  */
 const valuesMax = 1_000_000;
 
-/** The package's error for `'text'#comment`, which etcd accepts as a text and a comment. */
+/** The package's error for `'text'#comment`, which etcd accepts as a string followed by a comment. */
 const closeComment = "Comments must be separated";
 
 const nothing: YamlScalar = { kind: "scalar", value: null, text: "", isAnchored: false };

@@ -1,13 +1,13 @@
-// Decodes the text of a YAML file. It is UTF-8, or UTF-16 with a byte-order mark. Invalid bytes are refused, because a
-// replacement character would end up in a name or a path that nobody wrote.
+// Decodes a YAML file, which is UTF-8, or UTF-16 with a byte-order mark. Invalid bytes are rejected, because a
+// replacement character would silently change a name or a path.
 
 export class EncodingError extends Error {
   override readonly name = "EncodingError";
 }
 
 /**
- * Returns the text with a line feed at the end of every line. Throws EncodingError. Byte-order marks at the start of
- * any line are removed, because files that were joined from several have more than one.
+ * Returns the text with all line endings converted to LF. Throws EncodingError. Byte-order marks are removed from the
+ * start of every line, because concatenated files have more than one.
  */
 export function decodeText(bytes: Uint8Array): string {
   const encoding = encodingOf(bytes);
@@ -41,7 +41,7 @@ function decode(bytes: Uint8Array, encoding: Encoding): string {
 /** Matches the characters that YAML does not allow. */
 const forbidden = /[^\t\n\r\x20-\x7e\x85\xa0-\ud7ff\ue000-\ufffd\u{10000}-\u{10ffff}]/u;
 
-/** Returns the line number, from one, of a position; by default, of the first character that replaces invalid bytes. */
+/** Returns the 1-based line number of a position; by default, that of the first replacement character. */
 function lineAt(text: string, index = text.indexOf("\ufffd")): number {
   return text.slice(0, index).split("\n").length;
 }

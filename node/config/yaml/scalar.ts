@@ -1,5 +1,5 @@
-// Returns what a plain scalar means in YAML 1.1, as etcd's parser reads it. For example "yes" and "off" are booleans,
-// "012" is ten, and a number that is too large for any type is a text.
+// Resolves a plain scalar by the rules of YAML 1.1, as etcd's parser does. For example, "yes" and "off" are booleans,
+// "012" is 10, and a number that is too large for any type is a string.
 
 /** Every integer is a bigint; a number has a fraction or an exponent. */
 export type ScalarValue = null | boolean | bigint | number | string;

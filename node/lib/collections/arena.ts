@@ -1,15 +1,14 @@
-// Changes of a store as plain bytes. In this form they wait in memory for a flush, and move to the thread that writes
-// it.
+// The packed byte format in which store changes are buffered until a flush, and passed to the writer thread.
 //
-//   per change: bucket number, 1 byte | kind, 1 byte | key length, 2 bytes | value length, 4 bytes | key | value | room
+//   per change: bucket number, 1 byte | kind, 1 byte | key length, 2 bytes | value length, 4 bytes | key | value | padding
 //
-// Integers are little-endian. A delete has neither value nor room. The room is for what a storage adapter appends to a
-// value, so that the stored value is a slice of these bytes too.
+// Integers are little-endian. A delete has neither value nor padding. The padding is for the trailer that a storage
+// adapter appends to a value, so that the stored value is also a slice of these bytes.
 
 import { assert } from "../assert.ts";
 import { type Bucket, buckets, type EngineOperation } from "../backend.ts";
 
-/** This many bytes are left free after every value. */
+/** The padding after every value. */
 export const roomBytes = 6;
 const headerBytes = 8;
 const kindDelete = 0;
@@ -32,7 +31,7 @@ const bucketNumbers: ReadonlyMap<Bucket, number> = new Map(buckets.map((bucket, 
 export class Arena {
   readonly #bucketNumber: number;
   readonly #chunks: Uint8Array[] = [];
-  /** The buffers of the chunks. Asking an array for its buffer leaves compiled code, and costs more than the view. */
+  /** The buffers of the chunks, cached because reading `array.buffer` leaves JIT code and costs more than a view. */
   readonly #buffers: ArrayBuffer[] = [];
   /** How many bytes of each chunk are used, without the last chunk. */
   readonly #usedBytes: number[] = [];
@@ -222,7 +221,7 @@ export class ArenaReader {
   isDelete = false;
   keyStart = 0;
   keyEnd = 0;
-  /** The value starts at `keyEnd`; the room follows. */
+  /** The value starts at `keyEnd`; the padding follows. */
   valueEnd = 0;
 
   constructor(bytes: Uint8Array) {
@@ -244,7 +243,7 @@ export class ArenaReader {
   }
 }
 
-/** Yields keys and values of packed bytes that hold no deletes, as views of them. */
+/** Yields views of the keys and values in packed bytes, which must contain no deletes. */
 export function* packedRecords(bytes: Uint8Array): Generator<readonly [Uint8Array, Uint8Array]> {
   const reader = new ArenaReader(bytes);
   while (reader.next()) {
@@ -273,8 +272,8 @@ function valueLengthOf(chunk: Uint8Array, offset: number): number {
 }
 
 function changeBytes(chunk: Uint8Array, offset: number): number {
-  const room = chunk[offset + 1] === kindDelete ? 0 : roomBytes;
-  return headerBytes + keyLengthOf(chunk, offset) + valueLengthOf(chunk, offset) + room;
+  const padding = chunk[offset + 1] === kindDelete ? 0 : roomBytes;
+  return headerBytes + keyLengthOf(chunk, offset) + valueLengthOf(chunk, offset) + padding;
 }
 
 function copyBytes(target: Uint8Array, at: number, bytes: Uint8Array): void {

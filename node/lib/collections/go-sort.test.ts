@@ -46,13 +46,13 @@ const fromGo: readonly [string, readonly number[], string, string][] = [
 ];
 
 for (const [name, given, up, down] of fromGo) {
-  test(`${name} stand as Go leaves them`, () => {
+  test(`sorts ${name} into the same order as Go`, () => {
     assert.equal(placesOf(goSorted(itemsOf(given), ascending)), up);
     assert.equal(placesOf(goSorted(itemsOf(given), descending)), down);
   });
 }
 
-test("random items come in order, and in slices as in one go", () => {
+test("sorts random items, with the same result in many steps as in one", () => {
   const random = new SeededRandom(11);
   for (let round = 0; round < 300; round++) {
     const most = 1 + random.below(round % 2 === 0 ? 5 : 1000);
@@ -69,7 +69,7 @@ test("random items come in order, and in slices as in one go", () => {
   }
 });
 
-test("one slice makes about as many comparisons as it may", () => {
+test("one step stays close to its budget of comparisons", () => {
   let comparisons = 0;
   const items = kinds(20_000, (i) => (i * 7919) % 20_011);
   const sort = new GoSort(items, (a, b) => {

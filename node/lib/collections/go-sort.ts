@@ -1,15 +1,15 @@
-// Sorts in the order that Go's sort.Sort leaves (The Go Authors, BSD-3-Clause). That is a pattern-defeating quicksort
-// (Peters, arXiv:2106.05123), which is deterministic but not stable. Where items of a sorted range compare equal, etcd's
-// response has them in the order that this algorithm happens to leave, so the same steps are taken here, in slices.
+// Sorts into exactly the same order as Go's sort.Sort (The Go Authors, BSD-3-Clause). That is a pattern-defeating
+// quicksort (Peters, arXiv:2106.05123), which is deterministic but not stable. Where items of a sorted range compare
+// equal, their order in etcd's response depends on this algorithm, so the same steps are taken here, but interruptibly.
 
 /** Insertion sort is used up to this many items. */
 const insertionMax = 12;
-/** From this length on, the pivot is a median of medians, and nearly sorted pieces are repaired, not partitioned. */
+/** From this length on, the pivot is a median of medians, and nearly sorted ranges get a partial insertion sort. */
 const longLength = 50;
-/** A repair gives up after it has mended this many pairs that were in the wrong order. */
+/** The partial insertion sort gives up after fixing this many out-of-order pairs. */
 const repairsMax = 5;
 /** The number of swaps in `#choosePivot` when all items are in descending order. */
-const allTurned = 12;
+const swapsMax = 12;
 
 type Trend = "ascending" | "descending" | "unknown";
 
@@ -51,7 +51,7 @@ export class GoSort<T> {
     this.#items[j] = item;
   }
 
-  /** Sorts [start, end). After `badChoicesMax` unbalanced partitions it goes on with heap sort. */
+  /** Sorts [start, end). After `badChoicesMax` unbalanced partitions it falls back to heap sort. */
   *#sort(start: number, end: number, badChoicesMax: number): Generator<void, void> {
     let from = start;
     let to = end;
@@ -172,7 +172,7 @@ export class GoSort<T> {
     }
   }
 
-  /** Sorts a piece in which only a few neighbours are in the wrong order, or returns false when there are too many. */
+  /** Sorts a range in which only a few neighbours are out of order, or returns false when there are too many. */
   #repair(from: number, to: number): boolean {
     let i = from + 1;
     for (let repairs = 0; repairs < repairsMax; repairs++) {
@@ -209,25 +209,25 @@ export class GoSort<T> {
     }
   }
 
-  /** Chooses the median of three items, or in long pieces of three such medians. The count of swaps shows the trend. */
+  /** Chooses the median of three items, or in long ranges of three such medians. The number of swaps hints at the order. */
   #choosePivot(from: number, to: number): Pivot {
     const length = to - from;
     const quarter = Math.floor(length / 4);
-    let turned = 0;
+    let swaps = 0;
     const median = (a: number, b: number, c: number): number => {
       let low = a;
       let middle = b;
       let high = c;
       if (this.#less(middle, low)) {
-        turned++;
+        swaps++;
         [low, middle] = [middle, low];
       }
       if (this.#less(high, middle)) {
-        turned++;
+        swaps++;
         [middle, high] = [high, middle];
       }
       if (this.#less(middle, low)) {
-        turned++;
+        swaps++;
         middle = low;
       }
       return middle;
@@ -241,7 +241,7 @@ export class GoSort<T> {
       k = median(k - 1, k, k + 1);
     }
     const at = median(i, j, k);
-    return { at, trend: turned === 0 ? "ascending" : turned === allTurned ? "descending" : "unknown" };
+    return { at, trend: swaps === 0 ? "ascending" : swaps === swapsMax ? "descending" : "unknown" };
   }
 
   #reverse(from: number, to: number): void {

@@ -3,7 +3,7 @@ import { test } from "node:test";
 import { SeededRandom } from "../random.ts";
 import { KeyCover } from "./key-cover.ts";
 
-test("a cover has the keys of all its ranges and no other", () => {
+test("contains exactly the keys of its ranges", () => {
   const random = new SeededRandom(1);
   const keys = Array.from({ length: 40 }, (_, i) => String.fromCharCode(64 + i));
   const pick = (): string => keys[random.below(keys.length)] as string;
@@ -25,7 +25,7 @@ test("a cover has the keys of all its ranges and no other", () => {
   }
 });
 
-test("a cover of many short ranges is right after every addition, in any order", () => {
+test("stays correct after each of many short ranges is added in random order", () => {
   const random = new SeededRandom(2);
   const keyOf = (n: number): string => String(n).padStart(5, "0");
   const cover = new KeyCover();

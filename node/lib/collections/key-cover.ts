@@ -1,5 +1,5 @@
-// The union of key ranges that are added one by one. It tells whether a key is in any of them, in polylogarithmic time
-// whatever the order of additions and questions. Tests compare it with a plain list.
+// The union of key ranges that are added one by one. A lookup takes polylogarithmic time for any order of additions and
+// lookups. Tests compare it with a plain list.
 
 import type { SortKey } from "./sort-key.ts";
 
@@ -31,7 +31,7 @@ export class KeyCover {
     if (end === undefined || start < end) this.#push([{ start, end }]);
   }
 
-  /** Adds all ranges of another cover, which must not be used afterwards. The smaller cover is copied into the larger one. */
+  /** Adds all ranges of another set, which must not be used afterwards. The smaller set is copied into the larger one. */
   absorb(other: KeyCover): void {
     if (other.#keys.size > this.#keys.size) [this.#keys, other.#keys] = [other.#keys, this.#keys];
     for (const key of other.#keys) this.#keys.add(key);

@@ -1,9 +1,9 @@
-// Allocates small byte arrays in shared blocks. An array buffer of its own would cost as much as everything else that
-// is done with a record of a few hundred bytes (measured: 0.94 us against 0.11 us).
+// Allocates small byte arrays in shared blocks. A separate ArrayBuffer would cost as much as all other work on a record
+// of a few hundred bytes (measured: 0.94 us against 0.11 us).
 
 /** This is large enough to make allocation cheap, and small enough that a value kept for long pins little memory. */
 const blockBytesDefault = 16 * 1024;
-/** An array takes at most this part of a block, so that little of it is left empty. */
+/** An array takes at most this fraction of a block, so that little of a block is wasted. */
 const blockPartMax = 1 / 8;
 /** Most keys are shorter than this. One array of each length takes half the square of this number, 128 KiB. */
 const scratchBytesMax = 512;
@@ -18,7 +18,7 @@ export class Slab {
     this.#block = new ArrayBuffer(blockBytes);
   }
 
-  /** Returns zeroed bytes that nobody else uses. Their buffer is shared, so it must never move to another thread. */
+  /** Returns new zeroed bytes. Their buffer is shared, so it must never be transferred to another thread. */
   take(length: number): Uint8Array {
     if (length > this.#blockBytes * blockPartMax) return new Uint8Array(length);
     if (this.#used + length > this.#blockBytes) {
@@ -32,13 +32,12 @@ export class Slab {
 }
 
 /**
- * The slab for short keys. V8 keeps an array of up to 64 bytes inside its heap until native code asks for its buffer.
- * Then V8 moves the bytes out, which costs more than everything else that is done with a key. Arrays of a slab avoid
- * the move.
+ * The slab for short keys. V8 keeps an array of up to 64 bytes on its heap until native code accesses its buffer. Then
+ * V8 moves the bytes off the heap, which costs more than all other work on a key. Arrays from a slab avoid the move.
  */
 export const keySlab = new Slab();
 
-/** Keeps one array of each length and hands it out again and again, for bytes that are written and copied at once. */
+/** Reuses one array of each length, for bytes that are copied right after they are written. */
 export class Scratch {
   readonly #arrays: Uint8Array[] = [];
 

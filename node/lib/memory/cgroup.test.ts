@@ -17,49 +17,49 @@ interface Host {
 }
 
 const hosts: Readonly<Record<string, Host>> = {
-  "v2, on a slice above the service": {
+  "finds a v2 limit on a slice above the service": {
     cgroup: "0::/a.slice/b.service\n",
     mountinfo: v2Mount("/"),
     files: { [`${v2}/a.slice/memory.max`]: "100\n", [`${v2}/a.slice/b.service/memory.max`]: "200\n" },
     source: `${v2}/a.slice/memory.max`,
   },
-  "v2, as memory.high": {
+  "finds a v2 limit in memory.high": {
     cgroup: "0::/a\n",
     mountinfo: v2Mount("/"),
     files: { [`${v2}/a/memory.max`]: "max\n", [`${v2}/a/memory.high`]: "100\n" },
     source: `${v2}/a/memory.high`,
   },
-  "v2, in a cgroup namespace": {
+  "finds a v2 limit in a cgroup namespace": {
     cgroup: "0::/\n",
     mountinfo: v2Mount("/"),
     files: { [`${v2}/memory.max`]: "100\n" },
     source: `${v2}/memory.max`,
   },
-  "v2, mounted at a path with a space": {
+  "finds a v2 limit under a mount point with a space": {
     cgroup: "0::/a\n",
     mountinfo: v2Mount("/", "/mnt/c\\040g"),
     files: { "/mnt/c g/a/memory.max": "100\n" },
     source: "/mnt/c g/a/memory.max",
   },
-  "v2, nowhere when only a sibling has one": {
+  "ignores the v2 limit of a sibling": {
     cgroup: "0::/a\n",
     mountinfo: `${v2Mount("/")}\n${v2Mount("/b", "/mnt")}`,
     files: { [`${v2}/a/memory.max`]: "max\n", [`${v2}/b/memory.max`]: "100\n", "/mnt/memory.max": "100\n" },
     source: undefined,
   },
-  "v1, on the parent, beside an empty v2 tree": {
+  "finds a v1 limit on the parent, next to an empty v2 tree": {
     cgroup: "5:cpu,cpuacct:/x\n4:memory:/a/b\n0::/\n",
     mountinfo: `${v1Mount("/")}\n${v2Mount("/", `${v2}/unified`)}`,
     files: { [`${v1}/a/memory.limit_in_bytes`]: "100\n", [`${v1}/a/b/memory.limit_in_bytes`]: none },
     source: `${v1}/a/memory.limit_in_bytes`,
   },
-  "v1, below the part of the tree that a container sees": {
+  "finds a v1 limit below a container's root cgroup": {
     cgroup: "4:memory:/docker/c/inner\n",
     mountinfo: v1Mount("/docker/c"),
     files: { [`${v1}/memory.limit_in_bytes`]: "200\n", [`${v1}/inner/memory.limit_in_bytes`]: "100\n" },
     source: `${v1}/inner/memory.limit_in_bytes`,
   },
-  "v1, above the part of the tree that a container sees": {
+  "finds a v1 limit above a container's root cgroup": {
     cgroup: "4:memory:/ecs/task/c\n",
     mountinfo: v1Mount("/ecs/task/c"),
     files: {
@@ -68,11 +68,11 @@ const hosts: Readonly<Record<string, Host>> = {
     },
     source: `${v1}/memory.stat`,
   },
-  "a system without cgroups, nowhere": { cgroup: "", mountinfo: "", files: {}, source: undefined },
+  "finds none without cgroups": { cgroup: "", mountinfo: "", files: {}, source: undefined },
 };
 
 for (const [name, { cgroup, mountinfo, files, source }] of Object.entries(hosts)) {
-  test(`the memory limit is found in ${name}`, () => {
+  test(`cgroup memory limit: ${name}`, () => {
     const all: Host["files"] = { ...files, "/proc/self/cgroup": cgroup, "/proc/self/mountinfo": mountinfo };
     assert.deepEqual(
       cgroupMemoryLimit((path) => all[path] ?? ""),

@@ -1,5 +1,5 @@
-// Finds the memory limit of this process in cgroup v1 and v2. A limit on a cgroup above its own, such as a systemd slice
-// or an ECS task, kills the process just the same, but Node reports only that of the process's own cgroup.
+// Finds the memory limit of this process in cgroup v1 and v2. The limit of an ancestor cgroup, such as a systemd slice
+// or an ECS task, kills the process just the same, but Node reports only the limit of the process's own cgroup.
 
 import { dirname, join, relative } from "node:path";
 import { readKernelFile } from "./kernel-file.ts";
@@ -25,7 +25,7 @@ const versions: readonly Version[] = [
     membership: /^\d+:(?:[^:]*,)?memory(?:,[^:]*)?:(.*)$/m,
     mount: / - cgroup \S+ (?:\S+,)?memory(?:,|$)/,
     usualMountPoint: "/sys/fs/cgroup/memory",
-    // The second one includes the ancestors that a container cannot see.
+    // memory.stat includes the limits of ancestors that a container cannot see.
     limits: { "memory.limit_in_bytes": /^(\d+)/, "memory.stat": /^hierarchical_memory_limit (\d+)/m },
   },
   {
@@ -43,9 +43,9 @@ type Read = (path: string) => string;
 export function cgroupMemoryLimit(read: Read = readKernelFile): CgroupLimit | undefined {
   let lowest: CgroupLimit | undefined;
   for (const version of versions) {
-    const folders = foldersOf(version, read);
+    const dirs = dirsOf(version, read);
     for (const [name, pattern] of Object.entries(version.limits)) {
-      for (const source of folders.map((folder) => join(folder, name))) {
+      for (const source of dirs.map((dir) => join(dir, name))) {
         const bytes = Number(pattern.exec(read(source))?.[1] ?? Number.POSITIVE_INFINITY);
         if (bytes < (lowest?.bytes ?? Number.POSITIVE_INFINITY)) lowest = { bytes, source };
       }
@@ -54,8 +54,8 @@ export function cgroupMemoryLimit(read: Read = readKernelFile): CgroupLimit | un
   return lowest;
 }
 
-/** Returns the folders in which the process's cgroup and its ancestors may be visible. */
-function foldersOf({ membership, mount, usualMountPoint }: Version, read: Read): readonly string[] {
+/** Returns the directories in which the process's cgroup and its ancestors may be visible. */
+function dirsOf({ membership, mount, usualMountPoint }: Version, read: Read): readonly string[] {
   const own = membership.exec(read("/proc/self/cgroup"))?.[1];
   // A cgroup outside the process's cgroup namespace is not visible.
   if (own === undefined || own.startsWith("/..")) return [];
@@ -63,15 +63,15 @@ function foldersOf({ membership, mount, usualMountPoint }: Version, read: Read):
     .split("\n")
     .filter((line) => mount.test(line))
     .map((line) => line.split(" ").slice(3, 5).map(unescaped));
-  const folders = new Set<string>();
+  const dirs = new Set<string>();
   // A container often has only its part of the tree mounted. `root` is the cgroup at the mount point.
   for (const [root = "", mountPoint = ""] of [...mounts, ["/", usualMountPoint]]) {
     const below = relative(root, own);
     if (below.startsWith("..")) continue;
-    for (let path = join("/", below); path !== "/"; path = dirname(path)) folders.add(join(mountPoint, path));
-    folders.add(mountPoint);
+    for (let path = join("/", below); path !== "/"; path = dirname(path)) dirs.add(join(mountPoint, path));
+    dirs.add(mountPoint);
   }
-  return [...folders];
+  return [...dirs];
 }
 
 /** mountinfo writes spaces and backslashes as octal escapes. */

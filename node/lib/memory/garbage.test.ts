@@ -2,40 +2,40 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { getHeapSpaceStatistics } from "node:v8";
 import {
+  aggressiveGc,
   boundYoungGeneration,
-  collectAllGarbage,
-  collectYoungGarbage,
   configureCollector,
   GarbageLimit,
+  minorGc,
   youngGeneration,
 } from "./garbage.ts";
 
 const bufferBytes = 1024 * 1024;
 
-test("dropped buffers are freed by the next collection at the latest", () => {
-  collectYoungGarbage();
+test("unreferenced buffers are freed by the second minor GC at the latest", () => {
+  minorGc();
   const before = process.memoryUsage().arrayBuffers;
   for (let i = 0; i < 8; i++) new Uint8Array(bufferBytes).fill(1);
   assert.ok(process.memoryUsage().arrayBuffers >= before + 8 * bufferBytes);
-  collectYoungGarbage();
-  // The buffers themselves are swept by a thread of V8's own, which the next collection waits for.
-  collectYoungGarbage();
+  minorGc();
+  // A V8 background thread sweeps the buffers, and the next GC waits for it.
+  minorGc();
   assert.ok(process.memoryUsage().arrayBuffers < before + 4 * bufferBytes);
 });
 
-test("the young generation is small after everything is collected", () => {
+test("an aggressive full GC shrinks the young generation", () => {
   const youngBytes = (): number =>
     getHeapSpaceStatistics().find(({ space_name }) => space_name === "new_space")?.physical_space_size ?? 0;
   for (let i = 0; i < 2_000_000; i++) kept = { i, text: `${i}` };
   const before = youngBytes();
-  collectAllGarbage();
+  aggressiveGc();
   assert.ok(youngBytes() < before / 4, `${before} and then ${youngBytes()}`);
   assert.notEqual(kept, undefined);
 });
 
-test("buffers that live long enough to get old do not pile up beyond the limit", () => {
+test("GarbageLimit bounds dead buffers that were promoted to the old generation", () => {
   configureCollector();
-  collectAllGarbage();
+  aggressiveGc();
   const before = process.memoryUsage().arrayBuffers;
   const limit = new GarbageLimit(8 * bufferBytes);
   const alive: Uint8Array[] = [];
@@ -51,7 +51,7 @@ test("buffers that live long enough to get old do not pile up beyond the limit",
 
 test("the young generation stops growing at its bound, also after it has shrunk", () => {
   for (let round = 0; round < 2; round++) {
-    collectAllGarbage();
+    aggressiveGc();
     const alive: unknown[] = [];
     for (let i = 0; i < 6_000_000; i++) {
       alive[i % 100_000] = { i, text: `${i}` };

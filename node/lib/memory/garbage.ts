@@ -1,5 +1,5 @@
-// Collects the garbage of this thread on request. V8 collects it when its own heap needs it. It hardly considers the
-// buffers that belong to objects there, and it keeps the young generation as large as the busiest moment needed it.
+// Triggers GC in this thread on demand. V8 runs a GC when its own heap needs one. It largely ignores off-heap buffers,
+// and it keeps the young generation at its peak size.
 
 import { getHeapSpaceStatistics, getHeapStatistics, type HeapSpaceInfo, setFlagsFromString } from "node:v8";
 import { runInNewContext } from "node:vm";
@@ -8,11 +8,11 @@ import { addressSpaceLimitBytes } from "./address-space.ts";
 
 interface Collection {
   readonly type: "minor" | "major";
-  /** "last-resort" collects until nothing more is found, and gives unused memory of the heap back to the system. */
+  /** "last-resort" collects until no more garbage is found, and returns unused heap memory to the OS. */
   readonly flavor?: "last-resort";
 }
 
-/** With more than this in use, a full collection takes so long that heartbeats would be late. */
+/** With a larger live heap, a full GC takes so long that heartbeats would be late. */
 export const quickHeapBytesMax = 64 * mebibyte;
 
 /**
@@ -22,12 +22,12 @@ export const quickHeapBytesMax = 64 * mebibyte;
 const smallCodeRange = addressSpaceLimitBytes() === undefined ? {} : { codeRangeSizeMb: 32 };
 
 /**
- * The `resourceLimits` of a thread whose objects die at once. V8 would let its young generation grow to 50 MB and more,
- * which saves no time, since collecting costs only what is alive.
+ * The `resourceLimits` of a thread whose objects are short-lived. V8 would let its young generation grow to 50 MB and
+ * more, which saves no time, since the cost of a minor GC depends only on live objects.
  */
 export const smallYoungGeneration = { ...smallCodeRange, maxYoungGenerationSizeMb: 3 } as const;
 
-/** This is above what a small heap grows to between two full collections. */
+/** A heap below this size counts as small. It is more than a small heap grows to between two full GCs. */
 const smallHeapBytes = 64 * mebibyte;
 const exposeAttempts = 8;
 
@@ -36,30 +36,30 @@ let isYoungBounded = false;
 let collector: ((options: Collection) => void) | undefined;
 
 /**
- * Collects the young generation. The time that this takes depends on what is alive there, not on what is dead. So the
- * best moment is when little is alive.
+ * Runs a minor GC. Its duration depends on the live objects in the young generation, not on the dead ones, so it is
+ * best called when few objects are live.
  */
-export function collectYoungGarbage(): void {
+export function minorGc(): void {
   collect({ type: "minor" });
 }
 
-/** Collects both generations once. */
-export function collectGarbage(): void {
+/** Runs one full GC. */
+export function majorGc(): void {
   collect({ type: "major" });
 }
 
-/** Collects everything and gives back what the heap does not need. Takes tens of milliseconds. */
-export function collectAllGarbage(): void {
+/** Runs an aggressive full GC and returns unused heap memory to the OS. Takes tens of milliseconds. */
+export function aggressiveGc(): void {
   collect({ type: "major", flavor: "last-resort" });
 }
 
 /**
- * Bounds the memory of dropped buffers. Left alone, V8 lets 64 MiB of them pile up in every thread, however little memory
- * the process has.
+ * Bounds the memory of unreferenced buffers. By itself, V8 lets 64 MiB of them accumulate in every thread, however
+ * little memory the process has.
  */
 export class GarbageLimit {
   readonly #bytesMax: number;
-  /** The least memory that buffers took since the last full collection, and since the last one of any kind. */
+  /** The minimum of the buffer memory since the last full GC, and since the last GC of any kind. */
   #bytesAfterFull = 0;
   #bytesAfterAny = 0;
 
@@ -67,15 +67,15 @@ export class GarbageLimit {
     this.#bytesMax = bytesMax;
   }
 
-  /** Collects when buffers have grown by too much; call it often. Returns true after a full collection. */
+  /** Runs a GC if buffers have grown too much; call it often. Returns true after a full GC. */
   check(): boolean {
     const { external_memory: bytes, used_heap_size: heapBytes } = getHeapStatistics();
     this.#bytesAfterAny = Math.min(this.#bytesAfterAny, bytes);
     this.#bytesAfterFull = Math.min(this.#bytesAfterFull, bytes);
     if (bytes - this.#bytesAfterAny < this.#bytesMax / 4) return false;
-    collectYoungGarbage();
+    minorGc();
     const isFull = bufferBytes() - this.#bytesAfterFull > this.#bytesMax && heapBytes <= quickHeapBytesMax;
-    if (isFull) collectGarbage();
+    if (isFull) majorGc();
     this.#bytesAfterAny = bufferBytes();
     if (isFull) this.#bytesAfterFull = this.#bytesAfterAny;
     return isFull;
@@ -83,14 +83,14 @@ export class GarbageLimit {
 }
 
 /**
- * By how many percent a small old generation may grow until the next full collection; 0 leaves that to V8. Under a light load V8
- * allows it 8 MiB and counts new buffers against them, also young ones, so a thousand writes of 3 kB a second would be enough for a
- * full collection every second. It is worse where buffers are dropped faster than objects. Under full load V8 allows enough.
+ * The percentage by which a small old generation may grow before the next full GC; 0 leaves that to V8. Under a light
+ * load V8 allows only 8 MiB and counts all new buffers against that, so 1,000 writes of 3 kB per second would cause a
+ * full GC every second. It is worse when buffers are discarded faster than objects. Under full load V8 allows enough.
  */
 const growingPercents = { light: 100, buffers: 200, full: 0 } as const;
 
-/** Lets a small old generation grow as suits the load. A large one is left to V8. */
-export function spaceFullCollections(load: keyof typeof growingPercents): void {
+/** Sets how far a small old generation may grow under this load. A large one is left to V8. */
+export function setHeapGrowth(load: keyof typeof growingPercents): void {
   const isSmall = getHeapStatistics().used_heap_size - youngGeneration().usedBytes < smallHeapBytes;
   const percent = isSmall ? growingPercents[load] : 0;
   if (percent !== growingPercent) setFlagsFromString(`--heap-growing-percent=${percent}`);
@@ -98,8 +98,8 @@ export function spaceFullCollections(load: keyof typeof growingPercents): void {
 }
 
 /**
- * V8 doubles the young generation up to 64 MiB for objects, and as much again to copy them to. It begins a full collection when
- * the old generation could not take them all, so beside a small old generation it then collects everything five times a second.
+ * V8 doubles the young generation up to 64 MiB per semi-space. It starts a full GC when the old generation could not
+ * absorb a whole semi-space, so with a small old generation it would run 5 full GCs per second.
  */
 const youngCapacityBytesMax = 16 * mebibyte;
 
@@ -107,7 +107,7 @@ const youngCapacityBytesMax = 16 * mebibyte;
 export function boundYoungGeneration(): void {
   const space = youngSpace();
   const capacityBytes = (space?.space_used_size ?? 0) + (space?.space_available_size ?? 0);
-  // The heads of its pages do not count as capacity.
+  // Page headers do not count as capacity, so the largest size is slightly below the limit.
   const isLargest = capacityBytes > youngCapacityBytesMax / 2;
   if (isLargest !== isYoungBounded) setFlagsFromString(`--semi-space-growth-factor=${isLargest ? 1 : 2}`);
   isYoungBounded = isLargest;
@@ -123,18 +123,18 @@ export function youngGeneration(): { readonly residentBytes: number; readonly us
   return { residentBytes: space?.physical_space_size ?? 0, usedBytes: space?.space_used_size ?? 0 };
 }
 
-/** Returns the memory of buffers outside the heap, used or not. */
+/** Returns the memory of off-heap buffers, live or dead. */
 export function bufferBytes(): number {
   return getHeapStatistics().external_memory;
 }
 
 /** Sets how every thread collects garbage. Call it before other threads are started. */
 export function configureCollector(): void {
-  // Little is alive in the young generation, so waking V8's helper threads costs more than their share of the work.
+  // The young generation has few live objects, so waking V8's helper threads costs more than it saves.
   setFlagsFromString("--no-parallel-scavenge");
   setFlagsFromString("--no-concurrent-array-buffer-sweeping");
-  // Where it has seen objects survive, V8 would make later ones in the old generation, which only a full collection frees.
-  // Transactions take about a fifth less processor time without that.
+  // With pretenuring, V8 would allocate in the old generation at sites whose objects have survived before, and only a
+  // full GC frees those. Transactions use about 20% less CPU without it.
   setFlagsFromString("--no-allocation-site-pretenuring");
 }
 
@@ -144,8 +144,8 @@ function collect(options: Collection): void {
 }
 
 /**
- * The flag adds the function to contexts that are created while it is set. It is taken back, because threads that start
- * with other flags cannot use cached code. Another thread may take it back too early, so this tries some times.
+ * The flag adds `gc` to contexts that are created while it is set. It is reset afterwards, because threads that start
+ * with other flags cannot use the code cache. Another thread may reset it too early, so this retries.
  */
 function exposeCollector(): typeof collector {
   for (let attempt = 0; attempt < exposeAttempts; attempt++) {

@@ -1,6 +1,6 @@
 import { readFileSync } from "node:fs";
 
-/** Returns the text of a file below /proc or /sys. It is empty where the system lacks the file or hides it. */
+/** Returns the contents of a file under /proc or /sys, or an empty string if it is missing or unreadable. */
 export function readKernelFile(path: string): string {
   try {
     return readFileSync(path, "utf8");

@@ -1,4 +1,4 @@
-// One HTTP request and its response, in the form in which transports other than HTTP/1.1 hand them to the HTTP routes.
+// An HTTP request and response, as transports other than HTTP/1.1 exchange them with the HTTP routes.
 
 import { Readable } from "node:stream";
 
@@ -23,12 +23,12 @@ export interface ForwardedRequest extends HttpRequest {
 
 export interface HttpResponse {
   readonly status: number;
-  /** Names, in lower case, and values in turn. */
+  /** Alternating lower-case header names and values. */
   readonly fields: readonly string[];
   readonly body: Readable;
 }
 
-/** Returns a response whose body is complete, with its length among the fields. */
+/** Returns a response with a complete body and a Content-Length header. */
 export function wholeResponse(
   status: number,
   fields: readonly string[],

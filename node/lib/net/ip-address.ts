@@ -1,11 +1,11 @@
-// Network addresses: where to listen, and the texts that Go makes of them.
+// Listen addresses, and the formatting of network addresses as in Go.
 
 /** An address to listen on. A path means a unix socket; without a host it is every address of the machine. */
 export type ListenAddress = { readonly host?: string; readonly port: number } | { readonly path: string };
 
 /**
- * Returns the address of a connection's other side. A socket for both address families shows an IPv4 address as
- * "::ffff:10.0.0.7", which is returned as "10.0.0.7". Undefined on a unix socket, and once the connection is closed.
+ * Returns the remote address of a connection. A dual-stack socket reports an IPv4 address as "::ffff:10.0.0.7", which
+ * is returned as "10.0.0.7". Undefined on a unix socket, and once the connection is closed.
  */
 export function remoteAddressOf(socket: { readonly remoteAddress?: string | undefined }): string | undefined {
   return socket.remoteAddress?.replace(/^::ffff:(?=.*\.)/, "");

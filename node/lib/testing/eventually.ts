@@ -1,33 +1,33 @@
-// Waiting in tests for what sockets, threads and other processes bring about.
+// Lets a test poll for the effects of sockets, threads and other processes.
 
 import { setTimeout as sleep } from "node:timers/promises";
 
 type NotYet = false | "" | undefined;
-type Ask<T> = () => T | NotYet | Promise<T | NotYet>;
-type Answer<T> = Promise<Exclude<T, NotYet>>;
+type Check<T> = () => T | NotYet | Promise<T | NotYet>;
+type Result<T> = Promise<Exclude<T, NotYet>>;
 
-/** The timeout only tells a hang from slowness. */
+/** Generous, because it only has to distinguish a hang from a slow machine. */
 const defaultTimeoutMs = 120_000;
 const firstPauseMs = 5;
 const longestPauseMs = 100;
 
 /**
- * Asks again and again until there is an answer, and returns it. Throws when there is none within the timeout; the error
- * says `what` was waited for, or shows the question.
+ * Polls until `check` returns a truthy value, and returns that value. Throws after the timeout; the error includes
+ * `what`, or else the source of `check`.
  */
-export function eventually<T>(ask: Ask<T>): Answer<T>;
-export function eventually<T>(what: string, ask: Ask<T>, timeoutMs?: number): Answer<T>;
+export function eventually<T>(check: Check<T>): Result<T>;
+export function eventually<T>(what: string, check: Check<T>, timeoutMs?: number): Result<T>;
 export async function eventually<T>(
-  whatOrAsk: string | Ask<T>,
-  askOnly?: Ask<T>,
+  whatOrCheck: string | Check<T>,
+  checkOnly?: Check<T>,
   timeoutMs = defaultTimeoutMs,
-): Answer<T> {
-  const ask = askOnly ?? (whatOrAsk as Ask<T>);
+): Result<T> {
+  const check = checkOnly ?? (whatOrCheck as Check<T>);
   const deadline = performance.now() + timeoutMs;
   for (let pauseMs = firstPauseMs; ; pauseMs = Math.min(2 * pauseMs, longestPauseMs)) {
-    const answer = await ask();
-    if (answer) return answer as Exclude<T, NotYet>;
-    if (performance.now() > deadline) throw new Error(`not within ${timeoutMs / 1000} s: ${whatOrAsk}`);
+    const result = await check();
+    if (result) return result as Exclude<T, NotYet>;
+    if (performance.now() > deadline) throw new Error(`not within ${timeoutMs / 1000} s: ${whatOrCheck}`);
     await sleep(pauseMs);
   }
 }

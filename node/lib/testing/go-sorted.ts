@@ -1,6 +1,6 @@
 import { GoSort } from "../collections/go-sort.ts";
 
-/** Returns a copy in Go's order, sorted without a break. */
+/** Returns a copy that is sorted into Go's order in a single step. */
 export function goSorted<T>(items: readonly T[], compare: (a: T, b: T) => number): T[] {
   const sorted = [...items];
   const sort = new GoSort(sorted, compare);

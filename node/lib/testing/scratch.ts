@@ -1,4 +1,4 @@
-// Folders and ports for one test.
+// Temporary directories and free ports for tests.
 
 import { mkdtempSync, rmSync } from "node:fs";
 import { createServer } from "node:net";
@@ -6,18 +6,18 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import type { TestContext } from "node:test";
 
-/** Makes a folder of its own (0700), which goes away with the test. */
+/** Creates a temporary directory (mode 0700), which is removed after the test. */
 export function scratchFolder(t: TestContext): string {
-  const folder = mkdtempSync(join(tmpdir(), "etcdlike-test-"));
-  // A hook that a hook adds runs last, when the processes that write here have been stopped.
-  t.after(() => t.after(() => rmSync(folder, { recursive: true, force: true })));
-  return folder;
+  const dir = mkdtempSync(join(tmpdir(), "etcdlike-test-"));
+  // A hook that is added by a hook runs last, after the processes that write here have stopped.
+  t.after(() => t.after(() => rmSync(dir, { recursive: true, force: true })));
+  return dir;
 }
 
-/** A caller may not listen on its port yet, so the last ones are not returned again. */
+/** Recently returned ports are skipped, because their callers may not be listening yet. */
 const recentPorts: number[] = [];
 
-/** Finds a loopback port that nobody listens on, below the range that outgoing connections get theirs from. */
+/** Finds a free loopback port below the ephemeral port range. */
 export async function freePort(): Promise<number> {
   for (let attempt = 0; attempt < 100; attempt++) {
     const port = 11_000 + Math.floor(Math.random() * 8_000);

@@ -14,7 +14,7 @@ const sequenceOrByte =
 /** With the flag u, this matches only surrogates that are not part of a pair. */
 export const escapedByte = /([\udc80-\udcff])/u;
 
-/** Decodes any bytes. `bytesOfString` gives them back. */
+/** Decodes arbitrary bytes. `bytesOfString` is the inverse. */
 export function stringOfBytes(bytes: Uint8Array): string {
   try {
     return decoder.decode(bytes);

@@ -1,4 +1,4 @@
-// Prints sizes for people, as etcd's log lines have them beside the exact ones.
+// Formats human-readable sizes, which etcd's log lines show next to the exact byte counts.
 
 const units = ["B", "kB", "MB", "GB", "TB", "PB"] as const;
 

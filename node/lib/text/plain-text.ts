@@ -1,11 +1,11 @@
-// Makes text from files, users and peers safe to print. A terminal obeys some characters instead of showing them:
-// escape sequences, and marks that change the direction of the text after them.
+// Makes text from files, users and peers safe to print. A terminal interprets some characters instead of showing them:
+// escape sequences, and bidirectional control characters.
 
-const obeyed = /(?![\n\t])[\p{Cc}\p{Zl}\p{Zp}\p{Bidi_Control}]/gu;
+const controlChars = /(?![\n\t])[\p{Cc}\p{Zl}\p{Zp}\p{Bidi_Control}]/gu;
 
 /** Replaces each such character by an escape that JSON can read as well. Line breaks and tabs stay. */
 export function plainText(text: string): string {
-  return text.replace(obeyed, escaped);
+  return text.replace(controlChars, escaped);
 }
 
 /** Does the same for text that must stay on one line, such as a table's cell: line breaks and tabs are escaped too. */

@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { systemWords } from "./system-errors.ts";
 
-test("an error of the system is told in its words, another by its message", () => {
+test("returns the OS's description for a system error, and the message for any other error", () => {
   const failed = (code: string): Error => Object.assign(new Error(`${code}: text, open 'x'`), { code });
   assert.equal(systemWords(failed("ENOENT")), "no such file or directory");
   assert.equal(systemWords(failed("EACCES")), "permission denied");

@@ -1,4 +1,4 @@
-// Error texts of failed system calls in the system's own words. Node's messages add the error's code and the call.
+// The OS's descriptions (strerror) of failed system calls. Node's own messages add the error code and the system call.
 
 import { getSystemErrorMap, getSystemErrorMessage } from "node:util";
 

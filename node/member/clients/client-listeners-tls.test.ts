@@ -1,4 +1,4 @@
-// Every listener asks the same of certificates (CVE-2026-59818), and none waits for those who say nothing (CVE-2026-73500).
+// Every listener applies the same certificate checks (CVE-2026-59818) and times out idle handshakes (CVE-2026-73500).
 
 import assert from "node:assert/strict";
 import { once } from "node:events";
@@ -15,7 +15,7 @@ import { openListeners } from "./client-listeners.ts";
 
 const silentCount = 500;
 
-test("a revoked certificate is refused on every listener, however the traffic is split", async (t) => {
+test("rejects a revoked certificate on the gRPC, HTTP and metrics listeners", async (t) => {
   const bed = await makeBed(t);
   const crlFile = `${bed.folder}/revoked.crl`;
   const revoked = await bed.ca.issue({ name: "revoked" });
@@ -34,16 +34,16 @@ test("a revoked certificate is refused on every listener, however the traffic is
     readFile: () => new Uint8Array(),
   });
   assert.ok(decision.kind === "run", JSON.stringify(decision));
-  const naming = (name: string) => ({ serve: (socket: Socket) => socket.end(name) });
+  const namedServer = (name: string) => ({ serve: (socket: Socket) => socket.end(name) });
   const listeners = await openListeners(
     decision.config,
     {
-      grpc: naming("grpc") as unknown as GrpcServer,
-      http: naming("http") as unknown as MemberHttpServer,
-      metrics: naming("metrics") as unknown as MemberHttpServer,
+      grpc: namedServer("grpc") as unknown as GrpcServer,
+      http: namedServer("http") as unknown as MemberHttpServer,
+      metrics: namedServer("metrics") as unknown as MemberHttpServer,
       overHttp2: {
-        http: naming("http over HTTP/2") as unknown as GrpcServer,
-        metrics: naming("metrics over HTTP/2") as unknown as GrpcServer,
+        http: namedServer("http over HTTP/2") as unknown as GrpcServer,
+        metrics: namedServer("metrics over HTTP/2") as unknown as GrpcServer,
       },
       tls: await Credentials.open(
         { ...bed.settings, crlFile, checksClientAddress: true },
@@ -71,7 +71,7 @@ test("a revoked certificate is refused on every listener, however the traffic is
   assert.match(await ask(bed, ports.grpc, good, old), /^refused/, "a suite that HTTP/2 prohibits");
 });
 
-test("one address serves clear text and TLS, and asks for a certificate where it can", async (t) => {
+test("one address serves both plaintext and TLS, and requires a client certificate over TLS", async (t) => {
   const bed = await makeBed(t);
   const port = await freePort();
   const urls = `http://127.0.0.1:${port},https://127.0.0.1:${port}`;
@@ -81,19 +81,19 @@ test("one address serves clear text and TLS, and asks for a certificate where it
     readFile: () => new Uint8Array(),
   });
   assert.ok(decision.kind === "run", JSON.stringify(decision));
-  /** Repeats what it is told: no byte that was read on the way may be lost. */
-  const repeating = (name: string) => ({
+  /** An echo server, which shows that protocol detection loses no bytes. */
+  const echoServer = (name: string) => ({
     serve: (socket: Socket) => socket.once("data", (data) => socket.end(`${name}: ${data}`)),
   });
   const listeners = await openListeners(
     decision.config,
     {
-      grpc: repeating("grpc") as unknown as GrpcServer,
-      http: repeating("http") as unknown as MemberHttpServer,
-      metrics: repeating("metrics") as unknown as MemberHttpServer,
+      grpc: echoServer("grpc") as unknown as GrpcServer,
+      http: echoServer("http") as unknown as MemberHttpServer,
+      metrics: echoServer("metrics") as unknown as MemberHttpServer,
       overHttp2: {
-        http: repeating("http over HTTP/2") as unknown as GrpcServer,
-        metrics: repeating("metrics over HTTP/2") as unknown as GrpcServer,
+        http: echoServer("http over HTTP/2") as unknown as GrpcServer,
+        metrics: echoServer("metrics over HTTP/2") as unknown as GrpcServer,
       },
       tls: await Credentials.open(bed.settings, "server", silentLogger),
     },
@@ -102,21 +102,21 @@ test("one address serves clear text and TLS, and asks for a certificate where it
   t.after(() => listeners.close());
   const good = await bed.ca.issue({ name: "good" });
   const preface = "PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n";
-  for (const [protocol, name, said] of [
+  for (const [protocol, name, request] of [
     ["h2", "grpc", preface],
     ["http/1.1", "http", "GET / HTTP/1.1\r\n\r\n"],
   ] as const) {
     const offered = { ALPNProtocols: [protocol] };
-    const say = (socket: Socket): boolean => socket.write(said);
-    assert.equal(await ask(bed, port, good, offered, say), `${name}: ${said}`);
-    assert.match(await ask(bed, port, undefined, offered, say), /^refused/);
+    const write = (socket: Socket): boolean => socket.write(request);
+    assert.equal(await ask(bed, port, good, offered, write), `${name}: ${request}`);
+    assert.match(await ask(bed, port, undefined, offered, write), /^refused/);
     const plain = connect({ port, host: "127.0.0.1" });
-    say(plain);
-    assert.equal(Buffer.concat(await plain.toArray()).toString(), `${name}: ${said}`);
+    write(plain);
+    assert.equal(Buffer.concat(await plain.toArray()).toString(), `${name}: ${request}`);
   }
 });
 
-test("connections that never begin a handshake are let go, and others are served meanwhile", async (t) => {
+test("closes connections that never start a TLS handshake, and serves other clients meanwhile", async (t) => {
   const bed = await makeBed(t);
   const port = await serve(t, bed, {}, { handshakeTimeoutMs: 1_000 });
   t.mock.timers.enable({ apis: ["setTimeout"] });

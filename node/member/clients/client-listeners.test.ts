@@ -19,16 +19,19 @@ function configOf(...argv: string[]): MemberConfig {
   return decision.config;
 }
 
-/** Servers that answer with their name and hang up. */
-function namingServers(): ListenerServers {
-  const naming = (name: string) => ({ serve: (socket: Socket) => socket.end(name), stop: async () => {} });
+/** Stub servers that write their name and close the connection. */
+function namedServers(): ListenerServers {
+  const namedServer = (name: string) => ({
+    serve: (socket: Socket) => socket.end(name),
+    stop: async () => {},
+  });
   return {
-    grpc: naming("grpc") as unknown as GrpcServer,
-    http: naming("http") as unknown as MemberHttpServer,
-    metrics: naming("metrics") as unknown as MemberHttpServer,
+    grpc: namedServer("grpc") as unknown as GrpcServer,
+    http: namedServer("http") as unknown as MemberHttpServer,
+    metrics: namedServer("metrics") as unknown as MemberHttpServer,
     overHttp2: {
-      http: naming("http over HTTP/2") as unknown as GrpcServer,
-      metrics: naming("metrics over HTTP/2") as unknown as GrpcServer,
+      http: namedServer("http over HTTP/2") as unknown as GrpcServer,
+      metrics: namedServer("metrics over HTTP/2") as unknown as GrpcServer,
     },
     tls: undefined,
   };
@@ -42,9 +45,9 @@ async function freePorts(count: number): Promise<number[]> {
   return ports;
 }
 
-async function firstAnswer(target: { port: number } | { path: string }, say: string): Promise<string> {
+async function firstResponse(target: { port: number } | { path: string }, text: string): Promise<string> {
   const socket = connect("port" in target ? { ...target, host: "127.0.0.1" } : target);
-  socket.write(say);
+  socket.write(text);
   return Buffer.concat(await socket.toArray()).toString();
 }
 
@@ -60,50 +63,50 @@ test("each listen flag serves its own kind of traffic", async () => {
       `--listen-client-http-urls=http://127.0.0.1:${http}`,
       `--listen-metrics-urls=http://127.0.0.1:${metrics}`,
     ),
-    namingServers(),
+    namedServers(),
     silentLogger,
   );
   try {
-    assert.equal(await firstAnswer({ port: client }, preface), "grpc");
-    assert.equal(await firstAnswer({ port: client }, get), "");
-    assert.equal(await firstAnswer({ port: http }, get), "http");
-    assert.equal(await firstAnswer({ port: metrics }, get), "metrics");
-    // In clear text there is no HTTP/2 beside gRPC.
-    for (const port of [http, metrics]) assert.equal(await firstAnswer({ port }, preface), "");
+    assert.equal(await firstResponse({ port: client }, preface), "grpc");
+    assert.equal(await firstResponse({ port: client }, get), "");
+    assert.equal(await firstResponse({ port: http }, get), "http");
+    assert.equal(await firstResponse({ port: metrics }, get), "metrics");
+    // Without TLS, HTTP/2 is served only for gRPC.
+    for (const port of [http, metrics]) assert.equal(await firstResponse({ port }, preface), "");
   } finally {
     listeners.close();
   }
 });
 
-test("one port serves both kinds, also on a unix socket that was left behind", async () => {
-  const folder = mkdtempSync(join(tmpdir(), "etcdlike-listen-"));
-  const path = join(folder, "client.sock");
+test("one listener serves both gRPC and HTTP, even on a stale unix socket", async () => {
+  const dir = mkdtempSync(join(tmpdir(), "etcdlike-listen-"));
+  const path = join(dir, "client.sock");
   const config = configOf(`--listen-client-urls=unix://${path}`, `--advertise-client-urls=unix://${path}`);
   try {
-    const first = await openListeners(config, namingServers(), silentLogger);
-    assert.equal(await firstAnswer({ path }, preface), "grpc");
-    assert.equal(await firstAnswer({ path }, get), "http");
+    const first = await openListeners(config, namedServers(), silentLogger);
+    assert.equal(await firstResponse({ path }, preface), "grpc");
+    assert.equal(await firstResponse({ path }, get), "http");
     first.close();
-    const second = await openListeners(config, namingServers(), silentLogger);
-    assert.equal(await firstAnswer({ path }, get), "http");
+    const second = await openListeners(config, namedServers(), silentLogger);
+    assert.equal(await firstResponse({ path }, get), "http");
     second.close();
   } finally {
-    rmSync(folder, { recursive: true });
+    rmSync(dir, { recursive: true });
   }
 });
 
-test("an address in use is an error that names it, and nothing stays open", async () => {
+test("fails with an error that names the address in use, and closes the other listeners", async () => {
   const taken = createServer().listen(0, "127.0.0.1");
   await once(taken, "listening");
   const { port } = taken.address() as AddressInfo;
   const [free] = (await freePorts(1)) as [number];
-  // etcd sorts the URLs by text, so the free one is told apart by where it comes in that order.
+  // The URLs are sorted as strings, as in etcd, so that order decides when the free port is bound.
   const urls = [`http://127.0.0.1:${free}`, `http://127.0.0.1:${port}`].join(",");
   try {
     await assert.rejects(
       openListeners(
         configOf(`--listen-client-urls=${urls}`, `--advertise-client-urls=${urls}`),
-        namingServers(),
+        namedServers(),
         silentLogger,
       ),
       { message: `listen tcp 127.0.0.1:${port}: bind: address already in use` },
@@ -116,7 +119,7 @@ test("an address in use is an error that names it, and nothing stays open", asyn
   }
 });
 
-test("URLs that cannot be served as they stand are refused in etcd's words", async () => {
+test("rejects invalid combinations of listen URLs with etcd's error messages", async () => {
   const [port, other] = (await freePorts(2)) as [number, number];
   const plain = `http://127.0.0.1:${port}`;
   const secure = `https://127.0.0.1:${other}`;
@@ -135,6 +138,6 @@ test("URLs that cannot be served as they stand are refused in etcd's words", asy
       `cannot bind both --listen-client-urls and --listen-client-http-urls on the same url ${plain}`,
     ],
   ] as const) {
-    await assert.rejects(openListeners(configOf(...flags), namingServers(), silentLogger), { message });
+    await assert.rejects(openListeners(configOf(...flags), namedServers(), silentLogger), { message });
   }
 });

@@ -1,4 +1,4 @@
-// Opens the sockets that clients connect to. The listen flags say which address serves what.
+// Opens the client and metrics listeners. The listen flags determine which protocols each address serves.
 
 import type { MemberConfig } from "../../config/member-config.ts";
 import type { EndpointUrl } from "../../config/values.ts";
@@ -9,7 +9,7 @@ import type { GrpcServer } from "../../network/grpc/server.ts";
 import type { MemberHttpServer } from "../../network/http/server.ts";
 import type { Credentials } from "../../network/tls/credentials.ts";
 import { createTlsServer } from "../../network/tls/server.ts";
-import { hasTls, isUnix, listenError, listenUrlsOf, vacantAddress } from "../listen-address.ts";
+import { bindAddress, hasTls, isUnix, listenError, listenUrlsOf } from "../listen-address.ts";
 import type { ConnectionLimit } from "./connection-limit.ts";
 
 export interface ListenerServers {
@@ -17,7 +17,7 @@ export interface ListenerServers {
   readonly http: MemberHttpServer;
   /** Serves --listen-metrics-urls. */
   readonly metrics: MemberHttpServer;
-  /** These serve the same two over HTTP/2, which clients may agree on over TLS. In clear text they are not used. */
+  /** Serve the HTTP and metrics routes over HTTP/2, which clients can negotiate over TLS. Unused without TLS. */
   readonly overHttp2: { readonly http: GrpcServer; readonly metrics: GrpcServer };
   /** The credentials for https and unixs URLs; undefined without a certificate. */
   readonly tls: Credentials | undefined;
@@ -26,7 +26,7 @@ export interface ListenerServers {
 }
 
 export interface Listeners {
-  /** Stops accepting connections. Those that were accepted belong to the servers. */
+  /** Stops accepting connections. Accepted connections belong to the servers, and stay open. */
   close(): void;
 }
 
@@ -36,7 +36,7 @@ interface Traffic
   readonly name: string;
 }
 
-interface Place {
+interface Binding {
   /** The URLs at this address. There is at least one. */
   readonly urls: readonly EndpointUrl[];
   readonly traffic: Traffic;
@@ -63,22 +63,22 @@ export async function openListeners(
     http2OverTls: (socket) => overHttp2.http.serve(socket),
     http1: serveHttp,
   };
-  const ofMetrics: Traffic = {
+  const metricsOnly: Traffic = {
     name: "metrics",
     http2: undefined,
     http2OverTls: (socket) => overHttp2.metrics.serve(socket),
     http1: (socket) => metrics.serve(socket),
   };
   checkUrls(config, tls, log);
-  const places = [
-    ...placesOf(config.listenClientUrls, client),
-    ...placesOf(config.listenClientHttpUrls, httpOnly),
-    ...placesOf(config.listenMetricsUrls, ofMetrics),
+  const bindings = [
+    ...bindingsOf(config.listenClientUrls, client),
+    ...bindingsOf(config.listenClientHttpUrls, httpOnly),
+    ...bindingsOf(config.listenMetricsUrls, metricsOnly),
   ];
   const all = listenUrlsOf(config);
   const open: ClientPort[] = [];
   try {
-    for (const { urls, traffic } of places) {
+    for (const { urls, traffic } of bindings) {
       const url = urls[0] as EndpointUrl;
       const isSecure = urls.some(hasTls);
       const port = await bind(url, all, {
@@ -86,7 +86,7 @@ export async function openListeners(
         isPortReused: config.socketReusePort,
         prepareListener: (server) => connections?.watch(server, "client"),
         onAcceptError: (error) => log.warn("cannot accept a connection", { error }),
-        ...(isSecure && tls !== undefined ? secured(tls, traffic === ofMetrics && !isUnix(url), log) : {}),
+        ...(isSecure && tls !== undefined ? secured(tls, traffic === metricsOnly && !isUnix(url), log) : {}),
         hasClearTextToo: !urls.every(hasTls),
       });
       open.push(port);
@@ -127,9 +127,9 @@ function checkUrls(config: MemberConfig, tls: Credentials | undefined, log: Logg
       );
     }
   }
-  const client = new Set(config.listenClientUrls.map(placeOf));
+  const client = new Set(config.listenClientUrls.map(addressOf));
   for (const url of config.listenClientHttpUrls) {
-    if (!client.has(placeOf(url))) continue;
+    if (!client.has(addressOf(url))) continue;
     throw new Error(
       `cannot bind both --listen-client-urls and --listen-client-http-urls on the same url ${url.text}`,
     );
@@ -139,24 +139,24 @@ function checkUrls(config: MemberConfig, tls: Credentials | undefined, log: Logg
   }
 }
 
-/** Groups the URLs by the address that they bind, because one address may be named both in clear text and with TLS. */
-function placesOf(urls: readonly EndpointUrl[], traffic: Traffic): readonly Place[] {
+/** Groups the URLs by bind address, because one address may be listed both with and without TLS. */
+function bindingsOf(urls: readonly EndpointUrl[], traffic: Traffic): readonly Binding[] {
   const byAddress = new Map<string, EndpointUrl[]>();
   for (const url of urls) {
-    const same = byAddress.get(placeOf(url));
-    if (same === undefined) byAddress.set(placeOf(url), [url]);
+    const same = byAddress.get(addressOf(url));
+    if (same === undefined) byAddress.set(addressOf(url), [url]);
     else same.push(url);
   }
   return [...byAddress.values()].map((same) => ({ urls: same, traffic }));
 }
 
-function placeOf({ host, port }: EndpointUrl): string {
+function addressOf({ host, port }: EndpointUrl): string {
   return `${host}:${port}`;
 }
 
 /**
- * As in etcd, a client's address is compared with its certificate only where metrics are served, and only if it has
- * one.
+ * As in etcd, a client's IP address is checked against its certificate only on metrics listeners, and not on unix
+ * sockets.
  */
 function secured(
   credentials: Credentials,
@@ -182,7 +182,7 @@ async function bind(
   options: ClientPortOptions,
 ): Promise<ClientPort> {
   try {
-    return await ClientPort.open(vacantAddress(url, all), options);
+    return await ClientPort.open(bindAddress(url, all), options);
   } catch (error) {
     throw listenError(url, error);
   }

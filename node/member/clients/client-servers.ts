@@ -1,5 +1,4 @@
-// Opens everything that clients connect to: the gRPC server and the HTTP server, which call the services, and their
-// listeners.
+// Starts the gRPC and HTTP servers, which call the services, and opens their listeners.
 
 import { Readable } from "node:stream";
 import { alarmName, alarmText } from "../../api/alarm-text.ts";
@@ -30,7 +29,7 @@ import type { ConnectionLimit } from "./connection-limit.ts";
 import { debugVars } from "./debug-vars.ts";
 import { reportRequestFailures } from "./request-failures.ts";
 
-/** How long calls under way may take to finish when the member stops. */
+/** How long in-flight requests may take to finish when the member stops. */
 const drainGraceMs = 2000;
 
 export interface ClientServers {
@@ -119,7 +118,7 @@ export async function openClientServers(options: ClientServersOptions): Promise<
       services.lock.stop();
       services.election.stop();
       await Promise.all([
-        // An archiver gets the last writes, also those of peers that are stopped at about the same time.
+        // The archiver's stream is drained, so it gets the last writes even if all members stop at about the same time.
         grpc.stop(drainGraceMs, [methods.archive.entries.path]),
         overHttp2.http.stop(drainGraceMs),
         overHttp2.metrics.stop(drainGraceMs),
@@ -132,21 +131,21 @@ export async function openClientServers(options: ClientServersOptions): Promise<
   };
 }
 
-/** Loaded only when it is asked for, with the gRPC client. */
+/** The tracer and its gRPC client are imported only when tracing is enabled. */
 async function startTracer(tracing: TracingConfig, log: Logger): Promise<Tracer> {
   const { Tracer } = await import("../../observe/tracing/tracer.ts");
   log.info("distributed tracing setup enabled");
   return new Tracer(tracing, log);
 }
 
-/** Loaded only when it is asked for, since V8's inspector costs memory. */
+/** The profiler is imported only when it is enabled, since V8's inspector costs memory. */
 async function startProfiler(log: Logger): Promise<Profiler> {
   const { Profiler } = await import("../../observe/profiles/profiler.ts");
   log.info("pprof is enabled", { path: "/debug/pprof" });
   return Profiler.start();
 }
 
-/** Returns what a gRPC server in Go answers to other requests. It is used when HTTP has listeners of its own. */
+/** Returns the response of a Go gRPC server to a non-gRPC request. It is used when HTTP has separate listeners. */
 function notGrpc(): HttpResponse {
   return { status: 415, fields: [], body: Readable.from([]) };
 }

@@ -8,16 +8,16 @@ import { createTlsServer } from "../../network/tls/server.ts";
 import { ask, makeBed } from "../../network/tls/testing/bed.ts";
 import { type Caller, ConnectionLimit } from "./connection-limit.ts";
 
-/** Of which a quarter is for clients, and half for clients and members. */
+/** Clients may use a quarter of this limit, and clients and peers together half. */
 const descriptorLimit = 8;
 
 interface Listener {
   readonly server: Server;
-  /** What it accepted. */
+  /** The accepted connections. */
   readonly sockets: readonly Socket[];
 }
 
-/** A server that greets whom it accepts. */
+/** Starts a server that writes a greeting to each accepted connection. */
 async function listen(t: TestContext, limit: ConnectionLimit, caller: Caller): Promise<Listener> {
   const sockets: Socket[] = [];
   const server = createServer((socket) => {
@@ -37,30 +37,30 @@ async function isAccepted(t: TestContext, { server }: Listener): Promise<boolean
   return Promise.race([once(socket, "data").then(() => true), once(socket, "close").then(() => false)]);
 }
 
-test("clients share what the member and its peers leave them, and one line tells of those refused", async (t) => {
+test("limits client connections to the descriptors not reserved for the member and its peers, and logs one warning", async (t) => {
   const warnings: unknown[] = [];
   const log = { ...silentLogger, warn: (_message: string, fields?: object) => warnings.push(fields) };
   const limit = new ConnectionLimit({ descriptorLimit, log });
   const client = await listen(t, limit, "client");
   const metrics = await listen(t, limit, "client");
   const peer = await listen(t, limit, "member");
-  const answers: boolean[] = [];
+  const accepted: boolean[] = [];
   for (const listener of [peer, client, metrics, client, metrics, peer, peer, client]) {
-    answers.push(await isAccepted(t, listener));
+    accepted.push(await isAccepted(t, listener));
   }
-  assert.deepEqual(answers, [true, true, true, false, false, true, false, false]);
+  assert.deepEqual(accepted, [true, true, true, false, false, true, false, false]);
   assert.deepEqual(warnings, [{ limit: descriptorLimit, connections: 3 }]);
 
   for (const socket of [...peer.sockets, ...metrics.sockets]) {
     socket.destroy();
     await once(socket, "close");
   }
-  assert.ok(await isAccepted(t, client), "a place that became free is given away");
+  assert.ok(await isAccepted(t, client), "a freed slot is reused");
   assert.ok(!(await isAccepted(t, metrics)));
-  assert.equal(warnings.length, 2, "it filled up anew");
+  assert.equal(warnings.length, 2, "reaching the limit again logs again");
 });
 
-test("a limit as large as usual keeps what etcd keeps, and an unknown one bounds nothing", () => {
+test("reserves 150 descriptors as etcd does, and accepts any number of connections if the limit is unknown", () => {
   const connectionsMax = (descriptors: number, caller: Caller): number => {
     const server = createServer();
     new ConnectionLimit({ descriptorLimit: descriptors, log: silentLogger }).watch(server, caller);
@@ -71,7 +71,7 @@ test("a limit as large as usual keeps what etcd keeps, and an unknown one bounds
   assert.equal(connectionsMax(0, "client"), Number.POSITIVE_INFINITY);
 });
 
-test("a connection over TLS that ended does not count", async (t) => {
+test("a closed TLS connection no longer counts towards the limit", async (t) => {
   const bed = await makeBed(t);
   const server = createTlsServer({
     credentials: await Credentials.open(bed.settings, "server", silentLogger),

@@ -1,23 +1,23 @@
 // Keeps connections from taking the file descriptors that the member needs for its own files. A member that cannot open
-// its store has to end. The connections of all listeners are counted together, and Node closes further ones at once.
+// its store has to exit. The connections of all listeners are counted together, and Node closes any excess.
 // etcd leaves them waiting in the kernel's accept queue; Node's servers cannot stop accepting while they listen.
 
 import type { Server, Socket } from "node:net";
 import type { Logger } from "../../lib/log.ts";
 
-/** The kind of caller at a listener. Other members are still accepted when clients are refused. */
+/** The kind of caller at a listener. Other members are still accepted when clients are rejected. */
 export type Caller = "client" | "member";
 
-/** Clients never get the last 150 descriptors, as in etcd. Where the limit is small, they get a quarter of it. */
-const keptFromClients = 150;
+/** Clients never get the last 150 descriptors, as in etcd. If the limit is small, they get a quarter of it. */
+const reservedFromClients = 150;
 /**
- * Clients and other members together never get the last 100. Where the limit is small, they get half of it. An idle
- * member has 40 descriptors open, and one that defragments and sends four snapshots has 75. The rest is for connections
- * that it opens to members.
+ * Clients and peers together never get the last 100 descriptors. If the limit is small, they get half of it. An idle
+ * member has 40 descriptors open, and 75 while it defragments and sends 4 snapshots. The rest is for outgoing peer
+ * connections.
  */
-const keptFromAll = 100;
-/** A refusal is logged again after the connections have fallen below this part of what is allowed. */
-const relievedPart = 0.9;
+const reservedFromAll = 100;
+/** The warning is logged again only after the connection count has fallen below this fraction of the limit. */
+const lowWaterMark = 0.9;
 
 interface Listener {
   readonly server: Server;
@@ -26,7 +26,7 @@ interface Listener {
 }
 
 export interface ConnectionLimitOptions {
-  /** How many files the process may open. With zero, the number is unknown and nothing is refused. */
+  /** The process's file descriptor limit. Zero means that it is unknown, and no connection is rejected. */
   readonly descriptorLimit: number;
   readonly log: Logger;
 }
@@ -37,13 +37,13 @@ export class ConnectionLimit {
   readonly #connectionsMax: number;
   readonly #listeners: Listener[] = [];
   readonly #counts: Record<Caller, number> = { client: 0, member: 0 };
-  #isRefusing = false;
+  #isRejecting = false;
 
   constructor(options: ConnectionLimitOptions) {
     this.#options = options;
     const limit = options.descriptorLimit === 0 ? Number.POSITIVE_INFINITY : options.descriptorLimit;
-    this.#clientsMax = Math.max(limit - keptFromClients, Math.floor(limit / 4));
-    this.#connectionsMax = Math.max(limit - keptFromAll, Math.floor(limit / 2));
+    this.#clientsMax = Math.max(limit - reservedFromClients, Math.floor(limit / 4));
+    this.#connectionsMax = Math.max(limit - reservedFromAll, Math.floor(limit / 2));
   }
 
   /** Counts the connections that the server accepts, and limits them. Call it before the server listens. */
@@ -54,8 +54,8 @@ export class ConnectionLimit {
       this.#count(listener, 1);
       socket.once("close", () => this.#count(listener, -1));
     });
-    server.on("drop", () => this.#onRefused());
-    this.#share();
+    server.on("drop", () => this.#onRejected());
+    this.#updateLimits();
   }
 
   get #connectionCount(): number {
@@ -65,26 +65,26 @@ export class ConnectionLimit {
   #count(listener: Listener, change: 1 | -1): void {
     listener.connectionCount += change;
     this.#counts[listener.caller] += change;
-    const isRelieved =
-      this.#counts.client < this.#clientsMax * relievedPart &&
-      this.#connectionCount < this.#connectionsMax * relievedPart;
-    if (isRelieved) this.#isRefusing = false;
-    this.#share();
+    const isBelowLowWater =
+      this.#counts.client < this.#clientsMax * lowWaterMark &&
+      this.#connectionCount < this.#connectionsMax * lowWaterMark;
+    if (isBelowLowWater) this.#isRejecting = false;
+    this.#updateLimits();
   }
 
-  /** Node compares `maxConnections` with the connections of that server only, so those of the others are subtracted. */
-  #share(): void {
+  /** Node applies `maxConnections` per server, so the connections of the other servers are subtracted. */
+  #updateLimits(): void {
     for (const { server, caller, connectionCount } of this.#listeners) {
-      const room = this.#connectionsMax - this.#connectionCount;
+      const freeSlots = this.#connectionsMax - this.#connectionCount;
       const clientSlots = this.#clientsMax - this.#counts.client;
-      const ownRoom = caller === "client" ? Math.min(room, clientSlots) : room;
-      server.maxConnections = connectionCount + Math.max(0, ownRoom);
+      const ownSlots = caller === "client" ? Math.min(freeSlots, clientSlots) : freeSlots;
+      server.maxConnections = connectionCount + Math.max(0, ownSlots);
     }
   }
 
-  #onRefused(): void {
-    if (this.#isRefusing) return;
-    this.#isRefusing = true;
+  #onRejected(): void {
+    if (this.#isRejecting) return;
+    this.#isRejecting = true;
     this.#options.log.warn("refusing connections: file descriptor limit of the process is too low", {
       limit: this.#options.descriptorLimit,
       connections: this.#connectionCount,

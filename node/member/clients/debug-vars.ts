@@ -9,7 +9,7 @@ export function debugVars(raft: Status): Readonly<Record<string, unknown>> {
   return {
     cmdline: ["etcdlike", ...process.argv.slice(2)],
     file_descriptor_limit: descriptorLimit(),
-    // These are Go's names for values that a Node process has, too.
+    // Go's field names, filled with the closest Node equivalents.
     memstats: { Alloc: heapUsed, Sys: rss, HeapAlloc: heapUsed, HeapSys: heapTotal },
     "raft.status": {
       id: raft.id.toString(16),

@@ -1,4 +1,4 @@
-// The JSON gateway over WebSockets, and how it treats clients that mean no good there.
+// Tests the JSON gateway over WebSockets, including misbehaving clients.
 
 import assert from "node:assert/strict";
 import { once } from "node:events";
@@ -9,46 +9,46 @@ import {
   ask,
   begin,
   close,
-  expectFewPieces,
+  expectBackpressure,
   type Fields,
+  fakeMember,
   open,
   port,
-  toy,
   useGateway,
 } from "../testing/gateway-bed.ts";
 
 useGateway();
 
-/** A WebSocket that is open, and its messages from the first on. */
+/** Opens a WebSocket, and collects all messages that it receives. */
 async function openSocket(path: string, options: ClientOptions = {}) {
   const socket = new WebSocket(`ws://127.0.0.1:${port}${path}`, options);
-  const said: string[] = [];
-  socket.on("message", (data) => said.push(String(data)));
+  const received: string[] = [];
+  socket.on("message", (data) => received.push(String(data)));
   socket.on("error", () => {});
   const closed = once(socket, "close").then(([code]) => code as number);
   await once(socket, "open");
-  return { socket, said, closed };
+  return { socket, received, closed };
 }
 
-test("WebSocket: messages are requests, however they are cut, and answers are messages", async () => {
-  const { socket, said, closed } = await openSocket("/v3/lease/keepalive");
+test("WebSocket: requests may span messages, and each response is one message", async () => {
+  const { socket, received, closed } = await openSocket("/v3/lease/keepalive");
   for (const message of [`{"ID":1}`, `{"ID"`, `:2}{"ID":3}`]) socket.send(message);
-  await eventually(() => said.length === 3);
+  await eventually(() => received.length === 3);
   assert.deepEqual(
-    said,
+    received,
     ["1", "2", "3"].map((id) => `{"result":{"ID":"${id}","TTL":"1"}}`),
   );
   socket.send(`{"ID":404}`);
   assert.equal(await closed, 1000);
-  assert.match(said.at(-1) ?? "", /^\{"error":\{"code":5,/);
+  assert.match(received.at(-1) ?? "", /^\{"error":\{"code":5,/);
   const large = await openSocket("/v3/kv/range");
   large.socket.send(Buffer.from(`{"limit":3}`));
   assert.equal(await large.closed, 1000);
-  assert.equal(large.said.length, 1);
-  assert.equal(JSON.parse(large.said[0] ?? "").kvs.length, 3);
+  assert.equal(large.received.length, 1);
+  assert.equal(JSON.parse(large.received[0] ?? "").kvs.length, 3);
 });
 
-test("WebSocket: a token comes as a cookie or behind the protocol Bearer", async () => {
+test("WebSocket: accepts a token in a cookie or after the Bearer subprotocol", async () => {
   const cookie = await openSocket("/v3/kv/range", {
     headers: { cookie: "a=b; token=c", authorization: "x" },
   });
@@ -58,30 +58,30 @@ test("WebSocket: a token comes as a cookie or behind the protocol Bearer", async
   socket.on("open", () => socket.send("{}"));
   await once(socket, "close");
   assert.deepEqual(
-    toy.calls.map((call) => call.metadata.get("authorization")),
+    fakeMember.calls.map((call) => call.metadata.get("authorization")),
     ["Bearer c", "Bearer d"],
   );
 });
 
-test("WebSocket: a call ends with its client, and is not sent to without end", async () => {
+test("WebSocket: applies backpressure, and cancels the RPC when the client disconnects", async () => {
   const { socket } = await openSocket("/v3/maintenance/snapshot");
   socket.pause();
   socket.send("{}");
-  await eventually(() => toy.calls.length === 1);
-  await expectFewPieces();
+  await eventually(() => fakeMember.calls.length === 1);
+  await expectBackpressure();
   socket.terminate();
   const watching = await openSocket("/v3/watch");
   watching.socket.send(`{"create_request":{}}`);
-  await eventually(() => toy.calls.length === 2);
+  await eventually(() => fakeMember.calls.length === 2);
   watching.socket.close();
-  await eventually(() => toy.ended.length === 2);
+  await eventually(() => fakeMember.ended.length === 2);
   assert.ok(
-    toy.ended.every((end) => end.endsWith(" Canceled")),
-    `${toy.ended}`,
+    fakeMember.ended.every((end) => end.endsWith(" Canceled")),
+    `${fakeMember.ended}`,
   );
 });
 
-test("WebSocket: messages beyond the limit and pings without end are not kept", async () => {
+test("WebSocket: rejects an oversized message, and keeps reading during a ping flood", async () => {
   const large = await openSocket("/v3/kv/put");
   large.socket.send("x".repeat(4_000_000));
   assert.equal(await large.closed, 1009);
@@ -93,13 +93,13 @@ test("WebSocket: messages beyond the limit and pings without end are not kept", 
   pinging.socket.terminate();
 });
 
-/** Resolves when the server has read all that was sent: to undefined, or to the code with which it has closed the socket. */
+/** Resolves with undefined when the server has read everything sent so far, or with the code if it closes the socket. */
 function roundTrip({ socket, closed }: Awaited<ReturnType<typeof openSocket>>): Promise<number | undefined> {
   socket.ping("last");
-  const answered = new Promise<undefined>((resolve) => {
+  const ponged = new Promise<undefined>((resolve) => {
     socket.on("pong", (data) => String(data) === "last" && resolve(undefined));
   });
-  return Promise.race([answered, closed]);
+  return Promise.race([ponged, closed]);
 }
 
 /** Sends 3 MB of a message that never ends. */
@@ -110,7 +110,7 @@ async function sendUnfinished(sockets: WebSocket[]): Promise<number | undefined>
   return roundTrip(opened);
 }
 
-/** Gives the test a whole budget, and stops the clock by which the budget evicts messages after 5 s. */
+/** Restarts the server with an empty memory budget, and freezes the clock by which it evicts messages after 5 s. */
 async function freezeBudget(t: TestContext): Promise<void> {
   await close();
   await open();
@@ -125,7 +125,7 @@ test("WebSocket: pings do not use up the memory budget", async (t) => {
   const pinging = await openSocket("/v3/watch");
   const ping = Buffer.alloc(125);
   for (let round = 0; round < 600; round++) {
-    // The server drops pongs beyond 64 KiB that are not read, so a round has fewer.
+    // The server drops unread pongs beyond 64 KiB, so each round stays below that.
     for (let i = 0; i < 250; i++) pinging.socket.ping(ping);
     assert.equal(await roundTrip(pinging), undefined);
     pinging.socket.removeAllListeners("pong");
@@ -144,14 +144,14 @@ test("WebSocket: unfinished messages together stay within the memory budget", as
   for (const socket of sockets) socket.terminate();
   t.mock.restoreAll();
   await eventually("the budget is free again", async () => {
-    const { socket, closed, said } = await openSocket("/v3/kv/range");
+    const { socket, closed, received } = await openSocket("/v3/kv/range");
     socket.send(`{"key":"YQ==",${" ".repeat(3_000_000)}`, { fin: false });
     socket.send(`"limit":1}`, { fin: true });
-    return (await closed) === 1000 && said[0]?.startsWith('{"kvs"');
+    return (await closed) === 1000 && received[0]?.startsWith('{"kvs"');
   });
 });
 
-test("WebSocket: foreign hosts and origins, and what is no handshake, are refused", async () => {
+test("WebSocket: rejects disallowed hosts, disallowed origins and invalid handshakes", async () => {
   const status = async (headers: Fields, method = "GET"): Promise<number> => {
     const upgrade = { connection: "upgrade", upgrade: "websocket" };
     const { response, sent } = begin("HTTP/1.1", "/v3/watch", { ...upgrade, ...headers }, method);
@@ -170,12 +170,12 @@ test("WebSocket: foreign hosts and origins, and what is no handshake, are refuse
   );
 });
 
-test("WebSocket: streams are told when the server stops", async () => {
-  const { socket, said, closed } = await openSocket("/v3/lease/keepalive");
+test("WebSocket: open streams receive an error when the server stops", async () => {
+  const { socket, received, closed } = await openSocket("/v3/lease/keepalive");
   socket.send(`{"ID":1}`);
-  await eventually(() => said.length === 1);
+  await eventually(() => received.length === 1);
   await close();
   await closed;
-  assert.equal(said[1], `{"error":{"code":14,"message":"etcdserver: server stopped"}}`);
+  assert.equal(received[1], `{"error":{"code":14,"message":"etcdserver: server stopped"}}`);
   await open();
 });

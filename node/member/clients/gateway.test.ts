@@ -1,5 +1,5 @@
-// The JSON gateway behind the real HTTP routes and the real gRPC server, on one port: the same over HTTP/1.1 and over
-// HTTP/2, and how it treats clients that mean no good (reliability: hostile input of the gateway).
+// Tests the JSON gateway with the real HTTP routes and gRPC server on one port, over HTTP/1.1 and HTTP/2, including
+// hostile input.
 
 import assert from "node:assert/strict";
 import { connect } from "node:net";
@@ -8,21 +8,21 @@ import { test } from "node:test";
 import { eventually } from "../../lib/testing/eventually.ts";
 import { startHttpServer } from "../../network/http/testing/server.ts";
 import {
-  answerToUnfinished,
   ask,
   begin,
   close,
-  expectFewPieces,
+  expectBackpressure,
   type Fields,
+  fakeMember,
   grpc,
   line,
   maxRequestBytes,
   open,
   port,
-  toy,
+  responseToUnfinished,
   transports,
   useGateway,
-  whileImpatient,
+  withShortTimeout,
 } from "../testing/gateway-bed.ts";
 
 useGateway();
@@ -30,18 +30,18 @@ useGateway();
 for (const transport of transports) {
   const post = (path: string, body: string, fields?: Fields) => ask(transport, path, body, fields);
 
-  test(`${transport}: a call is answered in JSON`, async () => {
+  test(`${transport}: a unary request gets a JSON response`, async () => {
     const { status, headers, text } = await post("/v3/kv/range", `{"key":"Zm9v"}`);
     assert.deepEqual([status, text], [200, `{"count":"3"}`]);
     assert.equal(headers["content-type"], "application/json");
     assert.equal(headers["grpc-metadata-content-type"], "application/grpc");
     assert.equal((await post("/v3beta/kv/range", "")).text, "{}");
     assert.equal((await post("/v3/kv/range", `{"limit":3}`)).text.length > 400_000, true);
-    await eventually(() => toy.releases === 3);
-    assert.deepEqual(toy.ended, ["Range OK", "Range OK", "Range OK"]);
+    await eventually(() => fakeMember.releases === 3);
+    assert.deepEqual(fakeMember.ended, ["Range OK", "Range OK", "Range OK"]);
   });
 
-  test(`${transport}: a path with empty or dotted parts is sent to the one without them`, async () => {
+  test(`${transport}: redirects a path with empty or dot segments to the normalized path`, async () => {
     for (const [path, location] of [
       ["//v3/kv/range?a=b", "/v3/kv/range?a=b"],
       ["/v3//kv/./range", "/v3/kv/range"],
@@ -54,36 +54,36 @@ for (const transport of transports) {
     }
   });
 
-  test(`${transport}: an error is its code, its text, and the status of HTTP that goes with it`, async () => {
-    const refused = async (path: string, body: string): Promise<string> => {
+  test(`${transport}: an error response has the gRPC code, the message and the matching HTTP status`, async () => {
+    const failure = async (path: string, body: string): Promise<string> => {
       const { status, text } = await post(path, body);
       return `${status} ${text}`;
     };
     assert.equal(
-      await refused("/v3/kv/put", ""),
+      await failure("/v3/kv/put", ""),
       `400 {"code":3,"message":"etcdserver: key is not provided"}`,
     );
-    assert.equal(await refused("/v3/kv/put", "{"), `400 {"code":3,"message":"unexpected EOF"}`);
-    assert.equal(await refused("/v3/bogus", ""), `404 {"code":5,"message":"Not Found"}`);
+    assert.equal(await failure("/v3/kv/put", "{"), `400 {"code":3,"message":"unexpected EOF"}`);
+    assert.equal(await failure("/v3/bogus", ""), `404 {"code":5,"message":"Not Found"}`);
     assert.equal(
-      await refused("/v3/auth/enable", ""),
+      await failure("/v3/auth/enable", ""),
       `501 {"code":12,"message":"unknown method AuthEnable for service etcdserverpb.Auth"}`,
     );
-    assert.deepEqual(toy.ended, ["Put InvalidArgument"]);
+    assert.deepEqual(fakeMember.ended, ["Put InvalidArgument"]);
     const { status, headers } = await post("/v3/kv/put", `{"key":"AQ=="}`);
     assert.deepEqual([status, headers["www-authenticate"]], [401, "go??away"]);
     const other = await ask(transport, "/v3/kv/put", "", {}, "GET");
     assert.deepEqual([other.status, other.text], [501, `{"code":12,"message":"Method Not Allowed"}`]);
   });
 
-  test(`${transport}: fields named as metadata are metadata, and a timeout is one`, async () => {
+  test(`${transport}: passes Grpc-Metadata headers as metadata, and enforces Grpc-Timeout`, async () => {
     const fields = { "grpc-metadata-x-name": "a", authorization: "b", "x-other": "c" };
     await post("/v3/kv/range", "", fields);
-    assert.deepEqual([...(toy.calls[0]?.metadata ?? [])].sort(), [
+    assert.deepEqual([...(fakeMember.calls[0]?.metadata ?? [])].sort(), [
       ["authorization", "b"],
       ["x-name", "a"],
     ]);
-    toy.hasLeader = false;
+    fakeMember.hasLeader = false;
     const leaderless = await post("/v3/kv/range", "", { "grpc-metadata-hasleader": "true" });
     assert.deepEqual(
       [leaderless.status, leaderless.text],
@@ -91,21 +91,21 @@ for (const transport of transports) {
     );
     const late = await post("/v3/kv/put", `{"key":"Ag=="}`, { "grpc-timeout": "50m" });
     assert.deepEqual([late.status, late.text], [504, `{"code":4,"message":"context deadline exceeded"}`]);
-    assert.equal(toy.calls.at(-1)?.isCancelled, true);
-    assert.deepEqual(toy.ended, ["Range OK", "Range Unavailable", "Put DeadlineExceeded"]);
+    assert.equal(fakeMember.calls.at(-1)?.isCancelled, true);
+    assert.deepEqual(fakeMember.ended, ["Range OK", "Range Unavailable", "Put DeadlineExceeded"]);
   });
 
-  test(`${transport}: a learner refuses what it refuses over gRPC`, async () => {
-    toy.isLearner = true;
-    const refusal = `{"code":9,"message":"etcdserver: rpc not supported for learner"}`;
+  test(`${transport}: a learner rejects the same requests as over gRPC`, async () => {
+    fakeMember.isLearner = true;
+    const rejection = `{"code":9,"message":"etcdserver: rpc not supported for learner"}`;
     const put = await post("/v3/kv/put", `{"key":"Zm9v"}`);
-    assert.deepEqual([put.status, put.text], [400, refusal]);
+    assert.deepEqual([put.status, put.text], [400, rejection]);
     const keepAlive = await post("/v3/lease/keepalive", `{"ID":1}`);
-    assert.deepEqual([keepAlive.status, keepAlive.text], [400, `{"error":${refusal}}\n`]);
+    assert.deepEqual([keepAlive.status, keepAlive.text], [400, `{"error":${rejection}}\n`]);
     assert.equal((await post("/v3/kv/range", `{"serializable":true}`)).status, 200);
   });
 
-  test(`${transport}: a stream takes requests and gives answers as they come`, async () => {
+  test(`${transport}: a bidirectional stream responds to each request as it arrives`, async () => {
     const { sent, response } = begin(transport, "/v3/lease/keepalive");
     sent.write(`{"ID":1}{"ID"`);
     const { status, body } = await response;
@@ -118,7 +118,7 @@ for (const transport of transports) {
       Buffer.concat(await body.toArray()).toString(),
       `{"error":{"code":5,"message":"etcdserver: requested lease not found"}}\n`,
     );
-    assert.deepEqual(toy.ended, ["LeaseKeepAlive NotFound"]);
+    assert.deepEqual(fakeMember.ended, ["LeaseKeepAlive NotFound"]);
   });
 
   test(`${transport}: a stream that fails before its first message has the status of its error`, async () => {
@@ -129,51 +129,51 @@ for (const transport of transports) {
     assert.deepEqual([empty.status, empty.text, empty.headers["content-type"]], [200, "", undefined]);
   });
 
-  test(`${transport}: what follows a message is dropped, and the connection goes on`, async () => {
+  test(`${transport}: ignores data after the JSON message, and keeps the connection usable`, async () => {
     for (let i = 0; i < 3; i++) {
       assert.equal((await post("/v3/kv/range", `{"key":"Zm9v"}${" x".repeat(i * 50_000)}`)).status, 200);
     }
   });
 
-  test(`${transport}: a call ends when its client goes, before an answer and within one`, async () => {
+  test(`${transport}: cancels the RPC when the client disconnects before or during a response`, async () => {
     const waiting = [begin(transport, "/v3/kv/put"), begin(transport, "/v3/watch")];
     waiting[0]?.sent.end(`{"key":"Ag=="}`);
     waiting[1]?.sent.write(`{"create_request":{}}`);
-    await eventually(() => toy.calls.length === 2);
+    await eventually(() => fakeMember.calls.length === 2);
     for (const { sent } of waiting) sent.destroy();
-    await eventually(() => toy.ended.length === 2);
+    await eventually(() => fakeMember.ended.length === 2);
     const { sent, response } = begin(transport, "/v3/maintenance/snapshot");
     sent.end();
     assert.match(await line((await response).body), /^\{"result":\{"blob":"AAAA/);
     sent.destroy();
-    await eventually(() => toy.ended.length === 3);
+    await eventually(() => fakeMember.ended.length === 3);
     assert.ok(
-      toy.ended.every((end) => end.endsWith(" Canceled")),
-      `${toy.ended}`,
+      fakeMember.ended.every((end) => end.endsWith(" Canceled")),
+      `${fakeMember.ended}`,
     );
-    assert.ok(toy.calls.every((call) => call.isCancelled));
+    assert.ok(fakeMember.calls.every((call) => call.isCancelled));
     assert.equal(grpc.openStreams.size, 0);
   });
 
-  test(`${transport}: a client that does not read is not sent to without end`, async () => {
+  test(`${transport}: applies backpressure to a stream whose client does not read`, async () => {
     const { sent, response } = begin(transport, "/v3/maintenance/snapshot");
     sent.end();
     await response;
-    await expectFewPieces();
+    await expectBackpressure();
     sent.destroy();
-    await eventually(() => toy.ended.length === 1);
+    await eventually(() => fakeMember.ended.length === 1);
   });
 
-  test(`${transport}: a unary answer that nobody takes is given up`, () =>
-    whileImpatient(async () => {
+  test(`${transport}: drops a unary response that its client does not read`, () =>
+    withShortTimeout(async () => {
       const { sent, response } = begin(transport, "/v3/kv/range");
       sent.end(`{"limit":1000}`);
       const { body } = await response;
-      await eventually(() => toy.releases === 1);
+      await eventually(() => fakeMember.releases === 1);
       await assert.rejects(body.toArray());
     }));
 
-  test(`${transport}: a message beyond the limits is refused`, async () => {
+  test(`${transport}: rejects a message that is too large or nested too deeply`, async () => {
     const value = "A".repeat(4 * Math.ceil((maxRequestBytes + 600_000) / 3));
     const large = await post("/v3/kv/put", `{"key":"Zm9v","value":"${value}"}`);
     assert.equal(large.status, 429);
@@ -192,13 +192,13 @@ for (const transport of transports) {
       ],
       ["[".repeat(1_000_000), `400 {"code":3,"message":"invalid character '[' exceeded max depth"`],
     ] as const) {
-      const answer = await answerToUnfinished(transport, "/v3/kv/put", filling);
-      assert.equal(answer.slice(0, wanted.length), wanted);
+      const response = await responseToUnfinished(transport, "/v3/kv/put", filling);
+      assert.equal(response.slice(0, wanted.length), wanted);
     }
   });
 
-  test(`${transport}: a body that drips is not waited for`, () =>
-    whileImpatient(async () => {
+  test(`${transport}: times out a request body that arrives too slowly`, () =>
+    withShortTimeout(async () => {
       const { sent, response } = begin(transport, "/v3/kv/range");
       sent.write(`{"key":"`);
       const drip = setInterval(() => sent.write("A"), 20);
@@ -210,14 +210,14 @@ for (const transport of transports) {
       assert.match(text, /took too long/);
     }));
 
-  test(`${transport}: tiny pieces of a body are put together`, async () => {
+  test(`${transport}: reassembles a body that arrives one byte at a time`, async () => {
     const { sent, response } = begin(transport, "/v3/kv/range");
     for (const byte of `{"key":"${"Zm9v".repeat(500)}"}`) sent.write(byte);
     sent.end();
     assert.equal((await response).status, 200);
   });
 
-  test(`${transport}: names of Object.prototype do nothing, wherever they stand`, async () => {
+  test(`${transport}: Object.prototype names in bodies, headers and paths cause no prototype pollution`, async () => {
     for (const name of ["__proto__", "constructor", "prototype", "toString", "hasOwnProperty"]) {
       const body = `{"${name}":{"${name}":{"polluted":true}},"key":"Zm9v"}`;
       const fields = { [name.toLowerCase()]: "x", [`grpc-metadata-${name.toLowerCase()}`]: "x" };
@@ -234,13 +234,13 @@ for (const transport of transports) {
     const bad = await post("/v3/kv/range", "", { origin: "http://bad.example" });
     assert.equal(bad.headers["access-control-allow-origin"], undefined);
     const host = transport === "HTTP/2" ? { ":authority": "evil.example" } : { host: "evil.example:1" };
-    // In clear text etcd answers 415 to all that is not gRPC over HTTP/2.
+    // Over plaintext HTTP/2, etcd responds with 415 to every non-gRPC request.
     assert.equal((await post("/v3/kv/range", "", host)).status, transport === "HTTP/2" ? 415 : 421);
     const preflight = await ask(transport, "/v3/kv/put", "", { origin: "http://good.example" }, "OPTIONS");
     assert.deepEqual([preflight.status, preflight.text], [200, ""]);
   });
 
-  test(`${transport}: streams are told when the server stops`, async () => {
+  test(`${transport}: open streams receive an error when the server stops`, async () => {
     const { sent, response } = begin(transport, "/v3/lease/keepalive");
     sent.write(`{"ID":1}`);
     const { body } = await response;
@@ -256,7 +256,7 @@ for (const transport of transports) {
   });
 }
 
-test("a body without an end is answered, and its connection closed", async () => {
+test("responds to a request with an endless body, and closes its connection", async () => {
   const socket: Duplex = connect(port, "127.0.0.1");
   socket.on("error", () => {});
   let text = "";
@@ -274,7 +274,7 @@ test("a body without an end is answered, and its connection closed", async () =>
   assert.match(text, /^HTTP\/1\.1 200 /);
 });
 
-test("without the gateway its paths are like any other that is not there", async () => {
+test("gateway paths return 404 when the gateway is disabled", async () => {
   const plain = startHttpServer();
   const found = await plain.inject({
     method: "POST",

@@ -1,5 +1,5 @@
-// What is not gRPC, from hostile clients: the real HTTP routes behind the real gRPC server on one port, asked over
-// HTTP/1.1 and over HTTP/2 (reliability: hostile input of the HTTP routes).
+// Sends hostile non-gRPC requests over HTTP/1.1 and HTTP/2 to the real HTTP routes, which share a port with the real
+// gRPC server.
 
 import assert from "node:assert/strict";
 import { connect } from "node:net";
@@ -16,7 +16,7 @@ import { services } from "../../wire/services.ts";
 
 const { range } = services.kv;
 const emptyRange = message(range.request.encode(range.request.create({ key: Uint8Array.of(1) })));
-/** Names that every object of JavaScript knows already. */
+/** Property names that every JavaScript object inherits. */
 const prototypeNames = ["__proto__", "constructor", "prototype", "toString", "hasOwnProperty", "valueOf"];
 
 const unexpected: unknown[] = [];
@@ -54,29 +54,29 @@ before(async () => {
 after(async () => {
   listener.close();
   await Promise.all([grpc.stop(100), http.stop(100)]);
-  assert.deepEqual(unexpected, [], "no request is a bug of the server, which would end the member");
+  assert.deepEqual(unexpected, [], "no request causes an unexpected exception");
 });
 
-interface Answer {
+interface Result {
   /** Undefined: the stream was reset, or the connection closed. */
   readonly status: number | undefined;
   readonly body: string;
 }
 
-/** One request over HTTP/2. Fields that are empty are left out. */
-async function overHttp2(fields: Readonly<Record<string, string>>, body?: Uint8Array): Promise<Answer> {
+/** Sends one request over HTTP/2. Empty header fields are omitted. */
+async function overHttp2(fields: Readonly<Record<string, string>>, body?: Uint8Array): Promise<Result> {
   const client = await RawClient.open(port);
   const defaults = { ":method": "GET", ":path": "/version", "content-type": "", te: "" };
   client.headers(1, "", { fields: { ...defaults, ...fields }, isEnd: body === undefined });
   if (body !== undefined) client.data(1, body);
-  const answer = await client.answer(1);
+  const response = await client.answer(1);
   client.close();
-  const status = answer.fields[":status"];
-  return { status: status === undefined ? undefined : Number(status), body: answer.body.toString() };
+  const status = response.fields[":status"];
+  return { status: status === undefined ? undefined : Number(status), body: response.body.toString() };
 }
 
-/** The bytes as they are, and what came back until the server closed or had answered. */
-async function overHttp1(bytes: string): Promise<Answer> {
+/** Sends raw bytes, and returns the response that has arrived when the connection closes. */
+async function overHttp1(bytes: string): Promise<Result> {
   const socket = connect(port, "127.0.0.1");
   socket.on("error", () => {});
   socket.end(bytes, "latin1");
@@ -90,7 +90,7 @@ async function overHttp1(bytes: string): Promise<Answer> {
   return { status: status === undefined ? undefined : Number(status), body };
 }
 
-test("a path that is no URL is refused, and ends nothing", async () => {
+test("rejects a malformed path without crashing", async () => {
   const paths = [
     "http://[",
     "/\\[",
@@ -113,7 +113,7 @@ test("a path that is no URL is refused, and ends nothing", async () => {
   assert.match((await overHttp2({ ":path": "/version?a=b#[" })).body, /etcdserver/);
 });
 
-test("a method that is none is refused, and ends nothing", async () => {
+test("rejects an invalid method without crashing", async () => {
   for (const method of [
     "FOO",
     "get",
@@ -134,7 +134,7 @@ test("a method that is none is refused, and ends nothing", async () => {
   }
 });
 
-test("names of Object.prototype are names like any other: header fields, paths, queries, hosts", async () => {
+test("treats Object.prototype names as ordinary names in headers, paths, queries and hosts", async () => {
   for (const name of prototypeNames) {
     const field = { [name.toLowerCase()]: "x" };
     assert.match((await overHttp2(field)).body, /etcdserver/, name);
@@ -143,7 +143,7 @@ test("names of Object.prototype are names like any other: header fields, paths, 
     assert.equal((await overHttp2({ ":path": `/${name}` })).status, 404);
     assert.equal((await overHttp2({ ":path": `/readyz/${name}` })).status, 404);
     assert.equal((await overHttp2({ ":path": `/health?exclude=${name}` })).status, 200);
-    const plain = (path: string, fields = ""): Promise<Answer> =>
+    const plain = (path: string, fields = ""): Promise<Result> =>
       overHttp1(`GET ${path} HTTP/1.1\r\nHost: a\r\n${fields}Connection: close\r\n\r\n`);
     assert.match((await plain("/version", `${name}: x\r\n${name}: y\r\n`)).body, /etcdserver/, name);
     assert.match((await plain(`/version?${name}=1`)).body, /etcdserver/);
@@ -152,7 +152,7 @@ test("names of Object.prototype are names like any other: header fields, paths, 
   assert.equal(Object.hasOwn(Object.prototype, "x"), false);
 });
 
-test("fields that come twice or carry a name of Object.prototype reach the routes as they were sent", async () => {
+test("repeated headers and headers with Object.prototype names reach the routes intact", async () => {
   const seen: Readonly<Record<string, string>>[] = [];
   const serve = http.inject.bind(http);
   http.inject = (request) => {
@@ -172,7 +172,7 @@ test("fields that come twice or carry a name of Object.prototype reach the route
   ]);
 });
 
-test("metadata with names of Object.prototype is metadata, and missing metadata is missing", async () => {
+test("gRPC metadata keys with Object.prototype names are set only if the client sent them", async () => {
   const client = await RawClient.open(port);
   assert.equal((await client.call(1, range.path, emptyRange)).fields["grpc-status"], "0");
   for (const name of prototypeNames) assert.equal(metadata.get(name), undefined);
@@ -190,7 +190,7 @@ test("metadata with names of Object.prototype is metadata, and missing metadata 
   client.close();
 });
 
-test("what is not a route takes no body, whatever it says it is", async () => {
+test("returns 405 for a POST to a GET route, regardless of its content type and body", async () => {
   for (const type of ["application/json", "text/plain", "__proto__", ";;;", "multipart/form-data", ""]) {
     for (const body of [`{"__proto__":{"a":1}}`, "[".repeat(16_000), "\xff\x00"]) {
       const fields = { ":method": "POST", "content-type": type };
@@ -202,7 +202,7 @@ test("what is not a route takes no body, whatever it says it is", async () => {
   }
 });
 
-test("over HTTP/2 a request is answered at its end, or when too much came before it", async () => {
+test("over HTTP/2, responds when the request has ended, or earlier if its body is too large", async () => {
   const client = await RawClient.open(port);
   const fields = { ":method": "POST", ":path": "/version", "content-type": "text/plain", te: "" };
   client.headers(1, "", { fields });
@@ -220,7 +220,9 @@ test("over HTTP/2 a request is answered at its end, or when too much came before
   client.close();
 });
 
-test("a body without an end is answered, and its connection closed", { timeout: 60_000 }, async () => {
+test("responds to a request with an endless body, and closes its connection", {
+  timeout: 60_000,
+}, async () => {
   const socket = connect(port, "127.0.0.1");
   socket.on("error", () => {});
   let text = "";

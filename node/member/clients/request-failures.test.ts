@@ -6,11 +6,11 @@ import { RawNode } from "../../core/raft/raw-node.ts";
 import { AssertionFailure } from "../../lib/assert.ts";
 import { FatalError } from "../../lib/fatal.ts";
 import { silentLogger } from "../../lib/log.ts";
-import { noLogin } from "../login/jwt-login.ts";
+import { noTokens } from "../login/jwt-login.ts";
 import { startOneMember } from "../testing/one-member.ts";
 import { reportRequestFailures } from "./request-failures.ts";
 
-/** Returns what reporting the error did. */
+/** Reports the error, and returns the resulting side effects. */
 function effectsOf(error: unknown): readonly string[] {
   const effects: string[] = [];
   reportRequestFailures({
@@ -21,23 +21,23 @@ function effectsOf(error: unknown): readonly string[] {
   return effects;
 }
 
-test("a bug in a handler is counted and logged, and the member lives", () => {
+test("a bug in a handler is counted and logged, and the member keeps running", () => {
   assert.deepEqual(effectsOf(new TypeError("a bug")), ["counted", "logged TypeError: a bug"]);
   assert.deepEqual(effectsOf(new AssertionFailure("a bug")), ["counted", "logged AssertionFailure: a bug"]);
 });
 
-test("damage that a handler finds ends the member", () => {
+test("the member exits when a handler finds store corruption", () => {
   assert.deepEqual(effectsOf(new FatalError("STORE_DAMAGED", "a wrong checksum")), ["exited"]);
 });
 
-test("a bug in Raft ends the member, also when a handler's proposal runs into it", async (t) => {
+test("the member exits on a bug in Raft, even if a handler's proposal triggers it", async (t) => {
   const simpleTokens = new SimpleTokens({ ttlMs: 60_000, nowMs: () => 0 });
-  const { api } = await startOneMember({ tokens: noLogin, simpleTokens, usesCertificates: false });
+  const { api } = await startOneMember({ tokens: noTokens, simpleTokens, usesCertificates: false });
   t.after(() => new Promise<void>((resolve) => api.replica.stop(resolve)));
   const bug = t.mock.method(RawNode.prototype, "proposeAll", () => {
     throw new TypeError("a bug");
   });
-  // So many proposals in one turn go to Raft at once.
+  // This many proposals in one event loop iteration are passed to Raft synchronously.
   const proposeMany = (): void => {
     for (let i = 0; i < 1000; i++) api.replica.propose({ authStatus: {} }, () => {}, nobody);
   };

@@ -1,6 +1,6 @@
-// Decides what an unexpected exception does while a client's request is served.
+// Decides whether an unexpected exception during a client request fails that request or exits the member.
 
-import { endsMember } from "../../lib/broken-state.ts";
+import { isFatalToMember } from "../../lib/broken-state.ts";
 import type { Logger } from "../../lib/log.ts";
 
 export interface RequestFailureOptions {
@@ -11,8 +11,8 @@ export interface RequestFailureOptions {
 }
 
 /**
- * Returns the function that the client servers report such exceptions to. When it returns, the member's state is sound,
- * and they fail the one request or connection.
+ * Returns the function to which the client servers report such exceptions. If it returns, the member's state is intact,
+ * and the server fails only the affected request or connection.
  */
 export function reportRequestFailures({
   log,
@@ -20,7 +20,7 @@ export function reportRequestFailures({
   exit,
 }: RequestFailureOptions): (error: unknown) => void {
   return (error) => {
-    if (endsMember(error)) {
+    if (isFatalToMember(error)) {
       exit(error);
       return;
     }

@@ -1,4 +1,5 @@
-// Each case says what the members answer; the outcome is who gets the CORRUPT alarm, in hex, and what the log complains of.
+// Each case sets the hashes that the members report, and checks the CORRUPT alarms (hex member IDs) and logged
+// warnings.
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import type { HashKv } from "../../core/mvcc/hash-kv.ts";
@@ -19,35 +20,35 @@ const hashOf = (changes: Partial<OwnHash> = {}): OwnHash => ({
   ...changes,
 });
 
-interface World {
+interface Scenario {
   readonly own?: readonly OwnHash[];
-  /** Of members 2, 3 and so on. */
-  readonly peers?: readonly PeerHash["answer"][];
+  /** The responses of members 2, 3 and so on. */
+  readonly peers?: readonly PeerHash["result"][];
   readonly compactions?: readonly HashKv[];
 }
 
-function check({ own = [hashOf()], peers = [], compactions = [] }: World) {
+function check({ own = [hashOf()], peers = [], compactions = [] }: Scenario) {
   const alarms: string[] = [];
-  const complaints: string[] = [];
-  const asked: number[] = [];
-  const complain = (text: string): void => void complaints.push(text);
+  const warnings: string[] = [];
+  const requested: number[] = [];
+  const record = (text: string): void => void warnings.push(text);
   const owns = [...own];
   const hashes = new HashCheck({
     memberId: nodeId(1n),
-    log: { ...silentLogger, warn: complain, error: complain },
+    log: { ...silentLogger, warn: record, error: record },
     ownHash: async () => (owns.length > 1 ? owns.shift() : owns[0]) as OwnHash,
     compactionHashes: () => compactions,
     peerHashes: async (revision) => {
-      asked.push(revision);
-      return peers.map((answer, i) => ({ id: nodeId(BigInt(i + 2)), peerUrls: [], answer }));
+      requested.push(revision);
+      return peers.map((result, i) => ({ id: nodeId(BigInt(i + 2)), peerUrls: [], result }));
     },
     readBarrier: async () => {},
     raiseAlarm: (id) => alarms.push(hexId(id)),
   });
-  return { hashes, alarms, complaints, asked };
+  return { hashes, alarms, warnings, requested };
 }
 
-test("a member serves when nobody has other data, and who cannot be compared does not count", async () => {
+test("the initial check passes when no peer's hash differs, and skips peers that cannot be compared", async () => {
   const peers = [
     hashOf(),
     hashOf({ hash: bad, compactRevision: 9 }),
@@ -56,10 +57,10 @@ test("a member serves when nobody has other data, and who cannot be compared doe
     { ok: false, reason: "clusterMismatch" },
     undefined,
   ] as const;
-  const { hashes, complaints, asked } = check({ peers });
+  const { hashes, warnings, requested } = check({ peers });
   await hashes.beforeServing();
-  assert.deepEqual(asked, [20]);
-  assert.deepEqual(complaints, [
+  assert.deepEqual(requested, [20]);
+  assert.deepEqual(warnings, [
     "found different compact revision values from remote peer",
     "cannot fetch hash from remote peer; local member is behind",
     "cannot fetch hash from slow remote peer",
@@ -67,7 +68,7 @@ test("a member serves when nobody has other data, and who cannot be compared doe
   ]);
 });
 
-test("a member with other data does not serve, and is damaged when a majority agrees", async () => {
+test("the initial check fails on a hash mismatch, with STORE_DAMAGED if a majority agrees on another hash", async () => {
   const message = "1 found data inconsistency with peers";
   const damaged = check({ peers: [hashOf({ hash: bad }), hashOf({ hash: bad })] });
   await assert.rejects(damaged.hashes.beforeServing(), (error) => {
@@ -84,36 +85,36 @@ test("a member with other data does not serve, and is damaged when a majority ag
   }
 });
 
-test("a leader accuses one member at a time of other data, and itself when its own changes", async () => {
-  const cases: readonly (World & { readonly accused: readonly string[] })[] = [
-    { peers: [hashOf(), hashOf({ currentRevision: 19 }), undefined], accused: [] },
-    // Compacted meanwhile, or not yet: another span, another hash.
-    { peers: [hashOf({ hash: bad, compactRevision: 9 })], accused: [] },
-    { peers: [hashOf(), hashOf({ hash: bad })], accused: ["3"] },
-    { peers: [hashOf({ hash: bad }), hashOf({ hash: bad })], accused: ["2"] },
-    { peers: [hashOf({ currentRevision: 21 })], accused: ["2"] },
-    { peers: [hashOf({ hash: bad, compactRevision: 11 })], accused: ["2"] },
-    // What the leader wrote meanwhile it has applied by now.
+test("the periodic check raises one alarm for a mismatching follower, or for the leader if its own hash changes", async () => {
+  const cases: readonly (Scenario & { readonly alarmed: readonly string[] })[] = [
+    { peers: [hashOf(), hashOf({ currentRevision: 19 }), undefined], alarmed: [] },
+    // A different compact revision means a different revision range, so the hashes are not comparable.
+    { peers: [hashOf({ hash: bad, compactRevision: 9 })], alarmed: [] },
+    { peers: [hashOf(), hashOf({ hash: bad })], alarmed: ["3"] },
+    { peers: [hashOf({ hash: bad }), hashOf({ hash: bad })], alarmed: ["2"] },
+    { peers: [hashOf({ currentRevision: 21 })], alarmed: ["2"] },
+    { peers: [hashOf({ hash: bad, compactRevision: 11 })], alarmed: ["2"] },
+    // The leader has applied the concurrent write by the time of its second hash.
     {
       own: [hashOf(), hashOf({ currentRevision: 21 })],
       peers: [hashOf({ currentRevision: 21 })],
-      accused: [],
+      alarmed: [],
     },
-    { own: [hashOf(), hashOf({ hash: bad })], peers: [hashOf()], accused: ["1"] },
-    { own: [hashOf(), hashOf({ hash: bad, hashRevision: 21 })], peers: [hashOf()], accused: [] },
+    { own: [hashOf(), hashOf({ hash: bad })], peers: [hashOf()], alarmed: ["1"] },
+    { own: [hashOf(), hashOf({ hash: bad, hashRevision: 21 })], peers: [hashOf()], alarmed: [] },
   ];
-  for (const { accused, ...world } of cases) {
-    const { hashes, alarms } = check(world);
-    await hashes.everything();
-    assert.deepEqual(alarms, accused, JSON.stringify(world));
+  for (const { alarmed, ...scenario } of cases) {
+    const { hashes, alarms } = check(scenario);
+    await hashes.periodic();
+    assert.deepEqual(alarms, alarmed, JSON.stringify(scenario));
   }
 });
 
-test("after compactions those are accused who differ from a majority, or the whole cluster", async () => {
+test("the compaction check raises alarms for members that differ from the majority, or for member 0 without a majority", async () => {
   const compactions = [{ hash: good, compactRevision: 10, hashRevision: 20 }];
   const other = hashOf({ hash: bad });
   const third = hashOf({ hash: 9 });
-  for (const [peers, accused] of [
+  for (const [peers, alarmed] of [
     [[hashOf(), hashOf()], []],
     [[hashOf(), other], ["3"]],
     [[other, other], ["1"]],
@@ -127,27 +128,27 @@ test("after compactions those are accused who differ from a majority, or the who
   ] as const) {
     const { hashes, alarms } = check({ peers, compactions });
     await hashes.compactions();
-    assert.deepEqual(alarms, accused, JSON.stringify(peers));
+    assert.deepEqual(alarms, alarmed, JSON.stringify(peers));
   }
 });
 
-test("the newest compaction that all have hashed is enough, and is not looked at again", async () => {
+test("the compaction check stops at the newest compaction that all members have hashed, and does not repeat it", async () => {
   const compactions = [20, 30].map((hashRevision) => ({ hash: good, compactRevision: 10, hashRevision }));
   const whole = check({ peers: [hashOf(), hashOf()], compactions });
   await whole.hashes.compactions();
   await whole.hashes.compactions();
-  assert.deepEqual(whole.asked, [30]);
+  assert.deepEqual(whole.requested, [30]);
   const partly = check({ peers: [hashOf(), undefined], compactions });
   await partly.hashes.compactions();
   await partly.hashes.compactions();
-  assert.deepEqual(partly.asked, [30, 20, 30, 20]);
+  assert.deepEqual(partly.requested, [30, 20, 30, 20]);
 });
 
-test("without the gate the newest compaction is compared, and once", async () => {
+test("without CompactHashCheck, only the newest compaction is compared, and only once", async () => {
   const compactions = [20, 30].map((hashRevision) => ({ hash: good, compactRevision: 10, hashRevision }));
-  const { hashes, asked, complaints } = check({ peers: [hashOf({ hash: bad }), undefined], compactions });
+  const { hashes, requested, warnings } = check({ peers: [hashOf({ hash: bad }), undefined], compactions });
   await hashes.newestCompaction();
   await hashes.newestCompaction();
-  assert.deepEqual(asked, [30]);
-  assert.ok(complaints.includes("Detected compaction hash mismatch"));
+  assert.deepEqual(requested, [30]);
+  assert.ok(warnings.includes("Detected compaction hash mismatch"));
 });

@@ -1,7 +1,7 @@
-// Compares what this member stores with what the others store, by checksums over the same history, as etcd does. It
-// compares before a member that has data serves, now and then while the member is the leader, and the hashes that
-// compactions have computed. Different data raises the CORRUPT alarm, which ends all writes, so whatever cannot be
-// compared is skipped. HashMonitor decides when to check.
+// Detects corruption by comparing KV hashes between members, as etcd does. There are three checks: the initial check
+// before a member with data serves, the leader's periodic check, and the check of compaction hashes. A mismatch raises
+// the CORRUPT alarm, which blocks all writes, so hashes that are not comparable are skipped. HashMonitor schedules the
+// checks.
 import type { HashKv } from "../../core/mvcc/hash-kv.ts";
 import { FatalError } from "../../lib/fatal.ts";
 import { hexId, type NodeId, noNode } from "../../lib/ids.ts";
@@ -11,8 +11,8 @@ import type { HashKvAnswer } from "../../network/peer/port.ts";
 export interface PeerHash {
   readonly id: NodeId;
   readonly peerUrls: readonly string[];
-  /** Undefined when none of the member's URLs answered. */
-  readonly answer: HashKvAnswer | { readonly ok: false; readonly reason: "clusterMismatch" } | undefined;
+  /** Undefined when none of the member's URLs responded. */
+  readonly result: HashKvAnswer | { readonly ok: false; readonly reason: "clusterMismatch" } | undefined;
 }
 
 export type OwnHash = Extract<HashKvAnswer, { readonly ok: true }>;
@@ -27,11 +27,11 @@ export interface HashCheckPorts {
   /** Returns the hashes of all other members at a revision. */
   peerHashes(revision: number): Promise<readonly PeerHash[]>;
   readBarrier(): Promise<void>;
-  /** `id` is `noNode` when it is not known whose data is wrong. */
+  /** `id` is `noNode` when the corrupted member cannot be identified. */
   raiseAlarm(id: NodeId): void;
 }
 
-const refusalLines = {
+const failureMessages = {
   futureRevision: "cannot fetch hash from slow remote peer",
   compacted: "cannot fetch hash from remote peer; local member is behind",
   clusterMismatch: "cluster ID mismatch",
@@ -47,8 +47,8 @@ export class HashCheck {
   }
 
   /**
-   * Checks a member that has data and does not serve yet. Rejects when another member has different data for the same
-   * history; the error is STORE_DAMAGED when a majority agrees on that data.
+   * The initial check of a member that has data. Rejects when a peer has a different hash for the same revisions; the
+   * error is STORE_DAMAGED when a majority agrees on that hash.
    */
   async beforeServing(): Promise<void> {
     const { memberId, log, ownHash, peerHashes } = this.#ports;
@@ -57,8 +57,8 @@ export class HashCheck {
     const own = await ownHash();
     const peers = await peerHashes(own.hashRevision);
     const others = new Map<number, number>();
-    for (const { id, peerUrls, answer } of peers) {
-      if (answer === undefined) continue;
+    for (const { id, peerUrls, result } of peers) {
+      if (result === undefined) continue;
       const fields = {
         ...local,
         "local-member-revision": own.hashRevision,
@@ -67,19 +67,19 @@ export class HashCheck {
         "remote-peer-id": hexId(id),
         "remote-peer-endpoints": peerUrls,
       };
-      if (!answer.ok) {
-        log.warn(refusalLines[answer.reason], fields);
+      if (!result.ok) {
+        log.warn(failureMessages[result.reason], fields);
         continue;
       }
-      if (answer.hash === own.hash) continue;
-      const isComparable = answer.compactRevision === own.compactRevision;
+      if (result.hash === own.hash) continue;
+      const isComparable = result.compactRevision === own.compactRevision;
       log.warn(`found different ${isComparable ? "hash" : "compact revision"} values from remote peer`, {
         ...fields,
-        "remote-peer-revision": answer.currentRevision,
-        "remote-peer-compact-revision": answer.compactRevision,
-        "remote-peer-hash": answer.hash,
+        "remote-peer-revision": result.currentRevision,
+        "remote-peer-compact-revision": result.compactRevision,
+        "remote-peer-hash": result.hash,
       });
-      if (isComparable) others.set(answer.hash, (others.get(answer.hash) ?? 0) + 1);
+      if (isComparable) others.set(result.hash, (others.get(result.hash) ?? 0) + 1);
     }
     if (others.size === 0) {
       log.info("initial corruption checking passed; no corruption", local);
@@ -92,14 +92,12 @@ export class HashCheck {
       : new Error(text);
   }
 
-  /**
-   * Compares everything up to this member's revision. Only a leader may call this. Rejects when it cannot be done now.
-   */
-  async everything(): Promise<void> {
+  /** The periodic check, up to the current revision. Only the leader may call this. Rejects if it cannot run now. */
+  async periodic(): Promise<void> {
     const { log, ownHash, peerHashes, readBarrier, memberId } = this.#ports;
     const own = await ownHash();
     const peers = await peerHashes(own.hashRevision);
-    // From here on, this member has applied everything that the members had when they answered.
+    // After the barrier, this member has applied everything that the peers had applied when they responded.
     await readBarrier();
     const later = await ownHash();
     const suspects: NodeId[] = [];
@@ -120,31 +118,31 @@ export class HashCheck {
       });
     }
     let checkedCount = 0;
-    for (const { id, answer } of peers) {
-      if (answer?.ok !== true) continue;
+    for (const { id, result } of peers) {
+      if (result?.ok !== true) continue;
       checkedCount++;
       const follower = { "follower-peer-id": hexId(id) };
-      if (answer.currentRevision > later.currentRevision) {
+      if (result.currentRevision > later.currentRevision) {
         suspect(id, "revision from follower must be less than or equal to leader's", {
           "leader-revision": later.currentRevision,
-          "follower-revision": answer.currentRevision,
+          "follower-revision": result.currentRevision,
           ...follower,
         });
       }
       const compactions = {
         "leader-compact-revision": later.compactRevision,
-        "follower-compact-revision": answer.compactRevision,
+        "follower-compact-revision": result.compactRevision,
         ...follower,
       };
-      if (answer.compactRevision > later.compactRevision) {
+      if (result.compactRevision > later.compactRevision) {
         suspect(id, "compact revision from follower must be less than or equal to leader's", compactions);
       }
-      if (answer.compactRevision === own.compactRevision && answer.hash !== own.hash) {
-        const hashes = { "leader-hash": own.hash, "follower-hash": answer.hash };
+      if (result.compactRevision === own.compactRevision && result.hash !== own.hash) {
+        const hashes = { "leader-hash": own.hash, "follower-hash": result.hash };
         suspect(id, "same compact revision then hashes must match", { ...compactions, ...hashes });
       }
     }
-    // One alarm is enough to end all writes.
+    // One alarm is enough to block all writes.
     if (suspects[0] !== undefined) this.#ports.raiseAlarm(suspects[0]);
     log.info("finished peer corruption check", { "number-of-peers-checked": checkedCount });
   }
@@ -160,34 +158,34 @@ export class HashCheck {
     for (const own of unchecked) {
       count++;
       const peers = await peerHashes(own.hashRevision);
-      if (peers.length > 0 && this.#isSettled(own, peers)) break;
+      if (peers.length > 0 && this.#compareCompaction(own, peers)) break;
     }
     log.info("finished compaction hash check", { "number-of-hashes-checked": count });
   }
 
   /**
-   * Compares only the newest compaction, and only once. A member that was restarted does not have its hash any more,
-   * and has to read its whole store to answer.
+   * Compares only the newest compaction, and only once. A restarted member has lost that hash, and has to read its
+   * whole store to respond.
    */
   async newestCompaction(): Promise<void> {
     const { compactionHashes, peerHashes } = this.#ports;
     const own = compactionHashes().at(-1);
     if (own === undefined || own.hashRevision <= this.#checkedRevision) return;
     this.#checkedRevision = own.hashRevision;
-    this.#isSettled(own, await peerHashes(own.hashRevision));
+    this.#compareCompaction(own, await peerHashes(own.hashRevision));
   }
 
   /**
    * Compares one compaction. Returns true when older ones need no check, because all members were compared or an alarm
    * was raised.
    */
-  #isSettled(own: HashKv, peers: readonly PeerHash[]): boolean {
+  #compareCompaction(own: HashKv, peers: readonly PeerHash[]): boolean {
     const { memberId, log } = this.#ports;
     const holders = new Map<number, NodeId[]>([[own.hash, [memberId]]]);
     let checkedCount = 0;
-    for (const { id, answer } of peers) {
-      const reason = skipReason(own, answer);
-      if (answer?.ok !== true || reason !== undefined) {
+    for (const { id, result } of peers) {
+      const reason = skipReason(own, result);
+      if (result?.ok !== true || reason !== undefined) {
         log.warn("Skipped peer's hash", {
           "number-of-peers": peers.length,
           "leader-id": hexId(memberId),
@@ -197,12 +195,12 @@ export class HashCheck {
         continue;
       }
       checkedCount++;
-      const same = holders.get(answer.hash);
-      if (same === undefined) holders.set(answer.hash, [id]);
+      const same = holders.get(result.hash);
+      if (same === undefined) holders.set(result.hash, [id]);
       else same.push(id);
     }
     if (holders.size > 1) {
-      this.#accuse(own, holders, quorumOf(peers));
+      this.#raiseAlarms(own, holders, quorumOf(peers));
       return true;
     }
     const fields = {
@@ -223,10 +221,10 @@ export class HashCheck {
   }
 
   /**
-   * Raises the alarm for the members that differ from the majority. Without a majority any of them may be wrong, so the
-   * alarm names none.
+   * Raises the alarm for the members that differ from the majority. Without a majority, any member may be corrupted, so
+   * the alarm has the member ID 0.
    */
-  #accuse(own: HashKv, holders: ReadonlyMap<number, readonly NodeId[]>, quorum: number): void {
+  #raiseAlarms(own: HashKv, holders: ReadonlyMap<number, readonly NodeId[]>, quorum: number): void {
     const { memberId, log, raiseAlarm } = this.#ports;
     const leader = {
       "leader-id": hexId(memberId),
@@ -255,10 +253,10 @@ export class HashCheck {
   }
 }
 
-function skipReason(own: HashKv, answer: PeerHash["answer"]): string | undefined {
-  if (answer?.ok !== true) return "no response";
-  if (answer.compactRevision === own.compactRevision) return undefined;
-  return `the peer's CompactRevision ${answer.compactRevision} doesn't match leader's CompactRevision ${own.compactRevision}`;
+function skipReason(own: HashKv, result: PeerHash["result"]): string | undefined {
+  if (result?.ok !== true) return "no response";
+  if (result.compactRevision === own.compactRevision) return undefined;
+  return `the peer's CompactRevision ${result.compactRevision} doesn't match leader's CompactRevision ${own.compactRevision}`;
 }
 
 /** Returns the quorum of all members, this one included. */

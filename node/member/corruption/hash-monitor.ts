@@ -1,5 +1,5 @@
-// Decides when the data of members is compared, and connects the checks: they ask this member's own service for its
-// hash, and the other members at their peer URLs.
+// Schedules the corruption checks, and supplies their hashes: the local hash from the Maintenance service, and those of
+// the other members from their peer URLs.
 import { setTimeout as delay } from "node:timers/promises";
 import type { MaintenanceService } from "../../api/maintenance-service.ts";
 import type { MemberApi } from "../../api/member-api.ts";
@@ -31,7 +31,7 @@ export class HashMonitor {
 
   /** Rejects when this member must not serve. */
   async checkBeforeServing(): Promise<void> {
-    // A peer that is slow to respond is skipped, so that it does not hold up the start.
+    // A peer that is slow to respond is skipped, so that it does not delay startup.
     if (this.#options.config.featureGates.InitialCorruptCheck)
       await this.#check({ isPatient: false }).beforeServing();
   }
@@ -41,8 +41,8 @@ export class HashMonitor {
     const { config, api, log } = this.#options;
     const { corruptCheckTimeMs, compactHashCheckTimeMs, featureGates } = config;
     const all = this.#check();
-    // The hash of a compaction exists anyway, so it is always compared. Without the feature gate, different data is
-    // only logged, because an alarm would end all writes.
+    // Compaction hashes exist anyway, so they are always compared. Without the feature gate, a mismatch is only logged,
+    // because an alarm would block all writes.
     const quiet = this.#check({ log: onlyErrors(log), raiseAlarm() {} });
     if (corruptCheckTimeMs > 0) {
       log.info("enabled corruption checking", {
@@ -51,7 +51,7 @@ export class HashMonitor {
       });
     }
     await Promise.all([
-      this.#repeat(corruptCheckTimeMs, () => all.everything()),
+      this.#repeat(corruptCheckTimeMs, () => all.periodic()),
       this.#repeat(compactHashCheckTimeMs, () =>
         featureGates.CompactHashCheck ? all.compactions() : quiet.newestCompaction(),
       ),
@@ -119,7 +119,7 @@ export class HashMonitor {
     revision: number,
     { log, isPatient }: { readonly log: Logger; readonly isPatient: boolean },
   ): Promise<PeerHash> {
-    let answer: PeerHash["answer"];
+    let result: PeerHash["result"];
     for (const url of peerUrls) {
       const failed = (error: unknown): void =>
         log.warn("failed hash kv request", {
@@ -129,14 +129,14 @@ export class HashMonitor {
           error,
         });
       try {
-        answer = await this.#options.calls.hashKv(new URL(url), revision, { isPatient });
-        if (answer.ok) break;
-        failed(answer.reason);
+        result = await this.#options.calls.hashKv(new URL(url), revision, { isPatient });
+        if (result.ok) break;
+        failed(result.reason);
       } catch (error) {
         failed(error);
       }
     }
-    return { id, peerUrls, answer };
+    return { id, peerUrls, result };
   }
 
   #raiseAlarm(memberID: NodeId): void {

@@ -1,5 +1,5 @@
-// The thread that knows what is set for the failpoints. It serves gofail's HTTP API and answers the threads that reach
-// a point, also while the main thread sleeps at one.
+// The worker thread that holds the failpoint settings. It serves gofail's HTTP API and responds to the threads that
+// reach a failpoint, even while the main thread sleeps at one.
 
 import { writeSync } from "node:fs";
 import type { IncomingMessage, ServerResponse } from "node:http";
@@ -13,7 +13,7 @@ export interface FailpointWorkerData {
   readonly memory: SharedArrayBuffer;
   /** The address of the API; undefined when it is not served. */
   readonly address: { readonly host: string; readonly port: number } | undefined;
-  /** The failpoints that are set from the start. */
+  /** The failpoints that are enabled at startup. */
   readonly terms: readonly (readonly [name: string, terms: string])[];
 }
 
@@ -21,54 +21,54 @@ export type FromFailpointWorker =
   | { readonly kind: "ready" }
   | { readonly kind: "failed"; readonly text: string };
 
-/** Terms are short texts. */
+/** The limit of a request body. gofail terms are short. */
 const bodyBytesMax = 64 * 1024;
 
 const port = must(parentPort ?? undefined, "this file must run as a worker thread");
 const { memory: buffer, address, terms } = workerData as FailpointWorkerData;
 const memory = new FailpointMemory(buffer);
 const registry = new FailpointRegistry(memory);
-/** Responses that are not written yet. Whoever sets a panic is answered before the process ends. */
+/** HTTP responses that are not yet written. The request that enables a panic gets its response before the process dies. */
 let openResponses = 0;
 let onAllWritten: (() => void) | undefined;
 
-// Waiting for memory to change does not keep a thread alive; listening does.
+// Waiting on shared memory does not keep a thread alive, but a message listener does.
 port.on("message", () => {});
 try {
   for (const [name, text] of terms) registry.enable(name, text);
-  void answerThreads();
-  if (address === undefined) tell({ kind: "ready" });
+  void serveThreads();
+  if (address === undefined) notify({ kind: "ready" });
   else serve(address);
 } catch (error) {
   fail(error);
 }
 
-async function answerThreads(): Promise<never> {
+async function serveThreads(): Promise<never> {
   for (;;) {
-    const name = await memory.nextQuestion();
+    const name = await memory.nextRequest();
     const action = registry.next(name);
     switch (action.kind) {
       case "panic":
         panic(name, action.value);
-        // The thread that asked gets no answer, and so does nothing more.
+        // The calling thread gets no response, so it stays blocked.
         break;
       case "print":
         writeSync(1, `failpoint print: ${name}\n`);
-        memory.answer({ sleepMs: 0 });
+        memory.respond({ sleepMs: 0 });
         break;
       case "sleep":
-        memory.answer({ sleepMs: action.ms });
+        memory.respond({ sleepMs: action.ms });
         break;
       case "return":
-        memory.answer({ sleepMs: 0, value: action.value });
+        memory.respond({ sleepMs: 0, value: action.value });
         break;
       case "none":
-        memory.answer({ sleepMs: 0 });
+        memory.respond({ sleepMs: 0 });
     }
   }
 }
 
-/** Ends the process as a crash does: nothing is written, closed or told on the way. */
+/** Kills the process like a crash: nothing is flushed or closed. */
 function panic(name: FailpointName, value: unknown): void {
   const end = (): void => {
     writeSync(2, `panic: failpoint panic: ${value === undefined ? name : String(value)}\n`);
@@ -81,7 +81,7 @@ function panic(name: FailpointName, value: unknown): void {
 function serve({ host, port: httpPort }: { readonly host: string; readonly port: number }): void {
   const server = createServer((request, response) => void respond(request, response));
   server.on("error", fail);
-  server.listen(httpPort, host, () => tell({ kind: "ready" }));
+  server.listen(httpPort, host, () => notify({ kind: "ready" }));
 }
 
 async function respond(request: IncomingMessage, response: ServerResponse): Promise<void> {
@@ -94,7 +94,7 @@ async function respond(request: IncomingMessage, response: ServerResponse): Prom
       chunks.push(chunk);
     }
   } catch {
-    // The client has gone; nothing was set.
+    // The client has disconnected, and no failpoint was changed.
     return;
   }
   openResponses++;
@@ -112,9 +112,9 @@ async function respond(request: IncomingMessage, response: ServerResponse): Prom
 }
 
 function fail(error: unknown): void {
-  tell({ kind: "failed", text: error instanceof Error ? error.message : String(error) });
+  notify({ kind: "failed", text: error instanceof Error ? error.message : String(error) });
 }
 
-function tell(message: FromFailpointWorker): void {
+function notify(message: FromFailpointWorker): void {
   port.postMessage(message);
 }

@@ -1,4 +1,4 @@
-// The failpoints of a replica. It is deterministic and knows none itself, so they are handed in.
+// The failpoints of the replica. They are injected, because the replica is deterministic and does not import them.
 
 import type { Interference } from "../../core/replica/options.ts";
 import { failpoints } from "../../lib/failpoints.ts";
@@ -9,10 +9,10 @@ export function failpointInterference(): Interference | undefined {
   if (points === undefined) return undefined;
   return {
     beforeSend: (isLeader) => void points.reach(isLeader ? "raftBeforeLeaderSend" : "raftBeforeFollowerSend"),
-    // A sleep stops the applying of entries only, since etcd's members answer heartbeats meanwhile.
+    // A sleep pauses only the apply loop, since etcd members keep responding to heartbeats meanwhile.
     pauseBefore: (type) =>
-      points.order(type === "EntryNormal" ? "beforeApplyOneEntryNormal" : "beforeApplyOneConfChange").sleepMs,
-    // etcd locks out all readers here, so a sleep holds up the whole member.
+      points.check(type === "EntryNormal" ? "beforeApplyOneEntryNormal" : "beforeApplyOneConfChange").sleepMs,
+    // etcd locks out all readers here, so a sleep blocks the whole member.
     beforeShown: () => void points.reach("beforeWritebackBuf"),
     afterShown: () => void points.reach("afterWritebackBuf"),
     beforeCompactionSlice: () => void points.reach("compactAfterAcquiredBatchTxLock"),

@@ -1,5 +1,5 @@
-// Switches failpoints on where gofail's variables ask for them: GOFAIL_HTTP, the address of the API with which they are
-// set, and GOFAIL_FAILPOINTS, what is set from the start. Without them there is neither a thread nor a port.
+// Enables failpoints if gofail's variables are set: GOFAIL_HTTP is the address of the HTTP API, and GOFAIL_FAILPOINTS
+// lists the failpoints that are active at startup. Without these variables, no thread is started and no port is opened.
 
 import { isIPv4 } from "node:net";
 import { Worker } from "node:worker_threads";
@@ -27,7 +27,7 @@ export async function openFailpoints(environment: Environment, log: Logger): Pro
   activateFailpoints(memory);
 }
 
-/** Only an address of this machine is allowed, since the API asks nobody who they are. */
+/** Only a loopback address is allowed, since the API is unauthenticated. */
 export function parseAddress(text: string): { readonly host: string; readonly port: number } {
   const match = /^(?:\[(::1)\]|([^:[\]]*)):(\d{1,5})$/.exec(text);
   const host = match?.[1] ?? match?.[2] ?? "";
@@ -42,13 +42,13 @@ export function parseAddress(text: string): { readonly host: string; readonly po
 function startWorker(workerData: FailpointWorkerData): Promise<void> {
   const module = siblingModule(import.meta.url, "failpoint-worker");
   const worker = new Worker(module, { name: "failpoints", workerData });
-  // Only a bug leads here. Without this thread, those that reach a point would wait for ever.
+  // Only a bug can cause this. Without the worker, threads that reach a failpoint would wait forever.
   worker.on("error", (error) => {
     throw error;
   });
   return new Promise((resolve, reject) => {
     worker.once("message", (message: FromFailpointWorker) => {
-      // The member decides when the process ends.
+      // The worker must not keep the process alive.
       worker.unref();
       if (message.kind === "ready") resolve();
       else reject(new Error(`failpoints cannot be set: ${message.text}`));

@@ -1,4 +1,4 @@
-// Knows what is set for every failpoint, and answers requests in the form of gofail's HTTP API.
+// Holds the terms of every enabled failpoint, and handles the requests of gofail's HTTP API.
 
 import { type FailpointMemory, type FailpointName, failpointNames } from "../../lib/failpoints.ts";
 import { type FailpointAction, Terms } from "./terms.ts";
@@ -20,14 +20,14 @@ export class FailpointRegistry {
     this.#memory = memory;
   }
 
-  /** Throws an error with the reason when the point or its terms are wrong. */
+  /** Throws if the failpoint does not exist or its terms are invalid. */
   enable(name: string, text: string): void {
     if (!isFailpoint(name)) throw new Error(missing);
     this.#set.set(name, new Terms(text));
     this.#memory.flag(name, true);
   }
 
-  /** A thread has reached the point. */
+  /** Returns the action for a thread that has reached the failpoint. */
   next(name: FailpointName): FailpointAction {
     return this.#set.get(name)?.next(Math.random) ?? { kind: "none" };
   }
@@ -82,7 +82,7 @@ export function isFailpoint(name: string): name is FailpointName {
   return (failpointNames as readonly string[]).includes(name);
 }
 
-/** Parses `point=terms;point=terms`. Throws an error that names the part which is wrong. */
+/** Parses `name=terms;name=terms`. Throws an error that names the invalid part. */
 export function parseFailpoints(text: string): readonly (readonly [name: string, terms: string])[] {
   return text
     .split(";")

@@ -10,7 +10,7 @@ function actions(text: string, times: number): readonly FailpointAction[] {
   return Array.from({ length: times }, () => terms.next(never));
 }
 
-test("every action takes the values that gofail takes", () => {
+test("parses every gofail action and value", () => {
   const table: readonly (readonly [text: string, action: FailpointAction])[] = [
     ["off", { kind: "none" }],
     ["panic", { kind: "panic", value: undefined }],
@@ -28,21 +28,21 @@ test("every action takes the values that gofail takes", () => {
   for (const [text, action] of table) assert.deepEqual(actions(text, 1), [action], text);
 });
 
-test("counted terms act one after the other, and then nothing does", () => {
+test("terms with a count run in order until they are used up", () => {
   const terms = new Terms('2*return("a")->1*sleep(5)');
   const kinds = Array.from({ length: 5 }, () => terms.next(never).kind);
   assert.deepEqual(kinds, ["return", "return", "sleep", "none", "none"]);
   assert.equal(terms.count, 3);
 });
 
-test("a percentage is a probability, and the next term acts otherwise", () => {
+test("a term with a percentage runs with that probability, and otherwise the next term runs", () => {
   const terms = new Terms("50.0%panic->print");
   assert.equal(terms.next(always).kind, "panic");
   assert.equal(terms.next(never).kind, "print");
   assert.equal(new Terms("25%3*off").next(always).kind, "none");
 });
 
-test("what is wrong is named", () => {
+test("a parse error names the invalid part", () => {
   const table: readonly (readonly [text: string, problem: RegExp])[] = [
     ["", /expected off, return, sleep, panic or print at ""/],
     ["crash", /at "crash"/],

@@ -1,6 +1,6 @@
 // Parses the setting of a failpoint, in the language of gofail:
 //
-//   terms   = term *("->" term)               the first term that is allowed acts
+//   terms   = term *("->" term)               the first term whose modifiers allow it runs
 //   term    = *modifier action [value]
 //   modifier = percent "%" | count "*"        with this probability; this many times
 //   action  = "off" | "return" | "sleep" | "panic" | "print"
@@ -34,18 +34,18 @@ export class Terms {
   readonly #terms: readonly Term[];
   #count = 0;
 
-  /** Throws an error that names the part which is wrong. */
+  /** Throws an error that names the invalid part. */
   constructor(text: string) {
     this.text = text;
     this.#terms = parse(text);
   }
 
-  /** How often a term has acted. */
+  /** The number of times that a term was executed. */
   get count(): number {
     return this.#count;
   }
 
-  /** The point was reached. `random` returns a number in [0, 1). */
+  /** Returns the action for one hit of the failpoint. `random` returns a number in [0, 1). */
   next(random: () => number): FailpointAction {
     for (const { modifiers, action } of this.#terms) {
       if (!modifiers.every((modifier) => isAllowed(modifier, random))) continue;

@@ -1,5 +1,5 @@
-// Signs users in with JSON Web Tokens. A token itself says who the user is, which revision of users and roles it was
-// issued at, and when it expires. No member keeps any, so tokens outlive restarts, and others may issue them with the
+// Authenticates users with JSON Web Tokens. A token contains the user name, the auth revision at which it was issued,
+// and its expiry. Members do not store tokens, so tokens survive restarts, and third parties may issue them with the
 // same key.
 
 import type { Login, Tokens } from "../../api/auth/tokens.ts";
@@ -7,32 +7,29 @@ import { ApiError, apiError } from "../../api/errors.ts";
 import type { Requester } from "../../core/auth/requester.ts";
 import type { Signing } from "./signing.ts";
 
-export interface JwtLoginOptions {
+export interface JwtProviderOptions {
   readonly signing: Signing;
   readonly ttlMs: number;
   /** Returns the time of the wall clock in milliseconds. */
   readonly nowMs: () => number;
 }
 
-interface Known {
+interface VerifiedToken {
   readonly who: Requester;
   readonly notBeforeMs: number;
   readonly expiresMs: number;
 }
 
-/** How many tokens with a checked signature are remembered. Checking one again would cost more than most requests. */
-const knownMax = 10_000;
-/**
- * Longer tokens are refused. A token is sent in a header field, and this is far above the length of one with all claims
- * that count.
- */
+/** The size of the cache of verified tokens. Verifying a signature again would cost more than most requests. */
+const cacheSizeMax = 10_000;
+/** Longer tokens are rejected. A token is sent in a header, and a token with all supported claims is far shorter. */
 const tokenBytesMax = 16 * 1024;
 
-export class JwtLogin implements Tokens {
-  readonly #options: JwtLoginOptions;
-  readonly #known = new Map<string, Known>();
+export class JwtProvider implements Tokens {
+  readonly #options: JwtProviderOptions;
+  readonly #cache = new Map<string, VerifiedToken>();
 
-  constructor(options: JwtLoginOptions) {
+  constructor(options: JwtProviderOptions) {
     this.#options = options;
   }
 
@@ -52,12 +49,12 @@ export class JwtLogin implements Tokens {
   }
 
   read(token: string): Requester | undefined {
-    let known = this.#known.get(token);
+    let known = this.#cache.get(token);
     if (known === undefined) {
       known = this.#verified(token);
       if (known === undefined) return undefined;
-      if (this.#known.size >= knownMax) this.#known.clear();
-      this.#known.set(token, known);
+      if (this.#cache.size >= cacheSizeMax) this.#cache.clear();
+      this.#cache.set(token, known);
     }
     const now = this.#options.nowMs();
     return known.notBeforeMs <= now && now < known.expiresMs ? known.who : undefined;
@@ -67,7 +64,7 @@ export class JwtLogin implements Tokens {
     return 0;
   }
 
-  #verified(token: string): Known | undefined {
+  #verified(token: string): VerifiedToken | undefined {
     const { signing } = this.#options;
     const [head, body, signature, ...more] = token.split(".");
     if (head === undefined || body === undefined || signature === undefined || more.length > 0)
@@ -83,8 +80,8 @@ export class JwtLogin implements Tokens {
   }
 }
 
-/** `--auth-token=` without a kind: nobody can sign in with a password. */
-export const noLogin: Tokens = {
+/** For an empty `--auth-token=`: password authentication always fails. */
+export const noTokens: Tokens = {
   newPrefix: () => "",
   issue() {
     throw apiError("authFailed");

@@ -6,8 +6,8 @@ import { test } from "node:test";
 import { utf8 } from "../../lib/bytes.ts";
 import { silentLogger } from "../../lib/log.ts";
 import { scratchFolder } from "../../lib/testing/scratch.ts";
-import { JwtLogin } from "./jwt-login.ts";
-import { openLogin } from "./open-login.ts";
+import { JwtProvider } from "./jwt-login.ts";
+import { openTokens } from "./open-login.ts";
 import { BcryptPasswords } from "./passwords.ts";
 import { type KeyFiles, openSigning } from "./signing.ts";
 
@@ -36,11 +36,11 @@ const methods: readonly (readonly [string, KeyFiles])[] = [
 const client = { isCancelled: false };
 const login = { username: "ada", authRevision: 7, token: "" };
 
-function jwt(method: string, files: KeyFiles, nowMs = () => 0): JwtLogin {
-  return new JwtLogin({ signing: openSigning(method, files), ttlMs: 60_000, nowMs });
+function jwt(method: string, files: KeyFiles, nowMs = () => 0): JwtProvider {
+  return new JwtProvider({ signing: openSigning(method, files), ttlMs: 60_000, nowMs });
 }
 
-test("a token of every method says who it is for, until its time is over or a byte is another", () => {
+test("a JWT of every signing method identifies its user, unless it has expired or was modified", () => {
   for (const [method, files] of methods) {
     let now = 0;
     const tokens = jwt(method, files, () => now);
@@ -54,13 +54,13 @@ test("a token of every method says who it is for, until its time is over or a by
   }
 });
 
-test("a public key alone verifies, and signs nothing", () => {
+test("a public key alone can verify tokens but not sign them", () => {
   const verifier = jwt("RS256", { ...rsa, privateKey: none });
   assert.deepEqual(verifier.read(jwt("RS256", rsa).issue(login)), { username: "ada", authRevision: 7 });
   assert.throws(() => verifier.issue(login), /token signing attempted with verify-only key/);
 });
 
-test("a token does not choose how it is checked, and claims of another kind are none", () => {
+test("rejects a JWT with another algorithm, invalid claims or a malformed structure", () => {
   const tokens = jwt("RS256", rsa);
   const part = (value: object): string => Buffer.from(JSON.stringify(value)).toString("base64url");
   const signed = (alg: string, claims: object): string => {
@@ -86,17 +86,17 @@ test("a token does not choose how it is checked, and claims of another kind are 
   }
 });
 
-test("--auth-token is read as etcd reads it", (t) => {
-  const folder = scratchFolder(t);
+test("parses --auth-token as etcd does", (t) => {
+  const dir = scratchFolder(t);
   const file = (name: string, bytes: Buffer): string => {
-    writeFileSync(join(folder, name), bytes);
-    return join(folder, name);
+    writeFileSync(join(dir, name), bytes);
+    return join(dir, name);
   };
   const [own, other] = [
     file("own", rsa.privateKey),
     file("other", pairOf("rsa", { modulusLength: 2048 }).publicKey),
   ];
-  const open = (authToken: string) => openLogin({ authToken, authTokenTtlMs: 0 }, silentLogger);
+  const open = (authToken: string) => openTokens({ authToken, authTokenTtlMs: 0 }, silentLogger);
   const { tokens, simpleTokens } = open(
     `jwt,sign-method=PS256,priv-key=${own},pub-key=${file("pub", rsa.publicKey)},ttl=1h`,
   );
@@ -126,7 +126,7 @@ test("--auth-token is read as etcd reads it", (t) => {
       `jwt,sign-method=RS256,priv-key=${other},pub-key=${own}`,
       /priv-key holds a public key, .* swapped with pub-key/,
     ],
-    [`jwt,sign-method=RS256,priv-key=${folder}/none`, /the file of priv-key does not exist$/],
+    [`jwt,sign-method=RS256,priv-key=${dir}/none`, /the file of priv-key does not exist$/],
     [
       `jwt,sign-method=RS256,priv-key=${file("der", key.export({ type: "pkcs8", format: "der" }))}`,
       /private key in DER/,
@@ -142,7 +142,7 @@ test("--auth-token is read as etcd reads it", (t) => {
   }
 });
 
-test("a login whose client has gone before its turn is not checked", async () => {
+test("skips a queued password comparison whose client has cancelled", async () => {
   const passwords = new BcryptPasswords(4, silentLogger);
   const hash = utf8(await passwords.hash("a"));
   const clients = Array.from({ length: 20 }, () => ({ isCancelled: false }));
@@ -155,7 +155,7 @@ test("a login whose client has gone before its turn is not checked", async () =>
   );
 });
 
-test("a password matches its own hash, and the ones that Go made", async () => {
+test("a password matches its own hash and a hash created by Go's bcrypt", async () => {
   const passwords = new BcryptPasswords(4, silentLogger);
   const hash = await passwords.hash("a");
   assert.match(hash, /^\$2a\$04\$/);

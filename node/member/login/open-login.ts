@@ -1,4 +1,4 @@
-// Sets up how users sign in, as `--auth-token` and related flags say.
+// Creates the token provider that `--auth-token` and `--auth-token-ttl` select.
 
 import type { Tokens } from "../../api/auth/tokens.ts";
 import type { MemberConfig } from "../../config/member-config.ts";
@@ -7,13 +7,13 @@ import { SimpleTokens } from "../../core/auth/simple-tokens.ts";
 import type { Logger } from "../../lib/log.ts";
 import { readBytes } from "../../lib/pem-files.ts";
 import { realClock } from "../../observe/real-clock.ts";
-import { JwtLogin, noLogin } from "./jwt-login.ts";
+import { JwtProvider, noTokens } from "./jwt-login.ts";
 import { openSigning } from "./signing.ts";
-import { SimpleLogin } from "./simple-login.ts";
+import { SimpleTokenProvider } from "./simple-login.ts";
 
-export interface OpenLogin {
+export interface OpenTokens {
   readonly tokens: Tokens;
-  /** The tokens that the state machine learns of from the log. Undefined when tokens contain everything themselves. */
+  /** The simple tokens, which the state machine learns from the Raft log. Undefined for other token types. */
   readonly simpleTokens: SimpleTokens | undefined;
 }
 
@@ -21,22 +21,22 @@ const simpleTtlMsDefault = 300_000;
 const jwtTtlMsDefault = 300_000;
 const jwtOptions: readonly string[] = ["sign-method", "pub-key", "priv-key", "ttl"];
 
-/** Throws when the flags cannot be used. */
-export function openLogin(
+/** Throws if the flags are invalid. */
+export function openTokens(
   { authToken, authTokenTtlMs }: Pick<MemberConfig, "authToken" | "authTokenTtlMs">,
   log: Logger,
-): OpenLogin {
+): OpenTokens {
   const [kind, ...rest] = authToken.split(",");
   const options = optionsOf(rest);
   if (options === undefined || !["", "simple", "jwt"].includes(kind ?? "")) {
     throw new Error(`--auth-token=${authToken}: auth: invalid auth options`);
   }
   if (kind === "jwt") return { tokens: openJwt(authToken, options, log), simpleTokens: undefined };
-  if (kind === "") return { tokens: noLogin, simpleTokens: undefined };
+  if (kind === "") return { tokens: noTokens, simpleTokens: undefined };
   log.warn("simple token is not cryptographically signed");
   const ttlMs = authTokenTtlMs || simpleTtlMsDefault;
   const simpleTokens = new SimpleTokens({ ttlMs, nowMs: () => realClock.nowMs() });
-  return { tokens: new SimpleLogin(simpleTokens), simpleTokens };
+  return { tokens: new SimpleTokenProvider(simpleTokens), simpleTokens };
 }
 
 function openJwt(authToken: string, options: ReadonlyMap<string, string>, log: Logger): Tokens {
@@ -54,7 +54,7 @@ function openJwt(authToken: string, options: ReadonlyMap<string, string>, log: L
       publicKey: fileOf("pub-key"),
       privateKey: fileOf("priv-key"),
     });
-    return new JwtLogin({ signing, ttlMs: ttlMs.value, nowMs: () => Date.now() });
+    return new JwtProvider({ signing, ttlMs: ttlMs.value, nowMs: () => Date.now() });
   } catch (error) {
     throw new Error(`--auth-token=${authToken}: ${error instanceof Error ? error.message : String(error)}`, {
       cause: error,
@@ -62,7 +62,7 @@ function openJwt(authToken: string, options: ReadonlyMap<string, string>, log: L
   }
 }
 
-/** Returns undefined when one of the texts is not a name with a value, or when a name occurs twice. */
+/** Parses NAME=VALUE pairs. Returns undefined if a pair is malformed or a name is repeated. */
 function optionsOf(pairs: readonly string[]): ReadonlyMap<string, string> | undefined {
   const options = new Map<string, string>();
   for (const pair of pairs) {

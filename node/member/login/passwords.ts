@@ -1,5 +1,5 @@
-// Hashes passwords with bcrypt on Node's pool of threads. One hash takes as long as thousands of requests, and
-// heartbeats must leave on time meanwhile.
+// Hashes passwords with bcrypt on Node's thread pool. One hash takes as long as thousands of requests, and must not
+// delay heartbeats.
 
 import { availableParallelism } from "node:os";
 import type { Passwords } from "../../api/auth/tokens.ts";
@@ -13,11 +13,11 @@ const passwordBytesMax = 72;
 const costDefault = 10;
 const costMin = 4;
 const costMax = 31;
-/** The pool has four threads. At least one stays free, because it also reads files and looks up names. */
+/** The pool has 4 threads. At least one stays free, because the pool also serves file reads and DNS lookups. */
 const runningMax = Math.max(1, Math.min(3, availableParallelism() - 1));
 /**
- * More requests are refused. At the usual cost this many are about a minute of work, which is longer than any client
- * waits.
+ * Further requests are rejected. At the default cost, a full queue is about a minute of work, which is longer than any
+ * client waits.
  */
 const waitingMax = 1000;
 
@@ -28,7 +28,7 @@ export class BcryptPasswords implements Passwords {
   #running = 0;
   readonly #waiting: (() => void)[] = [];
   /** The hash that a password is compared with when the user has none. */
-  #strange: Promise<string> | undefined;
+  #dummyHash: Promise<string> | undefined;
 
   constructor(cost: number, log: Logger) {
     const isValid = cost >= costMin && cost <= costMax;
@@ -48,23 +48,23 @@ export class BcryptPasswords implements Passwords {
       throw new ApiError("Unknown", `bcrypt: password length exceeds ${passwordBytesMax} bytes`);
     }
     const text = await this.#run(({ hash }) => hash(bytes, this.#cost));
-    // This kind of hash has several prefixes, and etcd writes this one.
+    // bcrypt hashes have several version prefixes, and etcd writes $2a$.
     return text.replace(/^\$2[by]\$/, "$2a$");
   }
 
   async matches(password: string, known: Uint8Array | undefined, client: Client): Promise<boolean> {
     const bytes = bytesOfString(password);
     if (known !== undefined) return this.#run(({ verify }) => verify(bytes, known), client);
-    // An unknown user takes as long as a known one, so that the time does not tell whether a name exists.
-    this.#strange ??= this.hash("");
-    const strange = await this.#strange;
-    await this.#run(({ verify }) => verify(bytes, strange), client);
+    // An unknown user takes as long as a known user, so that timing does not reveal whether a name exists.
+    this.#dummyHash ??= this.hash("");
+    const dummyHash = await this.#dummyHash;
+    await this.#run(({ verify }) => verify(bytes, dummyHash), client);
     return false;
   }
 
   /**
-   * Does the work when it is its turn, unless the client has gone by then. Clients that give up and try again would
-   * otherwise keep a busy member at logins that nobody waits for.
+   * Runs the work when a thread is free, unless the client has cancelled by then. Otherwise clients that time out and
+   * retry would keep a busy member checking abandoned requests.
    */
   async #run<T>(work: (bcrypt: typeof import("@node-rs/bcrypt")) => Promise<T>, client?: Client): Promise<T> {
     if (this.#running >= runningMax) {
@@ -73,10 +73,10 @@ export class BcryptPasswords implements Passwords {
     } else this.#running++;
     try {
       if (client?.isCancelled === true) throw apiError("canceled");
-      // Most members never see a password.
+      // Imported lazily, because most members never see a password.
       return await work(await import("@node-rs/bcrypt"));
     } finally {
-      // The place goes to the request that has waited longest.
+      // The slot goes to the request that has waited longest.
       const next = this.#waiting.shift();
       if (next === undefined) this.#running--;
       else next();

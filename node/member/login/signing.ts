@@ -1,5 +1,5 @@
-// Signs and verifies JSON Web Tokens (RFC 7518), with the methods that `--auth-token` names. Only one method is in
-// force at a time, so a token cannot choose how it is checked.
+// Signs and verifies JSON Web Tokens (RFC 7518) with the method that `--auth-token` names. Only that method is
+// accepted, so a token cannot choose its own verification algorithm.
 
 import {
   constants,
@@ -65,8 +65,8 @@ const kinds: ReadonlyMap<string, Kind> = new Map<string, Kind>([
 ]);
 
 /**
- * Throws when the method is unknown, and when keys are missing or do not fit. The errors have etcd's texts where it has
- * some.
+ * Throws if the method is unknown, or if the keys are missing or unsuitable. The errors use etcd's messages where etcd
+ * has them.
  */
 export function openSigning(method: string, files: KeyFiles): Signing {
   const bits = /^HS(256|384|512)$/.exec(method)?.[1];

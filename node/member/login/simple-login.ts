@@ -1,5 +1,5 @@
-// Signs users in with simple tokens. A token is sixteen random letters, a dot, and the index of the log entry before
-// the login's.
+// Authenticates users with simple tokens. A token is 16 random letters, a dot, and the index of the Raft entry that
+// precedes the Authenticate entry.
 
 import { randomInt } from "node:crypto";
 import type { Login, Tokens } from "../../api/auth/tokens.ts";
@@ -9,9 +9,9 @@ import type { SimpleTokens } from "../../core/auth/simple-tokens.ts";
 const letters = "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ";
 const prefixLength = 16;
 
-export class SimpleLogin implements Tokens {
+export class SimpleTokenProvider implements Tokens {
   readonly #tokens: SimpleTokens;
-  /** The token that was parsed last, which is mostly that of the next call, too. */
+  /** Caches the last parsed token, because the next request usually has the same token. */
   #last = { token: "", index: 0 };
 
   constructor(tokens: SimpleTokens) {
@@ -40,7 +40,7 @@ export class SimpleLogin implements Tokens {
   }
 }
 
-/** Members of release 0.1.0 end a token with the index of the login's own entry. This gives our name for it. */
+/** Converts a token of release 0.1.0, which ends with the index of the Authenticate entry itself, to the current format. */
 function fromRelease010(token: string): string {
   return token.replace(/(?<=\.)\d{1,15}$/, (index) => String(Number(index) - 1));
 }

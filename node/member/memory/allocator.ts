@@ -1,9 +1,9 @@
-// Makes the C library give memory back that the member has freed. Nothing happens where the C library lacks a call, as all
-// but glibc do for some, or where the optional package that makes them is missing.
+// Returns freed memory from the C allocator to the OS. A function is a no-op if the C library lacks it (only glibc has
+// them all), or if the optional FFI package is missing.
 
 import { loadKoffi } from "../../observe/system-library.ts";
 
-/** M_MMAP_THRESHOLD of mallopt(3), and the value that it starts with. */
+/** M_MMAP_THRESHOLD of mallopt(3), and its initial value. */
 const mapThresholdOption = -3;
 const mapThresholdBytes = 128 * 1024;
 
@@ -15,8 +15,8 @@ let madvise: ((address: number, bytes: number, advice: number) => number) | unde
 let trim: ((keptBytes: number) => number) | undefined;
 
 /**
- * Gives memory of freed buffers back to the system. The C library keeps what lies below a buffer that is still in use:
- * half of its memory after a load of some kilobytes a value. Takes up to tens of milliseconds.
+ * Returns the memory of freed buffers to the OS. Otherwise the allocator keeps all memory below a live buffer: half of
+ * its total after a load with values of a few kilobytes. Takes up to tens of milliseconds.
  */
 export function returnFreedMemory(): void {
   trim ??= libraryFunction("int malloc_trim(size_t)");
@@ -24,22 +24,22 @@ export function returnFreedMemory(): void {
 }
 
 /**
- * Lets large buffers go back to the system as soon as they are freed, which makes the next ones slower. Otherwise the C
- * library keeps twice the largest buffer that it has seen, for every thread.
+ * Returns large buffers to the OS as soon as they are freed, which slows down later allocations. Otherwise the
+ * allocator keeps twice the largest buffer that it has seen, for every thread.
  */
-export function returnLargeBuffersAtOnce(): void {
+export function unmapLargeBuffers(): void {
   libraryFunction("int mallopt(int, int)")(mapThresholdOption, mapThresholdBytes);
 }
 
 /**
- * Drops pages of a file from the process. The mapping must be shared or unchanged, since in any other memory this destroys the
- * contents.
+ * Drops mapped file pages from the RSS. The mapping must be shared or unmodified, since this destroys the contents of
+ * any other memory.
  */
 export function dropPages(address: number, bytes: number): void {
   advise(address, bytes, notNeeded);
 }
 
-/** Makes a page fault in this mapping read only its own page from the disk. */
+/** Disables read-ahead for page faults in this mapping. */
 export function stopReadAhead(address: number, bytes: number): void {
   advise(address, bytes, randomAccess);
 }

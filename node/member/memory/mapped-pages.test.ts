@@ -6,9 +6,9 @@ import { scratchFolder } from "../../lib/testing/scratch.ts";
 import { dataFileName, Environment } from "../../storage/lmdb/environment.ts";
 import { MappedPages, residentFileBytes } from "./mapped-pages.ts";
 
-test("pages of a store that were read leave the resident memory, and read the same afterwards", async (t) => {
-  const folder = scratchFolder(t);
-  const environment = new Environment(folder, { syncs: false });
+test("drops store pages from the RSS, and reads the same data from them afterwards", async (t) => {
+  const dir = scratchFolder(t);
+  const environment = new Environment(dir, { syncs: false });
   const database = environment.database("key");
   const keys = Array.from({ length: 50_000 }, (_, i) => Buffer.from(String(i).padStart(5, "0")));
   environment.write(() => {
@@ -18,15 +18,15 @@ test("pages of a store that were read leave the resident memory, and read the sa
   let isLarge = false;
   const pages = new MappedPages(() => isLarge);
   const readsAhead = (): boolean => {
-    const [, flags] = readFileSync("/proc/self/smaps", "utf8").split(`${folder}/${dataFileName}\n`);
+    const [, flags] = readFileSync("/proc/self/smaps", "utf8").split(`${dir}/${dataFileName}\n`);
     return !/VmFlags:.*/.exec(flags ?? "")?.[0].includes(" rr");
   };
-  /** Reads so many keys. Returns the MiB that are dropped then, and whether the first and the last step were urgent. */
+  /** Reads `count` keys and drops pages. Returns the dropped MiB, and whether the first and last steps were urgent. */
   const after = (count: number, load: "idle" | "busy") => {
     for (const [i, key] of keys.slice(0, count).entries())
       assert.equal(database.getBinaryFast(key, { transaction })?.[2_999], i % 256);
     const before = residentFileBytes();
-    const steps = Array.from({ length: 100 }, () => pages.step(`${folder}/${dataFileName}`, load));
+    const steps = Array.from({ length: 100 }, () => pages.step(`${dir}/${dataFileName}`, load));
     return { droppedMib: (before - residentFileBytes()) / mebibyte, urgent: [steps[0], steps.at(-1)] };
   };
   assert.ok(after(10_000, "busy").droppedMib < 10, "a busy member keeps some tens of megabytes");

@@ -10,20 +10,20 @@ import { exceedsMemory, mebibyte } from "../../lib/memory-limit.ts";
 import { dropPages, stopReadAhead } from "./allocator.ts";
 
 /**
- * A round through the file begins when this much more of files is resident than after the last one. A busy member keeps more,
- * so that it does not look the same pages up again every second.
+ * A sweep of the file starts when the file-backed RSS has grown by this much since the last sweep. A busy member keeps
+ * more, so that it does not fault the same pages in again every second.
  */
 const newBytesMax = { idle: 16 * mebibyte, busy: 128 * mebibyte } as const;
 /** Dropping this much takes up to a millisecond. */
 const partBytes = 16 * mebibyte;
-/** Urgent steps are frequent, so that many calls meet one. */
+/** The time limit of a step. Urgent steps are shorter, because they are frequent and delay many requests. */
 const stepMs = { seldom: 5, urgent: 1 } as const;
 
 export class MappedPages {
-  #bytesAfterRound = residentFileBytes();
-  /** Where in the file the round goes on; 0 between two rounds. */
+  #bytesAfterSweep = residentFileBytes();
+  /** The file offset at which the sweep continues; 0 between sweeps. */
   #offset = 0;
-  /** True when the round began with more than even a busy member keeps. */
+  /** True if the sweep started above even the limit for a busy member. */
   #isUrgent = false;
 
   readonly #isLarge: typeof exceedsMemory;
@@ -33,16 +33,16 @@ export class MappedPages {
   }
 
   /**
-   * Works for some milliseconds at most. Returns true while so many pages come that the next step should follow soon.
-   * This thread must have the store at `path` open: LMDB then keeps all its mappings, so that their addresses cannot come
-   * to mean other memory meanwhile.
+   * Runs for a few milliseconds at most. Returns true while pages are mapped so fast that the next step should follow
+   * soon. This thread must have the store at `path` open: LMDB then keeps all its mappings, so their addresses cannot
+   * be reused for other memory meanwhile.
    */
   step(path: string, load: keyof typeof newBytesMax): boolean {
     if (this.#offset === 0) {
       const bytes = residentFileBytes();
-      this.#bytesAfterRound = Math.min(this.#bytesAfterRound, bytes);
-      this.#isUrgent = bytes - this.#bytesAfterRound > newBytesMax.busy;
-      if (bytes - this.#bytesAfterRound <= newBytesMax[load]) return false;
+      this.#bytesAfterSweep = Math.min(this.#bytesAfterSweep, bytes);
+      this.#isUrgent = bytes - this.#bytesAfterSweep > newBytesMax.busy;
+      if (bytes - this.#bytesAfterSweep <= newBytesMax[load]) return false;
     }
     const mappings = mappingsOf(path);
     for (const { address, bytes, mappedBytes } of mappings)
@@ -57,12 +57,12 @@ export class MappedPages {
       this.#offset += partBytes;
     }
     this.#offset = 0;
-    this.#bytesAfterRound = residentFileBytes();
+    this.#bytesAfterSweep = residentFileBytes();
     return this.#isUrgent;
   }
 }
 
-/** Returns how much of mapped files is resident, or 0 where the system does not tell. */
+/** Returns the file-backed RSS, or 0 if the OS does not report it. */
 export function residentFileBytes(): number {
   try {
     // Files of a tmpfs count as shared memory.
@@ -75,12 +75,12 @@ export function residentFileBytes(): number {
 
 interface Mapping {
   readonly address: number;
-  /** Up to the end of the file. */
+  /** The length of the part of the mapping that the file covers. */
   readonly bytes: number;
   readonly mappedBytes: number;
 }
 
-/** Returns the shared, read-only mappings of a file. None where the system does not tell. */
+/** Returns the shared, read-only mappings of a file, or none if the OS does not report them. */
 function mappingsOf(path: string): readonly Mapping[] {
   try {
     const [name, { size }] = [realpathSync(path), statSync(path)];

@@ -1,6 +1,6 @@
-// Decides how much memory the parts of a member may take: its log, its flushes, and the responses to long
-// ranges and large transactions. Each is a part of what the process may use, so that enough is left for the page cache of
-// the store and the queues. `npm run bench:limit` tries them in a container's limit.
+// Sets the memory budgets of a member: for the Raft log, flushes, and the responses to long ranges and large
+// transactions. Each is a fraction of the process's memory limit, so that enough is left for the store's page cache and
+// the queues. `npm run bench:limit` tests them under a container's limit.
 
 import { getHeapStatistics } from "node:v8";
 import { type BudgetLimits, ResponseBudget, type ResponseBudgets } from "../../api/limits/response-budget.ts";
@@ -8,18 +8,18 @@ import type { ScanLimits } from "../../api/usage/usage-service.ts";
 import type { ReplicaOptions } from "../../core/replica/options.ts";
 import { fitToMemory, mebibyte, memoryLimitBytes } from "../../lib/memory-limit.ts";
 
-const partOfMemory = 8;
+const memoryDivisor = 8;
 const bytesMin = 64 * mebibyte;
 const bytesMax = 512 * mebibyte;
-/** A response that is alone may take this part of the memory, or of the heap. */
-const lonePartOfMemory = 4;
-const lonePartOfHeap = 2;
-const partOfHeap = 4;
-/** A busy member takes this much without any response. Responses get at most half of the rest. */
+/** A response that is alone in the pool may use the memory limit, or the heap limit, divided by these numbers. */
+const loneMemoryDivisor = 4;
+const loneHeapDivisor = 2;
+const heapDivisor = 4;
+/** The memory of a busy member without any responses. Responses get at most half of the rest. */
 const memberBytes = 96 * mebibyte;
-const roomBytesMin = 8 * mebibyte;
-/** The reserve for small responses is this part of the pool, and comes on top of it. */
-const reservePartOfPool = 8;
+const headroomBytesMin = 8 * mebibyte;
+/** The reserve for small responses is the pool divided by this number, in addition to the pool. */
+const reserveDivisor = 8;
 
 export function responseBudgets(): ResponseBudgets {
   const { encoded, objects } = responseLimits();
@@ -29,21 +29,21 @@ export function responseBudgets(): ResponseBudgets {
 function responseLimits(): Record<keyof ResponseBudgets, BudgetLimits> {
   const memory = memoryLimitBytes();
   const heap = getHeapStatistics().heap_size_limit;
-  const room = Math.max(roomBytesMin, (memory - memberBytes) / 2);
-  const fitted = (bytes: number): number => Math.floor(Math.min(bytes, room));
+  const headroom = Math.max(headroomBytesMin, (memory - memberBytes) / 2);
+  const fitted = (bytes: number): number => Math.floor(Math.min(bytes, headroom));
   const limits = (pool: number, lone: number): BudgetLimits => ({
     poolBytes: fitted(pool),
     loneBytesMax: fitted(lone),
-    reserveBytes: Math.floor(fitted(pool) / reservePartOfPool),
+    reserveBytes: Math.floor(fitted(pool) / reserveDivisor),
   });
-  const together = Math.min(bytesMax, Math.max(bytesMin, memory / partOfMemory));
+  const together = Math.min(bytesMax, Math.max(bytesMin, memory / memoryDivisor));
   return {
-    encoded: limits(together, Math.max(together, memory / lonePartOfMemory)),
-    objects: limits(Math.min(together, heap / partOfHeap), heap / lonePartOfHeap),
+    encoded: limits(together, Math.max(together, memory / loneMemoryDivisor)),
+    objects: limits(Math.min(together, heap / heapDivisor), heap / loneHeapDivisor),
   };
 }
 
-/** A scan of the full size measures a million versions in one pass. One scan runs at 128 MiB, and four from 512 MiB on. */
+/** With the full budget, a scan measures a million versions per pass. 1 scan may run at 128 MiB, and 4 from 512 MiB on. */
 export function usageScanLimits(): ScanLimits {
   return { bytesMax: fitToMemory(32 * mebibyte), countMax: Math.min(4, fitToMemory(16)) };
 }
@@ -54,17 +54,17 @@ export function replicaSizes(): Pick<
 > {
   const { objects } = responseLimits();
   return {
-    // This is a little more than a write may have when it is proposed, because other writes may come before it.
+    // Slightly above the limit that is checked when a write is proposed, because other writes may be applied first.
     responseBytesMax: objects.loneBytesMax + objects.reserveBytes,
-    // This is a quarter of what Raft may hold uncommitted.
+    // A quarter of Raft's limit for uncommitted entries.
     catchupBytesMax: fitToMemory(64 * mebibyte),
-    // This is more than is written while a snapshot of some gigabytes is sent.
+    // More than is written while a snapshot of a few gigabytes is sent.
     pinnedBytesMax: fitToMemory(512 * mebibyte),
-    // To hand over twice as much would keep the main thread for a fifth of a second.
+    // Handing over a flush of twice this size would block the main thread for 200 ms.
     flushBytesMax: fitToMemory(16 * mebibyte),
-    // Of a round of 16 MiB, some 200,000 changes of short keys wait at a time. With a million keys in the store, dozens
-    // share a page, and several with ten million. A longer round would save more, but a member that stops has to write what
-    // waits before its supervisor kills it: 80 MB of pages with a million keys, 400 MB with ten million.
+    // A round of 16 MiB postpones about 200,000 index updates of short keys. Dozens of them share a page in a store
+    // with a million keys, and several with 10 million. A longer round would save more, but a stopping member has to
+    // write all postponed updates before it is killed: 80 MB of pages with a million keys, 400 MB with 10 million.
     postponing: { changesMin: 1000, roundBytes: fitToMemory(16 * mebibyte) },
   };
 }

@@ -14,7 +14,7 @@ const idle = {
   youngResident: 1,
   heap: 0,
   buffers: 0,
-  /** The busy share of the main thread, by the second. */
+  /** The utilization of the main thread in each second. */
   busy: (_second: number) => 0,
   arePagesUrgent: (_second: number) => false,
   startsThread: false,
@@ -48,16 +48,16 @@ function run(changes: Partial<typeof idle>) {
     heapBytes: () => load.heap * mebibyte,
     bufferBytes: () => (heap.dropped + heap.kept) * mebibyte,
     young: () => ({ residentBytes: load.youngResident * mebibyte, usedBytes: heap.objects * mebibyte }),
-    collectYoung() {
+    minorGc() {
       note("young");
       heap.dropped = heap.objects = 0;
     },
-    collectAll: () => note("all"),
+    aggressiveGc: () => note("all"),
     capGarbage: () => note("cap") ?? false,
-    spaceFullCollections: () => note("spacing"),
+    setHeapGrowth: () => note("spacing"),
     boundYoung() {},
     returnFreed: () => note("trim"),
-    returnLargeBuffersAtOnce() {},
+    unmapLargeBuffers() {},
     onThreadStart(listener) {
       threadListeners.add(listener);
       return () => threadListeners.delete(listener);
@@ -83,43 +83,43 @@ function run(changes: Partial<typeof idle>) {
 const shrinksOf = (changes: Partial<typeof idle>): number[] =>
   run({ seconds: 700, youngResident: 50, ...changes }).all.map(Math.floor);
 
-test("dead buffers do not pile up in a busy member, however fast they come", () => {
+test("unreferenced buffers stay bounded in a busy member, at any allocation rate", () => {
   for (const dropped of [10, 100, 1_000])
     assert.ok(run({ ...fullLoad, dropped }).mostDropped <= 12, `${dropped} MiB a second`);
 });
 
-test("buffers that stay in use are no reason to collect again", () => {
+test("live buffers do not trigger repeated minor GCs", () => {
   assert.ok(run({ ...fullLoad, kept: 8 }).young.length <= 10);
 });
 
-test("objects are collected early only while there is time to spare", () => {
+test("object allocation triggers an early minor GC only while the member is not busy", () => {
   assert.equal(run({ ...fullLoad, objects: 20, dropped: 10 }).young.length, 0);
   assert.equal(run({ objects: 20 }).young.length, 40);
 });
 
-test("an idle member is checked five times a second, and never collected", () => {
+test("an idle member is checked 5 times per second, and runs no GC", () => {
   const { check, young, all } = run({});
   assert.deepEqual([check.length, young, all], [52, [], []]);
 });
 
-test("under a low limit, garbage is capped at every check, and the heap may grow only from 512 MiB on", () => {
+test("under a low memory limit, every check caps garbage, and full GCs are spaced out only from 512 MiB on", () => {
   const low = run({ ...fullLoad, limit: 128, dropped: 100 });
   assert.deepEqual([low.cap.length, low.spacing.length], [1_000, 0]);
   assert.equal(run({ limit: 512 }).spacing.length, 20);
 });
 
-test("freed memory is returned only while there is time to spare", () => {
+test("returns freed memory to the OS only while the member is not busy", () => {
   assert.equal(run({}).trim.length, 3);
   assert.equal(run(fullLoad).trim.length, 0);
 });
 
-test("pages of the store are dropped every second, and every 20 ms while they are mapped fast", () => {
+test("drops store pages every second, and every 20 ms while they are mapped fast", () => {
   const { pages } = run({ arePagesUrgent: (second) => second < 3 });
   const within = (from: number, to: number) => pages.filter((second) => from <= second && second < to).length;
   assert.deepEqual([within(2, 3), within(6, 10)], [50, 4]);
 });
 
-test("the heap shrinks when a load has been over for two checks", () => {
+test("shrinks the heap after 2 consecutive idle checks", () => {
   const shares = [0.5, 0.9, 0.01, 0.3];
   assert.deepEqual(
     shrinksOf({ seconds: 80, busy: (second) => shares[Math.floor(second / 10)] ?? 0.01 }),
@@ -127,23 +127,23 @@ test("the heap shrinks when a load has been over for two checks", () => {
   );
 });
 
-test("a small heap stays as it is", () => {
+test("does not shrink a small heap", () => {
   assert.deepEqual(shrinksOf({ youngResident: 1 }), []);
 });
 
-test("buffers are collected once, since those that are left are in use", () => {
+test("runs only one full GC for buffers, since the remaining buffers are live", () => {
   assert.deepEqual(shrinksOf({ youngResident: 1, buffers: 500 }), [20]);
 });
 
-test("a heap with much in use stays, since collecting it takes long", () => {
+test("does not shrink a large live heap, since a full GC would take too long", () => {
   assert.deepEqual(shrinksOf({ heap: 200 }), []);
 });
 
-test("the heap shrinks at most every five minutes", () => {
+test("shrinks the heap at most every 5 minutes", () => {
   assert.deepEqual(shrinksOf({}), [20, 320, 620]);
 });
 
-test("under a tight limit, a small heap is shrunk when a thread starts", () => {
+test("under a tight memory limit, shrinks a small heap when a worker thread starts", () => {
   const thread = { ...fullLoad, startsThread: true, limit: 128 };
   assert.deepEqual([run(thread).all, run(thread).trim], [[0], [0]]);
   for (const other of [{ startsThread: false }, { limit: 256 }, { heap: 100 }])

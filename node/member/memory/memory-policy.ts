@@ -9,7 +9,7 @@
 // | 20 ms to 1 s | drop mapped pages of the store from the resident set                        |
 // | 3 s          | return freed memory of the C library, unless busy                           |
 // | 10 s         | shrink the heap after a load has ended                                      |
-// | new thread   | under a tight limit, shrink the heap to make room for it                    |
+// | new thread   | under a tight limit, shrink the heap to free memory for it                  |
 //
 // The policy acts through the port `ProcessMemory`, and is tested on a simulated heap. `npm run bench:limit` runs it under a
 // real cgroup limit.
@@ -21,11 +21,11 @@ import type { ProcessMemory } from "./process-memory.ts";
 
 /** Below this limit, V8's own collections may come too late. */
 const lowLimitBytes = 1024 * mebibyte;
-/** Below this limit, room for a thread is worth a pause of the main thread. */
+/** Below this limit, freeing memory for a new thread is worth a pause of the main thread. */
 const tightLimitBytes = 256 * mebibyte;
 /** From this limit on, some tens of megabytes of dead objects are worth the full collections that they save. */
-const spacedLimitBytes = 512 * mebibyte;
-/** A main thread that is busy for more of the time has none to spare. */
+const heapGrowthLimitBytes = 512 * mebibyte;
+/** The main thread counts as busy from this utilization on. */
 const busyShareMin = 0.75;
 
 /**
@@ -34,20 +34,20 @@ const busyShareMin = 0.75;
  */
 const early = {
   newBufferBytesMax: 8 * mebibyte,
-  /** This bound saves memory and no CPU, so it applies only while there is time to spare. */
+  /** This bound saves memory but not CPU, so it applies only while the member is not busy. */
   youngBytesMax: 4 * mebibyte,
   /** A member that allocates less than this between two checks is idle. */
   idleBytesMax: 256 * 1024,
   checkMs: { fast: 4, slow: 50, idle: 200 },
 } as const;
 
-/** A busy member drops a few megabytes of buffers between two checks. One that was idle can afford a late first check. */
+/** A busy member discards a few megabytes of buffers between two checks. An idle member can afford slower checks. */
 const capped = { idleBytesMax: 128 * 1024, checkMs: { busy: 10, idle: 50 } } as const;
 
 const growthCheckMs = 500;
 /** Writes to random keys map hundreds of megabytes a second, which makes the next check urgent. */
 const pagesCheckMs = { usual: 1_000, urgent: 20 } as const;
-/** The C library would keep what the compiler and the busiest moment have left, which is tens of megabytes. */
+/** The interval of malloc_trim. The allocator would otherwise keep tens of megabytes from JIT compilation and peak load. */
 const trimMs = 3_000;
 
 /** V8 leaves the young generation at its peak size after a load, and dead buffers in place until new ones are allocated. */
@@ -70,9 +70,9 @@ export class MemoryPolicy {
   #timer: Timer;
   #lastBufferBytes = 0;
   #lastYoungBytes = 0;
-  /** The least memory in buffers since the last minor GC. */
+  /** The minimum of the buffer memory since the last minor GC. */
   #leastBufferBytes = 0;
-  /** True when a minor GC was run because of buffers since the growth was last set. */
+  /** True if buffers have triggered a minor GC since the heap growth was last set. */
   #dropsBuffersFast = false;
   #pagesMs: number = pagesCheckMs.usual;
   #quietChecks = 0;
@@ -84,7 +84,7 @@ export class MemoryPolicy {
     this.#memory = memory;
     const period = (): Period => new Period(clock, memory);
     this.#periods = { check: period(), growth: period(), pages: period(), trim: period(), shrink: period() };
-    if (this.#hasLowLimit) memory.returnLargeBuffersAtOnce();
+    if (this.#hasLowLimit) memory.unmapLargeBuffers();
     // A snapshot or a defragmentation needs 10 to 15 MiB for its thread, which the garbage of the last load may occupy.
     this.#stopListening = memory.onThreadStart(() => {
       if (memory.limitBytes < tightLimitBytes) this.#shrink();
@@ -101,14 +101,14 @@ export class MemoryPolicy {
     return this.#memory.limitBytes < lowLimitBytes;
   }
 
-  /** A pause is at most twice the one before it, so that a short lull does not hide the next burst. */
+  /** The delay at most doubles from check to check, so that a short idle period does not hide the next burst. */
   #checkAfter(delayMs: number): Timer {
     return this.#clock.after(delayMs, () => {
       this.#timer = this.#checkAfter(Math.min(2 * delayMs, this.#check()));
     });
   }
 
-  /** Returns the most milliseconds until the next check. */
+  /** Returns the maximum delay until the next check, in milliseconds. */
   #check(): number {
     const { growth, pages, trim, shrink } = this.#periods;
     const nextMs = this.#hasLowLimit ? this.#capGarbage() : this.#collectEarly();
@@ -143,7 +143,7 @@ export class MemoryPolicy {
     // Where objects are allocated faster than buffers, V8 collects soon enough, and more of them are dead by then.
     const isForBuffers = bytes - this.#leastBufferBytes > Math.max(early.newBufferBytesMax, youngBytes);
     if (isForBuffers || (!isBusy && youngBytes > early.youngBytesMax)) {
-      memory.collectYoung();
+      memory.minorGc();
       this.#dropsBuffersFast ||= isForBuffers;
       this.#lastBufferBytes = this.#leastBufferBytes = memory.bufferBytes();
       this.#lastYoungBytes = 0;
@@ -155,11 +155,11 @@ export class MemoryPolicy {
   #setGrowth(isBusy: boolean): void {
     const memory = this.#memory;
     if (this.#hasLowLimit) {
-      if (memory.limitBytes >= spacedLimitBytes) memory.spaceFullCollections("light");
+      if (memory.limitBytes >= heapGrowthLimitBytes) memory.setHeapGrowth("light");
       return;
     }
     const load = isBusy ? "full" : "light";
-    memory.spaceFullCollections(this.#dropsBuffersFast ? "buffers" : load);
+    memory.setHeapGrowth(this.#dropsBuffersFast ? "buffers" : load);
     this.#dropsBuffersFast = false;
     memory.boundYoung();
   }
@@ -178,7 +178,7 @@ export class MemoryPolicy {
   #shrink(): void {
     const memory = this.#memory;
     if (memory.heapBytes() > quickHeapBytesMax) return;
-    memory.collectAll();
+    memory.aggressiveGc();
     memory.returnFreed();
     this.#shrunk = { atMs: this.#clock.nowMs(), bufferBytes: memory.bufferBytes() };
   }
@@ -203,7 +203,7 @@ class Period {
     return this.#clock.nowMs() - this.#startMs > ms - 1;
   }
 
-  /** Starts the next period. Returns the share of this one in which the main thread was busy, from 0 to 1. */
+  /** Starts the next period. Returns the main thread's utilization in the finished period, from 0 to 1. */
   end(): number {
     const [nowMs, busyMs] = [this.#clock.nowMs(), this.#memory.busyMs()];
     const share = (busyMs - this.#startBusyMs) / (nowMs - this.#startMs);

@@ -3,16 +3,16 @@
 import { performance } from "node:perf_hooks";
 import { getHeapStatistics } from "node:v8";
 import {
+  aggressiveGc,
   boundYoungGeneration,
   bufferBytes,
-  collectAllGarbage,
-  collectYoungGarbage,
   GarbageLimit,
-  spaceFullCollections,
+  minorGc,
+  setHeapGrowth,
   youngGeneration,
 } from "../../lib/memory/garbage.ts";
 import { memoryLimitBytes } from "../../lib/memory-limit.ts";
-import { returnFreedMemory, returnLargeBuffersAtOnce } from "./allocator.ts";
+import { returnFreedMemory, unmapLargeBuffers } from "./allocator.ts";
 import { MappedPages } from "./mapped-pages.ts";
 
 export type ProcessMemory = ReturnType<typeof processMemory>;
@@ -28,15 +28,15 @@ export function processMemory(storePath: () => string) {
     heapBytes: () => getHeapStatistics().used_heap_size,
     bufferBytes,
     young: youngGeneration,
-    collectYoung: collectYoungGarbage,
-    collectAll: collectAllGarbage,
+    minorGc: minorGc,
+    aggressiveGc: aggressiveGc,
     /** Returns true after a full GC. */
     capGarbage: () => garbage.check(),
-    spaceFullCollections,
+    setHeapGrowth,
     boundYoung: boundYoungGeneration,
     returnFreed: returnFreedMemory,
-    returnLargeBuffersAtOnce,
-    /** Calls `listener` just after each further thread was created. Returns a function that ends this. */
+    unmapLargeBuffers,
+    /** Calls `listener` after each new worker thread is created. Returns a function that unsubscribes. */
     onThreadStart(listener: () => void): () => void {
       process.on("worker", listener);
       return () => process.off("worker", listener);

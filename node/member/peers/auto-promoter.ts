@@ -1,5 +1,5 @@
-// `--auto-promote`: the leader makes a learner a voter once it has caught up, so that adding a member takes its
-// operator only one step. etcd has no such option; without it, this code does not run.
+// `--auto-promote`: the leader promotes a learner once it has caught up, so that adding a member takes only one step.
+// etcd has no such option; without the flag, this code does not run.
 
 import { setTimeout as delay } from "node:timers/promises";
 import type { ClusterService } from "../../api/cluster-service.ts";
@@ -35,11 +35,11 @@ export class AutoPromoter {
 
   /** Promotes one learner at a time, because the next promotion is checked against the quorum that this one changes. */
   async #promote(): Promise<void> {
-    const id = this.#cluster.learnerThatCaughtUp();
+    const id = this.#cluster.caughtUpLearner();
     if (id === undefined) return;
     const fields = { "promoted-member-id": hexId(id) };
     try {
-      await this.#cluster.promoteHere(id);
+      await this.#cluster.promoteAsLeader(id);
       this.#log.info("promoted a learner that has caught up", fields);
     } catch (error) {
       // The next round tries again.

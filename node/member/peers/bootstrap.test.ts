@@ -14,10 +14,10 @@ import { firstEntries } from "./bootstrap.ts";
 
 const peerUrl = "http://localhost:2380";
 
-test("a member whose first entries are on disk without their commit begins with them", async (t) => {
-  const folder = scratchFolder(t);
-  const config = configOf(folder);
-  const location = { disk: nodeDisk, memberDir: `${folder}/data/member` };
+test("a member starts from a WAL that has its bootstrap entries but no commit index", async (t) => {
+  const dir = scratchFolder(t);
+  const config = configOf(dir);
+  const location = { disk: nodeDisk, memberDir: `${dir}/data/member` };
   mkdirSync(location.memberDir, { recursive: true, mode: 0o700 });
   const nodeId = bootstrapMemberId([peerUrl], "etcd-cluster", sha1);
   const { contents, position } = createLog(location, {
@@ -42,12 +42,12 @@ test("a member whose first entries are on disk without their commit begins with 
   assert.ok(hardState.commit > entries.length, `commit ${hardState.commit}`);
 });
 
-function configOf(folder: string) {
+function configOf(dir: string) {
   const argv = [
-    `--data-dir=${folder}/data`,
-    `--listen-client-urls=unix://${folder}/client`,
+    `--data-dir=${dir}/data`,
+    `--listen-client-urls=unix://${dir}/client`,
     `--advertise-client-urls=http://localhost:2379`,
-    `--listen-peer-urls=unix://${folder}/peer`,
+    `--listen-peer-urls=unix://${dir}/peer`,
     `--initial-advertise-peer-urls=${peerUrl}`,
     `--initial-cluster=default=${peerUrl}`,
   ];

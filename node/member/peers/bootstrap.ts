@@ -1,6 +1,6 @@
-// Decides how a member without data begins: as one of the first members of a cluster, or as one that was added to a
-// running cluster. In both cases it asks the other members first. A member that has run before and lost its data has
-// forgotten its vote, and must never come back under its id.
+// Bootstraps a member without data: as an initial member of a new cluster, or as a member that was added to a running
+// cluster. In both cases it queries the other members first. A member that has run before and lost its data has
+// forgotten its vote, and must never rejoin under its old ID.
 
 import type { InitialMember, MemberConfig } from "../../config/member-config.ts";
 import { ownMemberProblem } from "../../config/member-config.ts";
@@ -19,19 +19,17 @@ import { type Connect, Dialer } from "../../network/peer/dialer.ts";
 import type { PeerCalls } from "../../network/peer/peer-calls.ts";
 import type { Entry } from "../../wire/raft.ts";
 import { raftCodecs } from "../../wire/raft-codec.ts";
-import { clusterAt, describe, strangerCalls } from "./running-cluster.ts";
+import { anonymousCalls, clusterAt, describe } from "./running-cluster.ts";
 
-export interface Beginning {
+export interface Bootstrap {
   readonly nodeId: NodeId;
   readonly clusterId: bigint;
-  /**
-   * The members of the cluster that this one joins, itself included. Empty when it begins together with its cluster.
-   */
+  /** The members of the cluster that this member joins, including itself. Empty for a new cluster. */
   readonly existing: readonly Member[];
 }
 
 /** Rejects with the text that etcd would log, or with a FatalError DATA_LOST or CLUSTER_MISMATCH. */
-export async function beginMember(config: MemberConfig, connect: Connect, log: Logger): Promise<Beginning> {
+export async function bootstrap(config: MemberConfig, connect: Connect, log: Logger): Promise<Bootstrap> {
   const sameUrls = new SameUrls(log);
   const isNew = config.initialClusterState === "new";
   const problem = isNew ? await ownMemberProblem(config, sameUrls) : ownNameProblem(config);
@@ -39,20 +37,20 @@ export async function beginMember(config: MemberConfig, connect: Connect, log: L
   checkDuplicateUrls(config.initialCluster);
   const dialer = new Dialer({ connect });
   try {
-    const calls = strangerCalls(dialer, log);
-    return isNew ? await beginCluster(config, calls, log) : await joinCluster(config, calls, sameUrls, log);
+    const calls = anonymousCalls(dialer, log);
+    return isNew ? await newCluster(config, calls, log) : await joinCluster(config, calls, sameUrls, log);
   } finally {
     dialer.close();
   }
 }
 
 /**
- * Returns the first log entries of a new cluster: the additions of its members, in the bytes that etcd writes. Returns
- * none for a member that has begun already, or that joined a running cluster. If a log has entries but no term, it was
- * cut off while these entries were written, before anybody relied on them. They are written again then, from the first.
+ * Returns the first Raft entries of a new cluster: one ConfChangeAddNode per member, encoded exactly as by etcd.
+ * Returns none for a member that is already bootstrapped or has joined a running cluster. A WAL with entries but no
+ * term was interrupted while these entries were written, before anything depended on them, so all are rewritten.
  */
 export function firstEntries(config: MemberConfig, contents: LogContents): readonly Entry[] {
-  if (hasBegun(contents)) return [];
+  if (isBootstrapped(contents)) return [];
   const { nodeId, clusterId } = contents;
   const initial = initialMembers(config);
   const isFirst = initial.members.some(({ id }) => id === nodeId) && initial.clusterId === clusterId;
@@ -69,8 +67,8 @@ export function firstEntries(config: MemberConfig, contents: LogContents): reado
   });
 }
 
-/** False while nobody relies on the log: it has neither a term nor a snapshot. */
-export function hasBegun({ hardState, snapshot }: LogContents): boolean {
+/** False while nothing depends on the WAL: it has neither a term nor a snapshot. */
+export function isBootstrapped({ hardState, snapshot }: LogContents): boolean {
   return hardState.term > 0 || snapshot.index > 0;
 }
 
@@ -88,15 +86,15 @@ function initialMembers({ initialCluster, initialClusterToken }: MemberConfig): 
   return { members, clusterId: bootstrapClusterId(ids, sha1) };
 }
 
-async function beginCluster(config: MemberConfig, calls: PeerCalls, log: Logger): Promise<Beginning> {
+async function newCluster(config: MemberConfig, calls: PeerCalls, log: Logger): Promise<Bootstrap> {
   const { members, clusterId } = initialMembers(config);
   const own = members.find(({ name }) => name === config.name) as Member;
   const others = members.filter(({ id }) => id !== own.id).flatMap(({ peerUrls }) => peerUrls);
   // The other members of a new cluster are usually not up yet, which is no reason for a warning.
   const running = await clusterAt(others, calls, silentLogger);
   const isOther = running !== undefined && running.clusterId !== clusterId;
-  // When a member of another cluster has this member's URLs, this member replaces it, unless the configuration says
-  // otherwise.
+  // If a member of another cluster has this member's URLs, this member replaces it, unless --exit-on-cluster-mismatch
+  // is set.
   const isReplacing = isOther && !config.exitOnClusterMismatch;
   const known = running?.members.find(
     ({ id, peerUrls }) => id === own.id || (!isReplacing && isSameList(peerUrls, own.peerUrls)),
@@ -119,7 +117,7 @@ async function joinCluster(
   calls: PeerCalls,
   sameUrls: SameUrls,
   log: Logger,
-): Promise<Beginning> {
+): Promise<Bootstrap> {
   const byName = urlsByName(config.initialCluster);
   const others = [...byName].filter(([name]) => name !== config.name).flatMap(([, urls]) => urls);
   const running = await clusterAt(others, calls, log);
@@ -157,8 +155,8 @@ async function joinCluster(
 }
 
 /**
- * Returns the configured name of the member with these URLs. Host names are resolved only when no texts are equal,
- * because the resolver may not know those of members that are down.
+ * Returns the configured name of the member with these URLs. Host names are resolved only if no URLs match literally,
+ * because the names of members that are down may not resolve.
  */
 async function nameAt(
   peerUrls: readonly string[],

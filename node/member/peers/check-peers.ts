@@ -1,7 +1,7 @@
 // Checks, without joining, that a host and the members of a running cluster can connect to each other's peer URLs.
 //
-// The way back is tested with a pre-vote request of term 1. Every member of a cluster that has had a leader is at a higher
-// term, so it rejects the request without changing any state, and sends that rejection to the URL that the sender named.
+// The inbound direction is tested with a pre-vote request of term 1. In a cluster that has had a leader, every member
+// has a higher term, so it rejects the request without changing any state, and sends the rejection to the sender's URL.
 
 import { once } from "node:events";
 import type { IncomingMessage, ServerResponse } from "node:http";
@@ -22,17 +22,17 @@ import { openTls, type TlsPair } from "../../network/tls/open.ts";
 import { createTlsServer } from "../../network/tls/server.ts";
 import { newMessage } from "../../wire/new-message.ts";
 import { raftCodecs } from "../../wire/raft-codec.ts";
-import { vacantAddress } from "../listen-address.ts";
-import { strangerCalls } from "./running-cluster.ts";
+import { bindAddress } from "../listen-address.ts";
+import { anonymousCalls } from "./running-cluster.ts";
 
 export interface PeerCheckOptions {
-  /** The peer URLs of the members, as the member list has them. */
+  /** The peer URLs from the member list. */
   readonly peerUrls: readonly string[];
   readonly listenUrl: EndpointUrl;
-  /** The URL by which the members are to reach `listenUrl`. */
+  /** The URL at which the members should reach `listenUrl`. */
   readonly advertiseUrl: string;
   readonly tlsConfig: TlsConfig;
-  /** The folder for a self-signed certificate. */
+  /** The directory for a self-signed certificate. */
   readonly fixturesPath: string;
   /** Attempts are repeated for this long, because DNS may not know a new host yet. */
   readonly timeoutMs: number;
@@ -42,21 +42,21 @@ export interface PeerCheckOptions {
 const requestMs = 5_000;
 const retryMs = 500;
 
-/** Returns one sentence for each member that fails the check. Rejects when `listenUrl` cannot be bound. */
+/** Returns an error message for each member that fails the check. Rejects when `listenUrl` cannot be bound. */
 export async function checkPeers(options: PeerCheckOptions): Promise<readonly string[]> {
   const { peerUrls, listenUrl, tlsConfig: config, fixturesPath, log } = options;
   const tls = await openTls({ config, listenUrls: [listenUrl], fixturesPath, log });
   /** The hexadecimal ids of the members that have connected. */
-  const heard = new Set<string>();
+  const connected = new Set<string>();
   const close = await listen(options, tls, (request, response) => {
     const from = request.headers["x-server-from"];
-    if (typeof from === "string" && heard.size < 1_000) heard.add(from);
+    if (typeof from === "string" && connected.size < 1_000) connected.add(from);
     request.resume();
     response.writeHead(204).end();
   });
   const dialer = new Dialer({ connect: connectWith(tls?.client) });
   try {
-    const problems = await Promise.all(peerUrls.map((url) => problemOf(url, dialer, heard, options)));
+    const problems = await Promise.all(peerUrls.map((url) => problemOf(url, dialer, connected, options)));
     return problems.filter((problem) => problem !== undefined);
   } finally {
     dialer.close();
@@ -83,7 +83,7 @@ async function listen(
           onConnection: (socket) => server.emit("connection", socket),
           checksClientAddress: false,
         });
-  await once(listener.listen(vacantAddress(listenUrl, [listenUrl])), "listening");
+  await once(listener.listen(bindAddress(listenUrl, [listenUrl])), "listening");
   return () => {
     listener.close();
     server.closeAllConnections();
@@ -93,26 +93,26 @@ async function listen(
 async function problemOf(
   url: string,
   dialer: Dialer,
-  heard: ReadonlySet<string>,
+  connected: ReadonlySet<string>,
   { advertiseUrl, timeoutMs, log }: PeerCheckOptions,
 ): Promise<string | undefined> {
   const deadline = performance.now() + timeoutMs;
   let problem: string;
   do {
-    const asked = await askToConnect(url, advertiseUrl, dialer, log).catch((error: Error) => error);
+    const sent = await sendPreVote(url, advertiseUrl, dialer, log).catch((error: Error) => error);
     await sleep(retryMs);
-    if (!(asked instanceof Error) && heard.has(hexId(asked))) return undefined;
+    if (!(sent instanceof Error) && connected.has(hexId(sent))) return undefined;
     problem =
-      asked instanceof Error
-        ? `cannot connect to ${url}: ${asked.message}`
+      sent instanceof Error
+        ? `cannot connect to ${url}: ${sent.message}`
         : `the member at ${url} did not connect to ${advertiseUrl}`;
   } while (performance.now() < deadline);
   return problem;
 }
 
-/** Resolves with the id of the member at `url`. */
-async function askToConnect(url: string, advertiseUrl: string, dialer: Dialer, log: Logger): Promise<NodeId> {
-  const { clusterId, membersJson } = await strangerCalls(dialer, log, requestMs).members(new URL(url));
+/** Sends the pre-vote request, and resolves with the ID of the member at `url`. */
+async function sendPreVote(url: string, advertiseUrl: string, dialer: Dialer, log: Logger): Promise<NodeId> {
+  const { clusterId, membersJson } = await anonymousCalls(dialer, log, requestMs).members(new URL(url));
   const member = decodeMembers(membersJson).find(({ peerUrls }) => peerUrls.includes(url));
   if (member === undefined) throw new Error(`no member of cluster ${hexId(clusterId)} has this peer URL`);
   // A member remembers one URL for each sender until it restarts, so repeated checks use the same id.

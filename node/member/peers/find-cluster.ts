@@ -1,4 +1,4 @@
-// Finds the members of a new cluster where the configuration says only how to find them.
+// Finds the members of a new cluster through DNS SRV records or the v3 discovery service.
 
 import { setTimeout as sleep } from "node:timers/promises";
 import { type MemberConfig, parseInitialCluster } from "../../config/member-config.ts";
@@ -8,8 +8,8 @@ import type { LogFields, Logger } from "../../lib/log.ts";
 import { sha1 } from "../../lib/sha1.ts";
 
 /**
- * Returns the configuration with the members that were found. Rejects when there are none, or no place for this one.
- * With the discovery service, the token is also what tells the new cluster from others.
+ * Returns the configuration with the discovered members. Rejects if there are none, or if the cluster is already full.
+ * With the discovery service, the discovery token also becomes the initial cluster token.
  */
 export async function findCluster(config: MemberConfig, log: Logger): Promise<MemberConfig> {
   const { discovery, name, initialAdvertisePeerUrls: peerUrls } = config;
@@ -19,7 +19,7 @@ export async function findCluster(config: MemberConfig, log: Logger): Promise<Me
     const found = await findSrvMembers(discovery, { name, peerUrls }, log);
     return { ...config, initialCluster: parseInitialCluster(found) };
   }
-  // A member that joins a running cluster has nothing to find there: the service knows only those that began it.
+  // A member that joins a running cluster skips discovery: the service lists only the initial members.
   if (config.initialClusterState === "existing") return config;
   const { token, endpoints } = discovery;
   log.info("Bootstrapping cluster using v3 discovery.");
@@ -44,9 +44,8 @@ export async function findCluster(config: MemberConfig, log: Logger): Promise<Me
 }
 
 /**
- * Returns the name that the certificates of all members have to be valid for, or undefined when each has its own. As
- * in etcd, this is so while a member begins whose cluster stands in DNS, unless its peers have an authority of their
- * own.
+ * Returns the server name that all peer certificates must be valid for, or undefined if each is checked against its own
+ * host. As in etcd, this is the SRV domain while a member bootstraps through DNS, unless --peer-trusted-ca-file is set.
  */
 export function serverNameOf({ discovery, peerTls }: MemberConfig): string | undefined {
   return discovery?.kind === "srv" && peerTls.trustedCaFile === "" ? discovery.domain : undefined;

@@ -1,5 +1,5 @@
-// Messages of Raft from a hostile peer: what the check at the peer port lets through has to leave Raft sound, whatever
-// it says and in whichever role it arrives.
+// Fuzzes Raft with messages from a hostile peer. Any message that passes validation at the peer port must leave Raft in
+// a valid state, in every role.
 
 import assert from "node:assert/strict";
 import { test } from "node:test";
@@ -18,12 +18,12 @@ import { type Entry, type Message, type MessageType, messageTypes } from "../../
 
 const self = nodeId(1);
 const voters = [self, nodeId(2), nodeId(3)];
-/** A peer, the other one, somebody who is no member, and nobody. */
+/** The two peers, a non-member, and the zero ID. */
 const senders = [nodeId(2), nodeId(2), nodeId(2), nodeId(3), nodeId(9), noNode];
 const seeds = isFull ? 500 : 120;
 const messagesPerSeed = 300;
 
-/** A member with an instant disk. */
+/** A Raft node with in-memory storage. */
 class Victim {
   readonly #storage = new MemoryStorage();
   readonly node: RawNode;
@@ -49,13 +49,13 @@ class Victim {
     return this.#storage.lastIndex();
   }
 
-  /** Nobody answers: it stays a candidate, of a pre-vote where it holds those. */
+  /** Starts an election that gets no responses, so the node stays a candidate or pre-candidate. */
   campaign(): void {
     this.node.campaign();
     this.run();
   }
 
-  /** Votes and acknowledgements of the others, as far as that makes it a leader. */
+  /** Ticks the node and grants it votes until it is the leader. */
   lead(): void {
     for (let i = 0; i < 40 && this.node.basicStatus().state !== "StateLeader"; i++) {
       this.node.tick();
@@ -130,7 +130,7 @@ function draw(random: SeededRandom, victim: Victim): Message {
   });
 }
 
-test("whatever a peer says, Raft goes on in each role, with terms and indexes that can be stored and read", () => {
+test("Raft survives any validated peer message in every role, and its terms and indexes stay in the storable range", () => {
   const seen = new Set<MessageType>();
   const roles = new Set<RaftState>();
   for (let seed = 0; seed < seeds; seed++) {

@@ -16,7 +16,7 @@ for (const [urls, address] of [
   });
 }
 
-test("without the feature gate the system chooses", () => {
+test("without SetMemberLocalAddr, the OS chooses the source address", () => {
   const featureGates = resolveGates(new Map());
   assert.equal(
     localAddressOf({ initialAdvertisePeerUrls: ["http://10.0.0.1:2380"], featureGates }),

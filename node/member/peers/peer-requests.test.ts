@@ -6,15 +6,15 @@ import { readSlice } from "../../api/member-api.ts";
 import { SimpleTokens } from "../../core/auth/simple-tokens.ts";
 import { utf8 } from "../../lib/bytes.ts";
 import { codecs } from "../../wire/codecs.ts";
-import { SimpleLogin } from "../login/simple-login.ts";
+import { SimpleTokenProvider } from "../login/simple-login.ts";
 import { callerParts } from "../testing/caller-parts.ts";
 import { startOneMember } from "../testing/one-member.ts";
-import { peerAnswers } from "./peer-requests.ts";
+import { peerHandlers } from "./peer-requests.ts";
 
-test("a peer is told when the store that is hashed for it was replaced", async (t) => {
+test("a peer's HashKV request fails if the store is replaced during the hash", async (t) => {
   const simpleTokens = new SimpleTokens({ ttlMs: 60_000, nowMs: () => 0 });
   const { api, stop } = await startOneMember({
-    tokens: new SimpleLogin(simpleTokens),
+    tokens: new SimpleTokenProvider(simpleTokens),
     simpleTokens,
     usesCertificates: false,
   });
@@ -24,14 +24,14 @@ test("a peer is told when the store that is hashed for it was replaced", async (
     request: { case: "requestPut", value: codecs.PutRequest.create({ key: utf8(`k${i}`) }) } as const,
   }));
   await new Promise((done) => replica.propose({ txn: { compare: [], success, failure: [] } }, done));
-  const peer = peerAnswers({
+  const peer = peerHandlers({
     api,
     cluster: undefined as unknown as ClusterService,
     lease: callerParts(api).lease,
     maintenance: new MaintenanceService(api),
   });
-  const answer = peer.hashKv(0);
-  // As when a snapshot of the leader takes the store's place.
+  const response = peer.hashKv(0);
+  // Simulates the installation of a snapshot from the leader.
   replica.store.restored();
-  assert.deepEqual(await answer, { ok: false, reason: "other", text: "etcdserver: leader changed" });
+  assert.deepEqual(await response, { ok: false, reason: "other", text: "etcdserver: leader changed" });
 });

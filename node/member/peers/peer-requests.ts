@@ -1,4 +1,4 @@
-// Answers what other members ask this one apart from Raft. It calls the services that clients use, and translates their
+// Handles the non-Raft requests of other members. It calls the same services as clients do, and translates their
 // results for the peer protocol.
 
 import type { ClusterService } from "../../api/cluster-service.ts";
@@ -10,7 +10,7 @@ import { encodeMembers } from "../../core/membership/member.ts";
 import type { LeaseId } from "../../lib/ids.ts";
 import type { LeaseRefusal, MemberPort, PromoteAnswer } from "../../network/peer/port.ts";
 
-export interface PeerAnswersOptions {
+export interface PeerHandlersOptions {
   readonly api: MemberApi;
   readonly cluster: ClusterService;
   readonly lease: LeaseService;
@@ -25,7 +25,7 @@ const peerCall = {
   abort() {},
 } as const;
 
-export function peerAnswers({ api, cluster, lease, maintenance }: PeerAnswersOptions): MemberPort {
+export function peerHandlers({ api, cluster, lease, maintenance }: PeerHandlersOptions): MemberPort {
   const { replica } = api;
   return {
     serverVersion: () => replica.compatibleVersion,
@@ -34,24 +34,24 @@ export function peerAnswers({ api, cluster, lease, maintenance }: PeerAnswersOpt
     membersJson: () => encodeMembers(replica.members.list()),
     async promote(id, authorization) {
       try {
-        // The member that a client asked passes on the token with which the client proves that it is root.
+        // The forwarding member passes on the client's token, which must belong to a user with the root role.
         api.callers.requireRoot({
           metadata: new Map(authorization === undefined ? [] : [["authorization", authorization]]),
         });
-        return { ok: true, membersJson: encodeMembers(await cluster.promoteHere(id)) };
+        return { ok: true, membersJson: encodeMembers(await cluster.promoteAsLeader(id)) };
       } catch (error) {
-        return promoteRefusal(error);
+        return promoteFailure(error);
       }
     },
     async hashKv(revision) {
       try {
-        const answer = await maintenance.hashKV({ revision }, peerCall);
+        const response = await maintenance.hashKV({ revision }, peerCall);
         return {
           ok: true,
-          currentRevision: answer.header?.revision ?? 0,
-          hash: answer.hash,
-          compactRevision: answer.compactRevision,
-          hashRevision: answer.hashRevision,
+          currentRevision: response.header?.revision ?? 0,
+          hash: response.hash,
+          compactRevision: response.compactRevision,
+          hashRevision: response.hashRevision,
         };
       } catch (error) {
         const { code, message } = asApiError(error);
@@ -61,16 +61,16 @@ export function peerAnswers({ api, cluster, lease, maintenance }: PeerAnswersOpt
     },
     async renewLease(id) {
       if (!replica.isLeader) return { ok: false, reason: "notPrimary" };
-      return leaseAnswer(async () => {
-        const ttlSeconds = await lease.renewHere(id);
+      return leaseResult(async () => {
+        const ttlSeconds = await lease.renewAsLeader(id);
         if (ttlSeconds === undefined) return notPrimary;
         return ttlSeconds === 0 ? notFound : { ok: true, ttlSeconds };
       });
     },
     async leaseTimeToLive(id: LeaseId, withKeys: boolean) {
       if (!replica.isLeader) return { ok: false, reason: "notPrimary" };
-      return leaseAnswer(async () => {
-        const status = await lease.statusHere(id, withKeys);
+      return leaseResult(async () => {
+        const status = await lease.statusAsLeader(id, withKeys);
         return status === undefined ? notFound : { ok: true, ...status };
       });
     },
@@ -88,18 +88,18 @@ export function peerAnswers({ api, cluster, lease, maintenance }: PeerAnswersOpt
 const notPrimary: { readonly ok: false; readonly reason: LeaseRefusal } = { ok: false, reason: "notPrimary" };
 const notFound: { readonly ok: false; readonly reason: LeaseRefusal } = { ok: false, reason: "notFound" };
 
-async function leaseAnswer<T>(
-  ask: () => Promise<T>,
+async function leaseResult<T>(
+  run: () => Promise<T>,
 ): Promise<T | { readonly ok: false; readonly reason: LeaseRefusal }> {
   try {
-    return await ask();
+    return await run();
   } catch (error) {
     const { code } = asApiError(error);
     return { ok: false, reason: code === "Unavailable" ? "applyTimeout" : "notPrimary" };
   }
 }
 
-function promoteRefusal(error: unknown): PromoteAnswer {
+function promoteFailure(error: unknown): PromoteAnswer {
   const { message } = asApiError(error);
   if (message.includes("member not found")) return { ok: false, reason: "notFound" };
   if (message.includes("in sync with leader")) return { ok: false, reason: "notReady" };
@@ -107,7 +107,7 @@ function promoteRefusal(error: unknown): PromoteAnswer {
   return { ok: false, reason: "other", text: message };
 }
 
-/** Any other error is a bug, and is thrown on to end the process. */
+/** Any other error is a bug, and is rethrown so that the process exits. */
 function asApiError(error: unknown): ApiError {
   if (error instanceof ApiError) return error;
   throw error;

@@ -1,6 +1,6 @@
-// Sends and receives whole stores. Between two etcdlike members a store travels as LMDB's pages, which the receiver writes
-// into its new file. Any other member gets and sends etcd's bbolt file, which is saved first and loaded afterwards. Raft
-// hears of a received store only when it is a complete generation on disk.
+// Sends and receives Raft snapshots, which contain the whole store. Between two etcdlike members a store is sent as
+// LMDB pages, which the receiver writes into its new file. Any other member uses etcd's bbolt file, which is saved
+// first and loaded afterwards. Raft gets the snapshot message only when the received store is complete on disk.
 
 import type { MemberApi } from "../../api/member-api.ts";
 import { openSnapshot } from "../../api/open-snapshot.ts";
@@ -37,35 +37,35 @@ import type { StoreFiles } from "../../storage/snapshots/store-file.ts";
 import type { Message, Snapshot } from "../../wire/raft.ts";
 
 /**
- * After a transfer the log is kept for this long, so that the receiver can install the store and ask for the entries
- * after it.
+ * The Raft log is kept for this long after a transfer, so that the receiver can install the snapshot and then request
+ * the following entries.
  */
 const pinnedAfterMs = 30_000;
-/** A flush may hold part of a large transaction. So many flushes are tried for one that does not. */
+/** A flush may contain only part of a large transaction, so it is retried up to this many times. */
 const flushAttemptsMax = 100;
 
 export interface PeerSnapshotsOptions {
   readonly engine: LmdbEngine;
-  /** The folder `member/snap`. */
+  /** The directory `member/snap`. */
   readonly snapPath: string;
   readonly files: StoreFiles;
   readonly v2Policy: V2Policy;
   readonly metrics: Pick<Metrics, "backendSnapshotSeconds" | "snapDbSyncSeconds" | "snapDbSaveTotalSeconds">;
-  /** Called when a received store must not be served, nor the log that follows it. */
+  /** Called when neither a received store nor the entries after it may be served. */
   readonly onFatal: (error: FatalError) => void;
 }
 
-/** A store that is arriving, in either format. */
-interface Arrival {
+/** A store that is being received, in either format. */
+interface IncomingStore {
   write(chunks: readonly Uint8Array[]): Promise<void>;
-  /** When it rejects, it has cleaned up. */
+  /** Cleans up before it rejects. */
   finish(snapshot: Snapshot): Promise<Received>;
   abort(): Promise<void>;
 }
 
-/** A complete generation. */
+/** A completely received store directory. */
 interface Received {
-  readonly folder: string;
+  readonly dir: string;
   readonly hasPostponed: boolean;
 }
 
@@ -76,14 +76,14 @@ export class PeerSnapshots implements SnapshotPort {
   /** Resolves when the files of the last aborted transfer are removed. */
   #cleanedUp: Promise<void> | undefined;
   #count = 0;
-  /** The store that belongs to the message which Raft gets next. */
+  /** The received store for the snapshot message that Raft gets next. */
   #ready: { readonly message: Message; readonly generation: StoreGeneration } | undefined;
 
   constructor(options: PeerSnapshotsOptions) {
     this.#options = options;
   }
 
-  /** Sets the member whose snapshots are sent. It is created after the peers. */
+  /** Sets the member whose snapshots are sent. The member is created after the peer transport. */
   attach(api: MemberApi): void {
     this.#api = api;
   }
@@ -119,7 +119,7 @@ export class PeerSnapshots implements SnapshotPort {
     };
   }
 
-  /** The pages catch up with the writes during the transfer, so the log is needed only from its end on. */
+  /** The page stream catches up with concurrent writes, so the Raft log is pinned only from the end of the transfer on. */
   #openPages(replica: Replica, first: Message): OutgoingSnapshot {
     const { engine, files, metrics } = this.#options;
     const startMs = realClock.nowMs();
@@ -169,7 +169,7 @@ export class PeerSnapshots implements SnapshotPort {
       this.#isReceiving = false;
     };
     const startMs = realClock.nowMs();
-    const arrival = await (format === "bbolt"
+    const incoming = await (format === "bbolt"
       ? this.#receiveFile(sizeBytes)
       : this.#receivePages(sizeBytes ?? 0)
     ).catch((error: unknown) => {
@@ -177,11 +177,11 @@ export class PeerSnapshots implements SnapshotPort {
       throw error;
     });
     return {
-      write: (chunks) => arrival.write(chunks),
+      write: (chunks) => incoming.write(chunks),
       finish: async (last) => {
         try {
           const syncStartMs = realClock.nowMs();
-          const received = await arrival.finish(snapshotOf(last));
+          const received = await incoming.finish(snapshotOf(last));
           this.#options.metrics.snapDbSyncSeconds.observe((realClock.nowMs() - syncStartMs) / 1000);
           this.#ready = { message: last, generation: await this.#announce(last, received) };
           this.#options.metrics.snapDbSaveTotalSeconds.observe((realClock.nowMs() - startMs) / 1000);
@@ -190,7 +190,7 @@ export class PeerSnapshots implements SnapshotPort {
         }
       },
       abort: () => {
-        this.#cleanedUp = arrival.abort().then(end, end);
+        this.#cleanedUp = incoming.abort().then(end, end);
       },
     };
   }
@@ -203,8 +203,8 @@ export class PeerSnapshots implements SnapshotPort {
     return ready.generation;
   }
 
-  async #receiveFile(sizeBytes: number | undefined): Promise<Arrival> {
-    // The next start treats files with this ending as leftovers and removes them.
+  async #receiveFile(sizeBytes: number | undefined): Promise<IncomingStore> {
+    // The next start removes leftover files with this suffix.
     const name = `received-${process.pid}-${this.#count++}.snap.tmp`;
     const file = await ReceivedFile.create(this.#options.snapPath, name, sizeBytes);
     return {
@@ -214,11 +214,11 @@ export class PeerSnapshots implements SnapshotPort {
       finish: async ({ metadata }) => {
         try {
           await file.finish();
-          const folder = await this.#options.engine.beginGeneration();
-          await this.#orDiscard(folder, () =>
-            buildReceivedStore({ file: file.path, generation: folder, state: metadata }),
+          const dir = await this.#options.engine.beginGeneration();
+          await this.#orDiscard(dir, () =>
+            buildReceivedStore({ file: file.path, generation: dir, state: metadata }),
           );
-          return { folder, hasPostponed: false };
+          return { dir, hasPostponed: false };
         } finally {
           await file.remove();
         }
@@ -227,52 +227,52 @@ export class PeerSnapshots implements SnapshotPort {
     };
   }
 
-  async #receivePages(sizeBytes: number): Promise<Arrival> {
+  async #receivePages(sizeBytes: number): Promise<IncomingStore> {
     const { engine } = this.#options;
-    const folder = await engine.beginGeneration();
-    const pages = await this.#orDiscard(folder, () => ReceivedPages.create(folder, sizeBytes));
+    const dir = await engine.beginGeneration();
+    const pages = await this.#orDiscard(dir, () => ReceivedPages.create(dir, sizeBytes));
     return {
       write: (chunks) => pages.write(chunks),
       finish: ({ metadata }) =>
-        this.#orDiscard(folder, async () => {
+        this.#orDiscard(dir, async () => {
           await pages.finish();
           return readStoreFile(nodeDisk, pages.path, (reader) => {
             checkReceived(factsOf(reader), metadata.index);
-            return { folder, hasPostponed: hasPostponedChanges(reader) };
+            return { dir, hasPostponed: hasPostponedChanges(reader) };
           });
         }),
-      abort: () => pages.close().finally(() => engine.discardGeneration(folder)),
+      abort: () => pages.close().finally(() => engine.discardGeneration(dir)),
     };
   }
 
-  /** This only rejects the snapshot. The member lives, and takes the next one once the leader's data are cleaned up. */
+  /** Rejects a snapshot with v2 data. The member keeps running, and accepts a later snapshot without that data. */
   #checkDocument(message: Message): void {
     checkV2Snapshot(snapshotOf(message).data, "the leader's snapshot", this.#options.v2Policy);
   }
 
-  /** Removes the generation when the work fails. */
-  async #orDiscard<T>(folder: string, work: () => Promise<T>): Promise<T> {
+  /** Removes the store directory if `work` fails. */
+  async #orDiscard<T>(dir: string, work: () => Promise<T>): Promise<T> {
     try {
       return await work();
     } catch (error) {
-      this.#options.engine.discardGeneration(folder);
-      // What the sender has damaged says nothing about this member.
+      this.#options.engine.discardGeneration(dir);
+      // Corrupt data from the sender is not fatal for this member.
       if (error instanceof FatalError && error.reason !== "STORE_DAMAGED") this.#options.onFatal(error);
       throw error;
     }
   }
 
   /** Raft gets the message right after this, so no other installation can begin in between. */
-  async #announce(message: Message, { folder, hasPostponed }: Received): Promise<StoreGeneration> {
+  async #announce(message: Message, { dir, hasPostponed }: Received): Promise<StoreGeneration> {
     const { engine } = this.#options;
     try {
       this.#checkDocument(message);
       if (this.#api?.replica.isInstalling === true) throw new Error("another snapshot is being installed");
       const injected = failpoints.active?.reach("snapDBDirSyncError");
       if (injected !== undefined) throw new Error(String(injected));
-      return await engine.announceGeneration(folder, snapshotOf(message).metadata.index, hasPostponed);
+      return await engine.announceGeneration(dir, snapshotOf(message).metadata.index, hasPostponed);
     } catch (error) {
-      engine.discardGeneration(folder);
+      engine.discardGeneration(dir);
       throw error;
     }
   }
@@ -307,7 +307,7 @@ function factsOf(reader: BackendReader): Parameters<typeof checkReceived>[0] {
   };
 }
 
-/** Yields the pieces of a file. When the next piece is asked for, the one before was sent, and its memory is reused. */
+/** Yields the pieces of a file. A piece has been sent when the next is requested, so its buffer is reused. */
 async function* piecesOf(file: SnapshotFile): AsyncGenerator<Uint8Array> {
   for (let piece = await file.next(); piece !== undefined; piece = await file.next(true)) yield piece;
 }

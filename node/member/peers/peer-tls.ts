@@ -7,7 +7,7 @@ import type { Connect } from "../../network/peer/dialer.ts";
 import { type ConnectOptions, connectWith } from "../../network/tls/connect.ts";
 import { openTls, type TlsPair } from "../../network/tls/open.ts";
 
-/** A pair is undefined without a certificate. */
+/** A field is undefined if no certificate is configured for it. */
 export interface PeerTls {
   readonly primary: TlsPair | undefined;
   readonly secondary: TlsPair | undefined;

@@ -1,5 +1,5 @@
-// Connects a member with its peers: it has the transport that the replica sends through, and the server that other
-// members connect to.
+// Connects a member with its peers. It owns the transport for outgoing messages, and the server for incoming
+// connections.
 
 import type { Server } from "node:net";
 import type { MemberConfig } from "../../config/member-config.ts";
@@ -20,11 +20,11 @@ import type { TlsPair } from "../../network/tls/open.ts";
 import { createTlsServer } from "../../network/tls/server.ts";
 import { realClock } from "../../observe/real-clock.ts";
 import type { ConnectionLimit } from "../clients/connection-limit.ts";
-import { hasTls, isUnix, listenError, listenUrlsOf, vacantAddress } from "../listen-address.ts";
+import { bindAddress, hasTls, isUnix, listenError, listenUrlsOf } from "../listen-address.ts";
 import type { PeerSnapshots } from "./peer-snapshots.ts";
 import type { PeerTls } from "./peer-tls.ts";
 
-/** A message may be this much longer than the request in it. */
+/** A Raft message may exceed the size of the request that it carries by this much. */
 const raftOverheadBytes = 1024 * 1024;
 
 export interface PeersOptions {
@@ -42,10 +42,10 @@ export interface PeersOptions {
 }
 
 /**
- * The parts of the member that handle what peers send. They are created after the peers, because the replica sends
- * through them.
+ * The parts of the member that handle incoming peer traffic. They are created after `Peers`, because the replica sends
+ * through its transport.
  */
-export interface PeersSubject {
+export interface PeerReceivers {
   readonly replica: Replica;
   readonly member: MemberPort;
 }
@@ -96,7 +96,7 @@ export class Peers {
   }
 
   /** Opens the peer listeners, or none: rejects with the first address that cannot be bound. */
-  async listen({ replica, member }: PeersSubject): Promise<void> {
+  async listen({ replica, member }: PeerReceivers): Promise<void> {
     const { config, tls, log, connections, onUnexpected } = this.#options;
     this.#replica = replica;
     const server = new PeerServer({
@@ -106,11 +106,11 @@ export class Peers {
       prepareListener: (listener) => connections.watch(listener, "member"),
     });
     this.#server = server;
-    const places = [
+    const bindings = [
       ...config.listenPeerUrls.map((url) => [url, tls.primary] as const),
       ...config.secondaryPeers.listenUrls.map((url) => [url, tls.secondary] as const),
     ];
-    for (const [url, pair] of places) {
+    for (const [url, pair] of bindings) {
       const port = await this.#bind(server, url, pair);
       log.info("serving peer traffic", { address: url.port === 0 ? url.host : hostPort(url.host, port) });
     }
@@ -120,7 +120,7 @@ export class Peers {
     try {
       return hasTls(url)
         ? await this.#bindSecure(server, url, tls)
-        : await server.listen(vacantAddress(url, listenUrlsOf(this.#options.config)));
+        : await server.listen(bindAddress(url, listenUrlsOf(this.#options.config)));
     } catch (error) {
       throw listenError(url, error);
     }
@@ -144,7 +144,7 @@ export class Peers {
     this.#secureListeners.push(listener);
     await new Promise<void>((resolve, reject) => {
       listener.once("error", reject);
-      listener.listen(vacantAddress(url, listenUrlsOf(this.#options.config)), () => {
+      listener.listen(bindAddress(url, listenUrlsOf(this.#options.config)), () => {
         listener.off("error", reject);
         resolve();
       });
@@ -153,7 +153,7 @@ export class Peers {
     return typeof bound === "object" && bound !== null ? bound.port : 0;
   }
 
-  /** Closes every connection. The replica must be stopped before, because what it still sends is lost. */
+  /** Closes every connection. Stop the replica first, because later messages are lost. */
   async stop(): Promise<void> {
     for (const listener of this.#secureListeners) listener.close();
     this.transport.stop();

@@ -1,4 +1,4 @@
-// Asks other members which cluster they belong to and who is in it, for a member that begins.
+// Fetches the cluster ID and the member list from other members, for a member that is starting.
 
 import { decodeMembers, type Member } from "../../core/membership/member.ts";
 import { FatalError } from "../../lib/fatal.ts";
@@ -11,19 +11,19 @@ import { defaultLimits } from "../../network/peer/settings.ts";
 import { realClock } from "../../observe/real-clock.ts";
 
 export interface RunningCluster {
-  /** The URL that answered. */
+  /** The URL that responded. */
   readonly url: string;
   readonly clusterId: bigint;
   readonly members: readonly Member[];
 }
 
-/** How long to wait for the answer of a member. etcd waits as long. */
-const askTimeoutMs = 5000;
-/** A member with data does not depend on the answer, so a peer that cannot be reached should not delay it much. */
+/** The timeout for a member's response. It is the same as etcd's. */
+const fetchTimeoutMs = 5000;
+/** A member with data does not depend on the response, so an unreachable peer should not delay its start much. */
 const checkTimeoutMs = 1000;
 
-/** Returns the calls for a member that has no id yet. These requests need none. */
-export function strangerCalls(dialer: Dialer, logger: Logger, timeoutMs = askTimeoutMs): PeerCalls {
+/** Returns a peer client for a member that has no ID yet. Its requests need none. */
+export function anonymousCalls(dialer: Dialer, logger: Logger, timeoutMs = fetchTimeoutMs): PeerCalls {
   const { dialTimeoutMs } = defaultLimits;
   return new PeerCalls({
     local: { nodeId: noNode, clusterId: 0n, peerUrls: () => [] },
@@ -41,7 +41,7 @@ export function strangerCalls(dialer: Dialer, logger: Logger, timeoutMs = askTim
   });
 }
 
-/** Returns the cluster as the first member that answers knows it. Returns undefined when none answers. */
+/** Returns the cluster as reported by the first member that responds, or undefined if none responds. */
 export async function clusterAt(
   urls: readonly string[],
   calls: PeerCalls,
@@ -49,7 +49,7 @@ export async function clusterAt(
 ): Promise<RunningCluster | undefined> {
   for (const url of [...urls].sort()) {
     try {
-      return await askedOf(url, calls);
+      return await fetchCluster(url, calls);
     } catch (error) {
       log.warn("failed to get cluster response", { address: `${url}/members`, error });
     }
@@ -65,10 +65,10 @@ export interface OwnCluster {
 }
 
 /**
- * Checks that the data of this member belongs to the cluster of the members at `urls`. The check fails when one of them
- * belongs to another cluster, and that cluster has a member at this member's URLs: then the data is another member's,
- * or from before the cluster was made anew. Rejects with a FatalError CLUSTER_MISMATCH. Members that do not answer at
- * once are skipped.
+ * Checks that this member's data belongs to the cluster of the members at `urls`. The check fails if one of them
+ * belongs to another cluster that has a member at this member's URLs: the data is then another member's, or predates a
+ * recreation of the cluster. Rejects with a FatalError CLUSTER_MISMATCH. Members that do not respond quickly are
+ * skipped.
  */
 export async function checkOwnCluster(
   { clusterId, peerUrls, dataDir }: OwnCluster,
@@ -77,17 +77,17 @@ export async function checkOwnCluster(
 ): Promise<void> {
   const dialer = new Dialer({ connect });
   try {
-    const calls = strangerCalls(dialer, silentLogger, checkTimeoutMs);
-    const answers = await Promise.allSettled(urls.map((url) => askedOf(url, calls)));
-    for (const answer of answers) {
-      if (answer.status === "rejected" || answer.value.clusterId === clusterId) continue;
-      const { url, members } = answer.value;
-      const place = members.find((member) => member.peerUrls.some((one) => peerUrls.includes(one)));
-      if (place === undefined) continue;
+    const calls = anonymousCalls(dialer, silentLogger, checkTimeoutMs);
+    const results = await Promise.allSettled(urls.map((url) => fetchCluster(url, calls)));
+    for (const result of results) {
+      if (result.status === "rejected" || result.value.clusterId === clusterId) continue;
+      const { url, members } = result.value;
+      const match = members.find((member) => member.peerUrls.some((one) => peerUrls.includes(one)));
+      if (match === undefined) continue;
       throw new FatalError(
         "CLUSTER_MISMATCH",
         `the data in ${dataDir} belongs to the cluster ${hexId(clusterId)}, but according to ${url} the member at ` +
-          `${place.peerUrls.join(",")} is ${hexId(place.id)} of the cluster ${hexId(answer.value.clusterId)}`,
+          `${match.peerUrls.join(",")} is ${hexId(match.id)} of the cluster ${hexId(result.value.clusterId)}`,
         { file: dataDir },
       );
     }
@@ -101,7 +101,7 @@ export function describe({ clusterId, members }: RunningCluster): string {
   return `{ClusterID:${hexId(clusterId)} Members:[${texts.join(" ")}]}`;
 }
 
-async function askedOf(url: string, calls: PeerCalls): Promise<RunningCluster> {
+async function fetchCluster(url: string, calls: PeerCalls): Promise<RunningCluster> {
   const { clusterId, membersJson } = await calls.members(new URL(url));
   return { url, clusterId, members: decodeMembers(membersJson) };
 }

@@ -6,7 +6,7 @@ import { nodeId } from "../../lib/ids.ts";
 import { silentLogger } from "../../lib/log.ts";
 import { VersionMonitor } from "./version-monitor.ts";
 
-test("a leader that stops does not wait for the version of a peer that hangs", async () => {
+test("a stopping leader does not wait for the version of a hung peer", async () => {
   const own = nodeId(1n);
   const members = {
     clusterVersion: "3.6.0",

@@ -1,5 +1,5 @@
-// Decides the version of the cluster: the lowest that all members run, so that an old member never gets anything that
-// it does not know. The leader asks the other members and proposes the version, as etcd does.
+// Decides the cluster version: the lowest version that any member runs, so that an old member never receives anything
+// that it does not support. The leader polls the other members and proposes the version, as etcd does.
 
 import { setTimeout as delay } from "node:timers/promises";
 import type { Outcome } from "../../core/apply/outcome.ts";
@@ -16,9 +16,9 @@ import type { Logger } from "../../lib/log.ts";
 import type { PeerCalls } from "../../network/peer/peer-calls.ts";
 import { untilStopped } from "../until-stopped.ts";
 
-/** etcd asks at this interval, too. */
+/** The same polling interval as etcd's. */
 const intervalMs = 4000;
-/** While no version is decided, the leader asks more often, because it is all that starting members wait for. */
+/** The leader polls more often until a version is decided, because starting members wait for it. */
 const undecidedIntervalMs = 200;
 
 export interface VersionMonitorOptions {
@@ -76,7 +76,7 @@ export class VersionMonitor {
     return new Promise((resolve) => this.#options.replica.propose(request, resolve));
   }
 
-  /** Returns the versions that the members run, with undefined for a member that does not answer. */
+  /** Returns the versions that the members run, with undefined for a member that does not respond. */
   async #releases(): Promise<readonly (string | undefined)[]> {
     const { replica } = this.#options;
     const others = replica.members.list().filter(({ id }) => id !== replica.nodeId);

@@ -1,23 +1,23 @@
-// Makes the services that locks and elections need, for tests with one member.
+// Creates the services that locks and elections need, for tests with one member.
 
 import type { CallerClientParts } from "../../api/concurrency/caller-client.ts";
 import { KvService } from "../../api/kv-service.ts";
-import { LeaderAsker } from "../../api/leader-calls.ts";
+import { LeaderClient } from "../../api/leader-calls.ts";
 import { LeaseService } from "../../api/lease-service.ts";
 import type { MemberApi } from "../../api/member-api.ts";
 import { admissionOf } from "../../api/testing/admission.ts";
 import { realClock } from "../../observe/real-clock.ts";
 
-/** The ids of leases that the member chooses begin with 101. */
+/** Server-chosen lease IDs start at 101. */
 export function callerParts(
   api: MemberApi,
 ): CallerClientParts & { readonly kv: KvService; readonly lease: LeaseService } {
   let granted = 100;
-  const leader = new LeaderAsker({ replica: api.replica, clock: realClock });
+  const leader = new LeaderClient({ replica: api.replica, clock: realClock });
   return {
     api,
     kv: new KvService(api, admissionOf(realClock, { poolBytes: 1 << 20 }), () => {}),
-    // The member leads, so it never asks another one.
+    // The member is the leader, so it never forwards a request.
     lease: new LeaseService({ api, leader, calls: undefined as never, newLeaseId: () => BigInt(++granted) }),
   };
 }

@@ -1,4 +1,4 @@
-// Data directories that are put together from the files of several real members, and what a member does with them.
+// Assembles data directories from the files of several real members, and checks how a member handles them at startup.
 
 import assert from "node:assert/strict";
 import { createHash } from "node:crypto";
@@ -45,7 +45,7 @@ function configOf(dataDir: string, port: number, flags: readonly string[]): Memb
   return decision.config;
 }
 
-/** Runs a member in this process while `use` lasts. */
+/** Runs a member in this process until `use` has finished. */
 export async function withMember<T>(
   dataDir: string,
   { flags = [], log = silentLogger }: StartOptions,
@@ -81,7 +81,7 @@ export async function allKeys(call: Call): Promise<string> {
   return JSON.stringify(kvs);
 }
 
-/** Returns the error with which a start ends, or undefined when the member would serve. */
+/** Returns the error with which startup fails, or undefined if the member would serve. */
 export async function rejectionOf(
   dataDir: string,
   options: StartOptions = {},
@@ -122,19 +122,19 @@ interface Source {
 }
 
 export interface Sources extends Readonly<Record<Exclude<Origin, "missing">, Source>> {
-  readonly folder: string;
+  readonly dir: string;
   readonly hasSnapshots: boolean;
 }
 
-export async function makeSources(folder: string, hasSnapshots: boolean): Promise<Sources> {
+export async function makeSources(dir: string, hasSnapshots: boolean): Promise<Sources> {
   const write = async (
     name: string,
     from: string | undefined,
     tag: string,
     flags: string[] = [],
   ): Promise<Source> => {
-    const dataDir = join(folder, name);
-    if (from !== undefined) cpSync(join(folder, from), dataDir, { recursive: true });
+    const dataDir = join(dir, name);
+    if (from !== undefined) cpSync(join(dir, from), dataDir, { recursive: true });
     const snapFiles = (): number => readdirSync(`${dataDir}/member/snap`).length;
     const count = hasSnapshots ? ["--snapshot-count=7", "--backend-batch-interval=1ms"] : [];
     const keys = await withMember(dataDir, { flags: [...flags, ...count] }, async (call) => {
@@ -143,7 +143,7 @@ export async function makeSources(folder: string, hasSnapshots: boolean): Promis
       if (hasSnapshots) await eventually("a snapshot", () => snapFiles() > before);
       return allKeys(call);
     });
-    // Gives the later store another name than the earlier one.
+    // Defragmenting gives the newer store a different directory name than the older store.
     if (from !== undefined) await defragmentDataDir(dataDir, silentLogger);
     await exportDataDir({ dataDir, walDir: undefined, out: `${dataDir}.etcd`, log: silentLogger });
     return { member: `${dataDir}/member`, db: `${dataDir}.etcd/member/snap/db`, keys };
@@ -152,7 +152,7 @@ export async function makeSources(folder: string, hasSnapshots: boolean): Promis
   await write("otherHistory-older", undefined, "c");
   await write("otherCluster-older", undefined, "a", token);
   return {
-    folder,
+    dir,
     hasSnapshots,
     older: await write("older", undefined, "a"),
     present: await write("present", "older", "b"),
@@ -161,9 +161,9 @@ export async function makeSources(folder: string, hasSnapshots: boolean): Promis
   };
 }
 
-/** Returns the path of a new data directory that has these files. The one from the call before is removed. */
+/** Creates a data directory with this combination of files, replacing the previous one, and returns its path. */
 export function combine(sources: Sources, combination: Combination): string {
-  const dataDir = join(sources.folder, "combined");
+  const dataDir = join(sources.dir, "combined");
   rmSync(dataDir, { recursive: true, force: true });
   mkdirSync(`${dataDir}/member/snap`, { recursive: true, mode: 0o700 });
   for (const part of parts) {
@@ -188,7 +188,7 @@ export function allCombinations(among: readonly Origin[], hasSnapshots: boolean)
   return all as readonly Combination[];
 }
 
-/** Asserts that a member serves the newest state of its WAL's history, or rejects the directory and leaves it as it is. */
+/** Asserts that a member serves the newest state of its WAL's history, or rejects the directory without modifying it. */
 export async function expectRightOrRejected(sources: Sources, combination: Combination): Promise<void> {
   const dataDir = combine(sources, combination);
   const label = JSON.stringify(combination);
@@ -219,7 +219,7 @@ export async function expectRightOrRejected(sources: Sources, combination: Combi
   assert.equal(existsSync(`${dataDir}/member/snap/db.STALE.txt`), db !== "missing", label);
 }
 
-/** The combinations that normal operation, a crash or a takeover leaves. */
+/** Returns true for the combinations that result from normal operation, a crash or a migration from etcd. */
 function mustServe({ hasSnapshots }: Sources, { wal, snap, db, current, store }: Combination): boolean {
   if (wal !== "present" || snap !== "present" || db.startsWith("other")) return false;
   if (current !== store && current !== "missing") return false;

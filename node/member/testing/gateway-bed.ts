@@ -1,4 +1,5 @@
-// A gateway in front of a toy member, on one port with the real HTTP routes and the real gRPC server, and clients for it.
+// A test harness: the gateway in front of a fake member, on one port with the real HTTP routes and gRPC server, and
+// clients.
 
 import assert from "node:assert/strict";
 import { once } from "node:events";
@@ -23,21 +24,21 @@ import { startHttpServer } from "../../network/http/testing/server.ts";
 import { codecs } from "../../wire/codecs.ts";
 import { services } from "../../wire/services.ts";
 
-/** Longer than any test takes on a busy machine; the tests that wait for its end have a server of less. */
+/** Longer than any test takes on a busy machine. Tests of the timeout restart the server with the short value. */
 const patienceMs = 60_000;
-const shortPatienceMs = 300;
+const shortTimeoutMs = 300;
 export const maxRequestBytes = 1024 * 1024;
 export const transports = ["HTTP/1.1", "HTTP/2"] as const;
 export type Transport = (typeof transports)[number];
 
-/** What happened inside. */
-export const toy = {
+/** The state of the fake member, and the events that it has recorded. */
+export const fakeMember = {
   unexpected: [] as unknown[],
-  /** Of the methods, in the order of their ends: name and code. */
+  /** The method name and status code of each finished RPC, in order of completion. */
   ended: [] as string[],
   calls: [] as Call[],
   releases: 0,
-  piecesMade: 0,
+  chunkCount: 0,
   hasLeader: true,
   isLearner: false,
 };
@@ -52,59 +53,59 @@ const kv = codecs.KeyValue.encode(
   codecs.KeyValue.create({ key: Uint8Array.of(1), value: new Uint8Array(100_000) }),
 );
 
-export async function open(patience = patienceMs): Promise<void> {
+export async function open(timeoutMs = patienceMs): Promise<void> {
   const routes = [
-    direct(services.kv.range, (request, call, answer) => {
-      toy.calls.push(call);
+    direct(services.kv.range, (request, call, reply) => {
+      fakeMember.calls.push(call);
       const kvs = request.limit === 0 ? [] : Array.from({ length: request.limit }, () => kv);
-      answer.succeed({ header: undefined, kvs, more: false, count: request.key.length }, () => {
-        toy.releases++;
+      reply.succeed({ header: undefined, kvs, more: false, count: request.key.length }, () => {
+        fakeMember.releases++;
       });
     }),
     unary(services.kv.put, async (request, call) => {
-      toy.calls.push(call);
+      fakeMember.calls.push(call);
       if (request.key.length === 0) throw apiError("emptyKey");
       if (request.key[0] === 1) throw new ApiError("Unauthenticated", "go\r\naway");
       if (request.key[0] === 2) await new Promise(() => {});
       return { header: undefined, prevKv: undefined };
     }),
     serverStream(services.maintenance.snapshot, async function* (_request, call) {
-      toy.calls.push(call);
+      fakeMember.calls.push(call);
       for (;;) {
-        toy.piecesMade++;
+        fakeMember.chunkCount++;
         yield { header: undefined, remainingBytes: 0, blob: new Uint8Array(100_000), version: "<3>" };
       }
     }),
     bidi(services.lease.leaseKeepAlive, async function* (requests, call) {
-      toy.calls.push(call);
+      fakeMember.calls.push(call);
       for await (const { ID } of requests) {
         if (ID === leaseId(404n)) throw apiError("leaseNotFound");
         yield { header: undefined, ID, TTL: 1 };
       }
     }),
     bidi(services.watch.watch, async function* (_requests, call) {
-      toy.calls.push(call);
+      fakeMember.calls.push(call);
       await new Promise<void>((resolve) => call.onCancel(resolve));
     }),
   ];
   grpc = startGrpcServer({
-    routes: refusedOnLearners(routes, () => toy.isLearner),
-    leader: { hasLeader: () => toy.hasLeader, onLeaderLost: () => () => {} },
+    routes: refusedOnLearners(routes, () => fakeMember.isLearner),
+    leader: { hasLeader: () => fakeMember.hasLeader, onLeaderLost: () => () => {} },
     metrics: {
       method: (path) => ({
         started() {},
-        handled: (code) => toy.ended.push(`${path.split("/").at(-1)} ${code}`),
+        handled: (code) => fakeMember.ended.push(`${path.split("/").at(-1)} ${code}`),
         received() {},
         sent() {},
       }),
       clientRequest() {},
     },
     http: (request) => http.inject(request),
-    onUnexpected: (error) => toy.unexpected.push(error),
+    onUnexpected: (error) => fakeMember.unexpected.push(error),
     maxRequestBytes,
   });
   http = startHttpServer({
-    gateway: new Gateway({ calls: grpc.local, maxRequestBytes, patienceMs: patience }),
+    gateway: new Gateway({ calls: grpc.local, maxRequestBytes, patienceMs: timeoutMs }),
     corsOrigins: ["http://good.example"],
     hostWhitelist: ["127.0.0.1"],
   });
@@ -114,7 +115,7 @@ export async function open(patience = patienceMs): Promise<void> {
       http2: (socket) => grpc.serve(socket),
       http1: (socket) => http.serve(socket),
       isPortReused: false,
-      onAcceptError: (error) => toy.unexpected.push(error),
+      onAcceptError: (error) => fakeMember.unexpected.push(error),
     },
   );
   port = listener.port;
@@ -128,10 +129,10 @@ export async function close(): Promise<void> {
   session.destroy();
 }
 
-/** Has the server lose its patience early, for one test. */
-export async function whileImpatient(test: () => Promise<void>): Promise<void> {
+/** Runs one test against a server with a short timeout. */
+export async function withShortTimeout(test: () => Promise<void>): Promise<void> {
   await close();
-  await open(shortPatienceMs);
+  await open(shortTimeoutMs);
   try {
     await test();
   } finally {
@@ -140,25 +141,25 @@ export async function whileImpatient(test: () => Promise<void>): Promise<void> {
   }
 }
 
-/** Serves the gateway for all tests of a file, and expects that no request was a bug of the server. */
+/** Serves the gateway for all tests of a file, and asserts that no request caused an unexpected exception. */
 export function useGateway(): void {
   before(() => open());
   beforeEach(() => {
-    toy.ended = [];
-    toy.calls = [];
-    toy.releases = 0;
-    toy.piecesMade = 0;
-    toy.hasLeader = true;
-    toy.isLearner = false;
+    fakeMember.ended = [];
+    fakeMember.calls = [];
+    fakeMember.releases = 0;
+    fakeMember.chunkCount = 0;
+    fakeMember.hasLeader = true;
+    fakeMember.isLearner = false;
   });
   after(async () => {
     await close();
-    assert.deepEqual(toy.unexpected, [], "no request is a bug of the server, which would end the member");
+    assert.deepEqual(fakeMember.unexpected, [], "no request causes an unexpected exception");
   });
 }
 
 export interface Exchange {
-  /** To write the rest of the body to. */
+  /** The stream to which the rest of the request body is written. */
   readonly sent: ClientRequest | ClientHttp2Stream;
   readonly response: Promise<{
     readonly status: number;
@@ -200,37 +201,44 @@ export async function ask(
 ) {
   const { sent, response } = begin(transport, path, fields, method);
   sent.end(Buffer.from(body, "latin1"));
-  const { status, headers, body: answer } = await response;
-  return { status, headers, text: Buffer.concat(await answer.toArray()).toString() };
+  const { status, headers, body: reply } = await response;
+  return { status, headers, text: Buffer.concat(await reply.toArray()).toString() };
 }
 
-/** Status and text. Node's client of HTTP/2 loses an answer whose request it was not done with. */
-export async function answerToUnfinished(transport: Transport, path: string, body: string): Promise<string> {
+/**
+ * Returns the status and body. Uses a raw client, because Node's HTTP/2 client loses a response to an unfinished
+ * request.
+ */
+export async function responseToUnfinished(
+  transport: Transport,
+  path: string,
+  body: string,
+): Promise<string> {
   if (transport === "HTTP/1.1") {
     const { sent, response } = begin(transport, path);
     sent.write(body, () => {});
-    const { status, body: answer } = await response;
-    const text = Buffer.concat(await answer.toArray()).toString();
+    const { status, body: reply } = await response;
+    const text = Buffer.concat(await reply.toArray()).toString();
     sent.destroy();
     return `${status} ${text}`;
   }
   const client = await RawClient.open(port);
   client.headers(1, path, { fields: { ":authority": "127.0.0.1", "content-type": "", te: "" } });
   await sendBody(client, 1, Buffer.from(body));
-  const answer = await client.answer(1);
+  const reply = await client.answer(1);
   client.close();
-  return `${answer.fields[":status"]} ${answer.body}`;
+  return `${reply.fields[":status"]} ${reply.body}`;
 }
 
-/** Waits until no more of an answer is made, which is before it is all there. */
-export async function expectFewPieces(): Promise<void> {
+/** Waits until the server stops producing chunks, and asserts that backpressure stopped it early. */
+export async function expectBackpressure(): Promise<void> {
   let before = -1;
   await eventually(() => {
-    const isStill = before === toy.piecesMade;
-    before = toy.piecesMade;
+    const isStill = before === fakeMember.chunkCount;
+    before = fakeMember.chunkCount;
     return isStill;
   });
-  assert.ok(toy.piecesMade < 200, `${toy.piecesMade} pieces of 100 kB were made`);
+  assert.ok(fakeMember.chunkCount < 200, `${fakeMember.chunkCount} pieces of 100 kB were made`);
 }
 
 export async function line(body: Readable): Promise<string> {

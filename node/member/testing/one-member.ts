@@ -1,5 +1,4 @@
-// A cluster of one member in this process, with its log and store in memory. Services and their access checks are
-// tested on it.
+// An in-process single-member cluster with an in-memory log and store, for tests of services and access checks.
 
 import { MemberApi, type MemberApiOptions } from "../../api/member-api.ts";
 import type { SimpleTokens } from "../../core/auth/simple-tokens.ts";
@@ -15,8 +14,8 @@ import { realClock } from "../../observe/real-clock.ts";
 import { MemoryEngine } from "../../storage/testing/memory-engine.ts";
 import { raftCodecs } from "../../wire/raft-codec.ts";
 
-/** A log that reports everything as written at the end of the turn. */
-class QuickLog implements LogStore {
+/** A log store that reports every write as durable in the next event loop iteration. */
+class InstantLog implements LogStore {
   append(_append: LogAppend, done?: () => void): void {
     if (done !== undefined) setImmediate(done);
   }
@@ -52,7 +51,7 @@ export async function startOneMember(
       snapshot: { index: 0, term: 0, confState, data: emptyBytes },
       entries: [{ type: "EntryConfChange", term: 1, index: 1, data }],
     },
-    log: new QuickLog(),
+    log: new InstantLog(),
     engine: new MemoryEngine(),
     network: { send() {}, addPeer() {}, updatePeer() {}, removePeer() {}, activeSinceMs: () => undefined },
     onRemoved() {},

@@ -1,4 +1,4 @@
-// Serves routes over gRPC and JSON on a port, for tests that ask the same in both ways.
+// Serves routes over gRPC and the JSON gateway on one port, for tests that send the same request through both.
 
 import { once } from "node:events";
 import { connect, type OutgoingHttpHeaders } from "node:http2";
@@ -13,12 +13,12 @@ import { jsonMessageOf } from "../../wire/json-fields.ts";
 import { JsonText } from "../../wire/json-response.ts";
 import type { Method } from "../../wire/services.ts";
 
-/** Resolves with the first piece of the answer or the text of the error; empty when a stream ends without either. */
-export type Ask = (request: object, token: string | undefined) => Promise<string>;
+/** Resolves with the first chunk of the response or the error message; empty if a stream closes without either. */
+export type Send = (request: object, token: string | undefined) => Promise<string>;
 
 export interface ServedRoutes {
-  /** Returns the ways to call a method by their paths: that of gRPC, and each one of the gateway. */
-  waysTo(method: Method): ReadonlyMap<string, Ask>;
+  /** Returns a sender for each path of a method: its gRPC path and every gateway path. */
+  sendersFor(method: Method): ReadonlyMap<string, Send>;
   close(): Promise<void>;
 }
 
@@ -51,21 +51,21 @@ export async function serveRoutes(routes: readonly Route[]): Promise<ServedRoute
     }).finally(() => stream.close());
   };
   return {
-    waysTo(method) {
+    sendersFor(method) {
       const encoded = (request: object) =>
         method.request.encode(method.request.create(request as never) as never);
-      const ways = new Map<string, Ask>();
-      ways.set(method.path, (request, token) =>
+      const senders = new Map<string, Send>();
+      senders.set(method.path, (request, token) =>
         post({ ":path": method.path, "content-type": "application/grpc", token }, framed(encoded(request))),
       );
       for (const [path, served] of methodByGatewayPath) {
         if (served !== method) continue;
-        ways.set(path, (request, authorization) => {
+        senders.set(path, (request, authorization) => {
           const json = new JsonText(jsonMessageOf(method.requestType), onePiece(encoded(request)));
           return post({ ":path": path, authorization }, json.next() as Uint8Array);
         });
       }
-      return ways;
+      return senders;
     },
     async close() {
       session.destroy();

@@ -13,7 +13,7 @@ export interface Frame {
 export interface Sample {
   /** The innermost frame first. */
   readonly stack: readonly Frame[];
-  /** One a type of the profile. */
+  /** One value per sample type of the profile. */
   readonly values: readonly number[];
 }
 
@@ -34,14 +34,14 @@ export interface Profile {
 const nanosPerMs = 1e6;
 
 export function encodeProfile(profile: Profile): Uint8Array {
-  const texts = new Numbers<string>((one) => one);
+  const texts = new IndexTable<string>((one) => one);
   texts.of("");
-  const frames = new Numbers<Frame>(({ functionName, file, line }) => `${functionName} ${file} ${line}`);
+  const frames = new IndexTable<Frame>(({ functionName, file, line }) => `${functionName} ${file} ${line}`);
   const typeOf = ({ type, unit }: ValueType): Uint8Array =>
     message([integer(1, texts.of(type)), integer(2, texts.of(unit))]);
   const fields: Field[] = [
     ...profile.types.map((type) => bytes(1, typeOf(type))),
-    // Numbers of locations begin with one.
+    // Location IDs start at 1.
     ...profile.samples.map(({ stack, values }) =>
       bytes(
         2,
@@ -79,13 +79,13 @@ export function encodeProfile(profile: Profile): Uint8Array {
     integer(10, profile.durationMs * nanosPerMs),
     integer(12, profile.period),
   );
-  // The first text is the empty one, and must be there.
+  // The string table must start with the empty string.
   fields.push(...texts.all.map((one) => (one === "" ? bytes(6, new Uint8Array()) : text(6, one))));
   return gzipSync(message(fields));
 }
 
-/** Gives each different value a number, from zero on. */
-class Numbers<T> {
+/** Assigns each distinct value an index, starting at 0. */
+class IndexTable<T> {
   readonly all: T[] = [];
   readonly #keyOf: (value: T) => string;
   readonly #numbers = new Map<string, number>();

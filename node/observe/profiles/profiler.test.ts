@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { Profiler } from "./profiler.ts";
 
-test("one profile of processor time is taken at a time, and ends when nobody waits for it", async () => {
+test("only one CPU profile runs at a time, and it stops when its client cancels", async () => {
   const profiler = await Profiler.start();
   const client = new AbortController();
   const first = profiler.cpu(600, client.signal);

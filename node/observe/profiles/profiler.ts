@@ -1,14 +1,14 @@
-// Profiles the main thread of the process through V8's inspector: where processor time goes, and what holds memory.
+// Takes CPU and heap profiles of the main thread through V8's inspector.
 
 import { type HeapProfiler, Session, type Profiler as V8 } from "node:inspector/promises";
 import { setTimeout as delay } from "node:timers/promises";
 import { fileURLToPath } from "node:url";
 import { encodeProfile, type Frame, type Sample } from "./pprof.ts";
 
-/** These are Go's intervals. */
+/** The same sampling intervals as Go's. */
 const cpuIntervalMicros = 10_000;
 const heapIntervalBytes = 512 * 1024;
-/** False while the thread waits for work, and while it begins or ends the profile itself. */
+/** False for idle samples, and for those of starting or stopping the profiler itself. */
 function isWork({ functionName, url }: V8.Profile["nodes"][number]["callFrame"]): boolean {
   return functionName !== "(idle)" && !url.startsWith("node:inspector");
 }
@@ -17,7 +17,7 @@ export class Profiler {
   readonly #session = new Session();
   #isTakingCpu = false;
 
-  /** Memory is sampled from now on, since only what is allocated meanwhile can be told. */
+  /** Starts heap sampling immediately, since a heap profile covers only later allocations. */
   static async start(): Promise<Profiler> {
     const profiler = new Profiler();
     await profiler.#session.post("HeapProfiler.startSampling", { samplingInterval: heapIntervalBytes });
@@ -29,8 +29,8 @@ export class Profiler {
   }
 
   /**
-   * Resolves to the profile of the next `seconds`, or until `signal` is aborted. Resolves to undefined when another one
-   * is being taken.
+   * Resolves with a CPU profile of the next `seconds`, or until `signal` is aborted. Resolves with undefined if another
+   * CPU profile is running.
    */
   async cpu(seconds: number, signal: AbortSignal): Promise<Uint8Array | undefined> {
     if (this.#isTakingCpu) return undefined;
@@ -59,7 +59,7 @@ export class Profiler {
     }
   }
 
-  /** Resolves to what is allocated and not freed yet. */
+  /** Resolves with a profile of the live allocations. */
   async heap({ collectsFirst }: { readonly collectsFirst: boolean }): Promise<Uint8Array> {
     if (collectsFirst) await this.#session.post("HeapProfiler.collectGarbage");
     const { profile } = await this.#session.post("HeapProfiler.getSamplingProfile");
@@ -82,7 +82,7 @@ function cpuSamples({ nodes, samples = [], timeDeltas = [] }: V8.Profile): reado
   const micros = new Map<number, number>();
   const counts = new Map<number, number>();
   for (const [at, id] of samples.entries()) {
-    // The clocks of two samples may disagree by a little.
+    // A time delta may be slightly negative because of clock skew.
     micros.set(id, (micros.get(id) ?? 0) + Math.max(0, timeDeltas[at] ?? 0));
     counts.set(id, (counts.get(id) ?? 0) + 1);
   }

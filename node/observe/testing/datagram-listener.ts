@@ -4,7 +4,7 @@ import assert from "node:assert/strict";
 import { createRequire } from "node:module";
 
 export interface DatagramListener {
-  /** Takes one datagram. It is empty when none has arrived. */
+  /** Returns the next datagram, or an empty buffer if none has arrived. */
   received(): Buffer;
   close(): void;
 }

@@ -14,7 +14,7 @@ import {
 
 export interface Resource {
   readonly serviceName: string;
-  /** Empty when the operator gave none. */
+  /** Empty if not configured. */
   readonly instanceId: string;
 }
 
@@ -23,13 +23,13 @@ export interface Span {
   readonly method: string;
   readonly traceId: Uint8Array;
   readonly spanId: Uint8Array;
-  /** Undefined when the trace begins here. */
+  /** Undefined for a root span. */
   readonly parentSpanId: Uint8Array | undefined;
   readonly startNanos: bigint;
   readonly endNanos: bigint;
   /** The address of the client. */
   readonly peer: { readonly address: string; readonly port: number } | undefined;
-  /** gRPC's number of the status, and the text of an error. */
+  /** The gRPC status code and error message. */
   readonly code: number;
   readonly message: string;
 }
@@ -37,7 +37,7 @@ export interface Span {
 const scope = "etcdlike";
 const kindServer = 2;
 const statusError = 2;
-/** The flags say whether the span above is another process's, as it always is. */
+/** Span flags that say whether the parent span is remote. A parent is always remote here. */
 const remoteParent = 0x300;
 const noParent = 0x100;
 /** Unknown, DeadlineExceeded, Unimplemented, Internal, Unavailable and DataLoss: the server's own failures. */
@@ -79,7 +79,7 @@ function encodeSpan(span: Span): Uint8Array {
   ]);
 }
 
-/** The value may be one of several types, so an empty text and a zero are written, too. */
+/** The value is a oneof, so an empty string and a zero are encoded too. */
 function attribute(number: number, key: string, value: string | number): Field {
   const any = typeof value === "string" ? bytes(1, utf8(value)) : oneInteger(3, value);
   return bytes(number, message([text(1, key), bytes(2, any)]));

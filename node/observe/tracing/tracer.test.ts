@@ -6,7 +6,7 @@ import type { Call } from "../../api/call.ts";
 import { silentLogger } from "../../lib/log.ts";
 import { Tracer } from "./tracer.ts";
 
-test("a tracer stops while its collector never responds, and offers it the last spans", async (t) => {
+test("a tracer sends its remaining spans and stops, even if the collector never responds", async (t) => {
   const streams: ServerHttp2Stream[] = [];
   const collector = createServer().on("stream", (stream) => streams.push(stream.on("error", () => {})));
   await once(collector.listen(0, "127.0.0.1"), "listening");
@@ -18,7 +18,7 @@ test("a tracer stops while its collector never responds, and offers it the last 
   const options = { address, samplingRatePerMillion: 1_000_000, serviceName: "etcd", instanceId: "" };
   const tracer = new Tracer(options, silentLogger);
   const call = { metadata: new Map(), peer: undefined } as unknown as Call;
-  // One full batch is under way, and one span waits behind it.
+  // One full batch is being exported, and one span is queued behind it.
   for (let i = 0; i < 513; i++) tracer.begin("etcdserverpb.KV/Put", call)?.(0, "");
   await once(collector, "stream");
   await Promise.all([tracer.stop(), once(collector, "stream")]);

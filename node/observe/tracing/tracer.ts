@@ -1,4 +1,4 @@
-// Makes a span of each sampled call, with the names and attributes that etcd gives it, and sends the spans to a collector
+// Creates a span for each sampled RPC, with the same names and attributes as etcd, and sends the spans to a collector
 // over OTLP. Loaded only with --enable-distributed-tracing, together with the gRPC client.
 
 import { randomBytes } from "node:crypto";
@@ -12,16 +12,16 @@ import { encodeSpans, type Resource, type Span } from "./otlp.ts";
 export interface TracerOptions extends Resource {
   /** HOST:PORT of the collector. */
   readonly address: string;
-  /** How many of a million calls are traced that belong to no trace yet. */
+  /** The sampling rate for RPCs that are not already part of a trace. */
   readonly samplingRatePerMillion: number;
 }
 
-/** These are the limits of OpenTelemetry. Further spans are dropped. */
+/** OpenTelemetry's default limits. Spans beyond the queue limit are dropped. */
 const waitingSpansMax = 2048;
 const batchSpansMax = 512;
 const batchMs = 5_000;
 const exportTimeoutMs = 10_000;
-/** A member that stops waits this long for the collector, for all remaining spans together. */
+/** A stopping member waits this long in total for the export of the remaining spans. */
 const stopTimeoutMs = 2_000;
 
 interface Parent {
@@ -37,7 +37,7 @@ export class Tracer implements CallTracer {
   readonly #timer: NodeJS.Timeout;
   #waiting: Span[] = [];
   #dropped = 0;
-  /** The export under way; there is at most one. */
+  /** The running export; there is at most one. */
   #sending: Promise<void> | undefined;
   #isFailing = false;
 
@@ -72,7 +72,7 @@ export class Tracer implements CallTracer {
     };
   }
 
-  /** Resolves when the last spans were sent, or the collector has had its time for them. */
+  /** Resolves when the last spans were sent, or after `stopTimeoutMs`. */
   async stop(): Promise<void> {
     clearInterval(this.#timer);
     const exports = this.#sending === undefined ? [] : [this.#sending];
@@ -97,7 +97,7 @@ export class Tracer implements CallTracer {
     });
   }
 
-  /** Spans that the collector does not take are lost. */
+  /** A failed export is not retried, so its spans are lost. */
   async #sendBatch(): Promise<void> {
     const batch = this.#waiting.splice(0, batchSpansMax);
     const error = await this.#export(encodeSpans(this.#options, batch));
@@ -117,7 +117,7 @@ export class Tracer implements CallTracer {
       this.#client.makeUnaryRequest(
         "/opentelemetry.proto.collector.trace.v1.TraceService/Export",
         (bytes: Uint8Array) => Buffer.from(bytes),
-        (answer: Buffer) => answer,
+        (response: Buffer) => response,
         request,
         { deadline: Date.now() + exportTimeoutMs },
         (error) => resolve(error ?? undefined),
@@ -126,7 +126,7 @@ export class Tracer implements CallTracer {
   }
 }
 
-/** Reads the field of the W3C's Trace Context. */
+/** Parses a W3C Trace Context `traceparent` header. */
 function parentOf(text: string | undefined): Parent | undefined {
   const [, traceId, spanId, flags] =
     /^(?!ff)[0-9a-f]{2}-(?!0{32})([0-9a-f]{32})-(?!0{16})([0-9a-f]{16})-([0-9a-f]{2})(?:-|$)/.exec(

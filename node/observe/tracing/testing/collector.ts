@@ -1,15 +1,15 @@
-// A collector of traces for tests: it takes what an exporter sends over gRPC, on loopback.
+// A fake OTLP collector for tests, which records the gRPC requests of an exporter on a loopback port.
 
 import assert from "node:assert/strict";
 import { type handleUnaryCall, Server, ServerCredentials } from "@grpc/grpc-js";
 
-/** The fields of a message by their numbers. Those that are messages themselves are read with `fieldsOf` again. */
+/** The fields of a protobuf message by field number. Nested messages are parsed with `fieldsOf` again. */
 export type Fields = ReadonlyMap<number, readonly (bigint | Buffer)[]>;
 
 export interface Collector {
   /** HOST:PORT. */
   readonly address: string;
-  /** Each request as it came. */
+  /** The raw bytes of each request. */
   readonly requests: readonly Buffer[];
   stop(): void;
 }
