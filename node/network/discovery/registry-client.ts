@@ -1,5 +1,5 @@
-// The discovery service over gRPC: the few calls that a member without data needs of another cluster. Loaded only for
-// discovery, with the gRPC client.
+// A gRPC client for the discovery service, with the few RPCs that a new member needs to bootstrap. This module and the
+// gRPC client are loaded only when discovery is used.
 
 import { getCACertificates } from "node:tls";
 import {
@@ -47,7 +47,7 @@ export class RegistryClient implements Registry {
 
   list(prefix: string): Promise<readonly Registered[]> {
     const end = utf8(prefix);
-    // The prefix ends in a letter, so its last byte can grow.
+    // The prefix ends in a letter, so incrementing its last byte cannot overflow.
     end[end.length - 1] = (end.at(-1) as number) + 1;
     return this.#range(prefix, end);
   }
@@ -74,7 +74,7 @@ export class RegistryClient implements Registry {
     }));
   }
 
-  /** Tries one endpoint after the other until one responds. */
+  /** Tries the endpoints in order until one responds. */
   async #call<Request, Response>(method: MethodOf<Request, Response>, request: Request): Promise<Response> {
     for (let attempt = 1; ; attempt++) {
       try {

@@ -3,16 +3,16 @@ import { test } from "node:test";
 import { type Logger, silentLogger } from "../../lib/log.ts";
 import { findServiceMembers, type Registered, type Registry } from "./service-members.ts";
 
-const place = "/_etcd/registry/t";
+const root = "/_etcd/registry/t";
 
-/** The keys of a discovery service, by the revision that made them. */
+/** A fake discovery service that records the create revision of each key. */
 class Keys implements Registry {
   readonly #keys = new Map<string, Registered>();
   isReachable = true;
 
   constructor(size: string | undefined, members: readonly string[] = []) {
-    if (size !== undefined) this.set(`${place}/_config/size`, size);
-    for (const name of members) this.set(`${place}/members/${name}`, `${name}=http://${name}:2380`);
+    if (size !== undefined) this.set(`${root}/_config/size`, size);
+    for (const name of members) this.set(`${root}/members/${name}`, `${name}=http://${name}:2380`);
   }
 
   set(key: string, value: string): void {
@@ -44,41 +44,41 @@ function join(
   return findServiceMembers(keys, member, log, sleep);
 }
 
-test("a member waits until as many have registered as the cluster has members", async () => {
+test("a member waits until the expected number of members have registered", async () => {
   const keys = new Keys("3", ["c"]);
   const others = ["a", "z"];
   const found = await join(keys, "b", async () => {
     const name = others.shift();
-    assert.ok(name !== undefined, "it waits although all are there");
-    keys.set(`${place}/members/${name}`, `${name}=http://${name}:2380`);
+    assert.ok(name !== undefined, "the member waits although all members have registered");
+    keys.set(`${root}/members/${name}`, `${name}=http://${name}:2380`);
   });
   assert.equal(found, "c=http://c:2380,b=http://b:2380,a=http://a:2380");
 });
 
-test("a member that registered before finds its place again", async () => {
+test("a member that is already registered keeps its position", async () => {
   assert.equal(await join(new Keys("2", ["b", "a"]), "a"), "b=http://b:2380,a=http://a:2380");
 });
 
-test("there is no place in a cluster that is full, or whose size nobody wrote down", async () => {
-  const refusal = (text: string) => ({ message: `failed to join discovery cluster (discovery: ${text})` });
-  await assert.rejects(join(new Keys("2", ["a", "b"]), "c"), refusal("cluster is full"));
-  await assert.rejects(join(new Keys(undefined), "a"), refusal("size key not found"));
+test("joining fails when the cluster is full, or its size key is missing or invalid", async () => {
+  const rejection = (text: string) => ({ message: `failed to join discovery cluster (discovery: ${text})` });
+  await assert.rejects(join(new Keys("2", ["a", "b"]), "c"), rejection("cluster is full"));
+  await assert.rejects(join(new Keys(undefined), "a"), rejection("size key not found"));
   for (const size of ["", "0", "-1", "three", "1.5"]) {
-    await assert.rejects(join(new Keys(size), "a"), refusal("size key is bad"));
+    await assert.rejects(join(new Keys(size), "a"), rejection("size key is bad"));
   }
 });
 
-test("of members that register at once the later ones are refused", async () => {
+test("a member that loses the race for the last free position is rejected", async () => {
   const keys = new Keys("1");
   const put = keys.put.bind(keys);
   keys.put = async (key, value) => {
-    await put(`${place}/members/faster`, "faster=http://f:2380");
+    await put(`${root}/members/faster`, "faster=http://f:2380");
     await put(key, value);
   };
   await assert.rejects(join(keys, "a"), /cluster is full/);
 });
 
-test("a service that does not answer is asked again, after longer and longer pauses", async () => {
+test("retries an unreachable discovery service with exponential backoff", async () => {
   const keys = new Keys("1");
   keys.isReachable = false;
   const pauses: number[] = [];

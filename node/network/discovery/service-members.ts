@@ -1,6 +1,6 @@
-// Finds the members of a new cluster through etcd's v3 discovery service: another cluster, where somebody wrote down
-// how many members the new one has. Each registers there under its id, and waits until all have. Those that came first
-// are the members; a further one is refused.
+// Finds the members of a new cluster through etcd's v3 discovery service: another cluster that stores the size of the
+// new one. Each member registers there under its ID, and waits for the rest. The first to register form the cluster;
+// later ones are rejected.
 
 import { posix } from "node:path";
 import type { Logger } from "../../lib/log.ts";
@@ -11,7 +11,7 @@ export interface Registered {
   readonly createRevision: number;
 }
 
-/** The keys of the discovery service. Each method rejects when the service does not answer. */
+/** The key-value API of the discovery service. Each method rejects when the service does not respond. */
 export interface Registry {
   get(key: string): Promise<string | undefined>;
   list(prefix: string): Promise<readonly Registered[]>;
@@ -26,7 +26,7 @@ export interface Registration {
   readonly member: string;
 }
 
-/** The service answered, and there is no place for this member. Asking again does not help. */
+/** The discovery service responded, but this member cannot join. Retrying does not help. */
 export class DiscoveryError extends Error {
   override readonly name = "DiscoveryError";
 
@@ -37,13 +37,13 @@ export class DiscoveryError extends Error {
 
 interface Found {
   readonly size: number;
-  /** In the order in which they registered. */
+  /** In registration order. */
   readonly members: readonly Registered[];
 }
 
-/** How often a member that waits looks whether others have come. */
-const lookAgainMs = 500;
-/** The pause doubles with each failure, up to this many times, as in etcd. */
+/** How often a waiting member checks whether more members have registered. */
+const pollIntervalMs = 500;
+/** The backoff doubles with each failure, up to this many times, as in etcd. */
 const doublingsMax = 8;
 
 /** Returns the members in the form of --initial-cluster. Rejects with a DiscoveryError. */
@@ -53,9 +53,9 @@ export async function findServiceMembers(
   log: Logger,
   sleep: (ms: number) => Promise<unknown>,
 ): Promise<string> {
-  const place = posix.join("/_etcd/registry", token);
-  const memberKey = posix.join(place, "members", memberId);
-  const persist = async <T>(reason: string, attempt: () => Promise<T>): Promise<T> => {
+  const prefix = posix.join("/_etcd/registry", token);
+  const memberKey = posix.join(prefix, "members", memberId);
+  const withRetries = async <T>(reason: string, attempt: () => Promise<T>): Promise<T> => {
     for (let failures = 1; ; failures++) {
       try {
         return await attempt();
@@ -68,10 +68,10 @@ export async function findServiceMembers(
     }
   };
   const seen = new Set<string>();
-  const look = (): Promise<Found> =>
-    persist("cluster status check", async () => {
-      const size = sizeOf(await registry.get(posix.join(place, "_config/size")));
-      const members = byAge(await registry.list(posix.join(place, "members")));
+  const poll = (): Promise<Found> =>
+    withRetries("cluster status check", async () => {
+      const size = sizeOf(await registry.get(posix.join(prefix, "_config/size")));
+      const members = inRegistrationOrder(await registry.list(posix.join(prefix, "members")));
       for (const { key: memberKey, value: memberInfo } of members) {
         if (!seen.has(memberKey)) log.info("found peer from discovery service", { memberKey, memberInfo });
         seen.add(memberKey);
@@ -81,10 +81,10 @@ export async function findServiceMembers(
       return { size, members };
     });
 
-  await look();
-  await persist("register member itself", () => registry.put(memberKey, member));
+  await poll();
+  await withRetries("register member itself", () => registry.put(memberKey, member));
   log.info("register member itself successfully", { memberKey, memberInfo: member });
-  let { size, members } = await look();
+  let { size, members } = await poll();
   if (members.length < size) {
     log.info("waiting for peers from discovery service", {
       clusterSize: size,
@@ -92,8 +92,8 @@ export async function findServiceMembers(
     });
   }
   while (members.length < size) {
-    await sleep(lookAgainMs);
-    ({ size, members } = await look());
+    await sleep(pollIntervalMs);
+    ({ size, members } = await poll());
   }
   const cluster = members
     .slice(0, size)
@@ -110,8 +110,8 @@ function sizeOf(text: string | undefined): number {
   return size;
 }
 
-/** Returns those that name a member and its URL, the first registered one first. */
-function byAge(registered: readonly Registered[]): readonly Registered[] {
+/** Returns the entries of the form name=URL, in registration order. */
+function inRegistrationOrder(registered: readonly Registered[]): readonly Registered[] {
   return registered
     .map((one) => ({ ...one, value: one.value.trim() }))
     .filter(({ value }) => value.includes("="))

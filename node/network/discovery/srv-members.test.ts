@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { Resolver } from "node:dns/promises";
 import { test } from "node:test";
 import { silentLogger } from "../../lib/log.ts";
-import { findSrvMembers, type ServiceResolver, searched } from "./srv-members.ts";
+import { findSrvMembers, type ServiceResolver, searchCandidates } from "./srv-members.ts";
 import { type Records, startNameServer } from "./testing/name-server.ts";
 
 const three = [
@@ -15,12 +15,12 @@ const addresses = {
   "b.example.test": "10.0.0.2",
   "c.example.test": "10.0.0.3",
 };
-const ownPlace = { name: "b", peerUrls: ["http://b.example.test:2380"] };
+const localMember = { name: "b", peerUrls: ["http://b.example.test:2380"] };
 const domain = { kind: "srv", domain: "example.test", serviceName: "" } as const;
 
 async function find(
   services: Records["services"],
-  { own = ownPlace, discovery = domain as Parameters<typeof findSrvMembers>[0] } = {},
+  { own = localMember, discovery = domain as Parameters<typeof findSrvMembers>[0] } = {},
 ): Promise<string> {
   const server = await startNameServer({ services, addresses });
   const resolver = new Resolver({ tries: 1 });
@@ -44,7 +44,7 @@ test("a member finds itself by its address, and numbers the others", async () =>
   );
 });
 
-test("members with TLS have a service of their own, and any service may have a name", async () => {
+test("members with TLS use the -ssl service, and a service name adds a suffix", async () => {
   const found = await find(
     { "_etcd-server-ssl-blue._tcp.example.test": three.slice(1) },
     {
@@ -61,13 +61,13 @@ test("a host without an address is left out", async () => {
   assert.equal(found, "0=http://a.example.test:2380,b=http://b.example.test:2380");
 });
 
-test("a member that nobody named does not begin a cluster", async () => {
+test("discovery fails when no SRV record matches the local member", async () => {
   await assert.rejects(
     find({}),
     /error setting up initial cluster: error querying DNS SRV records for _etcd-server-ssl lookup _etcd-server-ssl\._tcp\.example\.test: no such host\nerror querying .* _etcd-server lookup/,
   );
-  const strangers = { "_etcd-server._tcp.example.test": [three[0], three[2]] as typeof three };
-  await assert.rejects(find(strangers), /cannot find local etcd member "b" in SRV records/);
+  const others = { "_etcd-server._tcp.example.test": [three[0], three[2]] as typeof three };
+  await assert.rejects(find(others), /cannot find local etcd member "b" in SRV records/);
   const own = { name: "b", peerUrls: ["https://b.example.test:2380"] };
   await assert.rejects(
     find({ "_etcd-server._tcp.example.test": three }, { own }),
@@ -75,17 +75,17 @@ test("a member that nobody named does not begin a cluster", async () => {
   );
 });
 
-test("names are completed as the system's resolver completes them", () => {
+test("applies search domains and ndots as the system resolver does", () => {
   const inKubernetes =
     "nameserver 10.96.0.10\nsearch db.svc.cluster.local svc.cluster.local\noptions ndots:5\n";
-  assert.deepEqual(searched("_a._tcp.etcd", inKubernetes), [
+  assert.deepEqual(searchCandidates("_a._tcp.etcd", inKubernetes), [
     "_a._tcp.etcd.db.svc.cluster.local",
     "_a._tcp.etcd.svc.cluster.local",
     "_a._tcp.etcd",
   ]);
-  assert.deepEqual(searched("_a._tcp.example.test", "search b.test"), [
+  assert.deepEqual(searchCandidates("_a._tcp.example.test", "search b.test"), [
     "_a._tcp.example.test",
     "_a._tcp.example.test.b.test",
   ]);
-  assert.deepEqual(searched("_a._tcp.example.test.", inKubernetes), ["_a._tcp.example.test."]);
+  assert.deepEqual(searchCandidates("_a._tcp.example.test.", inKubernetes), ["_a._tcp.example.test."]);
 });

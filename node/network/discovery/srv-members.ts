@@ -1,12 +1,12 @@
-// Finds the members of a new cluster in DNS. SRV records name host and port of each; one of them has to lead to this
-// member's own peer URL, which is how it knows its place. The others get numbers as names until they tell their own.
+// Finds the members of a new cluster in DNS SRV records. One record must resolve to this member's own peer URL, which
+// identifies the local member. The other members get numbers as names until they publish their own.
 
 import { lookup, Resolver } from "node:dns/promises";
 import { readFileSync } from "node:fs";
 import type { SrvDiscovery } from "../../config/discovery-config.ts";
 import type { Logger } from "../../lib/log.ts";
 
-export interface OwnPlace {
+export interface LocalMember {
   readonly name: string;
   readonly peerUrls: readonly string[];
 }
@@ -23,12 +23,12 @@ export interface ServiceResolver {
 }
 
 /**
- * Returns the members in the form of --initial-cluster. Records of both services count together. Rejects when neither
- * names anybody.
+ * Returns the members in the form of --initial-cluster. The records of the TLS and plaintext services are combined.
+ * Rejects when neither has a member.
  */
 export async function findSrvMembers(
   { domain, serviceName }: SrvDiscovery,
-  own: OwnPlace,
+  own: LocalMember,
   log: Logger,
   resolver: ServiceResolver = systemResolver(),
 ): Promise<string> {
@@ -78,7 +78,7 @@ interface Service {
 
 async function membersOf(
   { scheme, service, domain }: Service,
-  own: OwnPlace,
+  own: LocalMember,
   resolver: ServiceResolver,
 ): Promise<readonly string[]> {
   const ownSchemes = new Map<string, string>();
@@ -95,7 +95,7 @@ async function membersOf(
   }
   const members: string[] = [];
   let lastError: unknown;
-  let strangers = 0;
+  let others = 0;
   for (const { name, port } of hosts) {
     let address: string;
     try {
@@ -106,7 +106,7 @@ async function membersOf(
     }
     const ownScheme = ownSchemes.get(`${address} ${port}`);
     const url = `${scheme}://${name}:${port}`;
-    if (ownScheme === undefined) members.push(`${strangers++}=${url}`);
+    if (ownScheme === undefined) members.push(`${others++}=${url}`);
     else if (ownScheme === scheme) members.push(`${own.name}=${url}`);
     else
       lastError = new Error(`${url} from DNS for _${service} is this member, which advertises ${ownScheme}`);
@@ -120,7 +120,7 @@ function systemResolver(): ServiceResolver {
   return {
     async hostsOf(service) {
       let lastError: unknown;
-      for (const name of searched(service, readFileSync("/etc/resolv.conf", "utf8"))) {
+      for (const name of searchCandidates(service, readFileSync("/etc/resolv.conf", "utf8"))) {
         try {
           const records = await resolver.resolveSrv(name);
           return records
@@ -139,10 +139,10 @@ function systemResolver(): ServiceResolver {
 }
 
 /**
- * Returns the full names that a name may stand for, in the order in which the system's resolver tries them. Node does
- * not complete the names of SRV records, which short names inside Kubernetes need.
+ * Returns the fully qualified candidates for a name, in the order in which the system resolver tries them. Node does
+ * not apply search domains to SRV lookups, but short names inside Kubernetes need them.
  */
-export function searched(name: string, resolvConf: string): readonly string[] {
+export function searchCandidates(name: string, resolvConf: string): readonly string[] {
   if (name.endsWith(".")) return [name];
   const lastOf = (pattern: RegExp): string | undefined => [...resolvConf.matchAll(pattern)].at(-1)?.[1];
   const domains = (lastOf(/^(?:search|domain)[ \t]+(.*)$/gm) ?? "")

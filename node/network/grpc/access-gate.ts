@@ -1,4 +1,4 @@
-// Refuses calls whose user may not make them while authentication is on. Who may call which method is decided in
+// Rejects RPCs that the user is not permitted to call while authentication is enabled. The rules for each method are in
 // api/auth/access-rules.ts.
 
 import { accessRuleOf } from "../../api/auth/access-rules.ts";
@@ -8,7 +8,7 @@ import { never } from "../../lib/assert.ts";
 import { gated } from "./gated-route.ts";
 import type { Route } from "./routes.ts";
 
-/** Returns the same routes with a check before each handler that refuses callers without the needed rights. */
+/** Returns the same routes with a check before each handler that rejects callers without the required permissions. */
 export function refusedToStrangers(routes: readonly Route[], api: MemberApi): readonly Route[] {
   const { callers } = api;
   return routes.map((route) => {
@@ -31,15 +31,15 @@ export function refusedToStrangers(routes: readonly Route[], api: MemberApi): re
           never(rule);
       }
     });
-    return afterLogin(checked, api);
+    return awaitTokenApplied(checked, api);
   });
 }
 
 /**
- * Lets a call wait until this member has applied what the others have, if its token is newer than what is applied here.
- * This happens when a client logged in through another member.
+ * Makes a request wait for a read barrier if its auth token is newer than the state applied on this member. This
+ * happens when the client authenticated through another member.
  */
-function afterLogin(route: Route, api: MemberApi): Route {
+function awaitTokenApplied(route: Route, api: MemberApi): Route {
   const { callers } = api;
   switch (route.kind) {
     case "unary": {
@@ -50,9 +50,9 @@ function afterLogin(route: Route, api: MemberApi): Route {
     }
     case "direct": {
       const { handler } = route;
-      const waiting: typeof handler = (request, call, answer) => {
-        if (callers.isAhead(call)) api.afterBarrier(answer, () => handler(request, call, answer));
-        else handler(request, call, answer);
+      const waiting: typeof handler = (request, call, responder) => {
+        if (callers.isAhead(call)) api.afterBarrier(responder, () => handler(request, call, responder));
+        else handler(request, call, responder);
       };
       return { ...route, handler: waiting };
     }

@@ -1,24 +1,24 @@
-// Builds the header fields of gRPC answers that carry an error.
+// Builds the header fields of gRPC error responses.
 
 import type { ApiError } from "../../api/errors.ts";
 import { statusNumber } from "./status.ts";
 
-/** Longer error messages are cut, because they may quote bytes that the client sent. */
+/** Longer error messages are truncated, because they may quote bytes that the client sent. */
 const messageCharactersMax = 4096;
 
-/** Returns the trailers that end a call with an error after its answer has begun. */
+/** Returns the trailers that end a call with an error after the response headers were sent. */
 export function trailersOf(error: ApiError): readonly string[] {
   return ["grpc-status", String(statusNumber(error.code)), "grpc-message", percentEncoded(error.message)];
 }
 
-/** Returns the only header block of an answer that is nothing but an error. */
+/** Returns the single header block of a Trailers-Only error response. */
 export function trailersOnly(error: ApiError, contentType: string, httpStatus = 200): readonly string[] {
   return [":status", String(httpStatus), "content-type", contentType, ...trailersOf(error)];
 }
 
 const encoder = new TextEncoder();
 
-/** Encodes a text as UTF-8, with the percent sign and all bytes but printable ASCII written as %XX. */
+/** Encodes text as UTF-8, and writes the percent sign and all bytes other than printable ASCII as %XX. */
 function percentEncoded(text: string): string {
   const short = text.length > messageCharactersMax ? text.slice(0, messageCharactersMax) : text;
   if (/^[ -$&-~]*$/.test(short)) return short;

@@ -1,5 +1,5 @@
-// Code that calls of all kinds share: what they need of the server, how handlers learn that a call was cancelled, and
-// how messages become requests and responses become messages.
+// Code shared by unary and streaming calls: their interface to the server, cancellation listeners, and the decoding of
+// requests and framing of responses.
 
 import type { TrafficPort } from "../../api/call.ts";
 import { ApiError } from "../../api/errors.ts";
@@ -24,7 +24,7 @@ export interface CallHost {
   readonly admission: Admission;
   readonly traffic: TrafficPort;
   /**
-   * Makes the checks that hold for every call. Returns true when the client wants its call to end if the leader is
+   * Runs the checks that apply to every call. Returns true when the client wants the call to fail if the leader is
    * lost. Throws ApiError.
    */
   admit(head: Pick<GrpcHead, "metadata">, type: "unary" | "stream"): boolean;
@@ -56,7 +56,7 @@ export class CancelListeners {
 }
 
 /** Decompresses a request, and counts it. Throws ApiError. */
-export function plainRequest(
+export function decompressRequest(
   host: CallHost,
   head: GrpcHead,
   { metrics }: Target,
@@ -75,7 +75,7 @@ export function plainRequest(
 }
 
 /** Decodes a request. Throws ApiError. */
-export function decodedBy(route: Route, bytes: Uint8Array): unknown {
+export function decodeRequest(route: Route, bytes: Uint8Array): unknown {
   try {
     return route.decode(bytes);
   } catch (error) {
@@ -83,10 +83,7 @@ export function decodedBy(route: Route, bytes: Uint8Array): unknown {
   }
 }
 
-/**
- * Returns an encoded response as a gRPC message with its head. It is compressed when the client compresses its
- * requests.
- */
+/** Returns an encoded response as a length-prefixed gRPC message, compressed if the client compresses its requests. */
 export function frameOf(head: GrpcHead, response: Uint8Array): Uint8Array {
   if (head.encoding !== "gzip") return framed(response);
   const { isCompressed, bytes } = deflate(response);
@@ -95,7 +92,7 @@ export function frameOf(head: GrpcHead, response: Uint8Array): Uint8Array {
   return frame;
 }
 
-/** Returns an encoded response as pieces, the first of which is the head of the gRPC message. */
+/** Returns an encoded response as pieces. The first piece is the gRPC message's length prefix. */
 export function framedPieces(pieces: Pieces, onGone: (() => void) | undefined): Source {
   let isBegun = false;
   return {
@@ -112,8 +109,8 @@ export function framedPieces(pieces: Pieces, onGone: (() => void) | undefined): 
 }
 
 /**
- * Returns the same body in pieces of one frame. So little of it counts as queued on the connection, and `onGone` is
- * called only when nearly all of it was sent.
+ * Splits a body into frame-sized pieces, so that little of it counts as queued on the connection and `onGone` is called
+ * only when nearly all of it was sent.
  */
 export function inFrames(body: Source): Source {
   let piece: Uint8Array | undefined;
@@ -133,9 +130,9 @@ export function inFrames(body: Source): Source {
   };
 }
 
-/** Returns the header block that begins an answer. */
-export function headBlock(encoder: HpackEncoder, { answerFields }: GrpcHead): Uint8Array {
-  return answerFields === undefined ? encoder.grpcHead() : encoder.plain(answerFields);
+/** Returns the HPACK-encoded response headers. */
+export function headBlock(encoder: HpackEncoder, { responseHeaders }: GrpcHead): Uint8Array {
+  return responseHeaders === undefined ? encoder.grpcHead() : encoder.plain(responseHeaders);
 }
 
 export function deadlineExceeded(): ApiError {

@@ -1,5 +1,5 @@
-// The port for clients. gRPC and HTTP/1.1 share it, in clear text, over TLS or both. The first bytes of a connection
-// tell which of them it speaks.
+// The client listener. gRPC and HTTP/1.1 share the port, in plaintext, over TLS or both. The protocol of a connection
+// is detected from its first bytes.
 
 import { createServer, type ListenOptions, type Server, type Socket } from "node:net";
 import type { TLSSocket } from "node:tls";
@@ -11,16 +11,16 @@ const preface = Buffer.from("PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n", "latin1");
 /** The first byte that every TLS client sends: the type of a handshake record (RFC 8446, section 5.1). */
 const handshakeRecord = 22;
 
-/** A connection is closed when its client has not sent enough to tell the protocol after this time. */
+/** A connection is closed if the client has not sent enough bytes to detect the protocol within this time. */
 const firstBytesTimeoutMs = 10_000;
 
-/** Takes over a connection. Bytes that were read from it to tell the protocol have been put back. */
+/** Takes over a connection. Bytes that were read to detect the protocol have been put back. */
 export type ServeSocket = (socket: Socket) => void;
 
 export interface ClientPortOptions {
-  /** Serves HTTP/2 connections. When a protocol has no such function, its connections are closed. */
+  /** Serves HTTP/2 connections. Connections of a protocol without a handler are closed. */
   readonly http2: ServeSocket | undefined;
-  /** Serves HTTP/2 connections over TLS. Without it `http2` serves them, too. */
+  /** Serves HTTP/2 connections over TLS. Defaults to `http2`. */
   readonly http2OverTls?: ServeSocket | undefined;
   readonly http1: ServeSocket | undefined;
   /** True to serve HTTP/2 over TLS 1.2 also with the cipher suites that HTTP/2 prohibits. */
@@ -28,17 +28,14 @@ export interface ClientPortOptions {
   readonly isPortReused: boolean;
   /** Called with the server before it listens. */
   readonly prepareListener?: (server: Server) => void;
-  /** Makes the server that does the TLS handshakes and hands on the decrypted sockets. Without it TLS is not served. */
+  /** Creates the server that terminates TLS and passes on the decrypted sockets. If unset, TLS is not served. */
   readonly createTlsServer?: (
     protocols: readonly string[],
     onConnection: (socket: TLSSocket) => void,
   ) => Server;
-  /** True to serve clear text beside TLS. */
+  /** True to serve plaintext in addition to TLS. */
   readonly hasClearTextToo?: boolean;
-  /**
-   * Called when a connection could not be accepted, for example for want of file descriptors. Later connections may
-   * succeed.
-   */
+  /** Called when accept fails, for example because file descriptors ran out. Later connections may succeed. */
   readonly onAcceptError: (error: Error) => void;
 }
 
@@ -46,7 +43,7 @@ export class ClientPort {
   readonly #options: ClientPortOptions;
   readonly #server: Server;
   /** Connections whose protocol is not known yet. */
-  readonly #silent = new Set<Socket>();
+  readonly #sniffing = new Set<Socket>();
 
   private constructor(options: ClientPortOptions) {
     this.#options = options;
@@ -87,13 +84,10 @@ export class ClientPort {
   /** Stops accepting connections. Connections that were handed over are closed by their servers. */
   close(): void {
     this.#server.close();
-    for (const socket of this.#silent) socket.destroy();
+    for (const socket of this.#sniffing) socket.destroy();
   }
 
-  /**
-   * Chooses the server by the protocol that the TLS handshake agreed on. A client that named none gets HTTP/1.1, as
-   * from a Go server.
-   */
+  /** Chooses the server by the protocol negotiated with ALPN. A client without ALPN gets HTTP/1.1, as with Go. */
   #route(socket: TLSSocket): void {
     const { http1, http2, http2OverTls = http2, allowsProhibitedSuites = false } = this.#options;
     if (socket.alpnProtocol !== "h2") this.#handOver(socket, undefined, http1);
@@ -108,7 +102,7 @@ export class ClientPort {
    * handshake.
    */
   #sniff(socket: Socket, tlsServer?: Server): void {
-    this.#silent.add(socket);
+    this.#sniffing.add(socket);
     let first: Buffer = Buffer.alloc(0);
     const timer = setTimeout(() => socket.destroy(), firstBytesTimeoutMs);
     const onError = (): void => {
@@ -116,7 +110,7 @@ export class ClientPort {
     };
     const forget = (): void => {
       clearTimeout(timer);
-      this.#silent.delete(socket);
+      this.#sniffing.delete(socket);
     };
     const onReadable = (): void => {
       const chunk: Buffer | null = socket.read();
@@ -150,7 +144,7 @@ export class ClientPort {
 }
 
 /**
- * Tells whether HTTP/2 allows the connection's cipher suite. Below TLS 1.3 it prohibits suites without ephemeral keys
+ * Returns true if HTTP/2 allows the connection's cipher suite. Below TLS 1.3 it prohibits suites without ephemeral keys
  * or without authenticated encryption (RFC 9113, appendix A).
  */
 function isFitForHttp2(socket: TLSSocket): boolean {

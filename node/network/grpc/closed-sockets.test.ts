@@ -5,27 +5,27 @@ import { TLSSocket } from "node:tls";
 import { ask, makeBed, serve } from "../tls/testing/bed.ts";
 import { commonNameOf } from "./common-name.ts";
 
-test("a client that has disconnected before its first request was looked at has no common name", async (t) => {
-  const bed = await makeBed(t);
+test("a client that disconnects before its first request is handled has no common name", async (t) => {
+  const harness = await makeBed(t);
   const accepted = Promise.withResolvers<TLSSocket>();
-  const port = await serve(t, bed, {}, { onConnection: accepted.resolve });
-  const closed = ask(bed, port, await bed.ca.issue({ name: "client" }));
+  const port = await serve(t, harness, {}, { onConnection: accepted.resolve });
+  const closed = ask(harness, port, await harness.ca.issue({ name: "client" }));
   const socket = await accepted.promise;
   socket.destroy();
   assert.equal(commonNameOf(socket), undefined);
   await closed;
 });
 
-test("a connection that breaks while its certificate is verified is not handed on", async (t) => {
-  const bed = await makeBed(t);
+test("a connection that is destroyed during certificate verification does not reach the handler", async (t) => {
+  const harness = await makeBed(t);
   const { getPeerCertificate } = TLSSocket.prototype;
   t.mock.method(TLSSocket.prototype, "getPeerCertificate", function (this: TLSSocket, isDetailed: boolean) {
-    // Verification is asynchronous, and can end between the socket's destruction and its close event.
+    // Verification is asynchronous, and can finish between the socket's destruction and its close event.
     queueMicrotask(() => this.destroy());
     return getPeerCertificate.call(this, isDetailed);
   });
   const onConnection = t.mock.fn();
-  const port = await serve(t, bed, {}, { onConnection });
-  assert.match(await ask(bed, port, await bed.ca.issue({ name: "client" })), /^refused/);
+  const port = await serve(t, harness, {}, { onConnection });
+  assert.match(await ask(harness, port, await harness.ca.issue({ name: "client" })), /^refused/);
   assert.equal(onConnection.mock.callCount(), 0);
 });

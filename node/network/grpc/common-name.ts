@@ -1,9 +1,9 @@
-// Reads the common name of a client from its TLS certificate, which the TLS server has verified before.
+// Reads the common name from a client certificate that the TLS server has already verified.
 
 import type { Socket } from "node:net";
 import { TLSSocket } from "node:tls";
 
-/** The common names read so far. They are kept because reading a certificate takes as long as many calls. */
+/** The common names are cached, because reading a certificate costs as much as many requests. */
 const known = new WeakMap<Socket, string | undefined>();
 
 /**

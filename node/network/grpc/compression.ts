@@ -1,12 +1,12 @@
-// Compresses and decompresses gRPC messages. Only gzip is known, as in a Go server, and the decompressed size has a
-// bound.
+// Compresses and decompresses gRPC messages. Only gzip is supported, as in a Go server, and the decompressed size is
+// limited.
 
 import { constants, gunzipSync, gzipSync } from "node:zlib";
 import { ApiError } from "../../api/errors.ts";
 
 /**
- * Longer answers are sent uncompressed, also to clients that compress, because compressing one would hold up all other
- * calls.
+ * Larger responses are sent uncompressed even to clients that compress, because compressing them would block all other
+ * requests.
  */
 const deflatedBytesMax = 1024 * 1024;
 

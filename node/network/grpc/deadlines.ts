@@ -1,43 +1,43 @@
-// Ends calls whose deadline has passed. Most calls end long before theirs, so there is no timer for each: one timer waits
-// for the earliest deadline, and stays when that call ends. kube-apiserver gives every call half a minute, so the timer is
-// set once for thousands of calls.
+// Cancels calls whose deadline has passed. Most calls finish long before their deadline, so they share one timer, which
+// is set for the earliest deadline and stays set when that call finishes. kube-apiserver gives every request 30
+// seconds, so the timer is set once per thousands of requests.
 
-export interface Mortal {
+export interface Expirable {
   readonly deadlineMs: number;
   onDeadline(): void;
 }
 
-/** Every look visits all waiting calls, so deadlines that are closer together than this share one. */
+/** Every scan visits all pending calls, so deadlines that are closer together than this share one scan. */
 const delayMsMin = 5;
-/** A deadline may be years away, and a timer takes no delay beyond 24 days. */
+/** A deadline may be years away, but a timer's delay is limited to 24 days. */
 const delayMsMax = 60_000;
 
 export class Deadlines {
-  readonly #waiting = new Set<Mortal>();
+  readonly #waiting = new Set<Expirable>();
   #timer: NodeJS.Timeout | undefined;
-  /** When the timer runs; infinite without one. */
-  #lookMs = Number.POSITIVE_INFINITY;
+  /** When the timer fires; infinite if no timer is set. */
+  #dueMs = Number.POSITIVE_INFINITY;
 
-  add(call: Mortal): void {
+  add(call: Expirable): void {
     this.#waiting.add(call);
-    if (call.deadlineMs + delayMsMin < this.#lookMs) this.#lookAt(call.deadlineMs);
+    if (call.deadlineMs + delayMsMin < this.#dueMs) this.#schedule(call.deadlineMs);
   }
 
-  delete(call: Mortal): void {
+  delete(call: Expirable): void {
     this.#waiting.delete(call);
   }
 
-  #lookAt(timeMs: number): void {
+  #schedule(timeMs: number): void {
     const nowMs = performance.now();
     const delayMs = Math.min(delayMsMax, Math.max(delayMsMin, Math.ceil(timeMs - nowMs)));
-    if (nowMs + delayMs >= this.#lookMs) return;
+    if (nowMs + delayMs >= this.#dueMs) return;
     clearTimeout(this.#timer);
-    this.#lookMs = nowMs + delayMs;
-    this.#timer = setTimeout(() => this.#look(), delayMs).unref();
+    this.#dueMs = nowMs + delayMs;
+    this.#timer = setTimeout(() => this.#expire(), delayMs).unref();
   }
 
-  #look(): void {
-    this.#lookMs = Number.POSITIVE_INFINITY;
+  #expire(): void {
+    this.#dueMs = Number.POSITIVE_INFINITY;
     const nowMs = performance.now();
     let nextMs = Number.POSITIVE_INFINITY;
     for (const call of this.#waiting) {
@@ -48,6 +48,6 @@ export class Deadlines {
       this.#waiting.delete(call);
       call.onDeadline();
     }
-    if (this.#waiting.size > 0) this.#lookAt(nextMs);
+    if (this.#waiting.size > 0) this.#schedule(nextMs);
   }
 }

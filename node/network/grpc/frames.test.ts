@@ -9,7 +9,7 @@ function messageOf(size: number): Buffer {
   return Buffer.from(bytes.buffer, bytes.byteOffset, bytes.byteLength);
 }
 
-test("a frame is a zero, the length and the message, whatever its size", () => {
+test("a frame consists of a zero flag byte, the length and the message, for any message size", () => {
   for (const size of [0, 1, 100, 16 * 1024 - 1, 16 * 1024, 100_000]) {
     const message = messageOf(size);
     const expected = Buffer.concat([Buffer.from([0, 0, 0, 0, 0]), message]);
@@ -18,13 +18,13 @@ test("a frame is a zero, the length and the message, whatever its size", () => {
   }
 });
 
-test("a large message is framed where it lies, once or twice", () => {
+test("a large message is framed in place, even when framed twice", () => {
   const message = messageOf(100_000);
   assert.equal(framed(message).buffer, message.buffer);
   assert.deepEqual(framed(message), framed(message));
 });
 
-test("a view into someone else's buffer is copied", () => {
+test("a view into a buffer without reserved prefix space is copied", () => {
   const whole = messageOf(100_000);
   for (const view of [whole.subarray(0, 50_000), whole.subarray(1), Buffer.from(new Uint8Array(100_000))]) {
     const before = Buffer.from(view);

@@ -1,23 +1,23 @@
-// Puts the head of a gRPC message in front of an encoded message. A large message is not copied for this, because its
-// encoder left room in front of it.
+// Puts gRPC's length prefix in front of an encoded message. A large message is not copied, because its encoder reserved
+// space for the prefix.
 
 import type { Encoding } from "../../wire/codec.ts";
 import { frameBufferOf, frameHeadBytes } from "../../wire/fields.ts";
 
-/** Returns a byte that says "not compressed", four bytes of length, and the message. */
+/** Returns the compressed flag (zero), the 4-byte length, and the message. */
 export function framed(message: Uint8Array): Buffer {
-  const room = frameBufferOf(message);
+  const reserved = frameBufferOf(message);
   const frame =
-    room === undefined
+    reserved === undefined
       ? Buffer.allocUnsafe(frameHeadBytes + message.length)
-      : Buffer.from(room.buffer, 0, room.length);
+      : Buffer.from(reserved.buffer, 0, reserved.length);
   frame.writeUInt8(0, 0);
   frame.writeUInt32BE(message.length, 1);
-  if (room === undefined) frame.set(message, frameHeadBytes);
+  if (reserved === undefined) frame.set(message, frameHeadBytes);
   return frame;
 }
 
-/** Does the same for a message that is not encoded yet. `length` is the size of its encoding. */
+/** Like `framed`, for a message that is not encoded yet. `length` is its encoded size. */
 export function encodeFramed<T>(encoding: Encoding<T>, message: T, length: number): Buffer {
   const frame = Buffer.allocUnsafe(frameHeadBytes + length);
   frame.writeUInt8(0, 0);
@@ -26,7 +26,7 @@ export function encodeFramed<T>(encoding: Encoding<T>, message: T, length: numbe
   return frame;
 }
 
-/** Returns only the head of an uncompressed message of this length. */
+/** Returns only the length prefix of an uncompressed message. */
 export function messageHead(length: number): Buffer {
   const head = Buffer.alloc(frameHeadBytes);
   head.writeUInt32BE(length, 1);

@@ -1,10 +1,10 @@
-// Puts a check before the handler of a route. Learners and authentication refuse calls this way.
+// Runs a check before the handler of a route. The learner and authorization checks use it to reject requests.
 
 import type { Call } from "../../api/call.ts";
 import { never } from "../../lib/assert.ts";
 import type { Route } from "./routes.ts";
 
-/** Throws ApiError to refuse a call. `request` is only given for unary calls and server streams. */
+/** Throws ApiError to reject a call. `request` is only given for unary calls and server streams. */
 export type RouteCheck = (request: unknown, call: Call) => void;
 
 export function gated(route: Route, check: RouteCheck): Route {
@@ -20,9 +20,9 @@ export function gated(route: Route, check: RouteCheck): Route {
     case "direct": {
       const { handler } = route;
       // This runs for every request, so it allocates nothing.
-      const checked: typeof handler = (request, call, answer) => {
+      const checked: typeof handler = (request, call, responder) => {
         check(request, call);
-        handler(request, call, answer);
+        handler(request, call, responder);
       };
       return { ...route, handler: checked };
     }

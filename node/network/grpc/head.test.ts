@@ -36,7 +36,7 @@ test("calls that differ only in their deadline share their metadata", () => {
   assert.equal(one?.metadata, other?.metadata);
 });
 
-test("a head is read as if it were the first, whatever came before it", () => {
+test("cached header parsing gives the same result as uncached parsing, after any earlier requests", () => {
   const outcomeOf = (read: () => RequestHead): unknown => {
     try {
       const request = read();

@@ -1,5 +1,4 @@
-// Reads what the header fields of a request say about a gRPC call. Equal heads are read once, and their calls share the
-// result.
+// Parses the headers of a gRPC request. Identical headers are parsed once, and their calls share the result.
 
 import { timeoutUnitMs } from "../../api/call.ts";
 import { ApiError } from "../../api/errors.ts";
@@ -15,28 +14,25 @@ export interface Target {
   readonly metrics: MethodMetrics;
 }
 
-/** The error that answers a request which cannot become a call. */
-export interface Refusal {
-  readonly kind: "refusal";
+/** The error response to a request that is rejected before it reaches a handler. */
+export interface Rejection {
+  readonly kind: "rejection";
   readonly httpStatus: number;
   readonly error: ApiError;
 }
 
 export interface GrpcHead {
   readonly kind: "grpc";
-  /** The route of the call, or the error that refuses it. */
-  readonly target: Target | Refusal;
-  /** How long the client waits for the answer, counted from the arrival of the request. */
+  /** The route of the call, or the error that rejects it. */
+  readonly target: Target | Rejection;
+  /** How long the client waits for the response, counted from the arrival of the request. */
   readonly timeoutMs: number | undefined;
-  /** The compression of those messages that are marked as compressed; "identity" when the client named none. */
+  /** The compression of messages with the compressed flag; "identity" when the client specified none. */
   readonly encoding: string;
-  /** The content type of the answer. Its subtype is that of the request. */
+  /** The content type of the response, which has the request's subtype. */
   readonly contentType: string;
-  /**
-   * The first fields of the answer, names and values in turn. Undefined for the fields that almost every answer begins
-   * with.
-   */
-  readonly answerFields: readonly string[] | undefined;
+  /** The response headers, as alternating names and values. Undefined for the default headers. */
+  readonly responseHeaders: readonly string[] | undefined;
   /** The first value of each text field by its lower-case name, without the timeout. */
   readonly metadata: ReadonlyMap<string, string>;
 }
@@ -50,7 +46,7 @@ export type Head = GrpcHead | HttpHead;
 
 const grpcType = "application/grpc";
 
-/** Reads a head, unless an equal one was read before, or one with only another timeout. */
+/** Parses request headers, or reuses the result for earlier headers that differ at most in the timeout. */
 export function headOf(request: RequestHead, targets: ReadonlyMap<string, Target>): Head {
   request.extension ??= readVariant(request, targets) ?? readHead(request, targets);
   return request.extension as Head;
@@ -62,8 +58,8 @@ function readVariant({ variant }: RequestHead, targets: ReadonlyMap<string, Targ
   const timeoutMs = readTimeout(variant.timeout);
   if (known.kind !== "grpc" || known.target.kind !== "target" || typeof timeoutMs !== "number")
     return undefined;
-  const { kind, target, encoding, contentType, answerFields, metadata } = known;
-  return { kind, target, timeoutMs, encoding, contentType, answerFields, metadata };
+  const { kind, target, encoding, contentType, responseHeaders, metadata } = known;
+  return { kind, target, timeoutMs, encoding, contentType, responseHeaders, metadata };
 }
 
 function readHead(request: RequestHead, targets: ReadonlyMap<string, Target>): Head {
@@ -78,45 +74,45 @@ function readHead(request: RequestHead, targets: ReadonlyMap<string, Target>): H
       malformedBinary ??= `malformed binary metadata ${what} in header ${where}: illegal base64 data`;
     } else if (!metadata.has(name)) metadata.set(name, value);
   }
-  const contentType = answerType(metadata.get("content-type") ?? "");
+  const contentType = responseType(metadata.get("content-type") ?? "");
   if (contentType === undefined) return { kind: "http" };
   const encoding = metadata.get("grpc-encoding") ?? "identity";
   const timeout = readTimeout(metadata.get("grpc-timeout"));
   metadata.delete("grpc-timeout");
-  const target = refusalOf(request, { timeout, malformedBinary }) ?? targets.get(request.path);
+  const target = rejectionOf(request, { timeout, malformedBinary }) ?? targets.get(request.path);
   return {
     kind: "grpc",
-    target: target ?? { kind: "refusal", httpStatus: 200, error: unknownMethod(textOf(request.path)) },
+    target: target ?? { kind: "rejection", httpStatus: 200, error: unknownMethod(textOf(request.path)) },
     timeoutMs: typeof timeout === "number" ? timeout : undefined,
     encoding,
     contentType,
-    answerFields: answerFields(contentType, encoding),
+    responseHeaders: responseHeaders(contentType, encoding),
     metadata,
   };
 }
 
-function refusalOf(
+function rejectionOf(
   request: RequestHead,
   {
     timeout,
     malformedBinary,
   }: { readonly timeout: number | string | undefined; readonly malformedBinary: string | undefined },
-): Refusal | undefined {
+): Rejection | undefined {
   if (request.isTooLarge) {
     const error = new ApiError("ResourceExhausted", "grpc: received headers larger than max");
-    return { kind: "refusal", httpStatus: 200, error };
+    return { kind: "rejection", httpStatus: 200, error };
   }
   if (request.method !== "POST") {
     const text = `Received a HEADERS frame with :method ${JSON.stringify(request.method)} which should be POST`;
-    return { kind: "refusal", httpStatus: 405, error: new ApiError("Internal", text) };
+    return { kind: "rejection", httpStatus: 405, error: new ApiError("Internal", text) };
   }
   const problem = typeof timeout === "string" ? timeout : malformedBinary;
   if (problem === undefined) return undefined;
-  return { kind: "refusal", httpStatus: 400, error: new ApiError("Internal", problem) };
+  return { kind: "rejection", httpStatus: 400, error: new ApiError("Internal", problem) };
 }
 
-/** Returns the content type of the answer as a Go server gives it, or undefined when the request is not gRPC. */
-function answerType(type: string): string | undefined {
+/** Returns the response content type that a Go server would use, or undefined when the request is not gRPC. */
+function responseType(type: string): string | undefined {
   if (!type.startsWith(grpcType)) return undefined;
   const next = type[grpcType.length];
   if (next !== undefined && next !== "+" && next !== ";") return undefined;
@@ -124,16 +120,14 @@ function answerType(type: string): string | undefined {
   return subtype === "" ? grpcType : `${grpcType}+${subtype}`;
 }
 
-/**
- * Returns the first fields of an answer, or undefined for the usual ones. Clients that compress get compressed answers.
- */
-function answerFields(contentType: string, encoding: string): readonly string[] | undefined {
+/** Returns the response headers, or undefined for the defaults. Clients that compress get compressed responses. */
+function responseHeaders(contentType: string, encoding: string): readonly string[] | undefined {
   if (contentType === grpcType && encoding !== "gzip") return undefined;
   const compression = encoding === "gzip" ? ["grpc-encoding", "gzip"] : [];
   return [":status", "200", "content-type", contentType, ...compression];
 }
 
-/** Returns a field value, which comes as latin1, as UTF-8 text for an error message. */
+/** Converts a field value from latin1 to UTF-8 text for an error message. */
 function textOf(value: string): string {
   return Buffer.from(value, "latin1").toString("utf8");
 }

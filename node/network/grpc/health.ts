@@ -1,5 +1,5 @@
-// The service grpc.health.v1, which tells clients whether this member serves. The empty service name stands for the
-// whole member.
+// The grpc.health.v1 service, which reports whether this member is serving. The empty service name means the whole
+// member.
 
 import type { Call } from "../../api/call.ts";
 import { ApiError } from "../../api/errors.ts";

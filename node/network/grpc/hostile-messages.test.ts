@@ -1,11 +1,19 @@
-// Hostile clients, by what they put into gRPC messages and into the fields that describe them.
+// Tests with hostile clients that send malformed gRPC messages and gRPC headers.
 
 import assert from "node:assert/strict";
 import { after, before, test } from "node:test";
 import { gzipSync } from "node:zlib";
 import { services } from "../../wire/services.ts";
 import { ErrorCode, Flag, FrameType } from "./http2/protocol.ts";
-import { empty, hostile, one, sendBody, startServer, stopServer, windowOf } from "./testing/hostile-bed.ts";
+import {
+  empty,
+  hostile,
+  rangeBody,
+  sendBody,
+  startServer,
+  stopServer,
+  windowOf,
+} from "./testing/hostile-bed.ts";
 import { frameBytes, message } from "./testing/raw-client.ts";
 
 const { range } = services.kv;
@@ -13,13 +21,13 @@ const { range } = services.kv;
 before(startServer);
 after(stopServer);
 
-test("a call may come in single bytes", async () => {
+test("a request may arrive one byte at a time", async () => {
   await hostile(async (client) => {
     client.socket.setNoDelay(true);
     const bytes = Buffer.concat([
       frameBytes(FrameType.headers, Flag.endHeaders, 1, client.block(range.path)),
-      frameBytes(FrameType.data, 0, 1, one.subarray(0, 3)),
-      frameBytes(FrameType.data, Flag.endStream, 1, one.subarray(3)),
+      frameBytes(FrameType.data, 0, 1, rangeBody.subarray(0, 3)),
+      frameBytes(FrameType.data, Flag.endStream, 1, rangeBody.subarray(3)),
     ]);
     for (const byte of bytes) {
       client.write(Buffer.from([byte]));
@@ -31,18 +39,18 @@ test("a call may come in single bytes", async () => {
 
 test("a message may be split into frames anywhere", async () => {
   await hostile(async (client) => {
-    for (let at = 0; at <= one.length; at++) {
+    for (let at = 0; at <= rangeBody.length; at++) {
       const id = 2 * at + 1;
       client.headers(id, range.path);
-      client.data(id, one.subarray(0, at), false);
-      client.data(id, one.subarray(at));
+      client.data(id, rangeBody.subarray(0, at), false);
+      client.data(id, rangeBody.subarray(at));
       assert.equal((await client.answer(id)).fields["grpc-status"], "0", `split at ${at}`);
     }
   });
 });
 
-test("messages that lie about themselves, bombs (CVE-2024-37168) among them, get a Go server's answers", async () => {
-  const request = one.subarray(5);
+test("malformed requests and decompression bombs (CVE-2024-37168) get the same status as from a Go server", async () => {
+  const request = rangeBody.subarray(5);
   const cases: readonly (readonly [
     name: string,
     body: Buffer,
@@ -59,16 +67,16 @@ test("messages that lie about themselves, bombs (CVE-2024-37168) among them, get
     ],
     ["longer than the body", message(request, { length: 10 }), {}, "2", /^unexpected EOF$/],
     ["nothing", empty, {}, "2", /^EOF$/],
-    ["half a head", Buffer.alloc(3), {}, "2", /^EOF$/],
+    ["half a length prefix", Buffer.alloc(3), {}, "2", /^EOF$/],
     [
       "an unknown format",
-      Buffer.concat([Buffer.from([2]), one.subarray(1)]),
+      Buffer.concat([Buffer.from([2]), rangeBody.subarray(1)]),
       {},
       "13",
       /unexpected payload format 2/,
     ],
     [
-      "compressed by nothing",
+      "compressed without an encoding",
       message(request, { isCompressed: true }),
       {},
       "13",
@@ -76,46 +84,52 @@ test("messages that lie about themselves, bombs (CVE-2024-37168) among them, get
     ],
     [
       "deflate",
-      one,
+      rangeBody,
       { "grpc-encoding": "deflate" },
       "12",
       /Decompressor is not installed for grpc-encoding "deflate"/,
     ],
     [
-      "no gzip",
+      "invalid gzip data",
       message(request, { isCompressed: true }),
       { "grpc-encoding": "gzip" },
       "13",
       /failed to decompress/,
     ],
     [
-      "a bomb",
+      "a decompression bomb",
       message(gzipSync(Buffer.alloc(64 * 1024 * 1024)), { isCompressed: true }),
       { "grpc-encoding": "gzip" },
       "8",
       /after decompression larger than max 1572864/,
     ],
-    ["a timeout without unit", one, { "grpc-timeout": "15" }, "13", /malformed grpc-timeout/],
-    ["a timeout of nine digits", one, { "grpc-timeout": "123456789S" }, "13", /timeout string is too long/],
-    ["a negative timeout", one, { "grpc-timeout": "-1S" }, "13", /malformed grpc-timeout/],
-    ["no time at all", one, { "grpc-timeout": "0n" }, "4", /^context deadline exceeded$/],
-    ["eleven thousand years of time", one, { "grpc-timeout": "99999999H" }, "0", /^$/],
+    ["a timeout without unit", rangeBody, { "grpc-timeout": "15" }, "13", /malformed grpc-timeout/],
+    [
+      "a timeout of nine digits",
+      rangeBody,
+      { "grpc-timeout": "123456789S" },
+      "13",
+      /timeout string is too long/,
+    ],
+    ["a negative timeout", rangeBody, { "grpc-timeout": "-1S" }, "13", /malformed grpc-timeout/],
+    ["a zero timeout", rangeBody, { "grpc-timeout": "0n" }, "4", /^context deadline exceeded$/],
+    ["a timeout of 11,000 years", rangeBody, { "grpc-timeout": "99999999H" }, "0", /^$/],
     ["shorter than the body", message(request, { length: 1 }), {}, "13", /unmarshal/],
-    ["metadata that is not base64", one, { "x-bin": "***" }, "13", /malformed binary metadata/],
-    ["another method", one, { ":method": "PUT" }, "13", /which should be POST/],
+    ["metadata that is not base64", rangeBody, { "x-bin": "***" }, "13", /malformed binary metadata/],
+    ["another method", rangeBody, { ":method": "PUT" }, "13", /which should be POST/],
   ];
   for (const [name, body, fields, status, text] of cases) {
     await hostile(async (client) => {
       client.headers(1, range.path, { fields });
       await sendBody(client, 1, body);
-      const answer = await client.answer(1);
-      assert.equal(answer.fields["grpc-status"], status, name);
-      assert.match(answer.fields["grpc-message"] ?? "", text, name);
+      const response = await client.answer(1);
+      assert.equal(response.fields["grpc-status"], status, name);
+      assert.match(response.fields["grpc-message"] ?? "", text, name);
     });
   }
 });
 
-test("streams whose messages are cut, or too many, get a Go server's answers", async () => {
+test("streams with truncated, malformed or surplus messages get the same errors as from a Go server", async () => {
   const { leaseKeepAlive } = services.lease;
   const { snapshot } = services.maintenance;
   const request = message(empty);
@@ -155,7 +169,7 @@ test("streams whose messages are cut, or too many, get a Go server's answers", a
   }
 });
 
-test("paths that nothing serves get a Go server's answers", async () => {
+test("unknown paths get the same errors as from a Go server", async () => {
   await hostile(async (client) => {
     const cases = [
       ["etcdserverpb.KV/Range", 'malformed method name: "etcdserverpb.KV/Range"'],
@@ -167,7 +181,7 @@ test("paths that nothing serves get a Go server's answers", async () => {
       ],
     ] as const;
     for (const [i, [path, text]] of cases.entries()) {
-      const { fields } = await client.call(2 * i + 1, path, one);
+      const { fields } = await client.call(2 * i + 1, path, rangeBody);
       assert.deepEqual([fields["grpc-status"], fields["grpc-message"]], ["12", text]);
     }
   });
@@ -176,15 +190,15 @@ test("paths that nothing serves get a Go server's answers", async () => {
 test("control characters in a field's value make a request malformed", async () => {
   await hostile(async (client) => {
     for (const [i, character] of ["\u0000", "\u0001", "\n", "\r", "\u001f", "\u007f"].entries()) {
-      const answer = await client.call(2 * i + 1, range.path, one, { "x-a": `a${character}b` });
-      assert.equal(answer.resetCode, ErrorCode.protocolError, JSON.stringify(character));
+      const response = await client.call(2 * i + 1, range.path, rangeBody, { "x-a": `a${character}b` });
+      assert.equal(response.resetCode, ErrorCode.protocolError, JSON.stringify(character));
     }
-    const { fields } = await client.call(99, range.path, one, { "x-a": "a\tb" });
+    const { fields } = await client.call(99, range.path, rangeBody, { "x-a": "a\tb" });
     assert.equal(fields["grpc-status"], "0");
   });
 });
 
-test("a request that is only a head, and one with fields behind its body", async () => {
+test("handles requests without a body, and requests with trailers", async () => {
   await hostile(async (client) => {
     for (const [i, path] of [range.path, services.kv.put.path].entries()) {
       client.headers(2 * i + 1, path, { isEnd: true });
@@ -194,54 +208,57 @@ test("a request that is only a head, and one with fields behind its body", async
     client.headers(5, services.lease.leaseKeepAlive.path, { isEnd: true });
     assert.equal((await client.answer(5)).fields["grpc-status"], "0");
     client.headers(7, range.path);
-    client.data(7, one, false);
+    client.data(7, rangeBody, false);
     client.fields(7, ["grpc-status", "13", "x-after", "y"]);
     assert.equal((await client.answer(7)).fields["grpc-status"], "0");
     client.headers(9, range.path);
-    client.data(9, one, false);
+    client.data(9, rangeBody, false);
     client.fields(9, [":status", "200"]);
     assert.equal((await client.answer(9)).resetCode, ErrorCode.protocolError);
   });
 });
 
-test("a content type that is not gRPC's is not taken for it", async () => {
+test("a request with a non-gRPC content type is not treated as gRPC", async () => {
   await hostile(async (client) => {
     const types = ["", "application/grpc-web", "application/grpcx", "Application/grpc", "application/json"];
     for (const [i, type] of types.entries()) {
-      const answer = await client.call(2 * i + 1, range.path, one, { "content-type": type });
+      const response = await client.call(2 * i + 1, range.path, rangeBody, { "content-type": type });
       assert.deepEqual(
-        [answer.fields["x-path"], answer.fields["grpc-status"]],
+        [response.fields["x-path"], response.fields["grpc-status"]],
         [range.path, undefined],
         type,
       );
     }
-    // The answer's type is made of the request's, as a Go server makes it.
-    const answered = [
+    // The response's content type is derived from the request's, as in a Go server.
+    const expectedTypes = [
       ["application/grpc+proto", "application/grpc+proto"],
       ["application/grpc;x", "application/grpc+x"],
       ["application/grpc+", "application/grpc"],
     ] as const;
-    for (const [i, [type, answerType]] of answered.entries()) {
+    for (const [i, [type, responseType]] of expectedTypes.entries()) {
       for (const [j, path] of [range.path, "/etcdserverpb.KV/Nothing"].entries()) {
-        const { fields } = await client.call(4 * i + 2 * j + 21, path, one, { "content-type": type });
-        assert.deepEqual([fields["content-type"], fields["grpc-status"]], [answerType, j === 0 ? "0" : "12"]);
+        const { fields } = await client.call(4 * i + 2 * j + 21, path, rangeBody, { "content-type": type });
+        assert.deepEqual(
+          [fields["content-type"], fields["grpc-status"]],
+          [responseType, j === 0 ? "0" : "12"],
+        );
       }
     }
   });
 });
 
-test("a gzip request is answered in gzip, and one without te as any other", async () => {
+test("a gzip request gets a gzip response, and a request without a te header is served normally", async () => {
   await hostile(async (client) => {
-    const body = message(gzipSync(one.subarray(5)), { isCompressed: true });
-    const answer = await client.call(1, range.path, body, { "grpc-encoding": "gzip" });
-    assert.equal(answer.fields["grpc-encoding"], "gzip");
-    assert.equal(answer.fields["grpc-status"], "0");
-    assert.equal(answer.body[0], 1);
-    assert.equal((await client.call(3, range.path, one, { te: "" })).fields["grpc-status"], "0");
+    const body = message(gzipSync(rangeBody.subarray(5)), { isCompressed: true });
+    const response = await client.call(1, range.path, body, { "grpc-encoding": "gzip" });
+    assert.equal(response.fields["grpc-encoding"], "gzip");
+    assert.equal(response.fields["grpc-status"], "0");
+    assert.equal(response.body[0], 1);
+    assert.equal((await client.call(3, range.path, rangeBody, { te: "" })).fields["grpc-status"], "0");
   });
 });
 
-test("a hundred thousand tiny messages are read", async () => {
+test("reads 100,000 tiny messages on one stream", async () => {
   await hostile(async (client) => {
     client.headers(1, services.lease.leaseKeepAlive.path);
     const many = Buffer.concat(Array.from({ length: 2500 }, () => message(empty)));
@@ -252,7 +269,7 @@ test("a hundred thousand tiny messages are read", async () => {
   });
 });
 
-test("many large unfinished requests are held within a bound, and end one after the other", async () => {
+test("many concurrent large requests are buffered within a limit, and all complete", async () => {
   await hostile(async (client) => {
     const count = 64;
     const body = message(Buffer.concat([Buffer.from([0x0a, 0x80, 0x80, 0x40]), Buffer.alloc(1024 * 1024)]));
@@ -281,13 +298,13 @@ test("many large unfinished requests are held within a bound, and end one after 
   });
 });
 
-test("what is not gRPC reaches the HTTP routes", async () => {
+test("non-gRPC requests reach the HTTP routes", async () => {
   await hostile(async (client) => {
     const fields = { ":method": "GET", "content-type": "", te: "" };
     client.headers(1, "/health", { fields, isEnd: true });
-    const answer = await client.answer(1);
+    const response = await client.answer(1);
     assert.deepEqual(
-      [answer.fields[":status"], answer.fields["x-path"], answer.body.toString()],
+      [response.fields[":status"], response.fields["x-path"], response.body.toString()],
       ["200", "/health", "GET 0"],
     );
     const posted = await client.call(3, "/v3/kv/put", Buffer.alloc(100), {

@@ -1,5 +1,6 @@
-// Hostile clients, by what they do with frames, header blocks, windows and streams. Messages are in
-// hostile-messages.test.ts; what is not gRPC in ../hostile-http.test.ts; h2spec and the fuzzer in test/h2.
+// Tests with hostile clients that abuse frames, header blocks, flow control and streams. Malformed messages are tested
+// in hostile-messages.test.ts, non-gRPC requests in member/clients/hostile-http.test.ts; h2spec and the fuzzer in
+// test/h2.
 
 import assert from "node:assert/strict";
 import { after, before, test } from "node:test";
@@ -12,12 +13,12 @@ import {
   bodyBytes,
   empty,
   endsWith,
+  fake,
   hostile,
-  one,
   openStreams,
+  rangeBody,
   startServer,
   stopServer,
-  toy,
 } from "./testing/hostile-bed.ts";
 import { frameBytes, isEndOf, message, RawClient, setting, uint32 } from "./testing/raw-client.ts";
 
@@ -29,36 +30,36 @@ const collectGarbage = runInNewContext("gc") as () => void;
 before(startServer);
 after(stopServer);
 
-/** Calls that begin and are taken back at once. */
+/** Starts calls and resets each one immediately. */
 function resetStorm(client: RawClient, path: string, count: number): void {
   const parts: Buffer[] = [];
   for (let i = 0; i < count; i++) {
     const id = 2 * i + 1;
     parts.push(frameBytes(FrameType.headers, Flag.endHeaders, id, client.block(path)));
-    parts.push(frameBytes(FrameType.data, Flag.endStream, id, one));
+    parts.push(frameBytes(FrameType.data, Flag.endStream, id, rangeBody));
     parts.push(frameBytes(FrameType.rstStream, 0, id, uint32(ErrorCode.cancel)));
   }
   client.write(Buffer.concat(parts));
 }
 
-test("rapid resets (CVE-2023-44487, CVE-2019-9514) end the connection, and every call they began is cancelled", async () => {
-  toy.cancelled = 0;
+test("rapid resets (CVE-2023-44487, CVE-2019-9514) close the connection and cancel every started call", async () => {
+  fake.cancelled = 0;
   await hostile(async (client) => {
     resetStorm(client, put.path, 5000);
     await endsWith(client, ErrorCode.enhanceYourCalm);
-    assert.ok(toy.cancelled >= 1000 && toy.cancelled < 5000, `${toy.cancelled} calls were begun`);
-    assert.equal(toy.running, 0);
+    assert.ok(fake.cancelled >= 1000 && fake.cancelled < 5000, `${fake.cancelled} calls were begun`);
+    assert.equal(fake.running, 0);
   });
 });
 
-test("a client that cancels a few hundred calls is served on", async () => {
+test("a client that cancels a few hundred calls stays connected", async () => {
   await hostile(async (client) => {
     resetStorm(client, put.path, 500);
-    assert.equal((await client.call(2001, range.path, one)).fields["grpc-status"], "0");
+    assert.equal((await client.call(2001, range.path, rangeBody)).fields["grpc-status"], "0");
   });
 });
 
-test("a client that ends thousands of streams after their first answer is served on", async () => {
+test("a client that cancels thousands of streams after their first response stays connected", async () => {
   await hostile(async (client) => {
     const path = services.lease.leaseKeepAlive.path;
     for (let i = 0; i < 5000; i++) {
@@ -74,11 +75,11 @@ test("a client that ends thousands of streams after their first answer is served
       }
       if (i >= 100) client.frame(FrameType.rstStream, 0, id - 200, uint32(ErrorCode.cancel));
     }
-    assert.equal((await client.call(20_001, range.path, one)).fields["grpc-status"], "0");
+    assert.equal((await client.call(20_001, range.path, rangeBody)).fields["grpc-status"], "0");
   });
 });
 
-test("resets that a client provokes (CVE-2025-8671) count like its own", async () => {
+test("server resets that a client provokes (CVE-2025-8671) count against the client's reset limit", async () => {
   await hostile(async (client) => {
     const parts: Buffer[] = [];
     for (let i = 0; i < 5000; i++) {
@@ -90,7 +91,7 @@ test("resets that a client provokes (CVE-2025-8671) count like its own", async (
   });
 });
 
-test("floods of frames that do nothing (CVE-2019-9512, 9513, 9515, 9518) end the connection", async () => {
+test("floods of no-op frames (CVE-2019-9512, 9513, 9515, 9518) close the connection", async () => {
   const floods: Readonly<Record<string, (client: RawClient) => Buffer>> = {
     settings: () => frameBytes(FrameType.settings, 0, 0, setting(Setting.initialWindowSize, 65_535)),
     pings: () => frameBytes(FrameType.ping, 0, 0, Buffer.alloc(8)),
@@ -109,19 +110,19 @@ test("floods of frames that do nothing (CVE-2019-9512, 9513, 9515, 9518) end the
   }
 });
 
-test("pings are welcome when the server sent something in between", async () => {
+test("pings are accepted when the server sent a response in between", async () => {
   await hostile(async (client) => {
     for (let i = 0; i < 20; i++) {
-      await client.call(2 * i + 1, range.path, one);
+      await client.call(2 * i + 1, range.path, rangeBody);
       await client.settle();
     }
     assert.equal(client.isClosed, false);
   });
 });
 
-test("a client may ping as often as it gets a part of a long answer", async () => {
+test("a client may ping each time it receives part of a large response", async () => {
   await hostile(async (client) => {
-    // As clients do that measure what the line carries: a little more room, and a ping behind it.
+    // Clients that estimate the bandwidth-delay product send a small window update followed by a ping.
     client.headers(1, services.kv.deleteRange.path);
     client.data(1, message(empty));
     for (let got = 65_535; got < 1024 * 1024 && !client.isClosed; got += 32_768) {
@@ -133,7 +134,7 @@ test("a client may ping as often as it gets a part of a long answer", async () =
   });
 });
 
-test("a header block that goes on and on (CVE-2024-27983, CVE-2024-28182) ends the connection, whatever its pieces", async () => {
+test("a CONTINUATION flood (CVE-2024-27983, CVE-2024-28182) closes the connection, for any frame size", async () => {
   for (const pieceBytes of [0, 1, 16_384]) {
     await hostile(async (client) => {
       client.frame(FrameType.headers, 0, 1, empty);
@@ -144,7 +145,7 @@ test("a header block that goes on and on (CVE-2024-27983, CVE-2024-28182) ends t
   }
 });
 
-test("fields that are small on the wire and large in memory are refused, and cost no memory", async () => {
+test("an HPACK bomb is rejected without being expanded in memory", async () => {
   await hostile(async (client) => {
     const block = Buffer.concat([
       client.block(range.path, { te: "" }),
@@ -160,7 +161,7 @@ test("fields that are small on the wire and large in memory are refused, and cos
   });
 });
 
-test("a thousand fields are refused, and the connection lives", async () => {
+test("an oversized header list is rejected, and the connection stays usable", async () => {
   await hostile(async (client) => {
     const fields = Object.fromEntries(Array.from({ length: 300 }, (_, i) => [`x-${i}`, "y".repeat(190)]));
     const block = client.block(range.path, fields);
@@ -170,7 +171,7 @@ test("a thousand fields are refused, and the connection lives", async () => {
       client.frame(type, flags | (at === 0 ? Flag.endStream : 0), 1, block.subarray(at, at + 16_384));
     }
     assert.notEqual((await client.answer(1)).fields["grpc-status"], "0");
-    assert.equal((await client.call(3, range.path, one)).fields["grpc-status"], "0");
+    assert.equal((await client.call(3, range.path, rangeBody)).fields["grpc-status"], "0");
   });
 });
 
@@ -183,7 +184,7 @@ test("windows cannot overflow (CVE-2026-21714)", async () => {
     client.headers(1, services.watch.watch.path);
     client.frame(FrameType.windowUpdate, 0, 1, uint32(0x7fff_ffff));
     assert.equal((await client.answer(1)).resetCode, ErrorCode.flowControlError);
-    assert.equal((await client.call(3, range.path, one)).fields["grpc-status"], "0");
+    assert.equal((await client.call(3, range.path, rangeBody)).fields["grpc-status"], "0");
   });
   await hostile(async (client) => {
     client.headers(1, services.watch.watch.path);
@@ -193,16 +194,16 @@ test("windows cannot overflow (CVE-2026-21714)", async () => {
   });
 });
 
-test("a client cannot send more than it has a window for", async () => {
+test("a client cannot exceed its flow-control window", async () => {
   await hostile(async (client) => {
-    // Unread requests of a stream whose handler waits are not given back.
+    // The window is not replenished while the handler leaves the requests unread.
     client.headers(1, services.watch.watch.path);
     for (let i = 0; i < 20; i++) client.data(1, Buffer.alloc(16_384), false);
     assert.equal((await client.answer(1)).resetCode, ErrorCode.flowControlError);
   });
 });
 
-test("a client without a window costs its answers, and no more than a bound of them", async () => {
+test("responses buffered for a client with a zero window are limited", async () => {
   await hostile(
     async (client) => {
       const path = services.kv.deleteRange.path;
@@ -212,37 +213,37 @@ test("a client without a window costs its answers, and no more than a bound of t
         client.data(2 * i + 1, message(empty));
       }
       await client.settle();
-      // Answers of a megabyte each: the calls beyond the bound wait before they begin. A head needs no window.
+      // Each response is 1 MiB, so calls beyond the limit are queued. Response headers need no window.
       const begunCount = client.frames.filter(({ type }) => type === FrameType.headers).length;
       assert.ok(begunCount > 60 && begunCount <= 70, `${begunCount} calls have begun`);
       assert.equal(client.frames.filter(({ type }) => type === FrameType.data).length, 0);
       client.frame(FrameType.settings, 0, 0, setting(Setting.initialWindowSize, 0x7fff_ffff));
       client.frame(FrameType.windowUpdate, 0, 0, uint32(0x7000_0000));
       for (const stream of [1, 2 * count - 1]) {
-        const answer = await client.answer(stream);
-        assert.equal(answer.fields["grpc-status"], "0");
-        assert.ok(answer.body.length > 1024 * 1024);
+        const response = await client.answer(stream);
+        assert.equal(response.fields["grpc-status"], "0");
+        assert.ok(response.body.length > 1024 * 1024);
       }
     },
     { settings: setting(Setting.initialWindowSize, 0) },
   );
 });
 
-test("a client that reads nothing (CVE-2019-9517) holds its handler back, and is not read from", async () => {
+test("a client that does not read (CVE-2019-9517) applies backpressure to its handler", async () => {
   await hostile(
     async (client) => {
-      toy.chunksMade = 0;
+      fake.chunksMade = 0;
       client.frame(FrameType.windowUpdate, 0, 0, uint32(0x7000_0000));
       client.socket.pause();
       client.headers(1, services.maintenance.snapshot.path);
       client.data(1, message(empty));
-      // Nothing tells that a handler is not pulled any more: waits until it stands still for a while.
+      // No event signals that the handler is paused, so poll until it has made no progress for a while.
       let last = -1;
-      while (last !== toy.chunksMade || last <= 0) {
-        last = toy.chunksMade;
+      while (last !== fake.chunksMade || last <= 0) {
+        last = fake.chunksMade;
         await new Promise((resolve) => setTimeout(resolve, 200));
       }
-      assert.ok(toy.chunksMade * 32 < 16 * 1024, `${toy.chunksMade} chunks of 32 KiB were made`);
+      assert.ok(fake.chunksMade * 32 < 16 * 1024, `${fake.chunksMade} chunks of 32 KiB were made`);
     },
     { settings: setting(Setting.initialWindowSize, 0x7fff_ffff) },
   );
@@ -267,7 +268,7 @@ test("streams share the connection's window", async () => {
   });
 });
 
-test("more streams than allowed are refused one by one", async () => {
+test("streams beyond the concurrency limit are reset with REFUSED_STREAM", async () => {
   await hostile(async (client) => {
     for (let i = 0; i <= 3000; i++) client.headers(2 * i + 1, services.watch.watch.path);
     assert.equal((await client.answer(6001)).resetCode, ErrorCode.refusedStream);
@@ -275,7 +276,7 @@ test("more streams than allowed are refused one by one", async () => {
   });
 });
 
-test("garbage, and header blocks that cannot be decoded (CVE-2025-59465), end the connection", async () => {
+test("garbage bytes and undecodable header blocks (CVE-2025-59465) close the connection", async () => {
   await hostile(
     async (client) => {
       client.write(Buffer.from("GARBAGE GARBAGE GARBAGE GARBAGE"));
@@ -293,33 +294,33 @@ test("garbage, and header blocks that cannot be decoded (CVE-2025-59465), end th
   });
 });
 
-/** What each does, the frames behind one open stream, number 1, and the code that ends the connection or resets a stream. */
+/** Each case: its name, the frames sent after opening stream 1, and the expected connection or stream error code. */
 const violations: readonly (readonly [
   what: string,
   frames: (client: RawClient) => readonly Buffer[],
   ends: { readonly connection: number } | { readonly stream: number; readonly code: number },
 ])[] = [
-  ["a body on a stream that is idle", () => [frameBytes(FrameType.data, 0, 3, one)], { connection: 1 }],
-  ["a body on the connection", () => [frameBytes(FrameType.data, 0, 0, one)], { connection: 1 }],
+  ["DATA on an idle stream", () => [frameBytes(FrameType.data, 0, 3, rangeBody)], { connection: 1 }],
+  ["DATA on stream 0", () => [frameBytes(FrameType.data, 0, 0, rangeBody)], { connection: 1 }],
   [
     "padding longer than its frame",
     () => [frameBytes(0, Flag.padded, 1, Buffer.of(9, 1))],
     { connection: 1 },
   ],
-  ["a head on the connection", (c) => [frameBytes(1, 4, 0, c.block(range.path))], { connection: 1 }],
+  ["HEADERS on stream 0", (c) => [frameBytes(1, 4, 0, c.block(range.path))], { connection: 1 }],
+  ["HEADERS on an even stream id", (c) => [frameBytes(1, 4, 2, c.block(range.path))], { connection: 1 }],
   [
-    "a head on a stream of the server's",
-    (c) => [frameBytes(1, 4, 2, c.block(range.path))],
-    { connection: 1 },
-  ],
-  [
-    "a head on a stream that was passed over",
+    "HEADERS on a skipped stream id",
     (c) => [frameBytes(1, 5, 9, c.block(range.path)), frameBytes(1, 5, 7, c.block(range.path))],
     { connection: 1 },
   ],
   [
-    "a body behind its end",
-    (c) => [frameBytes(1, 4, 3, c.block(put.path)), frameBytes(0, 1, 3, one), frameBytes(0, 0, 3, one)],
+    "DATA after END_STREAM",
+    (c) => [
+      frameBytes(1, 4, 3, c.block(put.path)),
+      frameBytes(0, 1, 3, rangeBody),
+      frameBytes(0, 0, 3, rangeBody),
+    ],
     { stream: 3, code: ErrorCode.streamClosed },
   ],
   [
@@ -339,45 +340,45 @@ const violations: readonly (readonly [
     () => [frameBytes(FrameType.settings, 0, 0, Buffer.alloc(5))],
     { connection: 6 },
   ],
-  ["an acknowledgement that says something", () => [frameBytes(4, 1, 0, setting(4, 1))], { connection: 6 }],
+  ["a SETTINGS ACK with a payload", () => [frameBytes(4, 1, 0, setting(4, 1))], { connection: 6 }],
   [
-    "a frame size below the least",
+    "a maximum frame size below the minimum",
     () => [frameBytes(4, 0, 0, setting(Setting.maxFrameSize, 1))],
     { connection: 1 },
   ],
   ["a push", () => [frameBytes(5, Flag.endHeaders, 1, uint32(2))], { connection: 1 }],
   ["a ping of a stream", () => [frameBytes(FrameType.ping, 0, 1, Buffer.alloc(8))], { connection: 1 }],
   ["a ping of seven bytes", () => [frameBytes(FrameType.ping, 0, 0, Buffer.alloc(7))], { connection: 6 }],
-  ["a goodbye of a stream", () => [frameBytes(FrameType.goaway, 0, 1, Buffer.alloc(8))], { connection: 1 }],
+  ["GOAWAY on a stream", () => [frameBytes(FrameType.goaway, 0, 1, Buffer.alloc(8))], { connection: 1 }],
   [
-    "no window for the connection",
+    "a zero WINDOW_UPDATE on the connection",
     () => [frameBytes(FrameType.windowUpdate, 0, 0, uint32(0))],
     { connection: 1 },
   ],
   [
-    "no window for a stream",
+    "a zero WINDOW_UPDATE on a stream",
     () => [frameBytes(FrameType.windowUpdate, 0, 1, uint32(0))],
     { stream: 1, code: 1 },
   ],
   [
-    "a window of an idle stream",
+    "WINDOW_UPDATE on an idle stream",
     () => [frameBytes(FrameType.windowUpdate, 0, 9, uint32(1))],
     { connection: 1 },
   ],
-  ["a continuation of nothing", () => [frameBytes(FrameType.continuation, 4, 1, empty)], { connection: 1 }],
+  ["a stray CONTINUATION", () => [frameBytes(FrameType.continuation, 4, 1, empty)], { connection: 1 }],
   [
-    "a frame between a head and its continuation",
+    "a frame between HEADERS and CONTINUATION",
     (c) => [frameBytes(1, 0, 3, c.block(range.path)), frameBytes(FrameType.ping, 0, 0, Buffer.alloc(8))],
     { connection: 1 },
   ],
   [
-    "a frame beyond the size that was agreed on",
+    "a frame above the maximum frame size",
     () => [frameBytes(0, 0, 1, Buffer.alloc(16_385))],
     { connection: 6 },
   ],
 ];
 
-test("frames of all types that their stream or the connection does not allow end it with the code of RFC 9113", async () => {
+test("frames that violate the protocol close the stream or connection with the error code from RFC 9113", async () => {
   for (const [what, framesOf, ends] of violations) {
     await hostile(async (client) => {
       client.headers(1, services.watch.watch.path);
@@ -387,12 +388,12 @@ test("frames of all types that their stream or the connection does not allow end
         return;
       }
       assert.equal((await client.answer(ends.stream)).resetCode, ends.code, what);
-      assert.equal((await client.call(101, range.path, one)).fields["grpc-status"], "0", what);
+      assert.equal((await client.call(101, range.path, rangeBody)).fields["grpc-status"], "0", what);
     });
   }
 });
 
-test("an answer that is taken byte by byte (CVE-2019-9511) leaves time for others", async () => {
+test("a response that is read one byte at a time (CVE-2019-9511) does not starve other clients", async () => {
   await hostile(
     async (client) => {
       client.headers(1, services.kv.deleteRange.path);
@@ -404,21 +405,21 @@ test("an answer that is taken byte by byte (CVE-2019-9511) leaves time for other
       }
       assert.equal(bodyBytes(client, 1), 2000);
       const honest = await RawClient.open(client.socket.remotePort as number);
-      assert.equal((await honest.call(1, range.path, one)).fields["grpc-status"], "0");
+      assert.equal((await honest.call(1, range.path, rangeBody)).fields["grpc-status"], "0");
       honest.close();
     },
     { settings: setting(Setting.initialWindowSize, 0) },
   );
 });
 
-test("fields without name or value (CVE-2019-9516) cost nothing that stays", async () => {
+test("empty header fields (CVE-2019-9516) are rejected, and a flood of them closes the connection", async () => {
   await hostile(async (client) => {
-    // Each counts for 32 bytes, like any other.
+    // Each empty field still counts as 32 bytes.
     const unnamed = Buffer.concat([client.block(range.path), Buffer.from("000000".repeat(1000), "hex")]);
     client.frame(FrameType.headers, Flag.endHeaders | Flag.endStream, 1, unnamed);
-    const answer = await client.answer(1);
-    assert.ok(answer.resetCode === ErrorCode.protocolError || answer.fields["grpc-status"] === "8");
-    assert.equal((await client.call(3, range.path, one)).fields["grpc-status"], "0");
+    const response = await client.answer(1);
+    assert.ok(response.resetCode === ErrorCode.protocolError || response.fields["grpc-status"] === "8");
+    assert.equal((await client.call(3, range.path, rangeBody)).fields["grpc-status"], "0");
     for (let id = 5; id < 10_000; id += 2) {
       client.frame(FrameType.headers, Flag.endHeaders, id, Buffer.from("000000", "hex"));
     }
@@ -426,7 +427,7 @@ test("fields without name or value (CVE-2019-9516) cost nothing that stays", asy
   });
 });
 
-test("header blocks of streams that are gone (CVE-2026-56846) are not kept", async () => {
+test("header blocks of closed streams (CVE-2026-56846) are not retained", async () => {
   const heapBytes = (): number => {
     collectGarbage();
     return process.memoryUsage().heapUsed;
@@ -436,7 +437,7 @@ test("header blocks of streams that are gone (CVE-2026-56846) are not kept", asy
     let before = 0;
     client.frame(FrameType.windowUpdate, 0, 0, uint32(0x7000_0000));
     for (let round = 0; round < rounds; round++) {
-      // The first rounds bring everything to its size.
+      // The first rounds are a warm-up.
       if (round === 2) before = heapBytes();
       client.frames.length = 0;
       for (let i = 0; i < streams; i++) {
@@ -452,7 +453,7 @@ test("header blocks of streams that are gone (CVE-2026-56846) are not kept", asy
   });
 });
 
-test("many thousands of streams in waves are served, and leave nothing", async () => {
+test("serves thousands of streams in batches without leaking streams", async () => {
   await hostile(async (client) => {
     const perWave = 1000;
     client.frame(FrameType.windowUpdate, 0, 0, uint32(0x7000_0000));
@@ -461,7 +462,7 @@ test("many thousands of streams in waves are served, and leave nothing", async (
       for (let i = 0; i < perWave; i++) {
         const id = 2 * (wave * perWave + i) + 1;
         parts.push(frameBytes(FrameType.headers, Flag.endHeaders, id, client.block(range.path)));
-        parts.push(frameBytes(FrameType.data, Flag.endStream, id, one));
+        parts.push(frameBytes(FrameType.data, Flag.endStream, id, rangeBody));
       }
       client.frames.length = 0;
       client.write(Buffer.concat(parts));
@@ -482,7 +483,7 @@ test("a draining connection finishes its calls and closes", async () => {
   });
 });
 
-/** Streams that the server has ended. */
+/** Returns the number of streams that the server has closed. */
 function endsOf({ frames }: RawClient): number {
   return frames.filter((frame) => isEndOf(frame, frame.streamId)).length;
 }

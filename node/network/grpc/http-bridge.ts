@@ -11,12 +11,10 @@ import { lowWaterBytes, type Stream, type StreamOwner } from "./http2/stream.ts"
 /** Runs the HTTP routes of the member. It rejects only when there is a bug. */
 export type ServeHttp = (request: ForwardedRequest) => Promise<HttpResponse>;
 
-/**
- * When no more than this is left of a body of known length, the client may send it all without waiting for new windows.
- */
+/** When at most this many bytes of a body of known length remain, the client gets a window for all of them. */
 const wholeBodyBytesMax = 2 * 1024 * 1024;
 
-/** Fields that belong to an HTTP/1.1 connection. HTTP/2 does not allow them. */
+/** Connection-specific HTTP/1.1 fields, which HTTP/2 does not allow. */
 const connectionFields: ReadonlySet<string> = new Set([
   "connection",
   "keep-alive",
@@ -46,7 +44,7 @@ export class HttpExchange implements StreamOwner {
     this.#body.on("error", () => {});
     options
       .serve(this.#requestOf(request.head))
-      .then((response) => this.#answer(response))
+      .then((response) => this.#respond(response))
       .catch((error) => {
         this.#connection.reset(this.#stream, ErrorCode.internalError);
         options.onUnexpected(error);
@@ -112,7 +110,7 @@ export class HttpExchange implements StreamOwner {
     windows.grant(this.#stream, bodyBytesLeft <= wholeBodyBytesMax ? bodyBytesLeft : 0);
   }
 
-  #answer({ status, fields, body }: HttpResponse): void {
+  #respond({ status, fields, body }: HttpResponse): void {
     if (this.#isOver) {
       body.destroy();
       return;

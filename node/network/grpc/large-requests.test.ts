@@ -12,7 +12,7 @@ after(stopServer);
 const { range } = services.kv;
 const body = message(range.request.encode(range.request.create({ key: new Uint8Array(1_000_000) })));
 
-test("a distant client waits for a window once, and sends its next large request without waiting", () =>
+test("a high-latency client waits for a window once, and sends its next large request without waiting", () =>
   hostile(async (client) => {
     const send = (streamId: number, bytes: Buffer): void => {
       for (let at = 0; at < bytes.length; at += frameBytesMax)
@@ -25,7 +25,7 @@ test("a distant client waits for a window once, and sends its next large request
     await client.settle();
     client.frame(FrameType.settings, Flag.ack, 0);
 
-    // Far away, a client has used up its window before the server's ping reaches it.
+    // With high latency, a client has used up its window before the server's ping reaches it.
     const firstWindow = windowOf(client, 1);
     assert.ok(firstWindow < body.length);
     client.headers(1, range.path);

@@ -1,5 +1,5 @@
-// Refuses most calls on a learner: it has no vote and may be far behind, so clients should ask other members. A learner
-// serves only serializable reads, its status, its usage, and snapshots. The operator also gets its KV hash.
+// Rejects most RPCs on a learner: it has no vote and may be far behind, so clients should use other members. A learner
+// serves only serializable reads, its status, its usage, and snapshots. The operator can also get its KV hash.
 
 import { membershipOverride } from "../../api/call.ts";
 import { apiError } from "../../api/errors.ts";
@@ -14,7 +14,7 @@ const servedPaths: ReadonlySet<string> = new Set([
   ...Object.values(services.usage).map(({ path }) => path),
 ]);
 
-/** Returns the same routes; they refuse calls while `isLearner` returns true. */
+/** Returns the same routes, wrapped to reject requests while `isLearner` returns true. */
 export function refusedOnLearners(routes: readonly Route[], isLearner: () => boolean): readonly Route[] {
   return routes.map((route) => (servedPaths.has(route.path) ? route : served(route, isLearner)));
 }

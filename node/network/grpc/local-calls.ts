@@ -5,11 +5,11 @@ import { type Call, type Delivery, MessagePiece } from "../../api/call.ts";
 import { ApiError, apiError, type ErrorCode } from "../../api/errors.ts";
 import type { LocalAnswer, LocalCall, LocalCalls, LocalStream } from "../../api/local-calls.ts";
 import { onePiece, type Pieces } from "../../wire/codec.ts";
-import { CancelListeners, deadlineExceeded, decodedBy, secondsSince } from "./call.ts";
-import type { Mortal } from "./deadlines.ts";
+import { CancelListeners, deadlineExceeded, decodeRequest, secondsSince } from "./call.ts";
+import type { Expirable } from "./deadlines.ts";
 import type { Target } from "./head.ts";
 import type { DirectRoute } from "./routes.ts";
-import { answerBytesMax, messageTooLarge, unknownMethod } from "./status.ts";
+import { messageTooLarge, responseBytesMax, unknownMethod } from "./status.ts";
 import type { StreamHost } from "./stream-call.ts";
 
 export class LocalCaller implements LocalCalls {
@@ -27,12 +27,12 @@ export class LocalCaller implements LocalCalls {
       const message = run.decode(request);
       this.#host.admit(call, "unary");
       if (run.deadlineMs <= performance.now()) throw deadlineExceeded();
-      const work = answerOf(run, message);
-      // When the call is cancelled first, nobody else releases its answer.
-      run.onCancel(() => work.then((answer) => answer.release(), nothing));
-      const answer = await run.wait(work);
-      run.answered(answer.pieces.size);
-      return answer;
+      const work = runUnary(run, message);
+      // If the call is cancelled first, nothing else would release its response.
+      run.onCancel(() => work.then((response) => response.release(), nothing));
+      const response = await run.wait(work);
+      run.succeeded(response.pieces.size);
+      return response;
     } catch (error) {
       throw run.fail(error);
     }
@@ -50,7 +50,7 @@ export class LocalCaller implements LocalCalls {
 }
 
 /** Runs the handler of a unary call and encodes its response. */
-async function answerOf(run: Run, message: unknown): Promise<LocalAnswer> {
+async function runUnary(run: Run, message: unknown): Promise<LocalAnswer> {
   const { route } = run.target;
   if (route.kind === "unary") {
     const response = await route.handler(message, run);
@@ -79,17 +79,17 @@ async function answerOf(run: Run, message: unknown): Promise<LocalAnswer> {
 /** Encodes a response. Throws ApiError when it is too long. */
 function piecesOf(route: DirectRoute, response: unknown): Pieces {
   const pieces = route.encodePieces(response) ?? onePiece(route.encode(response));
-  if (pieces.size > answerBytesMax) throw messageTooLarge(pieces.size, answerBytesMax);
+  if (pieces.size > responseBytesMax) throw messageTooLarge(pieces.size, responseBytesMax);
   return pieces;
 }
 
 /** The state of one call: the context that its handler sees, and the reports to the server. */
-class Run implements Call, Mortal {
+class Run implements Call, Expirable {
   readonly target: Target;
   readonly deadlineMs: number;
   isCancelled = false;
   isEnded = false;
-  /** The decoded request and what it was answered with, for a line about a call that took long. */
+  /** The decoded request and the response, for the slow request log. */
   request: unknown;
   response: unknown;
   #requestBytes = 0;
@@ -151,7 +151,7 @@ class Run implements Call, Mortal {
     this.target.metrics.received(request.length);
     const { route } = this.target;
     this.#requestBytes = request.length;
-    this.request = decodedBy(route, request);
+    this.request = decodeRequest(route, request);
     if (this.#isStream) this.#host.traffic.request(this, route.path, this.request, request.length, 0);
     return this.request;
   }
@@ -166,7 +166,7 @@ class Run implements Call, Mortal {
     return this.target.route.kind === "serverStream" || this.target.route.kind === "bidi";
   }
 
-  /** Waits for the handler's result. Rejects at once when the call is cancelled first. */
+  /** Waits for the handler's result. Rejects immediately if the call is cancelled first. */
   wait<T>(work: Promise<T>): Promise<T> {
     return new Promise((resolve, reject) => {
       if (this.#reason !== undefined) reject(this.#reason);
@@ -175,13 +175,13 @@ class Run implements Call, Mortal {
     });
   }
 
-  answered(responseBytes: number): void {
+  succeeded(responseBytes: number): void {
     this.target.metrics.sent(responseBytes);
     this.end("OK", responseBytes);
-    this.#tellSlow(responseBytes);
+    this.#reportSlow(responseBytes);
   }
 
-  #tellSlow(responseBytes: number): void {
+  #reportSlow(responseBytes: number): void {
     const tookMs = performance.now() - this.#startMs;
     const { request, response } = this;
     this.response = undefined;
@@ -270,7 +270,7 @@ class StreamRun implements LocalStream {
     throw unknownMethod(route.path);
   }
 
-  /** Returns the one request of a server stream. */
+  /** Returns the single request of a server stream. */
   async #only(): Promise<unknown> {
     for await (const request of this.#decoded()) return request;
     throw new ApiError("Internal", "a server stream without a request");

@@ -1,4 +1,4 @@
-// Binds each method of the services to its handler. Methods that are not listed here answer UNIMPLEMENTED.
+// Binds each method of the services to its handler. Methods that are not listed here return UNIMPLEMENTED.
 
 import type { ArchiveService } from "../../api/archive-service.ts";
 import type { AuthService } from "../../api/auth/auth-service.ts";
@@ -50,11 +50,11 @@ export function memberRoutes({
   usage,
 }: MemberServices): readonly Route[] {
   return [
-    direct(services.kv.range, (request, call, answer) => kv.range(request, call, answer)),
+    direct(services.kv.range, (request, call, reply) => kv.range(request, call, reply)),
     serverStream(services.kv.rangeStream, (request, call) => kv.rangeStream(request, call)),
-    direct(services.kv.put, (request, call, answer) => kv.put(request, call, answer)),
-    direct(services.kv.deleteRange, (request, call, answer) => kv.deleteRange(request, call, answer)),
-    direct(services.kv.txn, (request, call, answer) => kv.txn(request, call, answer)),
+    direct(services.kv.put, (request, call, reply) => kv.put(request, call, reply)),
+    direct(services.kv.deleteRange, (request, call, reply) => kv.deleteRange(request, call, reply)),
+    direct(services.kv.txn, (request, call, reply) => kv.txn(request, call, reply)),
     unary(services.kv.compact, (request, call) => kv.compact(request, call)),
     bidi(services.watch.watch, (requests, call) => watch.watch(requests, call)),
     unary(services.lease.leaseGrant, (request, call) => lease.leaseGrant(request, call)),

@@ -12,7 +12,7 @@ function framed(content: Uint8Array): Buffer {
   return bytes;
 }
 
-test("messages come out as they went in, however the bytes are parted and whenever they are taken", () => {
+test("messages are returned unchanged, regardless of how the input is split and when they are read", () => {
   const random = new SeededRandom(1);
   for (let round = 0; round < 50; round++) {
     const sent = Array.from({ length: 30 }, (_, i) =>
@@ -28,7 +28,7 @@ test("messages come out as they went in, however the bytes are parted and whenev
       while (queue.hasNext && (at === bytes.length || random.below(2) === 0))
         taken.push(queue.shift() as Message);
     }
-    // What was taken early must not have changed since.
+    // Messages that were read early must not have changed since.
     assert.deepEqual(
       taken.map(({ bytes }, i) => Buffer.compare(bytes, sent[i] as Buffer)),
       sent.map(() => 0),
@@ -37,7 +37,7 @@ test("messages come out as they went in, however the bytes are parted and whenev
   }
 });
 
-test("a queue tells what is missing of a message, and refuses one that is too long by its head", () => {
+test("the queue reports the missing bytes, and detects an oversized message from its length prefix", () => {
   const queue = new MessageQueue(bytesMax);
   const bytes = framed(Buffer.alloc(1000));
   queue.push(bytes, 0, 3);

@@ -1,17 +1,17 @@
-// Cuts the body of a stream into gRPC messages. Each has a byte that says whether it is compressed, four bytes of
-// length, and then its content. The bytes are gathered in one buffer that grows with them, so a message that came in
-// many pieces is contiguous without another copy.
+// Splits the body of a stream into gRPC messages. Each has a 1-byte compressed flag, a 4-byte length, and then its
+// content. The bytes are collected in one growing buffer, so a message that arrived in many pieces is contiguous
+// without another copy.
 
 import type { ApiError } from "../../api/errors.ts";
 import { uint32At } from "./http2/protocol.ts";
 import { messageTooLarge } from "./status.ts";
 
 export const messageHeadBytes = 5;
-/** The smallest buffer, in which small pieces are gathered. */
+/** The minimum buffer size, so that small pieces share a buffer. */
 const gatherBytes = 1024;
 /**
- * The buffer for an incomplete message has at most this many times the bytes that have arrived, because the announced
- * length may be a lie.
+ * The buffer for an incomplete message is at most this many times the bytes received, because the announced length
+ * cannot be trusted.
  */
 const growth = 4;
 
@@ -21,7 +21,7 @@ export interface Message {
   readonly bytes: Uint8Array;
 }
 
-/** Tells whether bytes [start, end) are exactly one message. */
+/** Returns true if bytes [start, end) are exactly one message. */
 export function isWholeMessage(bytes: Uint8Array, start: number, end: number): boolean {
   return end - start >= messageHeadBytes && uint32At(bytes, start + 1) === end - start - messageHeadBytes;
 }
@@ -33,7 +33,7 @@ export function messageIn(bytes: Uint8Array, start: number, end: number): Messag
 
 export class MessageQueue {
   readonly #bytesMax: number;
-  /** Bytes [start, end) were not taken out yet. The bytes before them belong to messages that were. */
+  /** Bytes [start, end) are unread. Earlier bytes belong to messages that were already returned. */
   #buffer: Buffer = noBuffer;
   #start = 0;
   #end = 0;
@@ -42,7 +42,7 @@ export class MessageQueue {
     this.#bytesMax = bytesMax;
   }
 
-  /** How many bytes were not taken out yet. */
+  /** The number of unread bytes. */
   get length(): number {
     return this.#end - this.#start;
   }
@@ -54,14 +54,14 @@ export class MessageQueue {
     return length > this.#bytesMax || this.length >= messageHeadBytes + length;
   }
 
-  /** True when the head of the next message has arrived. */
+  /** True when the length prefix of the next message has arrived. */
   get isBegun(): boolean {
     return this.length >= messageHeadBytes;
   }
 
   /**
-   * How many bytes of the next message, or of its head, are missing. Zero when nothing of it has arrived, or
-   * everything.
+   * How many bytes are missing from the next message, or from its length prefix. Zero when the queue is empty or the
+   * message is complete.
    */
   get missingBytes(): number {
     if (this.length === 0) return 0;
@@ -69,7 +69,7 @@ export class MessageQueue {
     return Math.max(0, wholeBytes - this.length);
   }
 
-  /** True when the head of the next message announces more bytes than a message may have. */
+  /** True when the length prefix of the next message exceeds the size limit. */
   get isOversized(): boolean {
     return this.isBegun && this.#nextLength() > this.#bytesMax;
   }
@@ -82,9 +82,7 @@ export class MessageQueue {
     this.#end += length;
   }
 
-  /**
-   * Takes out the next message, or returns the error for one that is too long. Call it only while `hasNext` is true.
-   */
+  /** Removes and returns the next message, or an error if it is too long. Requires `hasNext` to be true. */
   shift(): Message | ApiError {
     const length = this.#nextLength();
     if (length > this.#bytesMax) return messageTooLarge(length, this.#bytesMax);
@@ -105,13 +103,13 @@ export class MessageQueue {
     return uint32At(this.#buffer, this.#start + 1);
   }
 
-  /** Makes room for `length` bytes, which begin at `start`, and for those that will follow them. */
+  /** Grows the buffer for `length` bytes, which begin at `start`, and for the bytes expected after them. */
   #grow(bytes: Uint8Array, start: number, length: number): void {
     const neededBytes = this.length + length;
-    let roomBytes = this.length === 0 ? neededBytes : 2 * neededBytes;
+    let capacity = this.length === 0 ? neededBytes : 2 * neededBytes;
     const wholeBytes = this.#wholeBytes(bytes, start, length);
-    if (wholeBytes > neededBytes) roomBytes = Math.min(wholeBytes, growth * neededBytes);
-    const buffer = Buffer.allocUnsafeSlow(Math.max(gatherBytes, roomBytes));
+    if (wholeBytes > neededBytes) capacity = Math.min(wholeBytes, growth * neededBytes);
+    const buffer = Buffer.allocUnsafeSlow(Math.max(gatherBytes, capacity));
     this.#buffer.copy(buffer, 0, this.#start, this.#end);
     this.#end -= this.#start;
     this.#start = 0;
@@ -119,8 +117,8 @@ export class MessageQueue {
   }
 
   /**
-   * Returns the length of the first message with its head, or zero while that head is incomplete. `bytes` are about to
-   * be added.
+   * Returns the length of the first message including its prefix, or zero while the prefix is incomplete. `bytes` are
+   * about to be added.
    */
   #wholeBytes(bytes: Uint8Array, start: number, length: number): number {
     if (this.isBegun) return messageHeadBytes + this.#nextLength();

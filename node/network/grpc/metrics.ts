@@ -1,8 +1,8 @@
-// The metrics port of the gRPC server. Its adapter makes one MethodMetrics for each method.
+// The metrics port of the gRPC server. Its adapter creates one MethodMetrics for each method.
 
 import type { ErrorCode } from "../../api/errors.ts";
 
-/** Counts the calls of one method. Every call passes here. */
+/** Counts the RPCs of one method. Called for every RPC. */
 export interface MethodMetrics {
   started(): void;
   handled(code: ErrorCode, seconds: number): void;
@@ -12,6 +12,6 @@ export interface MethodMetrics {
 
 export interface GrpcMetrics {
   method(path: string): MethodMetrics;
-  /** Counts a request of a client; `version` is the API version that the client names. */
+  /** Counts a client request; `version` is the API version that the client reports. */
   clientRequest(type: "unary" | "stream", version: string): void;
 }

@@ -1,4 +1,4 @@
-// When what a large answer holds is free again: not before its last byte has left or nobody wants it any more, and then.
+// A large response is released as soon as its last byte is sent or its call is cancelled, and no earlier.
 
 import assert from "node:assert/strict";
 import { once } from "node:events";
@@ -18,22 +18,22 @@ const request = message(range.request.encode(range.request.create({ key: Buffer.
 const kv = codecs.KeyValue.encode(
   codecs.KeyValue.create({ key: new Uint8Array(1), value: new Uint8Array(8_000) }),
 );
-const answerBytesMin = 300 * kv.length;
+const responseBytesMin = 300 * kv.length;
 
 let listener: Server;
 let server: GrpcServer;
-let asked = 0;
+let requestCount = 0;
 let released = 0;
 
 before(async () => {
   server = startGrpcServer({
     routes: [
-      direct(range, (_request, call, answer) => {
-        asked += 1;
+      direct(range, (_request, call, responder) => {
+        requestCount += 1;
         const kvs = Array.from({ length: 300 }, () => kv);
         const header = codecs.ResponseHeader.create();
         const succeed = (): void =>
-          answer.succeed({ header, shared: new SharedRange(PackedKvs.of(kvs), false, 300) }, () => {
+          responder.succeed({ header, shared: new SharedRange(PackedKvs.of(kvs), false, 300) }, () => {
             released += 1;
           });
         if (call.metadata.get("late") === undefined) succeed();
@@ -51,20 +51,20 @@ after(async () => {
   await server.stop(100);
 });
 
-/** Asks, and waits until the answer fills the window that a client has at first. */
-async function ask(fields: Readonly<Record<string, string>> = {}): Promise<RawClient> {
+/** Sends a request, and waits until the response fills the client's initial window. */
+async function sendRequest(fields: Readonly<Record<string, string>> = {}): Promise<RawClient> {
   const client = await RawClient.open((listener.address() as AddressInfo).port);
-  [asked, released] = [0, 0];
+  [requestCount, released] = [0, 0];
   client.headers(1, range.path, { fields });
   client.data(1, request);
   await client.settle();
-  assert.equal(asked, 1);
+  assert.equal(requestCount, 1);
   assert.equal(released, 0, "it is held while it waits");
   return client;
 }
 
-/** What follows from the last frame has happened when another connection is answered. */
-async function happened(): Promise<void> {
+/** Waits for the release, using round trips on other connections to let the server handle pending events. */
+async function waitForRelease(): Promise<void> {
   for (let round = 0; round < 50 && released === 0; round++) {
     const other = await RawClient.open((listener.address() as AddressInfo).port);
     await other.settle();
@@ -72,36 +72,36 @@ async function happened(): Promise<void> {
   }
 }
 
-test("an answer that has left is released", async () => {
-  const client = await ask();
-  for (const stream of [0, 1]) client.frame(FrameType.windowUpdate, 0, stream, uint32(2 * answerBytesMin));
+test("a response is released after it is sent", async () => {
+  const client = await sendRequest();
+  for (const stream of [0, 1]) client.frame(FrameType.windowUpdate, 0, stream, uint32(2 * responseBytesMin));
   const { fields, body } = await client.answer(1);
   assert.equal(fields["grpc-status"], "0");
-  assert.ok(body.length > answerBytesMin);
+  assert.ok(body.length > responseBytesMin);
   assert.equal(released, 1);
   client.close();
 });
 
-test("an answer whose client has reset the stream is released", async () => {
-  const client = await ask();
+test("a response is released when the client resets the stream", async () => {
+  const client = await sendRequest();
   client.frame(FrameType.rstStream, 0, 1, uint32(8));
   await client.settle();
   assert.equal(released, 1);
   client.close();
 });
 
-test("an answer whose connection is gone is released", async () => {
-  const client = await ask();
+test("a response is released when its connection closes", async () => {
+  const client = await sendRequest();
   client.close();
-  await happened();
+  await waitForRelease();
   assert.equal(released, 1);
 });
 
-test("an answer that comes when nobody waits any more is released at once", async () => {
-  const client = await ask({ late: "yes" });
+test("a response to a cancelled call is released immediately", async () => {
+  const client = await sendRequest({ late: "yes" });
   client.frame(FrameType.rstStream, 0, 1, uint32(8));
   await client.settle();
-  await happened();
+  await waitForRelease();
   assert.equal(released, 1);
   client.close();
 });

@@ -1,5 +1,5 @@
-// Builds the line "request stats" for a call that took long, with etcd's fields. etcd counts and prints the calls of
-// KV, and has -1 for all others. This only runs for lines that are written.
+// Builds the "request stats" log line for a slow request, with etcd's fields. Like etcd, it has counts and content only
+// for KV requests, and -1 for all others. This only runs for lines that are actually logged.
 
 import type { LogFields } from "../../lib/log.ts";
 import { formatDuration } from "../../lib/text/duration.ts";
@@ -17,7 +17,7 @@ import type {
 } from "../../wire/rpc.ts";
 import { services } from "../../wire/services.ts";
 
-/** A unary call that has ended. */
+/** A finished unary call. */
 export interface EndedCall {
   readonly path: string;
   /** The client's address and port. */

@@ -23,7 +23,7 @@ export interface UnaryRoute extends RouteBase {
   readonly handler: UnaryHandler<unknown, unknown>;
 }
 
-/** A unary method whose handler answers without a promise. */
+/** A unary method whose handler responds through a callback instead of a promise. */
 export interface DirectRoute extends RouteBase {
   readonly kind: "direct";
   readonly handler: DirectHandler<unknown, unknown>;

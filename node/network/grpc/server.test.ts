@@ -21,8 +21,8 @@ import { bidi, serverStream, unary } from "./routes.ts";
 import type { GrpcServer } from "./server.ts";
 import { startGrpcServer } from "./testing/server.ts";
 
-// A toy member: what each handler does is named by the key of the request.
-const toy = {
+// A fake member: the key of the request selects what the handler does.
+const fake = {
   unexpected: [] as unknown[],
   chunksMade: 0,
   calls: [] as Call[],
@@ -30,7 +30,7 @@ const toy = {
   loseLeader: (): void => {},
 };
 
-const plain = { isPortReused: false, onAcceptError: (error: Error) => toy.unexpected.push(error) };
+const plain = { isPortReused: false, onAcceptError: (error: Error) => fake.unexpected.push(error) };
 
 const bytes = (text: string): Uint8Array => new TextEncoder().encode(text);
 const text = (value: Uint8Array): string => new TextDecoder().decode(value);
@@ -46,7 +46,7 @@ before(async () => {
   metrics = createMetrics({ isExtensive: false, features: [] });
   const routes = [
     unary(services.kv.range, (request, call) => {
-      toy.calls.push(call);
+      fake.calls.push(call);
       switch (text(request.key)) {
         case "compacted":
           throw apiError("compacted");
@@ -68,9 +68,9 @@ before(async () => {
     }),
     unary(services.kv.put, () => ({ header: undefined, prevKv: undefined })),
     serverStream(services.maintenance.snapshot, async function* (_request, call) {
-      toy.calls.push(call);
+      fake.calls.push(call);
       for (let i = 0; i < 200; i++) {
-        toy.chunksMade += 1;
+        fake.chunksMade += 1;
         yield { header: undefined, remainingBytes: 199 - i, blob: new Uint8Array(32 * 1024), version: "" };
       }
     }),
@@ -79,7 +79,7 @@ before(async () => {
       throw apiError("futureRevision");
     }),
     bidi(services.lease.leaseKeepAlive, async function* (requests, call) {
-      toy.calls.push(call);
+      fake.calls.push(call);
       for await (const { ID } of requests) yield { header: undefined, ID, TTL: 5 };
     }),
     ...health.routes(),
@@ -87,16 +87,16 @@ before(async () => {
   server = startGrpcServer({
     routes,
     leader: {
-      hasLeader: () => toy.hasLeader,
+      hasLeader: () => fake.hasLeader,
       onLeaderLost(fn) {
-        toy.loseLeader = fn;
+        fake.loseLeader = fn;
         return () => {
-          toy.loseLeader = () => {};
+          fake.loseLeader = () => {};
         };
       },
     },
     metrics: metrics.grpc,
-    onUnexpected: (error) => toy.unexpected.push(error),
+    onUnexpected: (error) => fake.unexpected.push(error),
     maxConcurrentStreams: 0xffff_ffff,
     http: (request) => http.inject(request),
     keepaliveIntervalMs: 7_200_000,
@@ -120,7 +120,7 @@ after(async () => {
   await Promise.all([server.stop(1000), http.stop(1000)]);
 });
 
-test("a unary call is answered at once or later", async () => {
+test("a unary handler may respond synchronously or asynchronously", async () => {
   assert.equal((await range("x", 3)).count, 3);
   assert.equal((await range("later")).count, 7);
 });
@@ -133,10 +133,10 @@ test("an error arrives with its exact code and text", async () => {
   await assert.rejects(range("percent"), { code: 2, details: 'a "quoted" 100% text \u00e9' });
 });
 
-test("an error that is no ApiError is reported as unexpected, and fails its call with INTERNAL", async () => {
+test("an error that is not an ApiError is reported as unexpected, and fails its call with INTERNAL", async () => {
   await assert.rejects(range("bug"), { code: 13, details: /^etcdserver: internal error/ });
   assert.deepEqual(
-    toy.unexpected.map((error) => (error as Error).message),
+    fake.unexpected.map((error) => (error as Error).message),
     ["a bug"],
   );
 });
@@ -147,7 +147,7 @@ test("metadata reaches the handler", async () => {
   assert.equal((await range("metadata", 0, metadata)).count, 1);
 });
 
-test("a path that nothing serves is answered as a Go server answers it", async () => {
+test("an unknown method gets the same error as from a Go server", async () => {
   for (const [path, details] of [
     ["/etcdserverpb.KV/Bogus", "unknown method Bogus for service etcdserverpb.KV"],
     ["/etcdserverpb.Auth/AuthEnable", "unknown method AuthEnable for service etcdserverpb.Auth"],
@@ -163,7 +163,7 @@ test("a path that nothing serves is answered as a Go server answers it", async (
   }
 });
 
-test("a message above the limit is refused in Go's words", async () => {
+test("a message above the size limit is rejected with grpc-go's error text", async () => {
   const put = (valueBytes: number) =>
     call(
       services.kv.put.path,
@@ -179,7 +179,7 @@ test("a message above the limit is refused in Go's words", async () => {
   });
 });
 
-test("a message that is not the request is refused", async () => {
+test("a message that cannot be decoded is rejected", async () => {
   await assert.rejects(
     call(services.kv.range.path, new Uint8Array([0x0a, 0x05]), (response) => response),
     (error: ServiceError) =>
@@ -198,8 +198,8 @@ test("a gzip-compressed request is read", async () => {
   }
 });
 
-test("a slow reader holds back the handler of a server stream", async () => {
-  toy.chunksMade = 0;
+test("a slow reader applies backpressure to the handler of a server stream", async () => {
+  fake.chunksMade = 0;
   // grpc-js's own client reads ahead, so the slow client is a bare HTTP/2 one.
   const session = http2Connect(`http://127.0.0.1:${port.port}`);
   const stream = session.request({
@@ -210,13 +210,13 @@ test("a slow reader holds back the handler of a server stream", async () => {
   });
   stream.end(Buffer.alloc(5));
   await once(stream, "response");
-  // Nothing tells that a handler is not pulled any more, so this waits for a while in which it could be.
+  // No event signals that the handler is paused, so wait long enough for it to have made progress otherwise.
   await new Promise((resolve) => setTimeout(resolve, 100));
-  assert.ok(toy.chunksMade < 20, `${toy.chunksMade} of 200 chunks were made for a client that reads none`);
+  assert.ok(fake.chunksMade < 20, `${fake.chunksMade} of 200 chunks were made for a client that reads none`);
   let receivedBytes = 0;
   for await (const data of stream) receivedBytes += (data as Buffer).length;
   assert.ok(receivedBytes > 200 * 32 * 1024);
-  assert.equal(toy.chunksMade, 200);
+  assert.equal(fake.chunksMade, 200);
   session.close();
 });
 
@@ -233,7 +233,7 @@ test("a stream may fail after some messages", async () => {
   assert.equal(received, 1);
 });
 
-test("a bidirectional stream answers in order and ends with its client", async () => {
+test("a bidirectional stream responds in order and ends when the client half-closes it", async () => {
   const stream = keepAlive();
   const count = 500;
   for (let i = 1; i <= count; i++) stream.write(keepAliveRequest(BigInt(i)));
@@ -246,25 +246,25 @@ test("a bidirectional stream answers in order and ends with its client", async (
   );
 });
 
-test("a handler learns that its client went away", async () => {
-  toy.calls.length = 0;
+test("a handler is notified when its client cancels", async () => {
+  fake.calls.length = 0;
   const pending = range("never");
   const stream = keepAlive();
   stream.on("error", () => {});
   stream.write(keepAliveRequest(1n));
   await once(stream, "data");
   const cancelled = Promise.all(
-    toy.calls.map((open) => new Promise<void>((resolve) => open.onCancel(resolve))),
+    fake.calls.map((open) => new Promise<void>((resolve) => open.onCancel(resolve))),
   );
-  assert.equal(toy.calls.length, 2);
+  assert.equal(fake.calls.length, 2);
   stream.cancel();
   pendingCalls.at(-1)?.cancel();
   await assert.rejects(pending, { code: 1 });
   await cancelled;
-  assert.ok(toy.calls.every((open) => open.isCancelled));
+  assert.ok(fake.calls.every((open) => open.isCancelled));
 });
 
-test("a large answer is made while it leaves, whole and in order, also with small windows", async () => {
+test("a large response is encoded incrementally and arrives complete and in order, even with small windows", async () => {
   const { path, request, response } = services.kv.range;
   const body = Buffer.from(request.encode(request.create({ key: bytes("large") })));
   const session = http2Connect(`http://127.0.0.1:${port.port}`, { settings: { initialWindowSize: 20_000 } });
@@ -287,32 +287,32 @@ test("a large answer is made while it leaves, whole and in order, also with smal
 let callsPastDeadline = 0;
 
 test("a call past its deadline is cancelled", async () => {
-  toy.calls.length = 0;
+  fake.calls.length = 0;
   // On a busy machine a deadline may have passed before the call arrives, and then no handler sees it.
-  for (let deadlineMs = 30; toy.calls.length === 0; deadlineMs *= 2) {
+  for (let deadlineMs = 30; fake.calls.length === 0; deadlineMs *= 2) {
     callsPastDeadline += 1;
     await assert.rejects(range("never", 0, new Metadata(), client, deadlineMs), { code: 4 });
   }
-  const [open] = toy.calls;
+  const [open] = fake.calls;
   await new Promise<void>((resolve) => open?.onCancel(resolve));
 });
 
-test("calls that ask for a leader are refused without one, and streams end when it is lost", async () => {
+test("without a leader, calls with hasleader metadata are rejected and their open streams fail", async () => {
   const metadata = new Metadata();
   metadata.set("hasleader", "true");
-  toy.hasLeader = false;
+  fake.hasLeader = false;
   await assert.rejects(range("x", 1, metadata), { code: 14, details: "etcdserver: no leader" });
-  toy.hasLeader = true;
+  fake.hasLeader = true;
   assert.equal((await range("x", 1, metadata)).count, 1);
   const stream = keepAlive(metadata);
   stream.write(keepAliveRequest(1n));
   await once(stream, "data");
-  toy.loseLeader();
+  fake.loseLeader();
   const [error] = (await once(stream, "error")) as [ServiceError];
   assert.deepEqual([error.code, error.details], [14, "etcdserver: no leader"]);
 });
 
-test("the health service follows the member", async () => {
+test("the health service reports the member's serving status", async () => {
   const check = (service: string) =>
     call(
       services.health.check.path,
@@ -338,7 +338,7 @@ test("the health service follows the member", async () => {
   watch.cancel();
 });
 
-test("HTTP/1.1 is served on the same port, whatever pieces its first bytes come in", async () => {
+test("HTTP/1.1 is served on the same port, even if its first bytes arrive in pieces", async () => {
   const [response] = (await once(
     httpRequest({ port: port.port, host: "127.0.0.1", path: "/health" }).end(),
     "response",
@@ -369,8 +369,8 @@ test("calls are counted by method and code", async () => {
   };
   assert.equal(handled("OutOfRange"), 1);
   assert.equal(handled("DataLoss"), 0);
-  // A call that ran out of time counts as what the server saw first: its own timer, or the client's reset.
-  // One that arrived too late may not have been seen at all.
+  // A timed-out call is counted by the event that the server saw first: its own timer, or the client's reset. A call
+  // that arrived too late may not have been seen at all.
   const ended = handled("Canceled") + handled("DeadlineExceeded");
   assert.ok(ended >= 2 && ended <= 1 + callsPastDeadline, `${ended} of ${1 + callsPastDeadline}`);
   assert.match(scraped, /^etcd_network_client_grpc_received_bytes_total [1-9]/m);
@@ -385,7 +385,7 @@ test("a stopping server ends streams with Unavailable and finishes", async () =>
         await new Promise<void>((resolve) => call.onCancel(resolve));
       }),
     ],
-    onUnexpected: (error) => toy.unexpected.push(error),
+    onUnexpected: (error) => fake.unexpected.push(error),
   });
   const own = await ClientPort.open(
     { host: "127.0.0.1", port: 0 },
@@ -443,7 +443,7 @@ function range(key: string, limit = 0, metadata = new Metadata(), from = client,
   return call(
     path,
     request.encode(request.create({ key: bytes(key), limit })),
-    (answer) => response.decode(answer),
+    (encoded) => response.decode(encoded),
     {
       metadata,
       from,

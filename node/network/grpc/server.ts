@@ -1,11 +1,11 @@
-// The gRPC server, on an HTTP/2 server of our own (http2/). It gets routes and connections, and knows HTTP/2, metadata and
-// status numbers so that handlers need not. It is tested over real sockets, by h2spec and with clients in three languages.
+// The gRPC server, on a custom HTTP/2 implementation (http2/). It serves routes on connections, and hides HTTP/2,
+// metadata and status codes from handlers. It is tested over real sockets, by h2spec and with clients in 3 languages.
 //
-// A chunk of bytes is parsed in place, and equal header blocks are decoded once while HPACK's table is unchanged. The
-// responses of one event loop turn leave in one write per connection, and long ones are spread over turns, 256 KiB at a time.
-// A connection whose client reads nothing is not read from. Unread responses and unfinished requests are bounded per
-// connection and in total. Resets and frames without effect are counted: a client beyond the limits gets a GOAWAY, and its
-// socket is closed a second later.
+// Incoming bytes are parsed in place, and equal header blocks are decoded once while HPACK's table is unchanged. The
+// responses of one event loop turn are sent in one write per connection; large responses are sent 256 KiB per turn. The
+// server stops reading from a client that does not read. Unsent responses and unfinished requests are bounded per
+// connection and in total. Resets and no-op frames are counted: a client over the limits gets a GOAWAY, and its socket
+// is closed a second later.
 
 import type { Socket } from "node:net";
 import type { TrafficPort } from "../../api/call.ts";
@@ -28,7 +28,7 @@ import type { Route } from "./routes.ts";
 import { type OpenStream, StreamCall, type StreamHost } from "./stream-call.ts";
 import { UnaryCall } from "./unary-call.ts";
 
-/** Tells the server whether there is a leader, for calls that ask for one (`hasleader: true`). */
+/** Reports whether there is a leader, for requests that require one (`hasleader: true`). */
 export interface LeaderWatch {
   hasLeader(): boolean;
   /** Runs `fn` once when there was no leader for three election timeouts. Returns a function that stops waiting. */
@@ -46,13 +46,13 @@ export interface GrpcServerOptions {
   /** Serves requests that are not gRPC. */
   readonly http: ServeHttp;
   /**
-   * Called with an error that is not an ApiError: a bug, or a failure that ends the process. If it returns, only the
-   * call or connection concerned fails.
+   * Called with an error that is not an ApiError: a bug, or a fatal failure. If it returns, only the affected call or
+   * connection fails.
    */
   readonly onUnexpected: (error: unknown) => void;
   readonly maxRequestBytes: number;
   readonly maxConcurrentStreams: number;
-  /** While more bytes of answers wait for clients, those who take nothing get no further ones. 256 MiB by default. */
+  /** While unsent response bytes exceed this, requests from clients that do not read are queued. Default: 256 MiB. */
   readonly waitingBytesMax?: number;
   /** Idle connections are pinged after this time; zero turns pings off. */
   readonly keepaliveIntervalMs: number;
@@ -61,13 +61,13 @@ export interface GrpcServerOptions {
   readonly keepaliveMinTimeMs: number;
   /** Unary calls that take longer are logged. */
   readonly warningUnaryRequestDurationMs: number;
-  /** True at the level debug, at which all unary calls are logged. */
+  /** True at the debug log level, which logs all unary calls. */
   readonly logsEveryCall: boolean;
 }
 
-/** etcd allows this much above --max-request-bytes for what surrounds a request. */
+/** etcd allows this much above --max-request-bytes for gRPC overhead. */
 const requestOverheadBytes = 512 * 1024;
-/** A connection may not have more streams, whatever the flag allows, because each costs memory. */
+/** A hard limit on the streams of a connection, regardless of the flag, because each stream costs memory. */
 const streamsMax = 100_000;
 const sweepMs = 1000;
 const waitingBytesMaxDefault = 256 * 1024 * 1024;
@@ -129,7 +129,7 @@ export class GrpcServer implements ConnectionHost, StreamHost {
     if (this.#isStopping) connection.drain();
   }
 
-  /** Ends streams, gives unary calls and the streams of `keptPaths` `graceMs` to finish, then closes every connection. */
+  /** Aborts streams, gives unary calls and streams on `keptPaths` `graceMs` to finish, then closes every connection. */
   async stop(graceMs: number, keptPaths: readonly string[] = []): Promise<void> {
     this.#isStopping = true;
     for (const call of [...this.openStreams]) {
@@ -146,7 +146,7 @@ export class GrpcServer implements ConnectionHost, StreamHost {
     clearTimeout(force);
   }
 
-  // Most requests come this way: a unary call whose request is complete runs without a stream.
+  // Most requests take this path: a unary call whose request is complete runs without a stream object.
   onWhole(
     connection: Connection,
     streamId: number,
@@ -218,8 +218,8 @@ export class GrpcServer implements ConnectionHost, StreamHost {
   }
 
   /**
-   * Makes what serves the request: a unary call, a streaming call or an HTTP exchange. Returns undefined when the
-   * request was refused here.
+   * Creates the object that serves the request: a unary call, a streaming call or an HTTP exchange. Returns undefined
+   * when the request was rejected here.
    */
   #open(
     connection: Connection,
@@ -229,7 +229,7 @@ export class GrpcServer implements ConnectionHost, StreamHost {
     isRemoteOpen: boolean,
   ): UnaryCall | StreamCall | HttpExchange | undefined {
     if (head.kind === "http" && request.isTooLarge) {
-      connection.answerFields(streamId, [":status", "431"], isRemoteOpen);
+      connection.respondHeaders(streamId, [":status", "431"], isRemoteOpen);
       return undefined;
     }
     if (head.kind === "http") {
@@ -240,9 +240,9 @@ export class GrpcServer implements ConnectionHost, StreamHost {
       );
     }
     const { target } = head;
-    if (target.kind === "refusal") {
+    if (target.kind === "rejection") {
       const fields = trailersOnly(target.error, head.contentType, target.httpStatus);
-      connection.answerFields(streamId, fields, isRemoteOpen);
+      connection.respondHeaders(streamId, fields, isRemoteOpen);
       return undefined;
     }
     const bodyBytes = request.contentLength;

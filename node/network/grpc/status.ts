@@ -33,14 +33,14 @@ export function messageTooLarge(messageBytes: number, limitBytes: number): ApiEr
   );
 }
 
-/** The longest answer. Clients in Go accept no longer one, and a message has four bytes for its length. */
-export const answerBytesMax = 2 ** 31 - 1;
+/** The maximum response size. Go clients accept nothing larger, and the length prefix has only 4 bytes. */
+export const responseBytesMax = 2 ** 31 - 1;
 
-/** Returns the error that a Go server gives for an answer that it cannot send. */
-export function answerTooLarge(answerBytes: number): ApiError {
+/** Returns the error that a Go server gives for a response that is too large to send. */
+export function responseTooLarge(responseBytes: number): ApiError {
   return new ApiError(
     "ResourceExhausted",
-    `grpc: trying to send message larger than max (${answerBytes} vs. ${answerBytesMax})`,
+    `grpc: trying to send message larger than max (${responseBytes} vs. ${responseBytesMax})`,
   );
 }
 

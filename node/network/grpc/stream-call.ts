@@ -1,5 +1,5 @@
-// Runs a call with many requests or many responses. The handler pulls requests, and the transport pulls responses while
-// the client has room for them. This is the backpressure in both directions.
+// Runs a streaming call. The handler pulls requests, and the transport pulls responses while the client's window allows
+// it, which gives backpressure in both directions.
 
 import { type Call, MessagePiece } from "../../api/call.ts";
 import { ApiError, apiError } from "../../api/errors.ts";
@@ -9,15 +9,15 @@ import {
   type CallHost,
   CancelListeners,
   deadlineExceeded,
-  decodedBy,
+  decodeRequest,
+  decompressRequest,
   frameOf,
   headBlock,
-  plainRequest,
   secondsSince,
 } from "./call.ts";
 import { commonNameOf } from "./common-name.ts";
 import { isKnownEncoding, unknownEncoding } from "./compression.ts";
-import type { Mortal } from "./deadlines.ts";
+import type { Expirable } from "./deadlines.ts";
 import { encodeFramed, messageHead } from "./frames.ts";
 import type { GrpcHead, Target } from "./head.ts";
 import type { Connection } from "./http2/connection.ts";
@@ -26,17 +26,17 @@ import { lowWaterBytes, type Stream, type StreamOwner } from "./http2/stream.ts"
 import { isWholeMessage, type Message, MessageQueue, messageIn } from "./message-queue.ts";
 import { RequestReader } from "./streams.ts";
 
-/** A streaming call that can be ended from outside. */
+/** A streaming call that the server can abort. */
 export type OpenStream = Pick<Call, "abort"> & { readonly path?: string };
 
 export interface StreamHost extends CallHost {
   /** Runs `fn` once when the leader is lost. Returns a function that stops waiting. */
   onLeaderLost(fn: () => void): () => void;
-  /** The open streaming calls, which the server ends when it stops. */
+  /** The open streaming calls, which the server aborts when it stops. */
   readonly openStreams: Set<OpenStream>;
 }
 
-export class StreamCall implements Call, StreamOwner, Mortal {
+export class StreamCall implements Call, StreamOwner, Expirable {
   readonly #host: StreamHost;
   readonly #connection: Connection;
   readonly #head: GrpcHead;
@@ -171,7 +171,7 @@ export class StreamCall implements Call, StreamOwner, Mortal {
     else this.#reader.onMessages();
   }
 
-  /** True for one whole message that the handler waits for. It is decoded where it lies, and counts as nothing held. */
+  /** True for one whole message that the handler is waiting for. It is decoded in place, and not counted as buffered. */
   #isNext(bytes: Uint8Array, start: number, end: number): boolean {
     return (
       this.#reader?.isWaiting === true &&
@@ -207,7 +207,7 @@ export class StreamCall implements Call, StreamOwner, Mortal {
     this.abort(apiError("tooManyRequests"));
   }
 
-  /** Answers the request of a server stream. The call fails when there is not exactly one request. */
+  /** Starts the handler of a server stream. The call fails unless there is exactly one request. */
   #serve(): void {
     const { route } = this.#target;
     if (route.kind !== "serverStream" || this.#isEnded) return;
@@ -247,8 +247,8 @@ export class StreamCall implements Call, StreamOwner, Mortal {
   /** Decompresses, decodes and counts a request. Throws ApiError. */
   #decode(message: Message): unknown {
     const { route } = this.#target;
-    const bytes = plainRequest(this.#host, this.#head, this.#target, message);
-    const request = decodedBy(route, bytes);
+    const bytes = decompressRequest(this.#host, this.#head, this.#target, message);
+    const request = decodeRequest(route, bytes);
     if (route.kind === "serverStream") this.#request = request;
     this.#host.traffic.request(this, route.path, request, bytes.length, 0);
     return request;

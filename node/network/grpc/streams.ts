@@ -24,7 +24,7 @@ export class RequestReader implements AsyncIterable<unknown>, AsyncIterator<unkn
     return this.#want !== undefined;
   }
 
-  /** This runs for every request, so it is not `async`: that would make two more promises each time. */
+  /** This runs for every request, so it is not `async`, which would create two more promises each time. */
   next(): Promise<IteratorResult<unknown>> {
     return new Promise((resolve, reject) => {
       const taken = this.#take();
@@ -55,7 +55,7 @@ export class RequestReader implements AsyncIterable<unknown>, AsyncIterator<unkn
     }
   }
 
-  /** Called when no more requests will arrive. Those that have arrived can still be read. */
+  /** Called when no more requests will arrive. Requests that have already arrived can still be read. */
   finish(): void {
     this.#isDone = true;
     const want = this.#want;

@@ -1,4 +1,4 @@
-// Puts a tracer around the handlers of routes. It is only there while tracing is on, so calls cost no more without it.
+// Wraps route handlers with a tracer. Routes are wrapped only when tracing is enabled, so it costs nothing otherwise.
 
 import type { Answer, Call } from "../../api/call.ts";
 import type { CallTracer, EndOfCall } from "../../api/call-tracer.ts";
@@ -24,55 +24,55 @@ function tracedRoute(route: Route, tracer: CallTracer): Route {
   switch (route.kind) {
     case "unary": {
       const { handler } = route;
-      const told: typeof handler = async (request, call) => {
+      const wrapped: typeof handler = async (request, call) => {
         const end = begin(call);
-        return end === undefined ? handler(request, call) : toldEnd(end, async () => handler(request, call));
+        return end === undefined ? handler(request, call) : withSpan(end, async () => handler(request, call));
       };
-      return { ...route, handler: told };
+      return { ...route, handler: wrapped };
     }
     case "direct": {
       const { handler } = route;
-      const told: typeof handler = (request, call, answer) => {
+      const wrapped: typeof handler = (request, call, responder) => {
         const end = begin(call);
         if (end === undefined) {
-          handler(request, call, answer);
+          handler(request, call, responder);
           return;
         }
-        const toldAnswer: Answer<unknown> = {
+        const tracing: Answer<unknown> = {
           succeed(response, release) {
             end(ok, "");
-            answer.succeed(response, release);
+            responder.succeed(response, release);
           },
           fail(error) {
             failed(end, error);
-            answer.fail(error);
+            responder.fail(error);
           },
         };
         try {
-          handler(request, call, toldAnswer);
+          handler(request, call, tracing);
         } catch (error) {
           failed(end, error);
           throw error;
         }
       };
-      return { ...route, handler: told };
+      return { ...route, handler: wrapped };
     }
     case "serverStream": {
       const { handler } = route;
-      const told: typeof handler = (request, call) => toldStream(begin(call), handler(request, call));
-      return { ...route, handler: told };
+      const wrapped: typeof handler = (request, call) => traceStream(begin(call), handler(request, call));
+      return { ...route, handler: wrapped };
     }
     case "bidi": {
       const { handler } = route;
-      const told: typeof handler = (requests, call) => toldStream(begin(call), handler(requests, call));
-      return { ...route, handler: told };
+      const wrapped: typeof handler = (requests, call) => traceStream(begin(call), handler(requests, call));
+      return { ...route, handler: wrapped };
     }
     default:
       return never(route);
   }
 }
 
-async function toldEnd<T>(end: EndOfCall, handle: () => Promise<T>): Promise<T> {
+async function withSpan<T>(end: EndOfCall, handle: () => Promise<T>): Promise<T> {
   try {
     const response = await handle();
     end(ok, "");
@@ -83,7 +83,7 @@ async function toldEnd<T>(end: EndOfCall, handle: () => Promise<T>): Promise<T> 
   }
 }
 
-async function* toldStream(
+async function* traceStream(
   end: EndOfCall | undefined,
   responses: AsyncIterable<unknown>,
 ): AsyncIterable<unknown> {
@@ -96,7 +96,7 @@ async function* toldStream(
   }
 }
 
-/** An error that is not the API's is a bug, and ends the process. */
+/** An error that is not an ApiError is a bug, and makes the process exit. */
 function failed(end: EndOfCall, error: unknown): void {
   if (error instanceof ApiError) end(statusNumber(error.code), error.message);
 }

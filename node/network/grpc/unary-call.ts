@@ -1,5 +1,5 @@
-// Runs a call with one request and one response. Almost every request passes here. When the handler answers at once and
-// the windows have room, this object is all that the call needs; a stream is opened only for calls that wait.
+// Runs a unary call, which is the path of almost every request. When the handler responds synchronously and the
+// response fits the windows, this object is all that the call needs; a stream is opened only for calls that wait.
 
 import type { Answer, Call, Delivery } from "../../api/call.ts";
 import { ApiError, apiError } from "../../api/errors.ts";
@@ -10,25 +10,25 @@ import {
   type CallHost,
   CancelListeners,
   deadlineExceeded,
-  decodedBy,
+  decodeRequest,
+  decompressRequest,
   framedPieces,
   frameOf,
   headBlock,
   inFrames,
-  plainRequest,
 } from "./call.ts";
 import { commonNameOf } from "./common-name.ts";
 import { isKnownEncoding, unknownEncoding } from "./compression.ts";
-import type { Mortal } from "./deadlines.ts";
+import type { Expirable } from "./deadlines.ts";
 import type { GrpcHead, Target } from "./head.ts";
 import type { Connection } from "./http2/connection.ts";
 import { ErrorCode } from "./http2/protocol.ts";
 import { okTrailers } from "./http2/sender.ts";
 import type { Stream, StreamOwner } from "./http2/stream.ts";
 import { isWholeMessage, type Message, MessageQueue, messageIn } from "./message-queue.ts";
-import { answerBytesMax, answerTooLarge } from "./status.ts";
+import { responseBytesMax, responseTooLarge } from "./status.ts";
 
-export class UnaryCall implements Call, Answer<unknown>, StreamOwner, Mortal {
+export class UnaryCall implements Call, Answer<unknown>, StreamOwner, Expirable {
   readonly #host: CallHost;
   readonly #connection: Connection;
   readonly #streamId: number;
@@ -40,12 +40,12 @@ export class UnaryCall implements Call, Answer<unknown>, StreamOwner, Mortal {
   /** Collects a request that comes in pieces. */
   #incoming: MessageQueue | undefined;
   #hasRequest = false;
-  /** The decoded request, for the usage counts and for a line about a call that took long. */
+  /** The decoded request, for the usage counts and the slow request log. */
   #request: unknown;
   #requestBytes = 0;
   #isCancelled = false;
   #delivery: Delivery | undefined;
-  /** True when the call has its outcome: it was answered, or the client or the transport ended it. */
+  /** True when the call is finished: the handler responded, or the client or the transport aborted the call. */
   #isEnded = false;
   #listeners: CancelListeners | undefined;
 
@@ -71,9 +71,9 @@ export class UnaryCall implements Call, Answer<unknown>, StreamOwner, Mortal {
     try {
       if (!isKnownEncoding(this.#head.encoding)) throw unknownEncoding(this.#head.encoding);
       if (this.deadlineMs <= this.#startMs) throw deadlineExceeded();
-      const bytes = plainRequest(this.#host, this.#head, this.#target, message);
+      const bytes = decompressRequest(this.#host, this.#head, this.#target, message);
       this.#requestBytes = bytes.length;
-      const request = decodedBy(this.#target.route, bytes);
+      const request = decodeRequest(this.#target.route, bytes);
       this.#host.admit(this.#head, "unary");
       if (this.#connection.isOverloaded) this.#enqueue(bytes);
       else this.#handle(request);
@@ -104,7 +104,7 @@ export class UnaryCall implements Call, Answer<unknown>, StreamOwner, Mortal {
     return this.#connection;
   }
 
-  /** Undefined while the response does not wait on a stream. */
+  /** Undefined while the call has no stream. */
   get delivery(): Delivery | undefined {
     const stream = this.#stream;
     if (stream !== undefined) this.#delivery ??= deliveryOf(this.#connection, stream);
@@ -136,22 +136,22 @@ export class UnaryCall implements Call, Answer<unknown>, StreamOwner, Mortal {
     const { route } = this.#target;
     const connection = this.#connection;
     const isPlain = this.#head.encoding !== "gzip";
-    const isUsual = this.#head.answerFields === undefined;
+    const isUsual = this.#head.responseHeaders === undefined;
     let length: number;
     try {
       const pieces = isPlain ? route.encodePieces(response) : undefined;
       if (isUsual && pieces === undefined && route.encoding !== undefined) {
         length = route.encoding.size(response);
-        if (connection.answerEncoded(this.#streamId, this.#stream, route.encoding, response, length)) {
+        if (connection.respondEncoded(this.#streamId, this.#stream, route.encoding, response, length)) {
           release?.();
-          this.#answered(response, length);
+          this.#onResponded(response, length);
           return;
         }
       }
       const bytes = pieces === undefined ? route.encode(response) : noBytes;
       length = pieces?.size ?? bytes.length;
-      if (length > answerBytesMax) throw answerTooLarge(length);
-      if (pieces !== undefined || !isUsual || !connection.answer(this.#streamId, this.#stream, bytes)) {
+      if (length > responseBytesMax) throw responseTooLarge(length);
+      if (pieces !== undefined || !isUsual || !connection.respond(this.#streamId, this.#stream, bytes)) {
         if (pieces !== undefined) {
           this.#queue((stream) => connection.sendBodyFrom(stream, inFrames(framedPieces(pieces, release))));
         } else if (release !== undefined) {
@@ -164,14 +164,14 @@ export class UnaryCall implements Call, Answer<unknown>, StreamOwner, Mortal {
       this.fail(error);
       return;
     }
-    this.#answered(response, length);
+    this.#onResponded(response, length);
   }
 
-  /** Starts the handler when it is the call's turn. Only the encoded request waits, which takes less memory. */
+  /** Starts the handler when the admission queue allows it. Only the encoded request is queued, to save memory. */
   #enqueue(bytes: Uint8Array): void {
     const attempt = (started: Answer<void>): void => {
-      this.#handle(decodedBy(this.#target.route, bytes));
-      // The queue does not wait for the response, which may take for ever, as that to a lock does.
+      this.#handle(decodeRequest(this.#target.route, bytes));
+      // The queue does not wait for the response, which may take indefinitely, as with a Lock request.
       started.succeed();
     };
     this.#host.admission.enqueue(
@@ -180,14 +180,14 @@ export class UnaryCall implements Call, Answer<unknown>, StreamOwner, Mortal {
     );
   }
 
-  #answered(response: unknown, length: number): void {
+  #onResponded(response: unknown, length: number): void {
     this.#target.metrics.sent(length);
     const tookMs = performance.now() - this.#startMs;
     this.#end("OK", tookMs, length);
-    if (tookMs > this.#host.slowCallMs) this.#tellSlow(tookMs, response, length);
+    if (tookMs > this.#host.slowCallMs) this.#reportSlow(tookMs, response, length);
   }
 
-  #tellSlow(tookMs: number, response: unknown, responseBytes: number): void {
+  #reportSlow(tookMs: number, response: unknown, responseBytes: number): void {
     const request = this.#request;
     const { path } = this.#target.route;
     this.#host.onSlow({ path, remote: this.#connection.peer, tookMs, request, response, responseBytes });
@@ -198,9 +198,9 @@ export class UnaryCall implements Call, Answer<unknown>, StreamOwner, Mortal {
     const known = this.#host.asApiError(error);
     const tookMs = performance.now() - this.#startMs;
     this.#end(known.code, tookMs);
-    if (tookMs > this.#host.slowCallMs) this.#tellSlow(tookMs, undefined, 0);
+    if (tookMs > this.#host.slowCallMs) this.#reportSlow(tookMs, undefined, 0);
     const fields = trailersOnly(known, this.#head.contentType);
-    if (this.#stream === undefined) this.#connection.answerFields(this.#streamId, fields, false);
+    if (this.#stream === undefined) this.#connection.respondHeaders(this.#streamId, fields, false);
     else this.#connection.endWithFields(this.#stream, fields);
   }
 
@@ -212,7 +212,7 @@ export class UnaryCall implements Call, Answer<unknown>, StreamOwner, Mortal {
   onData(bytes: Uint8Array, start: number, end: number, isLast: boolean): void {
     const stream = this.#stream;
     if (this.#hasRequest || this.#isEnded || stream === undefined) return;
-    // This case is frequent: clients with many calls send all heads first and then all bodies, each in one piece.
+    // This case is frequent: clients with many calls send all headers first and then all bodies, each in one piece.
     if (isLast && this.#incoming === undefined && isWholeMessage(bytes, start, end)) {
       this.#hasRequest = true;
       this.run(messageIn(bytes, start, end));
@@ -275,9 +275,7 @@ export class UnaryCall implements Call, Answer<unknown>, StreamOwner, Mortal {
     else this.run(message);
   }
 
-  /**
-   * Sends an answer through the queue of a stream, because it has to wait, is compressed, or is not of the usual form.
-   */
+  /** Sends a response through a stream's queue, because it has to wait, is compressed, or has non-default headers. */
   #queue(sendBody: (stream: Stream) => void): void {
     const connection = this.#connection;
     this.#stream ??= connection.open(this.#streamId, this, false);
@@ -326,7 +324,7 @@ function deliveryOf(connection: Connection, stream: Stream): Delivery {
     remote: connection.peer,
     takeReadBytes() {
       const now = { stream: stream.sentBytes, connection: sender.sentBytes };
-      // A stream with an open window only waits for its turn among the others, so the whole connection counts for it.
+      // A stream with an open window only waits for other streams, so it is credited with the connection's progress.
       const bytes = stream.sendWindow > 0 ? now.connection - before.connection : now.stream - before.stream;
       before = now;
       return bytes;

@@ -1,4 +1,4 @@
-// What happens when the clients of many connections take no answers: the calls of one who has many waiting wait, too.
+// Backpressure when clients do not read their responses: new requests from a client with a large backlog are queued.
 
 import assert from "node:assert/strict";
 import { once } from "node:events";
@@ -18,7 +18,7 @@ import { startGrpcServer } from "./testing/server.ts";
 const { range } = services.kv;
 const request = message(range.request.encode(range.request.create({ key: Buffer.from("k") })));
 const kv = codecs.KeyValue.encode(codecs.KeyValue.create({ value: new Uint8Array(1_200_000) }));
-const longAnswer = { header: codecs.ResponseHeader.create(), kvs: [kv], more: false, count: 1 };
+const largeResponse = { header: codecs.ResponseHeader.create(), kvs: [kv], more: false, count: 1 };
 const exhausted = "8";
 
 async function connect(server: GrpcServer): Promise<{ open(): Promise<RawClient>; close(): Promise<void> }> {
@@ -38,20 +38,25 @@ function send(client: RawClient, streamId: number, path: string, body: Uint8Arra
   client.data(streamId, body);
 }
 
-/** Returns when the server has read the request. That takes a ping, of which it bears few without answers. */
-async function ask(client: RawClient, streamId: number, path: string, body: Uint8Array): Promise<void> {
+/** Sends a request and pings until the server has read it. The server allows only a few pings between responses. */
+async function sendAndSettle(
+  client: RawClient,
+  streamId: number,
+  path: string,
+  body: Uint8Array,
+): Promise<void> {
   send(client, streamId, path, body);
   await client.settle();
 }
 
-test("while too many answers wait, the calls of a client that takes none do not begin, and others do", async () => {
+test("with too many unsent responses, requests from a client that does not read are queued while others run", async () => {
   let begunCount = 0;
   const server = startGrpcServer({
     waitingBytesMax: 2_000_000,
     routes: [
-      direct(range, (_request, _call, answer) => {
+      direct(range, (_request, _call, responder) => {
         begunCount++;
-        answer.succeed(longAnswer);
+        responder.succeed(largeResponse);
       }),
     ],
     onUnexpected: (error) => assert.fail(String(error)),
@@ -59,13 +64,13 @@ test("while too many answers wait, the calls of a client that takes none do not 
   const { open, close } = await connect(server);
   const [slow, quick] = [await open(), await open()];
   const taken = [1, 3, 5, 7];
-  for (const stream of taken) await ask(slow, stream, range.path, request);
-  await ask(slow, 9, range.path, request);
+  for (const stream of taken) await sendAndSettle(slow, stream, range.path, request);
+  await sendAndSettle(slow, 9, range.path, request);
   assert.equal(begunCount, taken.length);
-  await ask(quick, 1, range.path, request);
+  await sendAndSettle(quick, 1, range.path, request);
   for (const stream of [0, 1]) quick.frame(FrameType.windowUpdate, 0, stream, uint32(2_000_000));
   assert.equal((await quick.answer(1)).fields["grpc-status"], "0");
-  // Once the slow one has taken its answers, it gets others.
+  // Once the slow client has read its responses, its queued request runs.
   slow.frame(FrameType.windowUpdate, 0, 0, uint32(10_000_000));
   for (const stream of [...taken, 9]) {
     slow.frame(FrameType.windowUpdate, 0, stream, uint32(2_000_000));
@@ -76,17 +81,18 @@ test("while too many answers wait, the calls of a client that takes none do not 
   await close();
 });
 
-test("calls that wait to begin hold 16 MiB at most, and one that never ends keeps no other waiting", async () => {
+test("queued requests are limited to 16 MiB, and a request that never finishes does not block the queue", async () => {
   const { put } = services.kv;
   const begun: number[] = [];
   const server = startGrpcServer({
     maxConcurrentStreams: 2_000,
     waitingBytesMax: 0,
     routes: [
-      direct(range, (_request, _call, answer) => answer.succeed(longAnswer)),
-      direct(put, ({ value }, _call, answer) => {
+      direct(range, (_request, _call, responder) => responder.succeed(largeResponse)),
+      direct(put, ({ value }, _call, responder) => {
         begun.push(value[0] ?? 0);
-        if (begun.length > 1) answer.succeed({ header: codecs.ResponseHeader.create(), prevKv: undefined });
+        if (begun.length > 1)
+          responder.succeed({ header: codecs.ResponseHeader.create(), prevKv: undefined });
       }),
     ],
     onUnexpected: (error) => assert.fail(String(error)),
@@ -95,7 +101,7 @@ test("calls that wait to begin hold 16 MiB at most, and one that never ends keep
   const client = await open();
   const reads = [1, 3, 5, 7];
   for (const stream of reads) send(client, stream, range.path, request);
-  // Each counts as 16 KiB with what a call holds beside its request, so 1,024 fit.
+  // Each request counts as 16 KiB including the per-call overhead, so 1,024 fit.
   const streams = Array.from({ length: 1_025 }, (_, i) => 9 + 2 * i);
   for (const stream of streams) {
     const value = new Uint8Array(15 * 1024 - 3).fill(stream);
@@ -113,13 +119,13 @@ test("calls that wait to begin hold 16 MiB at most, and one that never ends keep
   await close();
 });
 
-test("a put passes the reads of large values that wait for the same client", async () => {
+test("a put is not queued behind large unsent read responses to the same client", async () => {
   const { put } = services.kv;
   let isApplied = false;
   const server = startGrpcServer({
     routes: [
       // A response with a `release` has a reservation in the budget.
-      direct(range, (_request, _call, answer) => answer.succeed(longAnswer, () => {})),
+      direct(range, (_request, _call, responder) => responder.succeed(largeResponse, () => {})),
       direct(put, () => {
         isApplied = true;
       }),
@@ -130,7 +136,7 @@ test("a put passes the reads of large values that wait for the same client", asy
   const client = await open();
   const reads = Array.from({ length: 80 }, (_, i) => 1 + 2 * i);
   for (const stream of reads) send(client, stream, range.path, request);
-  await ask(
+  await sendAndSettle(
     client,
     161,
     put.path,
@@ -146,29 +152,34 @@ test("a put passes the reads of large values that wait for the same client", asy
   await close();
 });
 
-test("a put that was applied is answered, whatever long range is on its way to the same client", async () => {
+test("an applied put gets its response while a large range response to the same client is pending", async () => {
   const { put } = services.kv;
   const pieceCount = 60;
   let applied = 0;
   const server = startGrpcServer({
     waitingBytesMax: 0,
     routes: [
-      direct(range, (_request, _call, answer) => {
+      direct(range, (_request, _call, responder) => {
         const kvs = PackedKvs.of(Array.from({ length: pieceCount }, () => kv));
         const header = codecs.ResponseHeader.create();
-        answer.succeed({ header, shared: new SharedRange(kvs, false, pieceCount) });
+        responder.succeed({ header, shared: new SharedRange(kvs, false, pieceCount) });
       }),
-      direct(put, (_request, _call, answer) => {
+      direct(put, (_request, _call, responder) => {
         applied++;
-        setImmediate(() => answer.succeed({ header: codecs.ResponseHeader.create(), prevKv: undefined }));
+        setImmediate(() => responder.succeed({ header: codecs.ResponseHeader.create(), prevKv: undefined }));
       }),
     ],
     onUnexpected: (error) => assert.fail(String(error)),
   });
   const { open, close } = await connect(server);
   const client = await open();
-  await ask(client, 1, range.path, request);
-  await ask(client, 3, put.path, message(put.request.encode(put.request.create({ key: Buffer.from("k") }))));
+  await sendAndSettle(client, 1, range.path, request);
+  await sendAndSettle(
+    client,
+    3,
+    put.path,
+    message(put.request.encode(put.request.create({ key: Buffer.from("k") }))),
+  );
   for (const stream of [0, 3]) client.frame(FrameType.windowUpdate, 0, stream, uint32(100_000_000));
   assert.equal((await client.answer(3)).fields["grpc-status"], "0");
   assert.equal(applied, 1);
@@ -178,21 +189,21 @@ test("a put that was applied is answered, whatever long range is on its way to t
   await close();
 });
 
-test("a response reports what its client reads, and an eviction resets only its stream and releases it", async () => {
+test("a delivery reports the bytes that the client read, and eviction resets and releases only that response", async () => {
   const deliveries: (() => Delivery)[] = [];
   let releaseCount = 0;
   const server = startGrpcServer({
     routes: [
-      direct(range, (_request, call, answer) => {
+      direct(range, (_request, call, responder) => {
         deliveries.push(() => call.delivery ?? assert.fail("the call has no delivery"));
-        answer.succeed(longAnswer, () => releaseCount++);
+        responder.succeed(largeResponse, () => releaseCount++);
       }),
     ],
     onUnexpected: (error) => assert.fail(String(error)),
   });
   const { open, close } = await connect(server);
   const client = await open();
-  for (const stream of [1, 3]) await ask(client, stream, range.path, request);
+  for (const stream of [1, 3]) await sendAndSettle(client, stream, range.path, request);
   const [stalled, reading] = deliveries.map((get) => get()) as [Delivery, Delivery];
   assert.equal(stalled.takeReadBytes(), 65_535);
   for (const stream of [0, 3]) client.frame(FrameType.windowUpdate, 0, stream, uint32(100_000));

@@ -1,44 +1,44 @@
-// Decides whether an HTTP request is served. It checks the host to stop DNS rebinding, adds the CORS fields that
-// browsers need, and answers preflight requests.
+// Decides whether an HTTP request is served. It checks the host to stop DNS rebinding, adds the CORS headers that
+// browsers need, and responds to preflight requests.
 
 import type { IncomingMessage } from "node:http";
 import type { Logger } from "../../lib/log.ts";
 import type { TextResponse } from "./health.ts";
 
 export interface GuardOptions {
-  /** A metrics listener serves everybody, and adds no CORS fields. */
+  /** A metrics listener accepts every host, and adds no CORS headers. */
   readonly kind: "client" | "metrics";
   readonly log: Logger;
-  /** The origins whose pages may read answers; "*" allows all. */
+  /** The origins that CORS allows; "*" allows all. */
   readonly corsOrigins: readonly string[];
   readonly hostWhitelist: readonly string[];
 }
 
 export interface Verdict {
-  /** The whole answer to a request that is not served; undefined lets the request pass. */
-  readonly refusal: TextResponse | undefined;
-  /** The fields that every answer carries, names and values in turn. */
+  /** The response to a rejected or preflight request; undefined lets the request pass. */
+  readonly reply: TextResponse | undefined;
+  /** The headers to add to the response, as alternating names and values. */
   readonly fields: readonly string[];
 }
 
 /** The parts of a request that the guard checks. */
-export interface Asked {
+export interface RequestInfo {
   readonly method: string;
   /** The host may have a port. */
   readonly host: string;
   readonly origin: string | undefined;
   /**
-   * True over TLS, where every host is allowed: a page that binds its own name to this address fails there, because
-   * this server has no certificate for that name.
+   * True over TLS, where every host is allowed: DNS rebinding fails there, because this server has no certificate for
+   * the attacker's host name.
    */
   readonly isSecure: boolean;
 }
 
-export type Guard = (asked: Asked) => Verdict;
+export type Guard = (request: RequestInfo) => Verdict;
 
-export function askedOver1(request: IncomingMessage): Asked {
+export function requestInfoOf(request: IncomingMessage): RequestInfo {
   const { method = "GET", url = "", headers, socket } = request;
-  // If the request line has a whole URL, its host counts, not the Host field (RFC 9112, section 3.2.2).
+  // If the request target is an absolute URL, its host overrides the Host header (RFC 9112, section 3.2.2).
   const named = /^[a-z][a-z0-9+.-]*:\/\/(?:[^/?#@]*@)?([^/?#]*)/i.exec(url)?.[1];
   return {
     method,
@@ -49,7 +49,7 @@ export function askedOver1(request: IncomingMessage): Asked {
 }
 
 export function guardOf({ kind, log, corsOrigins, hostWhitelist }: GuardOptions): Guard {
-  if (kind === "metrics") return () => ({ refusal: undefined, fields: [] });
+  if (kind === "metrics") return () => ({ reply: undefined, fields: [] });
   const isAnyHost = hostWhitelist.length === 0 || hostWhitelist.includes("*");
   const isAnyOrigin = corsOrigins.includes("*");
   return ({ method, host, origin, isSecure }) => {
@@ -57,12 +57,12 @@ export function guardOf({ kind, log, corsOrigins, hostWhitelist }: GuardOptions)
     if (!isSecure && !isAnyHost && !hostWhitelist.includes(hostname)) {
       log.warn("refused an HTTP request for a host that is not in --host-whitelist", { host: hostname });
       const body = `host ${JSON.stringify(hostname)} is not allowed\n`;
-      return { refusal: { status: 421, body }, fields: [] };
+      return { reply: { status: 421, body }, fields: [] };
     }
     let fields: readonly string[] = [];
     if (isAnyOrigin) fields = corsFields("*");
     else if (origin !== undefined && corsOrigins.includes(origin)) fields = corsFields(origin);
-    return { refusal: method === "OPTIONS" ? { status: 200, body: "" } : undefined, fields };
+    return { reply: method === "OPTIONS" ? { status: 200, body: "" } : undefined, fields };
   };
 }
 

@@ -1,4 +1,4 @@
-// The health endpoints: the checks that each makes, and answers in etcd's words.
+// The health endpoints and their checks, with the same response texts as etcd.
 
 import type { Logger } from "../../lib/log.ts";
 import type { HealthMetrics, HttpStatus } from "./status-port.ts";
@@ -8,8 +8,8 @@ export interface TextResponse {
   readonly body: string;
 }
 
-/** Answers `/health`. The alarms are checked first, then the leader, then a read. */
-export async function answerHealth(
+/** Serves `/health`. The alarms are checked first, then the leader, then a read. */
+export async function serveHealth(
   member: HttpStatus,
   query: URLSearchParams,
   { log, metrics }: { readonly log: Logger; readonly metrics: HealthMetrics },
@@ -54,7 +54,7 @@ const serializableRead: Check = (member) => member.probeRead({ isSerializable: t
 const checks: Readonly<Record<"livez" | "readyz", Readonly<Record<string, Check>>>> = {
   livez: { serializable_read: serializableRead },
   readyz: {
-    data_corruption: async (member) => refuseAlarm(member, "CORRUPT"),
+    data_corruption: async (member) => failOnAlarm(member, "CORRUPT"),
     serializable_read: serializableRead,
     linearizable_read: (member) => member.probeRead({ isSerializable: false }),
     non_learner: async (member) => {
@@ -63,7 +63,7 @@ const checks: Readonly<Record<"livez" | "readyz", Readonly<Record<string, Check>
   },
 };
 
-function refuseAlarm(member: HttpStatus, alarm: string): void {
+function failOnAlarm(member: HttpStatus, alarm: string): void {
   if (member.alarms().some(({ name }) => name === alarm)) throw new Error(`alarm activated: ${alarm}`);
 }
 
@@ -74,8 +74,8 @@ export function checkNames(type: CheckType): readonly string[] {
   return Object.keys(checks[type]);
 }
 
-/** Answers `/livez` or `/readyz`. If `only` is given, just this check is made. */
-export async function answerChecks(
+/** Serves `/livez` or `/readyz`. If `only` is given, just that check runs. */
+export async function serveChecks(
   type: CheckType,
   only: string | undefined,
   member: HttpStatus,

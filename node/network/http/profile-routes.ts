@@ -1,4 +1,4 @@
-// The paths of etcd's profiles. Of the profiles that Go has, those exist here that a Node process can fill.
+// etcd's pprof endpoints. Only those Go profiles that a Node process can provide are served.
 
 import { type HttpRequest, type HttpResponse, wholeResponse } from "../../lib/net/http-exchange.ts";
 import { goError, queryOf } from "./answers.ts";
@@ -30,13 +30,13 @@ export function profileRoutes(profiles: ProfilePort): readonly (readonly [path: 
     [prefix.slice(0, -1), () => wholeResponse(307, ["location", prefix], "")],
     [prefix, () => wholeResponse(200, [...nosniff, "content-type", "text/html; charset=utf-8"], index)],
     [`${prefix}cmdline`, () => text(["etcdlike", ...process.argv.slice(2)].join("\0"))],
-    // Asked by tools for addresses without names. There are none.
+    // pprof queries this path to symbolize addresses, but the profiles have no unsymbolized addresses.
     [`${prefix}symbol`, () => text("num_symbols: 1\n")],
     [
       `${prefix}profile`,
       async ({ path, signal }) => {
-        const asked = Number(queryOf(path).get("seconds"));
-        const seconds = asked > 0 ? asked : secondsDefault;
+        const requested = Number(queryOf(path).get("seconds"));
+        const seconds = requested > 0 ? requested : secondsDefault;
         if (seconds > secondsMax) {
           return goError({ status: 400, body: `seconds is ${seconds}, at most ${secondsMax} are allowed\n` });
         }

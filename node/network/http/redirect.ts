@@ -1,14 +1,14 @@
-// Redirects requests for a path with empty or dotted parts to the same path without them, as Go's servers do.
+// Redirects a path with empty, "." or ".." segments to its cleaned form, as Go's HTTP server does.
 
 import { posix } from "node:path";
 import { Readable } from "node:stream";
 import type { HttpRequest, HttpResponse } from "../../lib/net/http-exchange.ts";
 
-type Asked = Pick<HttpRequest, "method" | "path">;
+type RequestLine = Pick<HttpRequest, "method" | "path">;
 
 /** Returns the redirect, or undefined when the path is clean. */
-export function redirectOf({ method, path }: Asked): HttpResponse | undefined {
-  // A whole URL or "*" is not a path.
+export function redirectOf({ method, path }: RequestLine): HttpResponse | undefined {
+  // An absolute URL or "*" is not a path.
   if (!path.startsWith("/")) return undefined;
   const whole = pathOf(path);
   const clean = posix.normalize(whole);
@@ -16,10 +16,10 @@ export function redirectOf({ method, path }: Asked): HttpResponse | undefined {
 }
 
 /** Returns a redirect to `path`, which is written as in a request. The query of the request is kept. */
-export function redirectTo(asked: Asked, path: string): HttpResponse {
-  const location = escaped(path) + asked.path.slice(pathOf(asked.path).length);
-  const isRead = asked.method === "GET" || asked.method === "HEAD";
-  const text = asked.method === "GET" ? `<a href="${htmlSafe(location)}">Temporary Redirect</a>.\n\n` : "";
+export function redirectTo(request: RequestLine, path: string): HttpResponse {
+  const location = escaped(path) + request.path.slice(pathOf(request.path).length);
+  const isRead = request.method === "GET" || request.method === "HEAD";
+  const text = request.method === "GET" ? `<a href="${htmlSafe(location)}">Temporary Redirect</a>.\n\n` : "";
   const type = isRead ? ["content-type", "text/html; charset=utf-8"] : [];
   const length = isRead && text === "" ? [] : ["content-length", String(text.length)];
   return {
@@ -44,8 +44,8 @@ export function decoded(path: string): string | undefined {
 }
 
 /**
- * Escapes a path for the location field. Like Go, it takes an escaped path for an unescaped one, so a percent sign
- * becomes %25.
+ * Escapes a path for the Location header. Like Go, it escapes an already escaped path again, so a percent sign becomes
+ * %25.
  */
 function escaped(path: string): string {
   return path.replaceAll(

@@ -1,10 +1,10 @@
-// The paths of etcd's HTTP server beside the JSON gateway: health, version, variables and metrics, in etcd's words.
+// etcd's HTTP endpoints other than the JSON gateway: health, version, debug variables and metrics, in etcd's formats.
 
 import type { Logger } from "../../lib/log.ts";
 import { type HttpRequest, type HttpResponse, wholeResponse } from "../../lib/net/http-exchange.ts";
 import { buildVersion } from "../../lib/version.ts";
 import { goError, queryOf, textResponse } from "./answers.ts";
-import { answerChecks, answerHealth, type CheckType, checkNames } from "./health.ts";
+import { type CheckType, checkNames, serveChecks, serveHealth } from "./health.ts";
 import { profileRoutes } from "./profile-routes.ts";
 import { decoded, pathOf } from "./redirect.ts";
 import type { HealthMetrics, HttpStatus, ProfilePort } from "./status-port.ts";
@@ -17,11 +17,11 @@ export interface RouteOptions {
   readonly metrics: HealthMetrics;
   readonly scrape: () => Promise<string>;
   readonly scrapeContentType: string;
-  /** Adds /debug/pprof/ for clients. Without it there are no such paths. */
+  /** Enables /debug/pprof/ on client listeners. */
   readonly profiles?: ProfilePort | undefined;
 }
 
-/** Answers a request for one of the paths, and any other with status 404. Rejects when a route fails. */
+/** Serves a request, with status 404 for an unknown path. Rejects when a route fails. */
 export type Routes = (request: HttpRequest) => Promise<HttpResponse>;
 
 type Route = (request: HttpRequest) => HttpResponse | Promise<HttpResponse>;
@@ -33,21 +33,21 @@ export function routesOf(options: RouteOptions): Routes {
   routes.set("/metrics", async () =>
     wholeResponse(200, ["content-type", options.scrapeContentType], await options.scrape()),
   );
-  const onRefusedHealth = (): void => log.warn("/health error", { "status-code": 405 });
+  const onHealthRejected = (): void => log.warn("/health error", { "status-code": 405 });
   routes.set(
     "/health",
     onlyGet(
-      async ({ path }) => textResponse(await answerHealth(member, queryOf(path), sinks)),
-      onRefusedHealth,
+      async ({ path }) => textResponse(await serveHealth(member, queryOf(path), sinks)),
+      onHealthRejected,
     ),
   );
   for (const type of ["livez", "readyz"] as const satisfies readonly CheckType[]) {
     for (const only of [undefined, ...checkNames(type)]) {
       const path = only === undefined ? `/${type}` : `/${type}/${only}`;
       const check: Route = async (request) =>
-        goError(await answerChecks(type, only, member, queryOf(request.path), sinks));
-      const onRefused = (): void => log.warn("Health request error", { path, "status-code": 405 });
-      routes.set(path, onlyGet(check, onRefused));
+        goError(await serveChecks(type, only, member, queryOf(request.path), sinks));
+      const onRejected = (): void => log.warn("Health request error", { path, "status-code": 405 });
+      routes.set(path, onlyGet(check, onRejected));
     }
   }
   if (options.kind === "client") {
@@ -68,11 +68,11 @@ export function routesOf(options: RouteOptions): Routes {
   };
 }
 
-/** Refuses every method but GET, and tells `onRefused`. */
-function onlyGet(route: Route, onRefused?: () => void): Route {
+/** Rejects every method but GET, and then calls `onRejected`. */
+function onlyGet(route: Route, onRejected?: () => void): Route {
   return (request) => {
     if (request.method === "GET") return route(request);
-    onRefused?.();
+    onRejected?.();
     return goError({ status: 405, body: "Method Not Allowed\n" }, ["allow", "GET"]);
   };
 }

@@ -1,9 +1,9 @@
-// Serves health, version, metrics and the JSON gateway over HTTP/1.1, in the words of etcd's own server. It does not
-// listen; connections are handed to it, and so are requests that came over HTTP/2. It knows the member only through its
+// Serves health, version, metrics and the JSON gateway over HTTP/1.1, with the same responses as etcd. It does not
+// listen: it is given accepted connections, and requests that arrived over HTTP/2. It knows the member only through its
 // status port.
 //
-// Node's own server is enough for a table of fixed paths. A framework would cost a tenth of a member's start and a tenth
-// of the memory of a member without data.
+// Node's built-in server is enough for a table of fixed paths. A framework would add a tenth to a member's start time
+// and a tenth to the memory of an empty member.
 
 import type { Server as HttpServer, IncomingMessage, ServerResponse } from "node:http";
 import type { Socket } from "node:net";
@@ -14,35 +14,35 @@ import { createServer, METHODS } from "../../lib/net/node-http.ts";
 import { goError, textResponse } from "./answers.ts";
 import type { Gateway } from "./gateway/gateway.ts";
 import { GatewaySockets } from "./gateway/websockets.ts";
-import { askedOver1, type Guard, guardOf } from "./guard.ts";
+import { type Guard, guardOf, requestInfoOf } from "./guard.ts";
 import type { TextResponse } from "./health.ts";
 import { pathOf, redirectOf } from "./redirect.ts";
 import { type RouteOptions, type Routes, routesOf } from "./routes.ts";
 
-/** The head of a request must arrive within this time. */
+/** The headers of a request must arrive within this time. */
 const headMs = 10_000;
-/** A connection without a request is closed after this time. etcd keeps it for as long as the client does. */
+/** An idle connection is closed after this time. etcd keeps it open until the client closes it. */
 const idleMs = 72_000;
 /**
- * The routes take no body. Over HTTP/2 this much of one is read and dropped, and a request with a longer body is
- * refused. Over HTTP/1.1 none is read, and the connection is closed after the answer.
+ * The routes take no body. Over HTTP/2 up to this many body bytes are read and discarded, and a request with a longer
+ * body is rejected. Over HTTP/1.1 the body is not read, and the connection is closed after the response.
  */
 const droppedBytesMax = 2 * 1024 * 1024;
-/** After this much silence the system asks the client whether it is still there (TCP keepalive). */
+/** The idle time before TCP keepalive probes are sent. */
 const keepAliveMs = 30_000;
 
 export interface HttpServerOptions extends RouteOptions {
-  /** The origins whose pages may read answers; "*" allows all. */
+  /** The origins that CORS allows; "*" allows all. */
   readonly corsOrigins: readonly string[];
   readonly hostWhitelist: readonly string[];
-  /** Serves /v3. Without it there are no such paths. */
+  /** Serves /v3. If unset, those paths do not exist. */
   readonly gateway?: Gateway | undefined;
   /** Reports an exception that is a bug. If this returns, only the request or its connection fails. */
   readonly onUnexpected: (error: unknown) => void;
 }
 
-/** Reads a body to its end and keeps nothing. Returns false when the body is too long. */
-async function isDropped(body: Readable): Promise<boolean> {
+/** Reads and discards a body. Returns false when the body is too long. */
+async function discardBody(body: Readable): Promise<boolean> {
   let bytes = 0;
   try {
     for await (const chunk of body as AsyncIterable<Uint8Array>) {
@@ -50,7 +50,7 @@ async function isDropped(body: Readable): Promise<boolean> {
       if (bytes > droppedBytesMax) return false;
     }
   } catch {
-    // The client is gone and hears no answer.
+    // The client has disconnected, so the result does not matter.
   }
   return true;
 }
@@ -66,8 +66,8 @@ export class MemberHttpServer {
   readonly #gateway: Gateway | undefined;
   readonly #onUnexpected: (error: unknown) => void;
   readonly #sockets = new Set<Socket>();
-  /** Connections with an answer under way. */
-  readonly #answering = new Set<Duplex>();
+  /** Connections with a response in progress. */
+  readonly #responding = new Set<Duplex>();
 
   constructor(options: HttpServerOptions) {
     this.#guard = guardOf(options);
@@ -82,7 +82,7 @@ export class MemberHttpServer {
         requestTimeout: 0,
         keepAliveTimeout: idleMs,
         connectionsCheckingInterval: headMs / 10,
-        // A request for any other protocol is answered as if it had not asked for one.
+        // An upgrade request for any other protocol is served as a normal request.
         shouldUpgradeCallback: (request) => webSockets?.wants(request) === true,
       },
       (request, response) => {
@@ -93,74 +93,72 @@ export class MemberHttpServer {
       },
     );
     this.#server.on("clientError", (error: NodeJS.ErrnoException, socket) => {
-      // Another head within an answer would be taken for a part of it.
-      if (this.#answering.has(socket)) socket.destroy();
-      else answerBadRequest(error, socket);
+      // An error response in the middle of another response would be read as part of it.
+      if (this.#responding.has(socket)) socket.destroy();
+      else sendBadRequest(error, socket);
     });
     this.#server.on("upgrade", (request, socket, head) => webSockets?.upgrade(request, socket, head));
-    // Node's server starts its time limits for headers and its list of connections when it listens, and this one never
-    // does.
+    // Node's server starts its header timeouts and connection tracking on this event, but this server never listens.
     this.#server.emit("listening");
   }
 
   serve(socket: Socket): void {
     this.#sockets.add(socket);
-    // Without this, a long and silent answer would not notice that its client has vanished.
+    // Without keepalive, a long-lived idle response would not detect a dead client.
     socket.setKeepAlive(true, keepAliveMs);
     socket.once("close", () => this.#sockets.delete(socket));
     this.#server.emit("connection", socket);
   }
 
-  /** Answers a request that came over another transport like one over HTTP/1.1. */
+  /** Serves a request that arrived over another transport, in the same way as an HTTP/1.1 request. */
   async inject(request: ForwardedRequest): Promise<HttpResponse> {
     const problem = problemOf(request);
     if (problem !== undefined) return problem;
     const { method, authority, headers, isSecure } = request;
-    const { refusal, fields } = this.#guard({ method, host: authority, origin: headers["origin"], isSecure });
-    // In clear text, etcd's port serves only gRPC over HTTP/2, whatever the host is, and answers 415 to everything
-    // else.
+    const { reply, fields } = this.#guard({ method, host: authority, origin: headers["origin"], isSecure });
+    // In plaintext, etcd serves only gRPC over HTTP/2, regardless of the host, and returns 415 for everything else.
     let response: HttpResponse;
-    if (refusal !== undefined)
-      response = textResponse({ ...refusal, status: refusal.status === 421 ? 415 : refusal.status });
-    else if (this.#gateway?.serves(request.path) === true || (await isDropped(request.body)))
-      response = await this.#answer(request);
+    if (reply !== undefined)
+      response = textResponse({ ...reply, status: reply.status === 421 ? 415 : reply.status });
+    else if (this.#gateway?.serves(request.path) === true || (await discardBody(request.body)))
+      response = await this.#respond(request);
     else response = textResponse({ status: 413, body: "request body too large\n" });
     return { ...response, fields: [...fields, ...response.fields] };
   }
 
   async #serve(raw: IncomingMessage, response: ServerResponse): Promise<void> {
-    // Node hands over all requests that a connection sent at once. Each waits for the answers before its own.
-    if (response.socket === null) await isNext(response);
-    const answer = await this.#answerOver1(raw, response);
+    // Node emits all pipelined requests immediately. Each one waits for the earlier responses.
+    if (response.socket === null) await waitForTurn(response);
+    const result = await this.#respondHttp1(raw, response);
     if (response.destroyed) {
-      // The client did not wait for the answer.
-      answer.body.destroy();
+      // The client disconnected before the response was ready.
+      result.body.destroy();
       return;
     }
-    const { fields } = answer;
+    const { fields } = result;
     for (let i = 0; i < fields.length; i += 2)
       response.appendHeader(fields[i] as string, fields[i + 1] as string);
-    // The connection is closed, because the rest of this request would be taken for the next one.
+    // Close the connection, because the rest of this request would be parsed as the next request.
     if (!raw.complete) response.setHeader("connection", "close");
-    response.statusCode = answer.status;
-    this.#answering.add(raw.socket);
-    response.once("close", () => this.#answering.delete(raw.socket));
-    pipeline(answer.body, response, () => {
-      // Either side has broken off, and both are closed then.
+    response.statusCode = result.status;
+    this.#responding.add(raw.socket);
+    response.once("close", () => this.#responding.delete(raw.socket));
+    pipeline(result.body, response, () => {
+      // On an error on either side, `pipeline` has already closed both.
     });
   }
 
-  async #answerOver1(raw: IncomingMessage, response: ServerResponse): Promise<HttpResponse> {
+  async #respondHttp1(raw: IncomingMessage, response: ServerResponse): Promise<HttpResponse> {
     const request = requestOf(raw, response);
     if (isMalformed(request.path)) return textResponse({ status: 400, body: "400 Bad Request" });
-    const { refusal, fields } = this.#guard(askedOver1(raw));
-    const answer = refusal === undefined ? await this.#answer(request) : refused(refusal);
-    return { ...answer, fields: [...fields, ...answer.fields] };
+    const { reply, fields } = this.#guard(requestInfoOf(raw));
+    const result = reply === undefined ? await this.#respond(request) : guardResponse(reply);
+    return { ...result, fields: [...fields, ...result.fields] };
   }
 
-  async #answer(request: HttpRequest): Promise<HttpResponse> {
+  async #respond(request: HttpRequest): Promise<HttpResponse> {
     try {
-      const response = await this.#found(request);
+      const response = await this.#route(request);
       if (request.method !== "HEAD") return response;
       response.body.destroy();
       return { ...response, body: Readable.from([]) };
@@ -170,18 +168,18 @@ export class MemberHttpServer {
     }
   }
 
-  async #found(request: HttpRequest): Promise<HttpResponse> {
-    // The gateway redirects its own paths, since an older prefix stands for the current one.
+  async #route(request: HttpRequest): Promise<HttpResponse> {
+    // The gateway redirects its own paths, because /v3beta is an alias for /v3.
     if (this.#gateway?.serves(request.path) === true) return this.#gateway.serve(request);
     const redirect = redirectOf(request);
     if (redirect !== undefined) return redirect;
     return this.#routes(request);
   }
 
-  /** Closes every connection when its answer is complete, or after `graceMs`. */
+  /** Closes every connection when its response is complete, or after `graceMs`. */
   async stop(graceMs: number): Promise<void> {
     this.#server.closeIdleConnections();
-    // A busy connection becomes idle when its answer is complete, and nothing else closes it then.
+    // A busy connection becomes idle when its response is complete, and nothing else would close it then.
     const sweep = setInterval(() => this.#server.closeIdleConnections(), idleSweepMs);
     const force = setTimeout(() => this.#destroyAll(), graceMs);
     await Promise.all(
@@ -189,7 +187,7 @@ export class MemberHttpServer {
     );
     clearInterval(sweep);
     clearTimeout(force);
-    // Ends the server's own timers. It complains to its callback, since it never listened.
+    // Stops the server's timers. The callback gets an error, because the server never listened.
     this.#server.close(() => {});
   }
 
@@ -198,31 +196,31 @@ export class MemberHttpServer {
   }
 }
 
-/** Resolves when the answer may be written, or when the client is gone. */
-function isNext(response: ServerResponse): Promise<void> {
+/** Resolves when the response may be written, or when the client has disconnected. */
+function waitForTurn(response: ServerResponse): Promise<void> {
   return new Promise((resolve) => {
     response.once("socket", () => resolve());
     response.once("close", resolve);
   });
 }
 
-/** The answer to a preflight request is empty, and that to a request for a foreign host is an error. */
-function refused(refusal: TextResponse): HttpResponse {
-  return refusal.body === "" ? textResponse(refusal) : goError(refusal);
+/** A preflight request gets an empty response, and a request for a disallowed host gets an error. */
+function guardResponse(reply: TextResponse): HttpResponse {
+  return reply.body === "" ? textResponse(reply) : goError(reply);
 }
 
 /**
- * Answers a request that Node cannot parse. A client that does not begin with an HTTP method speaks another protocol
- * and would not understand an answer, so its connection is just closed.
+ * Responds to a request that Node cannot parse. A client that does not start with an HTTP method uses another protocol
+ * and would not understand a response, so its connection is just closed.
  */
-function answerBadRequest(error: NodeJS.ErrnoException, socket: Duplex): void {
+function sendBadRequest(error: NodeJS.ErrnoException, socket: Duplex): void {
   if (error.code === "HPE_INVALID_METHOD" || !socket.writable) socket.destroy();
   else socket.end("HTTP/1.1 400 Bad Request\r\nConnection: close\r\n\r\n");
 }
 
 /**
- * Returns the answer to a request that Node's parser would refuse over HTTP/1.1, or whose path is not valid here.
- * Returns undefined for other requests.
+ * Returns the error response for a request that Node's HTTP/1.1 parser would reject, or whose path is invalid. Returns
+ * undefined for other requests.
  */
 function problemOf({ method, path }: HttpRequest): HttpResponse | undefined {
   if (!knownMethods.has(method)) return textResponse({ status: 405, body: "Method Not Allowed\n" });
@@ -231,7 +229,7 @@ function problemOf({ method, path }: HttpRequest): HttpResponse | undefined {
   return textResponse({ status: 400, body: "Bad Request\n" });
 }
 
-/** Tells whether a percent sign stands where no escaped byte does. */
+/** Returns true if the path has a percent sign that is not followed by two hex digits. */
 function isMalformed(path: string): boolean {
   return /%(?![0-9a-f]{2})/i.test(pathOf(path));
 }
@@ -254,7 +252,7 @@ function requestOf(raw: IncomingMessage, response: ServerResponse): HttpRequest 
   };
 }
 
-/** A request line may name a whole URL, which proxies are asked with: "http://host/health" becomes "/health". */
+/** Converts an absolute URL, as sent to proxies, to a path: "http://host/health" becomes "/health". */
 function withoutHost(url: string): string {
   const path = url.replace(/^[a-z][a-z0-9+.-]*:\/\/[^/?#]*/i, "");
   return path.startsWith("/") || path === url ? path : `/${path}`;

@@ -1,16 +1,16 @@
-// Reads requests and writes answers on the peer port, in the forms of Go's HTTP library, which real etcd members
+// Reads requests and writes responses on the peer port, in the formats of Go's HTTP library, which real etcd members
 // expect.
 
 import type { IncomingMessage, ServerResponse } from "node:http";
 import { concatBytes } from "../../lib/bytes.ts";
 
-export interface TextAnswer {
+export interface TextResponse {
   readonly status: number;
   readonly text: string;
 }
 
-/** Answers in the form of Go's `http.Error`. */
-export function answerError(response: ServerResponse, { status, text }: TextAnswer): void {
+/** Sends an error response in the format of Go's `http.Error`. */
+export function sendError(response: ServerResponse, { status, text }: TextResponse): void {
   if (response.headersSent) {
     response.destroy();
     return;
@@ -22,24 +22,24 @@ export function answerError(response: ServerResponse, { status, text }: TextAnsw
   response.end(`${text}\n`);
 }
 
-export function answerNotFound(response: ServerResponse): void {
-  answerError(response, { status: 404, text: "404 page not found" });
+export function sendNotFound(response: ServerResponse): void {
+  sendError(response, { status: 404, text: "404 page not found" });
 }
 
-export function answerBytes(response: ServerResponse, contentType: string, body: string | Uint8Array): void {
+export function sendBytes(response: ServerResponse, contentType: string, body: string | Uint8Array): void {
   response.writeHead(200, { "Content-Type": contentType });
   response.end(body);
 }
 
-/** Refuses every method but the given one. Returns true when it refused. */
-export function refusesMethod(
+/** Rejects every method but the given one. Returns true if the request was rejected. */
+export function rejectsMethod(
   request: IncomingMessage,
   response: ServerResponse,
   method: "GET" | "POST",
 ): boolean {
   if (request.method === method) return false;
   response.setHeader("Allow", method);
-  answerError(response, { status: 405, text: "Method Not Allowed" });
+  sendError(response, { status: 405, text: "Method Not Allowed" });
   return true;
 }
 
@@ -49,9 +49,9 @@ interface BodyLimits {
 }
 
 /**
- * Returns the body of a request, or undefined when it is longer than `bytesMax`. Reading has stopped then, and the
- * connection can only be used for an answer. A body that takes longer than `timeoutMs` is cut off, even if bytes still
- * arrive.
+ * Returns the body of a request, or undefined when it is longer than `bytesMax`. In that case reading has stopped, and
+ * the connection can only be used to respond. A body that takes longer than `timeoutMs` is aborted, even if bytes are
+ * still arriving.
  */
 export async function readBody(
   request: IncomingMessage,
@@ -61,7 +61,7 @@ export async function readBody(
   return chunks === undefined ? undefined : concatBytes(chunks);
 }
 
-/** Does the same as `readBody` without a copy: the body is in the chunks in which it arrived. */
+/** Like `readBody`, but returns the received chunks without copying them. */
 export async function readChunks(
   request: IncomingMessage,
   { bytesMax, timeoutMs }: BodyLimits,
@@ -85,8 +85,8 @@ export async function readChunks(
   return read.finally(() => clearTimeout(timer));
 }
 
-/** Answers and closes the connection, because the rest of the body is not worth reading. */
-export function answerTooLarge(response: ServerResponse): void {
+/** Responds with 413 and closes the connection, because the rest of the body is not worth reading. */
+export function sendTooLarge(response: ServerResponse): void {
   response.setHeader("Connection", "close");
-  answerError(response, { status: 413, text: "request body too large" });
+  sendError(response, { status: 413, text: "request body too large" });
 }

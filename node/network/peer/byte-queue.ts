@@ -1,4 +1,4 @@
-// Keeps bytes in the order in which they arrive, wherever the network cuts them.
+// A FIFO queue of received bytes that hides the boundaries between network chunks.
 
 import { assert, must } from "../../lib/assert.ts";
 import { Slab } from "../../lib/collections/slab.ts";
@@ -16,7 +16,7 @@ export class ByteQueue {
     return this.#length;
   }
 
-  /** Adds a chunk. It is kept until its bytes are taken, and must not be changed before. */
+  /** Adds a chunk. The queue references it until its bytes are taken, so the caller must not modify it. */
   push(chunk: Uint8Array): void {
     if (chunk.length === 0) return;
     this.#chunks.push(chunk);
@@ -24,8 +24,8 @@ export class ByteQueue {
   }
 
   /**
-   * Takes bytes and returns a copy, so that a message that is kept does not keep a whole network buffer. All entries
-   * that a follower receives pass here.
+   * Removes bytes and returns a copy, so that a retained message does not keep a whole network buffer alive. This runs
+   * for all entries that a follower receives.
    */
   take(count: number): Uint8Array {
     assert(count <= this.#length, "bytes are taken after they arrived", { count, length: this.#length });

@@ -1,40 +1,39 @@
-// Makes one request to a peer and reads its whole answer, within bounds.
+// Sends one request to a peer and reads the whole response, with time and size limits.
 
 import type { ClientRequest, IncomingHttpHeaders, IncomingMessage } from "node:http";
 import { concatBytes } from "../../lib/bytes.ts";
 import type { Dialer, PeerRequest } from "./dialer.ts";
 
-export interface Answer {
+export interface PeerResponse {
   readonly status: number;
   readonly headers: IncomingHttpHeaders;
   readonly body: Uint8Array;
 }
 
 export interface Call {
-  /** Rejects when no complete answer arrives. */
-  readonly answer: Promise<Answer>;
+  /** Rejects when no complete response arrives. */
+  readonly answer: Promise<PeerResponse>;
   abort(): void;
 }
 
-export const answerBytesMax = 64 * 1024;
+export const responseBytesMax = 64 * 1024;
 
 export function call(
   dialer: Dialer,
   wanted: PeerRequest,
   body?: Uint8Array,
-  bytesMax = answerBytesMax,
+  bytesMax = responseBytesMax,
 ): Call {
   let request: ClientRequest | undefined;
   let isAborted = false;
-  const attempt = (isLast: boolean): Promise<Answer> => {
+  const attempt = (isLast: boolean): Promise<PeerResponse> => {
     if (isAborted) return Promise.reject(new Error("aborted"));
     const current = dialer.open(wanted);
     request = current;
-    const answer = answerOf(current, bytesMax);
+    const pending = responseOf(current, bytesMax);
     current.end(body);
-    return answer.catch((error: unknown) => {
-      // The peer closed an idle connection just when it was used again. It has processed nothing, so the request is
-      // repeated.
+    return pending.catch((error: unknown) => {
+      // The peer closed an idle connection just as it was reused. The request was not processed, so it is retried.
       const isStale = current.reusedSocket && (error as NodeJS.ErrnoException).code === "ECONNRESET";
       if (isLast || !isStale) throw error;
       return attempt(true);
@@ -49,8 +48,8 @@ export function call(
   };
 }
 
-/** Returns the answer to a request that the caller writes and ends. */
-export function answerOf(request: ClientRequest, bytesMax = answerBytesMax): Promise<Answer> {
+/** Returns the response to a request that the caller writes and ends. */
+export function responseOf(request: ClientRequest, bytesMax = responseBytesMax): Promise<PeerResponse> {
   return new Promise((resolve, reject) => {
     const onClose = (): void => reject(new Error("the peer closed the connection"));
     request.on("error", reject);
@@ -66,8 +65,8 @@ export function answerOf(request: ClientRequest, bytesMax = answerBytesMax): Pro
   });
 }
 
-/** Reads an answer to its end. Rejects when it is cut off or longer than `bytesMax`. */
-export async function readAll(response: IncomingMessage, bytesMax = answerBytesMax): Promise<Uint8Array> {
+/** Reads a whole response body. Rejects when it is truncated or longer than `bytesMax`. */
+export async function readAll(response: IncomingMessage, bytesMax = responseBytesMax): Promise<Uint8Array> {
   const chunks: Uint8Array[] = [];
   let bytes = 0;
   for await (const chunk of response as AsyncIterable<Uint8Array>) {

@@ -1,4 +1,4 @@
-// The headers by which members introduce themselves, and the checks on them.
+// The headers that identify a member to its peers, and the compatibility checks on them.
 
 import type { IncomingHttpHeaders } from "node:http";
 import { hexId, type NodeId, nodeId } from "../../lib/ids.ts";
@@ -7,7 +7,7 @@ import type { LocalMember } from "./port.ts";
 
 /** The oldest cluster version that this release can work in. It is the same as etcd 3.6's. */
 const minClusterVersion = "3.0.0";
-/** A member that names no version is taken for this one. */
+/** The version assumed for a member that sends no version header. */
 const unnamedVersion = "2.0.0";
 /** The first release that serves both streams. */
 const minStreamVersion = "2.1.0";
@@ -32,7 +32,7 @@ export function introduction(local: LocalMember): Record<string, string> {
   };
 }
 
-/** Returns why a request is refused with status 412, or undefined when its sender may be a member of this cluster. */
+/** Returns the reason to reject a request with status 412, or undefined if its sender is compatible. */
 export function incompatibilityOf(
   headers: IncomingHttpHeaders,
   clusterId: bigint,
@@ -44,7 +44,7 @@ export function incompatibilityOf(
   return headerOf(headers, "x-etcd-cluster-id") === hexId(clusterId) ? undefined : clusterMismatchText;
 }
 
-/** Tells whether the member that answered serves streams. */
+/** Returns true if the responding member's version supports streams. */
 export function servesStreams(headers: IncomingHttpHeaders): boolean {
   return isAtLeast(headerOf(headers, "x-server-version") ?? unnamedVersion, minStreamVersion);
 }

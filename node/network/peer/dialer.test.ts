@@ -4,7 +4,7 @@ import { call } from "./call.ts";
 import { Dialer } from "./dialer.ts";
 import { UrlPicker } from "./url-picker.ts";
 
-test("a member whose URLs cannot be used is unreachable, and nothing throws", async (t) => {
+test("requests to unusable peer URLs fail asynchronously instead of throwing", async (t) => {
   const dialer = new Dialer();
   t.after(() => dialer.close());
   const timeouts = { dialTimeoutMs: 60_000, idleTimeoutMs: 60_000 };
@@ -21,6 +21,6 @@ test("a member whose URLs cannot be used is unreachable, and nothing throws", as
   }
 });
 
-test("a URL without a host means this machine, as in Go", () => {
+test("a URL without a host means localhost, as in Go", () => {
   assert.equal(new UrlPicker(["http://:2380"]).get().host, "localhost:2380");
 });

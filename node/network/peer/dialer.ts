@@ -10,8 +10,8 @@ import { watchForStall } from "./stall.ts";
 export type Connect = (url: URL) => Socket;
 
 /**
- * Each stream has a connection of its own, because streams last and must not wait for one another. Requests share a few
- * connections.
+ * Each stream has a dedicated connection, because streams are long-lived and must not block each other. Requests share
+ * a small connection pool.
  */
 export type Lane = "stream" | "request";
 
@@ -23,15 +23,13 @@ export interface PeerRequest {
   readonly lane: Lane;
   /** The connection must be open within this time. */
   readonly dialTimeoutMs: number;
-  /**
-   * The request fails when no byte moves in either direction for this long. A function is called again for every check.
-   */
+  /** The request fails when no byte is sent or received for this long. A function is re-evaluated for every check. */
   readonly idleTimeoutMs: number | (() => number);
 }
 
 /**
- * A peer closes connections that are idle for 5 s. Ours are closed before that, so that no request meets a closing
- * connection.
+ * A peer closes connections that are idle for 5 s. Ours are closed earlier, so that no request races with the peer's
+ * close.
  */
 const keepIdleMs = 4500;
 
@@ -70,7 +68,7 @@ export class Dialer {
       path,
       method,
       headers,
-      // The agent tells connections apart by this option, because host and port do not have the path of a unix socket.
+      // The agent pools connections by this option, because host and port do not include the path of a unix socket.
       ...(url.protocol.startsWith("unix") ? { socketPath: url.href } : {}),
       // The agent passes this on to `createConnection`.
       peerUrl: url,

@@ -22,7 +22,7 @@ const local = nodeId(2);
 const remote = nodeId(0xfd422379fda50e48n);
 const bytesMax = 1024 * 1024;
 
-/** What etcd 3.6.14's encoder of the message stream writes. */
+/** The output of etcd 3.6.14's encoder for the message stream. */
 const messageFrames: readonly (readonly [Message, string])[] = [
   [
     message("MsgHeartbeat", {
@@ -74,7 +74,7 @@ function appended(
   return append({ from: remote, to: local, term, logTerm, index, commit }, ...entries);
 }
 
-/** What one encoder of etcd 3.6.14's append stream writes, in this order. */
+/** The output of one etcd 3.6.14 encoder for the append stream, in this order. */
 const appendFrames: readonly (readonly [Message, string])[] = [
   [
     appended(2, 1, 5, 5, entry(2, 6)),
@@ -135,19 +135,19 @@ function decoderOf(kind: "message" | "append"): {
   return { decoder, messages, bytes };
 }
 
-test("message frames are etcd's bytes", () => {
+test("encodes message frames byte for byte as etcd does", () => {
   for (const [one, expected] of messageFrames)
     assert.equal(hex(encode(new MessageEncoder(), [one])), expected);
   assert.equal(hex(new MessageEncoder().linkHeartbeat), messageHeartbeat);
 });
 
-test("append frames are etcd's bytes", () => {
+test("encodes append frames byte for byte as etcd does", () => {
   const encoder = new AppendEncoder();
   for (const [one, expected] of appendFrames) assert.equal(hex(encode(encoder, [one])), expected);
   assert.equal(hex(encoder.linkHeartbeat), "00");
 });
 
-test("etcd's message frames are read, and heartbeats of the link are swallowed", () => {
+test("decodes etcd's message frames and drops link heartbeats", () => {
   const { decoder, messages, bytes } = decoderOf("message");
   for (const [, frame] of messageFrames) decoder.push(fromHex(messageHeartbeat + frame));
   assert.deepEqual(
@@ -160,7 +160,7 @@ test("etcd's message frames are read, and heartbeats of the link are swallowed",
   );
 });
 
-test("etcd's append frames are read with what the short form leaves out", () => {
+test("decodes etcd's append frames and restores the fields that the short form omits", () => {
   const { decoder, messages, bytes } = decoderOf("append");
   for (const [, frame] of appendFrames) decoder.push(fromHex(`00${frame}`));
   assert.deepEqual(
@@ -173,7 +173,7 @@ test("etcd's append frames are read with what the short form leaves out", () => 
   );
 });
 
-test("frames survive being cut anywhere by the network", () => {
+test("decodes frames regardless of how the network splits them", () => {
   for (const kind of ["message", "append"] as const) {
     const list = (kind === "message" ? messageFrames : appendFrames).map(([one]) => one);
     const stream = encode(kind === "message" ? new MessageEncoder() : new AppendEncoder(), list);
@@ -191,7 +191,7 @@ test("frames survive being cut anywhere by the network", () => {
   }
 });
 
-test("a decoded message keeps nothing of the buffer it arrived in", () => {
+test("a decoded message does not reference the receive buffer", () => {
   const { decoder, messages } = decoderOf("message");
   const frame = encode(new MessageEncoder(), [messageFrames[3]?.[0] as Message]);
   decoder.push(frame);
@@ -199,7 +199,7 @@ test("a decoded message keeps nothing of the buffer it arrived in", () => {
   assert.deepEqual(messages[0], messageFrames[3]?.[0]);
 });
 
-test("a length beyond the bound is refused before its bytes arrive", () => {
+test("a length above the limit is rejected before its bytes arrive", () => {
   const length = new Uint8Array(8);
   writeUint64(length, 0, bytesMax + 1);
   assert.throws(() => decoderOf("message").decoder.push(length), FrameError);
@@ -214,7 +214,7 @@ test("a length beyond the bound is refused before its bytes arrive", () => {
   }
 });
 
-test("the entries of one append frame stay within the bound together", () => {
+test("the size limit applies to the sum of the entries in an append frame", () => {
   const data = "x".repeat(0.4 * bytesMax);
   const start = appended(2, 1, 5, 5);
   const entries = [6, 7, 8].map((index) => entry(2, index, data));
@@ -226,20 +226,20 @@ test("the entries of one append frame stay within the bound together", () => {
   assert.throws(() => decoder.push(tooMuch), FrameError);
 });
 
-test("garbage is refused", () => {
+test("malformed frames are rejected", () => {
   assert.throws(() => decoderOf("append").decoder.push(Uint8Array.of(7)), /unknown type 7/);
   assert.throws(
     () => decoderOf("append").decoder.push(fromHex("0100000000000000000000000000000008")),
     FrameError,
   );
   assert.throws(() => decoderOf("message").decoder.push(fromHex("0000000000000002ffff")), WireError);
-  // A commit index beyond what is counted with.
+  // A commit index that is not a safe integer.
   const { decoder } = decoderOf("append");
   decoder.push(fromHex(appendFrames[0]?.[1] as string));
   assert.throws(() => decoder.push(fromHex(`010000000000000000${"ff".repeat(8)}`)), FrameError);
 });
 
-test("damaged streams end in an error or in other messages, never otherwise", () => {
+test("a corrupted stream either decodes or throws FrameError or WireError", () => {
   const streams = {
     message: encode(
       new MessageEncoder(),
@@ -250,7 +250,7 @@ test("damaged streams end in an error or in other messages, never otherwise", ()
       appendFrames.map(([one]) => one),
     ),
   };
-  const counts = { refused: 0, read: 0 };
+  const counts = { rejected: 0, read: 0 };
   for (let seed = 1; seed <= 2000; seed++) {
     const random = new SeededRandom(seed);
     const kind = seed % 2 === 0 ? "message" : "append";
@@ -263,9 +263,9 @@ test("damaged streams end in an error or in other messages, never otherwise", ()
       counts.read++;
     } catch (error) {
       assert.ok(error instanceof FrameError || error instanceof WireError, String(error));
-      counts.refused++;
+      counts.rejected++;
     }
     for (const one of messages) faultOf(one, local);
   }
-  assert.ok(counts.refused > 100 && counts.read > 100, JSON.stringify(counts));
+  assert.ok(counts.rejected > 100 && counts.read > 100, JSON.stringify(counts));
 });

@@ -1,5 +1,5 @@
-// The two framings of etcd's Raft streams. Encoders and decoders have a state that belongs to one connection; both ends
-// begin anew with each connection. A decoder never allocates memory for bytes that have not arrived.
+// The two framings of etcd's Raft streams. Encoders and decoders have per-connection state, which both ends reset for
+// each new connection. A decoder never allocates memory for bytes that have not arrived.
 //
 // "message": every frame is an 8-byte length and a Message. An otherwise empty MsgHeartbeat keeps the link alive.
 // "append" (etcd's "msgapp v2") carries only MsgApp. A frame begins with its type:
@@ -15,7 +15,7 @@ import type { Entry, Message } from "../../wire/raft.ts";
 import { raftCodecs } from "../../wire/raft-codec.ts";
 import { ByteQueue, writeUint64 } from "./byte-queue.ts";
 
-/** Thrown for bytes that are not a valid stream. The connection is given up then. */
+/** Thrown for bytes that are not a valid stream. The connection is then closed. */
 export class FrameError extends Error {
   override readonly name = "FrameError";
 }
@@ -31,7 +31,7 @@ export interface FrameEncoder {
 }
 
 export interface FrameDecoder {
-  /** Takes the next bytes of the stream and delivers complete messages. Throws FrameError or WireError. */
+  /** Consumes the next bytes of the stream and delivers complete messages. Throws FrameError or WireError. */
   push(chunk: Uint8Array): void;
 }
 
@@ -104,7 +104,7 @@ class AppendCursor {
   term = 0;
   index = 0;
 
-  /** Tells whether the other end can derive the term and index of this message from the frame before it. */
+  /** Returns true if the receiver can derive the term and index of this message from the previous frame. */
   isContinuedBy({ index, logTerm, term }: Message): boolean {
     return this.index === index && this.term === logTerm && logTerm === term;
   }
@@ -249,7 +249,7 @@ export class AppendDecoder implements FrameDecoder {
       context: emptyBytes,
       responses: [],
     };
-    // The sender derives the next index from the number of entries, whatever their own indexes are.
+    // The sender derives the next index from the number of entries, regardless of their own indexes.
     this.#cursor.index = index + this.#entries.length;
     this.#deliver(message, this.#frameBytes);
   }

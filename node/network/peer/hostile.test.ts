@@ -1,5 +1,6 @@
-// Hostile senders on the peer port, on raw sockets (reliability: hostile input of the peer port). What single requests
-// are refused with is in server.test.ts, damaged streams are in frames.test.ts and transport.test.ts.
+// Tests with hostile senders on the peer port, over raw sockets (reliability: hostile input of the peer port). The
+// error responses to single requests are tested in server.test.ts, corrupted streams in frames.test.ts and
+// transport.test.ts.
 
 import assert from "node:assert/strict";
 import { connect, type Socket } from "node:net";
@@ -17,10 +18,10 @@ import { one, snapshotMessage, two } from "./testing/snapshots.ts";
 
 const heartbeat = message("MsgHeartbeat", { from: two, to: one, term: 1 });
 const snapshot: Message = { ...snapshotMessage, from: two, to: one };
-/** A body that is not cut off never ends. */
+/** A test would hang if the server did not abort an endless body. */
 const liveness = { timeout: 60_000 };
 
-/** Takes stores up to a bound, as a disk does. */
+/** A snapshot port with 1 MiB of free space. */
 class SmallDisk implements SnapshotPort {
   finishedCount = 0;
   abortedCount = 0;
@@ -32,11 +33,11 @@ class SmallDisk implements SnapshotPort {
 
   async begin(): ReturnType<SnapshotPort["begin"]> {
     this.beganCount++;
-    let room = 1024 * 1024;
+    let freeBytes = 1024 * 1024;
     return {
       write: async (chunks) => {
-        for (const { length } of chunks) room -= length;
-        if (room < 0) throw new Error("no space left");
+        for (const { length } of chunks) freeBytes -= length;
+        if (freeBytes < 0) throw new Error("no space left");
       },
       finish: async () => void this.finishedCount++,
       abort: () => void this.abortedCount++,
@@ -59,8 +60,8 @@ function open({ port }: TestMember): { readonly socket: Socket; readonly closed:
   return { socket, closed: new Promise((resolve) => socket.once("close", () => resolve(text))) };
 }
 
-/** Sends without an end, until the other side closes; what it had answered. */
-async function pour(member: TestMember, start: string | Uint8Array): Promise<string> {
+/** Sends an endless body until the server closes the connection. Returns the server's response. */
+async function flood(member: TestMember, start: string | Uint8Array): Promise<string> {
   const { socket, closed } = open(member);
   const chunk = Buffer.concat([Buffer.from("4000\r\n"), Buffer.alloc(0x4000, 0x78), Buffer.from("\r\n")]);
   const more = (): void => {
@@ -70,7 +71,7 @@ async function pour(member: TestMember, start: string | Uint8Array): Promise<str
   return closed;
 }
 
-test("a body without an end is cut off on every path, whether it is read or not", liveness, async (t) => {
+test("an endless body is aborted on every path, even if it is not read", liveness, async (t) => {
   const disk = new SmallDisk();
   const member = await startMember(t, 1, { snapshots: disk, limits: { readTimeoutMs: 200 } });
   member.transport.addPeer(two, ["http://127.0.0.1:1"]);
@@ -81,15 +82,15 @@ test("a body without an end is cut off on every path, whether it is read or not"
   ];
   const check = async (path: string): Promise<void> => {
     for (const method of path.endsWith("/message/2") ? ["POST"] : ["GET", "POST"]) {
-      const answer = await pour(member, head(method, path, { "Transfer-Encoding": "chunked" }));
-      assert.match(answer, /^(HTTP\/1\.1 [245]\d\d |$)/, path);
+      const response = await flood(member, head(method, path, { "Transfer-Encoding": "chunked" }));
+      assert.match(response, /^(HTTP\/1\.1 [245]\d\d |$)/, path);
     }
   };
   await Promise.all(paths.map(check));
   assert.deepEqual([member.received, disk.beganCount], [[], 0]);
 });
 
-test("a store without an end is cut off where the disk is full, and never installed", liveness, async (t) => {
+test("an endless snapshot is aborted on a full disk and not installed", liveness, async (t) => {
   const disk = new SmallDisk();
   const member = await startMember(t, 1, { snapshots: disk });
   const frame = messageFrame(snapshot);
@@ -99,12 +100,12 @@ test("a store without an end is cut off where the disk is full, and never instal
     frame,
     utf8("\r\n"),
   ]);
-  assert.match(await pour(member, start), /^HTTP\/1\.1 500 [\s\S]*no space left|^$/);
+  assert.match(await flood(member, start), /^HTTP\/1\.1 500 [\s\S]*no space left|^$/);
   assert.deepEqual([disk.beganCount, disk.abortedCount, disk.finishedCount], [1, 1, 0]);
   assert.deepEqual(member.received, []);
 });
 
-test("a snapshot that breaks off at any byte of its beginning, or is larger than it says, is not installed", async (t) => {
+test("a snapshot that is truncated at any byte, or longer than its Content-Length, is not installed", async (t) => {
   const disk = new SmallDisk();
   const member = await startMember(t, 1, { snapshots: disk });
   const body = concatBytes([messageFrame(snapshot), utf8("the store")]);
@@ -121,7 +122,7 @@ test("a snapshot that breaks off at any byte of its beginning, or is larger than
   assert.deepEqual([disk.abortedCount, disk.finishedCount, member.received], [disk.beganCount, 0, []]);
 });
 
-test("terms and indexes that no cluster reaches are refused before Raft sees them", async (t) => {
+test("out-of-range terms and indexes are rejected before they reach Raft", async (t) => {
   const disk = new SmallDisk();
   const member = await startMember(t, 1, { snapshots: disk });
   const extremes = [
@@ -132,7 +133,7 @@ test("terms and indexes that no cluster reaches are refused before Raft sees the
     ["2^64 - 1", "ffffffffffffffffff01"],
     ["more than 64 bits", "ffffffffffffffffffff7f"],
   ];
-  // Of fields that come twice the later one counts.
+  // If a protobuf field occurs twice, the last value wins.
   const fields = [
     ["term", "20"],
     ["log term", "28"],
@@ -142,18 +143,18 @@ test("terms and indexes that no cluster reaches are refused before Raft sees the
   for (const [value, varint] of extremes) {
     for (const [field, tag] of fields) {
       const extreme = Buffer.from(`${tag}${varint}`, "hex");
-      for (const [path, sound] of [
+      for (const [path, valid] of [
         ["/raft", raftCodecs.Message.encode(heartbeat)],
         ["/raft/snapshot", raftCodecs.Message.encode(snapshot)],
       ] as const) {
-        const bytes = concatBytes([sound, extreme]);
+        const bytes = concatBytes([valid, extreme]);
         const length = new Uint8Array(8);
         new DataView(length.buffer).setBigUint64(0, BigInt(bytes.length));
         const body = path === "/raft" ? bytes : concatBytes([length, bytes, utf8("the store")]);
-        const answer = await ask(member, path, { method: "POST", headers: headersOf(2), body });
-        assert.equal(answer.status, 400, `${field} ${value} at ${path}`);
+        const response = await ask(member, path, { method: "POST", headers: headersOf(2), body });
+        assert.equal(response.status, 400, `${field} ${value} at ${path}`);
         assert.match(
-          answer.text,
+          response.text,
           /term or index above 4503599627370496|unmarshalling|below 2\^53 - 1|at most 10 bytes/,
         );
       }
@@ -162,7 +163,7 @@ test("terms and indexes that no cluster reaches are refused before Raft sees the
   assert.deepEqual([member.received, disk.beganCount], [[], 0]);
 });
 
-test("only what comes on a stream from the member it names is taken for that member's word", async (t) => {
+test("a message's sender is trusted only if the message arrives on that sender's stream", async (t) => {
   const [to, from] = await startPair(t);
   const passedOn = message("MsgProp", {
     from: nodeId(3),
@@ -180,7 +181,7 @@ test("only what comes on a stream from the member it names is taken for that mem
   assert.deepEqual(to.proven, to.received.slice(0, 1));
 });
 
-test("messages that Raft takes in any term, as its own, come only from this member", async (t) => {
+test("rejects messages with an invalid term for their type, and empty proposals", async (t) => {
   const member = await startMember(t, 1);
   const entry = { type: "EntryNormal", term: 0, index: 0, data: utf8("x") } as const;
   for (const [type, fields] of [
@@ -194,13 +195,13 @@ test("messages that Raft takes in any term, as its own, come only from this memb
     ["MsgReadIndex", { term: 5, entries: [entry] }],
   ] as const) {
     const body = raftCodecs.Message.encode(message(type, { from: two, to: one, ...fields }));
-    const answer = await ask(member, "/raft", { method: "POST", headers: headersOf(2), body });
-    assert.deepEqual([answer.status, answer.text.trim()], [400, "malformed raft message"], type);
+    const response = await ask(member, "/raft", { method: "POST", headers: headersOf(2), body });
+    assert.deepEqual([response.status, response.text.trim()], [400, "malformed raft message"], type);
   }
   assert.deepEqual(member.received, []);
 });
 
-test("names of Object.prototype are names like any other: paths, fields, JSON", async (t) => {
+test("Object.prototype property names have no special effect in paths, headers or JSON", async (t) => {
   const member = await startMember(t, 1, {
     member: {
       hashKv: async (revision) => ({

@@ -1,5 +1,5 @@
-// Reads and writes the two messages that wrap a lease's time to live between members. Each holds one message as field
-// 1.
+// Encodes and decodes the wrapper messages for LeaseTimeToLive requests and responses between members. Each wrapper
+// holds one message as field 1.
 
 import type { Codec } from "../../wire/codec.ts";
 import { sizedFieldSize, writeBytesField } from "../../wire/fields.ts";

@@ -1,22 +1,15 @@
-// Answers what members ask each other apart from Raft: the list of members, hashes, leases and versions.
+// Serves the peer requests that are not Raft messages: the member list, KV hashes, leases and versions.
 
 import type { IncomingMessage, ServerResponse } from "node:http";
 import { hexId, leaseId, nodeId } from "../../lib/ids.ts";
 import { buildVersion } from "../../lib/version.ts";
 import { codecs } from "../../wire/codecs.ts";
 import { WireError } from "../../wire/error.ts";
-import {
-  answerBytes,
-  answerError,
-  answerTooLarge,
-  readBody,
-  refusesMethod,
-  type TextAnswer,
-} from "./answers.ts";
+import { readBody, rejectsMethod, sendBytes, sendError, sendTooLarge, type TextResponse } from "./answers.ts";
 import { clusterMismatchText, headerOf } from "./compatibility.ts";
 import { unwrap, wrap } from "./lease-messages.ts";
 import type { LeaseRefusal, MemberPort } from "./port.ts";
-import { refusalTexts } from "./refusals.ts";
+import { errorTexts } from "./refusals.ts";
 import type { PeerSettings } from "./settings.ts";
 
 export const promotePrefix = "/members/promote/";
@@ -26,23 +19,23 @@ export interface MemberRoutesOptions {
   readonly member: MemberPort;
 }
 
-/** Answers one request. The caller has only checked its path. */
+/** Serves one request. The caller has only checked its path. */
 export type MemberRoute = (
   options: MemberRoutesOptions,
   request: IncomingMessage,
   response: ServerResponse,
 ) => Promise<void> | void;
 
-const promoteRefusals: Readonly<Record<"notFound" | "notLearner" | "notReady", TextAnswer>> = {
-  notFound: { status: 404, text: refusalTexts.notFound },
-  notLearner: { status: 412, text: refusalTexts.notLearner },
-  notReady: { status: 412, text: refusalTexts.notReady },
+const promoteErrors: Readonly<Record<"notFound" | "notLearner" | "notReady", TextResponse>> = {
+  notFound: { status: 404, text: errorTexts.notFound },
+  notLearner: { status: 412, text: errorTexts.notLearner },
+  notReady: { status: 412, text: errorTexts.notReady },
 };
 
-const leaseRefusals: Readonly<Record<LeaseRefusal, TextAnswer>> = {
-  notFound: { status: 404, text: refusalTexts.leaseNotFound },
-  applyTimeout: { status: 408, text: refusalTexts.applyTimeout },
-  notPrimary: { status: 500, text: refusalTexts.notPrimary },
+const leaseErrors: Readonly<Record<LeaseRefusal, TextResponse>> = {
+  notFound: { status: 404, text: errorTexts.leaseNotFound },
+  applyTimeout: { status: 408, text: errorTexts.applyTimeout },
+  notPrimary: { status: 500, text: errorTexts.notPrimary },
 };
 
 export const memberRoutes: Readonly<Record<string, MemberRoute>> = {
@@ -59,9 +52,9 @@ function serveMembers(
   request: IncomingMessage,
   response: ServerResponse,
 ): void {
-  if (refusesMethod(request, response, "GET")) return;
-  nameCluster(settings, response);
-  answerBytes(response, "application/json", `${member.membersJson()}\n`);
+  if (rejectsMethod(request, response, "GET")) return;
+  setClusterIdHeader(settings, response);
+  sendBytes(response, "application/json", `${member.membersJson()}\n`);
 }
 
 /** Serves POST /members/promote/ID, where the id is decimal. */
@@ -71,17 +64,17 @@ export async function servePromote(
   response: ServerResponse,
   idText: string,
 ): Promise<void> {
-  if (refusesMethod(request, response, "POST")) return;
-  nameCluster(settings, response);
+  if (rejectsMethod(request, response, "POST")) return;
+  setClusterIdHeader(settings, response);
   const id = /^\d{1,20}$/.test(idText) ? BigInt(idText) : undefined;
   if (id === undefined || id >= 2n ** 64n) {
-    answerError(response, { status: 404, text: `member ${idText} not found in cluster` });
+    sendError(response, { status: 404, text: `member ${idText} not found in cluster` });
     return;
   }
-  const answer = await member.promote(nodeId(id), headerOf(request.headers, "authorization"));
-  if (answer.ok) answerBytes(response, "application/json", `${answer.membersJson}\n`);
-  else if (answer.reason === "other") answerError(response, { status: 500, text: answer.text });
-  else answerError(response, promoteRefusals[answer.reason]);
+  const result = await member.promote(nodeId(id), headerOf(request.headers, "authorization"));
+  if (result.ok) sendBytes(response, "application/json", `${result.membersJson}\n`);
+  else if (result.reason === "other") sendError(response, { status: 500, text: result.text });
+  else sendError(response, promoteErrors[result.reason]);
 }
 
 async function serveHashKv(
@@ -89,35 +82,35 @@ async function serveHashKv(
   request: IncomingMessage,
   response: ServerResponse,
 ): Promise<void> {
-  if (refusesMethod(request, response, "GET")) return;
+  if (rejectsMethod(request, response, "GET")) return;
   const clusterId = hexId(settings.local.clusterId);
   if ((headerOf(request.headers, "x-etcd-cluster-id") ?? clusterId) !== clusterId) {
-    answerError(response, { status: 412, text: clusterMismatchText });
+    sendError(response, { status: 412, text: clusterMismatchText });
     return;
   }
   const body = await readSmallBody(settings, request, response);
   if (body === undefined) return;
   const revision = revisionOf(body);
   if (revision === undefined) {
-    answerError(response, { status: 400, text: "error unmarshalling request" });
+    sendError(response, { status: 400, text: "error unmarshalling request" });
     return;
   }
-  const answer = await member.hashKv(revision);
-  if (!answer.ok) {
-    const text = answer.reason === "other" ? answer.text : refusalTexts[answer.reason];
-    answerError(response, { status: 400, text });
+  const result = await member.hashKv(revision);
+  if (!result.ok) {
+    const text = result.reason === "other" ? result.text : errorTexts[result.reason];
+    sendError(response, { status: 400, text });
     return;
   }
-  nameCluster(settings, response);
+  setClusterIdHeader(settings, response);
   const fields = {
-    header: nonZero({ revision: answer.currentRevision }),
+    header: nonZero({ revision: result.currentRevision }),
     ...nonZero({
-      hash: answer.hash,
-      compact_revision: answer.compactRevision,
-      hash_revision: answer.hashRevision,
+      hash: result.hash,
+      compact_revision: result.compactRevision,
+      hash_revision: result.hashRevision,
     }),
   };
-  answerBytes(response, "application/json", JSON.stringify(fields));
+  sendBytes(response, "application/json", JSON.stringify(fields));
 }
 
 async function serveRenew(
@@ -125,17 +118,17 @@ async function serveRenew(
   request: IncomingMessage,
   response: ServerResponse,
 ): Promise<void> {
-  const ask = await readLeaseRequest(settings, request, response, (body) =>
+  const query = await readLeaseRequest(settings, request, response, (body) =>
     codecs.LeaseKeepAliveRequest.decode(body),
   );
-  if (ask === undefined) return;
-  const answer = await member.renewLease(leaseId(ask.ID));
-  if (!answer.ok) {
-    answerError(response, leaseRefusals[answer.reason]);
+  if (query === undefined) return;
+  const result = await member.renewLease(leaseId(query.ID));
+  if (!result.ok) {
+    sendError(response, leaseErrors[result.reason]);
     return;
   }
-  const renewed = codecs.LeaseKeepAliveResponse.create({ ID: ask.ID, TTL: answer.ttlSeconds });
-  answerBytes(response, "application/protobuf", codecs.LeaseKeepAliveResponse.encode(renewed));
+  const renewed = codecs.LeaseKeepAliveResponse.create({ ID: query.ID, TTL: result.ttlSeconds });
+  sendBytes(response, "application/protobuf", codecs.LeaseKeepAliveResponse.encode(renewed));
 }
 
 async function serveTimeToLive(
@@ -143,24 +136,24 @@ async function serveTimeToLive(
   request: IncomingMessage,
   response: ServerResponse,
 ): Promise<void> {
-  const ask = await readLeaseRequest(settings, request, response, (body) =>
+  const query = await readLeaseRequest(settings, request, response, (body) =>
     unwrap(body, codecs.LeaseTimeToLiveRequest),
   );
-  if (ask === undefined) return;
-  const answer = await member.leaseTimeToLive(leaseId(ask.ID), ask.keys);
-  if (!answer.ok) {
-    answerError(response, leaseRefusals[answer.reason]);
+  if (query === undefined) return;
+  const result = await member.leaseTimeToLive(leaseId(query.ID), query.keys);
+  if (!result.ok) {
+    sendError(response, leaseErrors[result.reason]);
     return;
   }
-  const { ttlSeconds: TTL, grantedTtlSeconds: grantedTTL, keys } = answer;
+  const { ttlSeconds: TTL, grantedTtlSeconds: grantedTTL, keys } = result;
   const found = codecs.LeaseTimeToLiveResponse.create({
     header: codecs.ResponseHeader.create({}),
-    ID: ask.ID,
+    ID: query.ID,
     TTL,
     grantedTTL,
     keys: [...keys],
   });
-  answerBytes(response, "application/protobuf", wrap(codecs.LeaseTimeToLiveResponse.encode(found)));
+  sendBytes(response, "application/protobuf", wrap(codecs.LeaseTimeToLiveResponse.encode(found)));
 }
 
 async function serveDowngrade(
@@ -168,11 +161,11 @@ async function serveDowngrade(
   request: IncomingMessage,
   response: ServerResponse,
 ): Promise<void> {
-  if (refusesMethod(request, response, "GET")) return;
-  nameCluster(settings, response);
-  const answer = await member.isDowngradeEnabled();
-  if (answer.ok) answerBytes(response, "text/plain", String(answer.isEnabled));
-  else answerError(response, { status: 500, text: `failed linearized read: ${answer.text}` });
+  if (rejectsMethod(request, response, "GET")) return;
+  setClusterIdHeader(settings, response);
+  const result = await member.isDowngradeEnabled();
+  if (result.ok) sendBytes(response, "text/plain", String(result.isEnabled));
+  else sendError(response, { status: 500, text: `failed linearized read: ${result.text}` });
 }
 
 function serveVersion(
@@ -180,29 +173,29 @@ function serveVersion(
   request: IncomingMessage,
   response: ServerResponse,
 ): void {
-  if (refusesMethod(request, response, "GET")) return;
+  if (rejectsMethod(request, response, "GET")) return;
   const versions = {
     etcdserver: member.serverVersion(),
     etcdcluster: member.clusterVersion() ?? "not_decided",
     storage: member.storageVersion(),
     etcdlike: buildVersion,
   };
-  answerBytes(response, "application/json", JSON.stringify(versions));
+  sendBytes(response, "application/json", JSON.stringify(versions));
 }
 
-/** Returns the decoded request. Returns undefined when the request was refused, which has been answered then. */
+/** Returns the decoded request, or undefined after it has sent an error response. */
 async function readLeaseRequest<T>(
   settings: PeerSettings,
   request: IncomingMessage,
   response: ServerResponse,
   decode: (body: Uint8Array) => T | undefined,
 ): Promise<T | undefined> {
-  if (refusesMethod(request, response, "POST")) return undefined;
+  if (rejectsMethod(request, response, "POST")) return undefined;
   const body = await readSmallBody(settings, request, response);
   if (body === undefined) return undefined;
-  const ask = decodedOrUndefined(() => decode(body));
-  if (ask === undefined) answerError(response, { status: 400, text: "error unmarshalling request" });
-  return ask;
+  const query = decodedOrUndefined(() => decode(body));
+  if (query === undefined) sendError(response, { status: 400, text: "error unmarshalling request" });
+  return query;
 }
 
 function decodedOrUndefined<T>(decode: () => T | undefined): T | undefined {
@@ -223,8 +216,8 @@ async function readSmallBody(
     bytesMax: limits.requestBytesMax,
     timeoutMs: limits.bodyTimeoutMs,
   });
-  if (body === undefined) answerTooLarge(response);
-  // The answer may take longer than the time limit for silence.
+  if (body === undefined) sendTooLarge(response);
+  // The response may take longer than the idle timeout.
   request.setTimeout(0);
   return body;
 }
@@ -250,6 +243,6 @@ function nonZero(fields: Readonly<Record<string, number>>): Readonly<Record<stri
   return Object.fromEntries(Object.entries(fields).filter(([, value]) => value !== 0));
 }
 
-function nameCluster({ local }: PeerSettings, response: ServerResponse): void {
+function setClusterIdHeader({ local }: PeerSettings, response: ServerResponse): void {
   response.setHeader("X-Etcd-Cluster-ID", hexId(local.clusterId));
 }

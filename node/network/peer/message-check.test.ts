@@ -14,14 +14,14 @@ const snapshotAt = (index: number, term: number) => ({
   metadata: { confState, index, term },
 });
 
-test("a heartbeat of etcd 3.5 is accepted with the empty snapshot that each of its messages has", () => {
+test("accepts an etcd 3.5 heartbeat, which carries an empty snapshot", () => {
   const bytes = Buffer.from("08081002180120022800300040004a0a12080a0228001000180050005800", "hex");
   const heartbeat = raftCodecs.Message.decode(bytes);
   assert.deepEqual([heartbeat.type, heartbeat.snapshot], ["MsgHeartbeat", snapshotAt(0, 0)]);
   assert.equal(faultOf(heartbeat, self), undefined);
 });
 
-test("a snapshot message needs a snapshot that is not empty, and no other message may have one", () => {
+test("MsgSnap requires a non-empty snapshot, and no other message type may have one", () => {
   assert.equal(faultOf(message("MsgSnap", { ...fields, snapshot: snapshotAt(5, 2) }), self), undefined);
   for (const malformed of [
     message("MsgSnap", fields),

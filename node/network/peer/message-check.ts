@@ -1,4 +1,4 @@
-// Refuses messages that no sound member sends, whoever sent them, before Raft sees them.
+// Rejects messages that no correct member would send, regardless of the sender, before they reach Raft.
 
 import type { NodeId } from "../../lib/ids.ts";
 import { noNode } from "../../lib/ids.ts";
@@ -26,8 +26,8 @@ const networkTypes: ReadonlySet<MessageType> = new Set<MessageType>([
 const storageThreadsFrom = 0xffff_ffff_ffff_fffen;
 
 /**
- * The highest term or index that is accepted. They grow by one at a time, so no cluster comes near it. An accepted
- * number is stored, and counting goes on from there; 2^53 - 1 itself could not be read again.
+ * The highest accepted term or index. Both grow by one at a time, so no cluster comes near it. An accepted value is
+ * stored and incremented later, so it needs headroom: 2^53 - 1 itself could not be read back.
  */
 export const counterMax = 2 ** 52;
 
@@ -55,7 +55,7 @@ export function faultOf(message: Message, self: NodeId): MessageFault | undefine
   return undefined;
 }
 
-/** Checks the numbers of the message only. Those of its entries follow from them, wherever they count. */
+/** Checks only the message's own fields. Where the terms and indexes of entries matter, they follow from these. */
 function isOutOfBounds({ term, logTerm, index, commit, rejectHint, snapshot }: Message): boolean {
   const { index: snapshotIndex, term: snapshotTerm } = snapshot?.metadata ?? { index: 0, term: 0 };
   return Math.max(term, logTerm, index, commit, rejectHint, snapshotIndex, snapshotTerm) > counterMax;
@@ -70,12 +70,12 @@ function isOfAnyTerm(type: MessageType): boolean {
   return type === "MsgProp" || type === "MsgReadIndex";
 }
 
-/** Returns the numbers of a refused message for the log. */
+/** Returns the terms and indexes of a rejected message as log fields. */
 export function numbersOf({ term, logTerm, index, commit }: Message): Readonly<Record<string, number>> {
   return { term, "log-term": logTerm, index, commit };
 }
 
-/** Checks that entries follow the index without gaps, and that their terms never fall and never exceed the leader's. */
+/** Checks that entries follow the index without gaps, and that their terms never decrease or exceed the leader's. */
 function isContiguous({ entries, index, logTerm, term }: Message): boolean {
   let previousTerm = logTerm;
   for (let i = 0; i < entries.length; i++) {

@@ -1,5 +1,5 @@
-// Receives a store from another etcdlike member, in the protocol of native-protocol.ts. There is one transfer at a time. It
-// outlives its connections, and ends when it is complete, fails, waits too long for its sender, or is replaced by a newer
+// Receives a store from another etcdlike member, in the protocol of native-protocol.ts. There is one transfer at a
+// time. A transfer survives broken connections, and ends when it completes, fails, times out, or is replaced by a newer
 // snapshot.
 
 import type { IncomingMessage, ServerResponse } from "node:http";
@@ -9,14 +9,7 @@ import { hexId } from "../../lib/ids.ts";
 import { updateCrc32 } from "../../lib/native-crc.ts";
 import { WireError } from "../../wire/error.ts";
 import type { Message } from "../../wire/raft.ts";
-import {
-  answerBytes,
-  answerError,
-  answerNotFound,
-  answerTooLarge,
-  readChunks,
-  refusesMethod,
-} from "./answers.ts";
+import { readChunks, rejectsMethod, sendBytes, sendError, sendNotFound, sendTooLarge } from "./answers.ts";
 import { headerOf } from "./compatibility.ts";
 import {
   checksumHeader,
@@ -27,9 +20,9 @@ import {
 } from "./native-protocol.ts";
 import { errorText } from "./peer-status.ts";
 import type { IncomingSnapshot } from "./port.ts";
-import { decodedMessage, noteSender, refusesMessage, refusesStranger } from "./raft-routes.ts";
+import { decodedMessage, noteSender, rejectsMessage, rejectsSender } from "./raft-routes.ts";
 import type { PeerSettings } from "./settings.ts";
-import { announcedBytes, beginReceiving, logReceived, refuseSnapshot } from "./snapshot-receiver.ts";
+import { announcedBytes, beginReceiving, logReceived, rejectSnapshot } from "./snapshot-receiver.ts";
 import type { Transport } from "./transport.ts";
 
 export class NativeReceiver {
@@ -42,39 +35,38 @@ export class NativeReceiver {
 
   async serve(request: IncomingMessage, response: ServerResponse): Promise<void> {
     const { limits, snapshots } = this.#transport.settings;
-    if (snapshots === undefined) return answerNotFound(response);
+    if (snapshots === undefined) return sendNotFound(response);
     if (request.method === "GET")
-      return answerBytes(response, "text/plain", String(limits.snapshotPieceBytesMax));
-    if (refusesMethod(request, response, "POST") || refusesStranger(this.#transport, request, response))
-      return;
+      return sendBytes(response, "text/plain", String(limits.snapshotPieceBytesMax));
+    if (rejectsMethod(request, response, "POST") || rejectsSender(this.#transport, request, response)) return;
     const id = headerOf(request.headers, transferHeader) ?? "";
     const piece = Number(headerOf(request.headers, pieceHeader) ?? Number.NaN);
-    if (piece !== 0 && this.#refusesPiece(id, piece, response)) return;
+    if (piece !== 0 && this.#rejectsPiece(id, piece, response)) return;
     const isLast = piece !== 0 && headerOf(request.headers, lastPieceHeader) !== undefined;
-    // The body has a deadline of its own, and the answer waits for the disk.
+    // The body has its own deadline, and the response waits for the disk.
     request.setTimeout(0);
     const body = await readChunks(request, {
       bytesMax: piece === 0 || isLast ? limits.snapshotMessageBytesMax : limits.snapshotPieceBytesMax,
       timeoutMs: limits.snapshotPieceMs,
     });
-    if (body === undefined) return answerTooLarge(response);
+    if (body === undefined) return sendTooLarge(response);
     const [found, expected] = [
       String(body.reduce(updateCrc32, 0)),
       headerOf(request.headers, checksumHeader),
     ];
     if (found !== expected) {
       const text = `piece ${piece} was damaged on its way: its CRC-32 is ${found}, the sender's ${expected ?? "missing"}`;
-      return answerError(response, { status: damagedStatus, text });
+      return sendError(response, { status: damagedStatus, text });
     }
     if (piece === 0 && this.#transfer?.id !== id) this.#begin(id, concatBytes(body), { request, response });
     // Other requests may have been handled while the body arrived.
-    if (response.headersSent || this.#refusesPiece(id, piece, response)) return;
+    if (response.headersSent || this.#rejectsPiece(id, piece, response)) return;
     const content = isLast ? this.#lastMessageOf(concatBytes(body), response) : body;
     if (content === undefined) return;
     const failure = await this.#transfer?.take(piece, content);
     if (failure === undefined) response.writeHead(204).end();
     else
-      refuseSnapshot(
+      rejectSnapshot(
         this.#transport.settings,
         response,
         500,
@@ -82,8 +74,8 @@ export class NativeReceiver {
       );
   }
 
-  /** Ends a transfer that would keep this snapshot out. Its sender has given up, or is no longer the leader. */
-  giveWayTo({ term }: Message): void {
+  /** Aborts a transfer that would block this snapshot. Its sender has given up, or is no longer the leader. */
+  abortFor({ term }: Message): void {
     if (this.#transfer !== undefined && this.#transfer.message.term <= term)
       this.#transfer.abort(new Error("a newer snapshot has replaced this one"));
   }
@@ -92,7 +84,7 @@ export class NativeReceiver {
     this.#transfer?.abort(new Error("the member is stopping"));
   }
 
-  /** Starts a transfer, or answers why not. */
+  /** Starts a transfer, or sends an error response. */
   #begin(
     id: string,
     body: Uint8Array,
@@ -102,9 +94,9 @@ export class NativeReceiver {
     const message = this.#messageOf(body, response);
     if (message === undefined) return;
     noteSender(this.#transport, request);
-    this.giveWayTo(message);
+    this.abortFor(message);
     if (this.#transfer?.hasEnded === false)
-      refuseSnapshot(
+      rejectSnapshot(
         settings,
         response,
         500,
@@ -113,14 +105,14 @@ export class NativeReceiver {
     else this.#transfer = new Transfer(settings, { id, message, sizeBytes: announcedBytes(request) });
   }
 
-  /** Returns the snapshot message of a piece, or answers why it is none. */
+  /** Returns the MsgSnap in a piece, or sends an error response if there is no valid one. */
   #messageOf(body: Uint8Array, response: ServerResponse): Message | undefined {
     const { settings } = this.#transport;
     const message = decodedMessage(body);
     if (message instanceof WireError)
-      refuseSnapshot(settings, response, 400, `failed to decode raft message (${message.message})`);
-    else if (message.type !== "MsgSnap") refuseSnapshot(settings, response, 400, "wrong raft message type");
-    else if (!refusesMessage(this.#transport, message, response)) return message;
+      rejectSnapshot(settings, response, 400, `failed to decode raft message (${message.message})`);
+    else if (message.type !== "MsgSnap") rejectSnapshot(settings, response, 400, "wrong raft message type");
+    else if (!rejectsMessage(this.#transport, message, response)) return message;
     return undefined;
   }
 
@@ -129,7 +121,7 @@ export class NativeReceiver {
     const first = this.#transfer?.message;
     if (message === undefined || (message.from === first?.from && message.term === first.term))
       return message;
-    refuseSnapshot(
+    rejectSnapshot(
       this.#transport.settings,
       response,
       400,
@@ -138,21 +130,21 @@ export class NativeReceiver {
     return undefined;
   }
 
-  /** Rejects every piece but the last one and the next one of the current transfer. Returns true when it did. */
-  #refusesPiece(id: string, piece: number, response: ServerResponse): boolean {
+  /** Rejects a piece unless it is the current transfer's latest or next piece. Returns true if it was rejected. */
+  #rejectsPiece(id: string, piece: number, response: ServerResponse): boolean {
     const transfer = this.#transfer;
     if (transfer?.id === id && transfer.expects(piece)) return false;
     const expected = transfer?.id === id ? `piece ${transfer.piece + 1}` : "piece 0 of a new transfer";
-    answerError(response, { status: 409, text: `got piece ${piece} of a snapshot, expected ${expected}` });
+    sendError(response, { status: 409, text: `got piece ${piece} of a snapshot, expected ${expected}` });
     return true;
   }
 }
 
 class Transfer {
   readonly id: string;
-  /** That of the first piece, until the last one has arrived. */
+  /** The MsgSnap from the first piece, replaced by the one from the last piece. */
   message: Message;
-  /** The number of the last piece that was taken. */
+  /** The number of the latest accepted piece. */
   piece = 0;
   /** True after the store was passed to Raft, and after a failure. */
   hasEnded = false;
@@ -160,7 +152,7 @@ class Transfer {
   readonly #startMs: number;
   readonly #incoming: Promise<IncomingSnapshot>;
   #begun: IncomingSnapshot | undefined;
-  /** Resolves when the last piece is processed, with the error if there was one. */
+  /** Resolves when the latest piece is processed, with the error if there was one. */
   #outcome: Promise<Error | undefined>;
   #isBusy = false;
   #isFinishing = false;
@@ -188,7 +180,7 @@ class Transfer {
     return piece === this.piece || (piece === this.piece + 1 && !this.#isBusy && !this.#isFinishing);
   }
 
-  /** Takes a piece that it expects. Resolves with the error that has ended the transfer, if any. */
+  /** Processes a piece for which `expects` is true. Resolves with the error that ended the transfer, if any. */
   take(piece: number, content: Uint8Array[] | Message): Promise<Error | undefined> {
     if (this.#failure !== undefined) return Promise.resolve(this.#failure);
     if (piece === this.piece) return this.#outcome;
@@ -206,7 +198,7 @@ class Transfer {
     return this.#outcome;
   }
 
-  /** Discards what has arrived. A store that has arrived completely is not interrupted. */
+  /** Discards the received data. Does nothing once the last piece has arrived. */
   abort(reason: Error): void {
     if (this.hasEnded || this.#isFinishing) return;
     this.#end(reason);

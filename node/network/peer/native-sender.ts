@@ -5,7 +5,7 @@ import { textOf } from "../../lib/bytes.ts";
 import { hexId } from "../../lib/ids.ts";
 import { updateCrc32 } from "../../lib/native-crc.ts";
 import { raftCodecs } from "../../wire/raft-codec.ts";
-import { type Answer, type Call, call } from "./call.ts";
+import { type Call, call, type PeerResponse } from "./call.ts";
 import { introduction } from "./compatibility.ts";
 import type { PeerRequest } from "./dialer.ts";
 import {
@@ -19,7 +19,7 @@ import {
 } from "./native-protocol.ts";
 import { errorText } from "./peer-status.ts";
 import type { OutgoingSnapshot } from "./port.ts";
-import { refusalOfPost } from "./response.ts";
+import { errorOfPost } from "./response.ts";
 import type { PeerSettings } from "./settings.ts";
 
 /** A receiver that asks for smaller pieces is not an etcdlike member. */
@@ -39,7 +39,7 @@ export class NativeSender {
     this.#url = url;
   }
 
-  /** Asks whether the peer has this protocol. Rejects when the peer cannot be reached. */
+  /** Asks whether the peer supports this protocol. Rejects when the peer cannot be reached. */
   async isAccepted(): Promise<boolean> {
     const { status, body } = await this.#request({ method: "GET", headers: {} });
     this.#pieceBytes = Number(textOf(body));
@@ -60,7 +60,7 @@ export class NativeSender {
       }
     }
     const last = raftCodecs.Message.encode(snapshot.message);
-    await this.#deliver(to, last, { [lastPieceHeader]: "true" }, limits.snapshotAnswerMs);
+    await this.#deliver(to, last, { [lastPieceHeader]: "true" }, limits.snapshotResponseMs);
   }
 
   abort(): void {
@@ -68,7 +68,7 @@ export class NativeSender {
     this.#call?.abort();
   }
 
-  /** Posts the next piece until the peer has it. */
+  /** Posts the next piece, and retries until the peer has it. */
   async #deliver(
     to: string,
     body: Uint8Array,
@@ -85,14 +85,14 @@ export class NativeSender {
     };
     let deadlineMs: number | undefined;
     for (let pauseMs = limits.retryMs; ; pauseMs = Math.min(2 * pauseMs, limits.retryMsMax)) {
-      const answer = await this.#request({ method: "POST", headers, idleTimeoutMs }, body).catch(
+      const response = await this.#request({ method: "POST", headers, idleTimeoutMs }, body).catch(
         (error: Error) => error,
       );
-      const failure = answer instanceof Error ? answer : refusalOfPost(answer, () => raft.onRemoved());
+      const failure = response instanceof Error ? response : errorOfPost(response, () => raft.onRemoved());
       if (failure === undefined) return;
       const isFirst = deadlineMs === undefined;
       deadlineMs ??= clock.nowMs() + limits.snapshotResumeMs;
-      if (this.#isAborted || !isWorthRepeating(answer) || clock.nowMs() >= deadlineMs) throw failure;
+      if (this.#isAborted || !isRetryable(response) || clock.nowMs() >= deadlineMs) throw failure;
       if (isFirst)
         logger.warn("resuming an interrupted database snapshot", {
           "remote-peer-id": to,
@@ -106,7 +106,7 @@ export class NativeSender {
   #request(
     wanted: Pick<PeerRequest, "method" | "headers"> & { readonly idleTimeoutMs?: number | undefined },
     body?: Uint8Array,
-  ): Promise<Answer> {
+  ): Promise<PeerResponse> {
     if (this.#isAborted) return Promise.reject(new Error("stopped"));
     const { dialer, limits, local } = this.#settings;
     const request: PeerRequest = {
@@ -123,7 +123,7 @@ export class NativeSender {
   }
 }
 
-/** A refused connection means that the receiver's process has ended, and its part of the store with it. */
-function isWorthRepeating(answer: Answer | NodeJS.ErrnoException): boolean {
-  return answer instanceof Error ? answer.code !== "ECONNREFUSED" : answer.status === damagedStatus;
+/** ECONNREFUSED means that the receiver's process has exited, which loses the partially received store. */
+function isRetryable(response: PeerResponse | NodeJS.ErrnoException): boolean {
+  return response instanceof Error ? response.code !== "ECONNREFUSED" : response.status === damagedStatus;
 }

@@ -1,4 +1,4 @@
-// The native snapshot transfer, over connections that break and damage bytes.
+// Tests the native snapshot transfer over connections that break and corrupt bytes.
 
 import assert from "node:assert/strict";
 import { test } from "node:test";
@@ -39,7 +39,7 @@ async function send({ sender }: Pair): Promise<unknown> {
   return sender.snapshotReports.at(-1);
 }
 
-/** Posts a piece by hand, and returns the status and the text of the answer. */
+/** Posts a piece directly, and returns the status and text of the response. */
 async function post(
   receiver: TestMember,
   id: string,
@@ -66,23 +66,23 @@ test("two etcdlike members exchange pages, in pieces of the receiver's size", as
   assert.deepEqual([sent.closedCount, got.abortedCount], [1, 0]);
 });
 
-test("a transfer resumes after broken connections, lost answers and damaged bytes", async (t) => {
+test("a transfer resumes after broken connections, lost responses and corrupted bytes", async (t) => {
   const random = new SeededRandom(1);
   const faults = { broken: 0, lost: 0, damaged: 0 };
-  let isLastAnswerLost = false;
+  let isLastResponseLost = false;
   let bytes = 0;
   const pair: Pair = await startSnapshotPair(t, {
     limits: smallPieces,
     tap(chunk, direction) {
       if (direction === "toSender") {
         if (!chunk.includes("HTTP/1.1 204")) return true;
-        const isLast = pair.got.finished.length > 0 && !isLastAnswerLost;
-        isLastAnswerLost ||= isLast;
+        const isLast = pair.got.finished.length > 0 && !isLastResponseLost;
+        isLastResponseLost ||= isLast;
         if (!isLast && random.below(6) > 0) return true;
         faults.lost++;
         return false;
       }
-      // A fault follows every 400 kB. It hits only large chunks, whose ends are inside a piece.
+      // Inject a fault every 400 kB, but only in large chunks, whose last byte is inside a piece.
       const isDue = Math.floor((bytes + chunk.length) / 400_000) > faults.broken + faults.damaged;
       bytes += chunk.length;
       if (!isDue || chunk.length < 2000) return true;
@@ -96,7 +96,7 @@ test("a transfer resumes after broken connections, lost answers and damaged byte
     },
   });
   assert.deepEqual(await send(pair), [two, true, 80]);
-  assert.ok(isLastAnswerLost && Object.values(faults).every((count) => count > 1), JSON.stringify(faults));
+  assert.ok(isLastResponseLost && Object.values(faults).every((count) => count > 1), JSON.stringify(faults));
   assert.deepEqual([pair.sent.opened, pair.got.begun], [["pages"], ["pages"]]);
   assert.deepEqual([pair.got.finished, pair.receiver.received], [[store], [lastMessage]]);
   assert.ok(pair.sender.warnings.some((text) => text.includes("was damaged on its way")));
@@ -150,7 +150,7 @@ test("a snapshot of the same or a later term replaces a waiting transfer, in eit
   assert.deepEqual([got.abortedCount, got.finished, receiver.received], [2, [utf8("file")], [later]]);
 });
 
-test("a leader has one transfer to a peer at a time, so that two cannot keep replacing each other", async (t) => {
+test("a leader runs one transfer per peer, so that two transfers cannot keep replacing each other", async (t) => {
   const { sender, sent, got } = await startSnapshotPair(t, { limits: smallPieces });
   sender.transport.send([snapshotMessage, snapshotMessage]);
   await eventually(() => sender.snapshotReports.length > 0);

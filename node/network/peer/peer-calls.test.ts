@@ -6,35 +6,35 @@ import { test } from "node:test";
 import { utf8 } from "../../lib/bytes.ts";
 import { leaseId, nodeId } from "../../lib/ids.ts";
 import { PeerCalls } from "./peer-calls.ts";
-import type { HashKvAnswer, MemberPort, PromoteAnswer, RenewAnswer, TimeToLiveAnswer } from "./port.ts";
+import type { HashKvAnswer, MemberPort, PromoteAnswer, RenewResult, TimeToLiveResult } from "./port.ts";
 import { clusterId, startMember } from "./testing/members.ts";
 
-test("every answer of a member comes out as it went in", async (t) => {
+test("every result of a peer request reaches the caller unchanged", async (t) => {
   let hash: HashKvAnswer = { ok: false, reason: "compacted" };
   let promotion: PromoteAnswer = { ok: false, reason: "notFound" };
-  let renewal: RenewAnswer = { ok: false, reason: "notFound" };
-  let lookUp: TimeToLiveAnswer = { ok: false, reason: "notFound" };
+  let renewal: RenewResult = { ok: false, reason: "notFound" };
+  let lookUp: TimeToLiveResult = { ok: false, reason: "notFound" };
   let clusterVersion: string | undefined;
-  const asked: unknown[] = [];
+  const requests: unknown[] = [];
   const member: MemberPort = {
     clusterVersion: () => clusterVersion,
     storageVersion: () => "3.6.0",
     serverVersion: () => "3.6.14",
     membersJson: () => "[]",
     promote: async (id, authorization) => {
-      asked.push([id, authorization]);
+      requests.push([id, authorization]);
       return promotion;
     },
     hashKv: async (revision) => {
-      asked.push(revision);
+      requests.push(revision);
       return hash;
     },
     renewLease: async (id) => {
-      asked.push(id);
+      requests.push(id);
       return renewal;
     },
     leaseTimeToLive: async (id, withKeys) => {
-      asked.push([id, withKeys]);
+      requests.push([id, withKeys]);
       return lookUp;
     },
     isDowngradeEnabled: async () => ({ ok: true, isEnabled: true }),
@@ -64,25 +64,25 @@ test("every answer of a member comes out as it went in", async (t) => {
     { ok: false, reason: "other", text: "etcdserver: no leader" },
   ];
   for (promotion of promotions) assert.deepEqual(await calls.promote(url, nodeId(7), "token"), promotion);
-  const renewals: readonly RenewAnswer[] = [
+  const renewals: readonly RenewResult[] = [
     { ok: true, ttlSeconds: 60 },
     { ok: false, reason: "notFound" },
     { ok: false, reason: "applyTimeout" },
     { ok: false, reason: "notPrimary" },
   ];
   for (renewal of renewals) assert.deepEqual(await calls.renewLease(url, leaseId(-7)), renewal);
-  const lookUps: readonly TimeToLiveAnswer[] = [
+  const lookUps: readonly TimeToLiveResult[] = [
     { ok: true, ttlSeconds: 1, grantedTtlSeconds: 60, keys: [utf8("a"), utf8("b")] },
     { ok: false, reason: "notFound" },
     { ok: false, reason: "notPrimary" },
   ];
   for (lookUp of lookUps) assert.deepEqual(await calls.leaseTimeToLive(url, leaseId(8), true), lookUp);
-  assert.deepEqual(asked[0], 5);
-  assert.deepEqual(asked[3], [nodeId(7), "token"]);
-  assert.deepEqual(asked.at(-1), [leaseId(8), true]);
+  assert.deepEqual(requests[0], 5);
+  assert.deepEqual(requests[3], [nodeId(7), "token"]);
+  assert.deepEqual(requests.at(-1), [leaseId(8), true]);
 });
 
-test("a member of another cluster gives no hash, and who is not there gives nothing", async (t) => {
+test("a hash request to another cluster reports a mismatch, and an unreachable peer is an error", async (t) => {
   const one = await startMember(t, 1, { clusterId: 1n });
   const two = await startMember(t, 2);
   const calls = new PeerCalls(two.transport.settings);
@@ -90,7 +90,7 @@ test("a member of another cluster gives no hash, and who is not there gives noth
   await assert.rejects(calls.members(new URL("http://127.0.0.1:1")), /ECONNREFUSED/);
 });
 
-test("a patient caller gets a hash that takes longer than other responses may", async (t) => {
+test("a hash request with isPatient waits beyond the normal response timeout", async (t) => {
   let responds = false;
   const server = createServer((request, response) => {
     request.resume();
@@ -103,6 +103,6 @@ test("a patient caller gets a hash that takes longer than other responses may", 
   const calls = new PeerCalls({ ...settings, limits: { ...settings.limits, requestAnswerMs: 1 } });
   await assert.rejects(calls.hashKv(url, 0), /was silent/);
   responds = true;
-  const answer = await calls.hashKv(url, 0, { isPatient: true });
-  assert.equal(answer.ok && answer.hash, 7);
+  const result = await calls.hashKv(url, 0, { isPatient: true });
+  assert.equal(result.ok && result.hash, 7);
 });

@@ -1,4 +1,4 @@
-// Remembers whether a peer can be reached, which the last attempt to talk to it has shown.
+// Tracks whether a peer is reachable, based on the latest attempt to communicate with it.
 
 import { hexId, type NodeId } from "../../lib/ids.ts";
 import type { PeerSettings } from "./settings.ts";
@@ -13,7 +13,7 @@ export class PeerStatus {
     this.#peerId = hexId(peerId);
   }
 
-  /** When the peer became reachable, in milliseconds of the clock; undefined while it cannot be reached. */
+  /** The clock time at which the peer became reachable; undefined while it is unreachable. */
   get activeSinceMs(): number | undefined {
     return this.#activeSinceMs;
   }

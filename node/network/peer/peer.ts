@@ -1,4 +1,4 @@
-// Talks to one other member: it chooses the way of each message, and reports whether messages were lost.
+// Communicates with one other member: chooses a stream or the pipeline for each message, and reports lost messages.
 
 import type { ServerResponse } from "node:http";
 import { assert } from "../../lib/assert.ts";
@@ -29,7 +29,7 @@ export class Peer {
   #isDropping = false;
   #isStopped = false;
 
-  /** Throws when one of the texts is not a URL. */
+  /** Throws when one of `urls` is not a valid URL. */
   constructor(settings: PeerSettings, peerId: NodeId, urls: readonly string[]) {
     assert(peerId !== settings.local.nodeId, "a member is not its own peer", { peerId });
     this.#settings = settings;
@@ -58,15 +58,15 @@ export class Peer {
   }
 
   /**
-   * Sends a message without ever blocking. A message that no queue takes is dropped, and Raft is told that messages
-   * were lost.
+   * Sends a message without blocking. If the queue is full, the message is dropped and the peer is reported to Raft as
+   * unreachable.
    */
   send(message: Message): void {
     if (message.type === "MsgSnap") {
       this.#sendSnapshot(message);
       return;
     }
-    if (this.#way(message).send(message)) {
+    if (this.#channelFor(message).send(message)) {
       this.#isDropping = false;
       return;
     }
@@ -116,7 +116,7 @@ export class Peer {
     this.#status.forget();
   }
 
-  #way({ type }: Message): { send(message: Message): boolean } {
+  #channelFor({ type }: Message): { send(message: Message): boolean } {
     const { append, message } = this.#writers;
     if (type === "MsgApp" && append.isConnected) return append;
     return message.isConnected ? message : this.#pipeline;
@@ -125,9 +125,9 @@ export class Peer {
   #deliver(message: Message): void {
     const { local, logger, metrics, raft } = this.#settings;
     const fault = raft.isRemoved(message.from) ? "fromRemoved" : faultOf(message, local.nodeId);
-    // A snapshot message without its store would replace the log by nothing.
+    // A MsgSnap without its store would discard the Raft log with nothing to replace it.
     if (fault === undefined && message.type !== "MsgSnap") {
-      // Followers forward requests of others to the leader, so the message may be from another member than the peer.
+      // Followers forward other members' requests to the leader, so the sender may not be this peer.
       if (message.from === this.#peerId) raft.receive(message);
       else raft.receiveUnproven(message);
       return;
@@ -175,7 +175,7 @@ export class Peer {
     });
   }
 
-  /** Reports at most once a turn of the event loop, because Raft only wants to know that something was lost. */
+  /** Reports at most once per event loop turn, because Raft only needs to know that some message was lost. */
   #reportUnreachableSoon(): void {
     if (this.#isReportDue) return;
     this.#isReportDue = true;

@@ -1,4 +1,4 @@
-// Sends messages to a peer that has no stream open. Each message is a request of its own, and a few are sent at a time.
+// Sends messages to a peer that has no open stream. Each message is a separate request, with a few in flight at a time.
 
 import { hexId, type NodeId } from "../../lib/ids.ts";
 import type { Message } from "../../wire/raft.ts";
@@ -6,7 +6,7 @@ import { raftCodecs } from "../../wire/raft-codec.ts";
 import { type Call, call } from "./call.ts";
 import { introduction } from "./compatibility.ts";
 import type { PeerStatus } from "./peer-status.ts";
-import { refusalOfPost } from "./response.ts";
+import { errorOfPost } from "./response.ts";
 import type { PeerSettings } from "./settings.ts";
 import type { UrlPicker } from "./url-picker.ts";
 
@@ -22,18 +22,18 @@ export interface PipelineOptions {
 export class Pipeline {
   readonly #options: PipelineOptions;
   #waiting: Message[] = [];
-  readonly #underWay = new Set<Call>();
+  readonly #inFlight = new Set<Call>();
   #isStopped = false;
 
   constructor(options: PipelineOptions) {
     this.#options = options;
   }
 
-  /** Returns false when too many messages wait already. */
+  /** Returns false when the queue is full. */
   send(message: Message): boolean {
     const { pipelineConnectionsMax, pipelineQueueMax } = this.#options.settings.limits;
     if (this.#isStopped || this.#waiting.length >= pipelineQueueMax) return false;
-    if (this.#underWay.size < pipelineConnectionsMax) this.#post(message);
+    if (this.#inFlight.size < pipelineConnectionsMax) this.#post(message);
     else this.#waiting.push(message);
     return true;
   }
@@ -41,7 +41,7 @@ export class Pipeline {
   stop(): void {
     this.#isStopped = true;
     this.#waiting = [];
-    for (const one of this.#underWay) one.abort();
+    for (const pending of this.#inFlight) pending.abort();
   }
 
   #post(message: Message): void {
@@ -54,7 +54,7 @@ export class Pipeline {
       "Content-Length": body.length,
       ...introduction(local),
     };
-    const one = call(
+    const pending = call(
       dialer,
       {
         ...{ url, path: "/raft", method: "POST", headers, lane: "request" },
@@ -63,12 +63,12 @@ export class Pipeline {
       },
       body,
     );
-    this.#underWay.add(one);
-    one.answer
-      .then((answer) => refusalOfPost(answer, () => settings.raft.onRemoved()))
+    this.#inFlight.add(pending);
+    pending.answer
+      .then((response) => errorOfPost(response, () => settings.raft.onRemoved()))
       .catch((error: Error) => error)
       .then((failure) => {
-        this.#underWay.delete(one);
+        this.#inFlight.delete(pending);
         if (this.#isStopped) return;
         if (failure === undefined) this.#onSuccess(body.length);
         else this.#onFailure(url, failure);

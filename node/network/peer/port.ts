@@ -1,5 +1,5 @@
-// The ports of the peer adapter: what it asks of the member that it belongs to, and what it reports to it. The code in
-// node/member connects them to the replica, the membership and the snapshots; tests connect them to recorders.
+// The interfaces through which the peer transport queries its member and reports to it. The code in node/member
+// connects them to the replica, the membership and the snapshots; tests connect them to recorders.
 
 import type { LeaseId, NodeId } from "../../lib/ids.ts";
 import type { Message } from "../../wire/raft.ts";
@@ -9,35 +9,35 @@ export interface LocalMember {
   readonly clusterId: bigint;
   /** Returns the peer URLs that this member advertises now. */
   peerUrls(): readonly string[];
-  /** Returns the etcd version that this member reports now. Without it, that is the program's default. */
+  /** Returns the etcd version that this member currently reports. Defaults to the build's compatible version. */
   version?(): string | undefined;
 }
 
 export interface RaftPort {
   /**
-   * Handles a message from another member that came on a stream from the sender's own address, which this member
-   * opened. The message is addressed to this member and well-formed. An error that this throws ends the process.
+   * Handles a message that arrived on a stream which this member opened to the sender's own address. The message is
+   * addressed to this member and well-formed. If this throws, the process exits.
    */
   receive(message: Message): void;
   /**
-   * Handles such a message when nothing proves its sender, for example because it came in a request. Without
-   * certificates the sender may be anybody who can reach the peer port.
+   * Like `receive`, for a message whose sender is unverified, for example because it arrived in a request. Without peer
+   * certificates, the sender may be any client that can reach the peer port.
    */
   receiveUnproven(message: Message): void;
   isRemoved(id: NodeId): boolean;
   /** Called when messages to this peer were lost, but never from within `send`. */
   reportUnreachable(id: NodeId): void;
   /**
-   * Called when the peer's process has ended: there were streams to it, and now its address refuses connections. It may
-   * be called again.
+   * Called when the peer's process has exited: it had open streams, and now dialing it fails with ECONNREFUSED. May be
+   * called repeatedly.
    */
   reportGone(id: NodeId): void;
   /**
-   * Called with the outcome of a MsgSnap, but never from within `send`. Several that overlap get one call. `index` is that of
-   * the store which the peer has now.
+   * Called with the outcome of a MsgSnap, but never from within `send`. Overlapping snapshots get one call. `index` is
+   * the index of the store that the peer has now.
    */
   reportSnapshot(id: NodeId, ok: boolean, index?: number): void;
-  /** Called when a peer says that this member was removed from the cluster. It may be called again. */
+  /** Called when a peer reports that this member was removed from the cluster. May be called repeatedly. */
   onRemoved(): void;
 }
 
@@ -47,23 +47,23 @@ export type SnapshotFormat = "bbolt" | "pages";
 /** A store that is sent to a member which is too far behind. */
 export interface OutgoingSnapshot {
   /**
-   * The MsgSnap. Its index is that of the bytes, and its data is a non-empty membership document. Pages follow the writes
-   * during the transfer, so their message is a newer one after the last of the bytes.
+   * The MsgSnap. Its index matches the bytes, and its data is a non-empty membership document. A page transfer includes
+   * writes made during the transfer, so this changes to a newer message after the last byte.
    */
   readonly message: Message;
   /** The exact size of a bbolt file. For pages, the approximate size of the store. */
   readonly sizeBytes: number;
-  /** The memory of a piece is reused once the next piece is asked for. */
+  /** The memory of a piece is reused once the next piece is requested. */
   readonly bytes: AsyncIterable<Uint8Array>;
-  /** Returns the SHA-256 of a bbolt file. It is known after the last of its bytes. */
+  /** Returns the SHA-256 of a bbolt file. Valid only after its last byte was read. */
   digest(): Uint8Array;
-  /** Called exactly once, however the transfer ended, and perhaps while the next bytes are awaited. */
+  /** Called exactly once, on success or failure, and possibly while the next bytes are awaited. */
   close(): void;
 }
 
-/** Takes a store that is being received. Exactly one of `finish` and `abort` is called. */
+/** The destination of a store that is being received. Exactly one of `finish` and `abort` is called. */
 export interface IncomingSnapshot {
-  /** Takes the next bytes, which belong to the callee. One call at a time is pending. */
+  /** Writes the next bytes and takes ownership of them. At most one call is pending at a time. */
   write(chunks: readonly Uint8Array[]): Promise<void>;
   /**
    * Called when all bytes have arrived, with the message that describes them. If the sender gave a digest, the bytes match
@@ -75,13 +75,13 @@ export interface IncomingSnapshot {
 
 export interface SnapshotPort {
   /**
-   * Opens the store as it is at the call, without waiting for `format`. A joining etcd member stays stuck in an idle cluster
-   * if the snapshot already includes its first proposal, which it sends as soon as it knows the leader.
+   * Opens the store in its current state, without waiting for `format`. A joining etcd member stays stuck in an idle
+   * cluster if the snapshot already includes its first proposal, which it sends as soon as it knows the leader.
    */
   open(message: Message, format: Promise<SnapshotFormat>): Promise<OutgoingSnapshot>;
   /**
-   * Begins to receive a store. `sizeBytes` is the size that the sender announced; a real etcd member announces none.
-   * Rejects when there is no room for the store.
+   * Starts to receive a store. `sizeBytes` is the size that the sender announced; a real etcd member announces none.
+   * Rejects when there is not enough free space for the store.
    */
   begin(message: Message, format: SnapshotFormat, sizeBytes: number | undefined): Promise<IncomingSnapshot>;
 }
@@ -103,11 +103,11 @@ export type HashKvAnswer =
 
 export type LeaseRefusal = "notFound" | "applyTimeout" | "notPrimary";
 
-export type RenewAnswer =
+export type RenewResult =
   | { readonly ok: true; readonly ttlSeconds: number }
   | { readonly ok: false; readonly reason: LeaseRefusal };
 
-export type TimeToLiveAnswer =
+export type TimeToLiveResult =
   | {
       readonly ok: true;
       readonly ttlSeconds: number;
@@ -116,32 +116,32 @@ export type TimeToLiveAnswer =
     }
   | { readonly ok: false; readonly reason: LeaseRefusal };
 
-export type DowngradeAnswer =
+export type DowngradeResult =
   | { readonly ok: true; readonly isEnabled: boolean }
   | { readonly ok: false; readonly text: string };
 
-/** Answers what other members ask this one apart from Raft. */
+/** Handles the peer requests that are not Raft messages. */
 export interface MemberPort {
-  /** The etcd release that this member names as its own, such as "3.6.14". */
+  /** The etcd version that this member reports, such as "3.6.14". */
   serverVersion(): string;
   /** Returns undefined until the cluster has decided on a version. */
   clusterVersion(): string | undefined;
-  /** Returns the version of the store's layout, such as "3.6.0". */
+  /** Returns the storage version, such as "3.6.0". */
   storageVersion(): string;
   /** Returns the list of members in etcd's JSON form. */
   membersJson(): string;
   promote(id: NodeId, authorization: string | undefined): Promise<PromoteAnswer>;
-  /** "other" is a refusal that passes, such as while a snapshot takes the place of the store. */
+  /** "other" is a transient failure, for example while a snapshot is replacing the store. */
   hashKv(
     revision: number,
   ): Promise<HashKvAnswer | { readonly ok: false; readonly reason: "other"; readonly text: string }>;
-  renewLease(id: LeaseId): Promise<RenewAnswer>;
-  leaseTimeToLive(id: LeaseId, withKeys: boolean): Promise<TimeToLiveAnswer>;
-  isDowngradeEnabled(): Promise<DowngradeAnswer>;
+  renewLease(id: LeaseId): Promise<RenewResult>;
+  leaseTimeToLive(id: LeaseId, withKeys: boolean): Promise<TimeToLiveResult>;
+  isDowngradeEnabled(): Promise<DowngradeResult>;
 }
 
 /**
- * Counts for the metrics etcd_network_*; the names of the methods follow theirs. Peers are named by their ids in
+ * Updates the etcd_network_* metrics, after which the methods are named. Peers are identified by their IDs in
  * hexadecimal.
  */
 export interface PeerMetrics {
@@ -155,13 +155,13 @@ export interface PeerMetrics {
   snapshotSendStarted(to: string): void;
   /** `seconds` is undefined when the transfer failed. */
   snapshotSendEnded(to: string, seconds: number | undefined): void;
-  /** Called when a snapshot was refused before its transfer began. */
+  /** Called when a snapshot was rejected before its transfer began. */
   snapshotReceiveRefused(from: string): void;
   snapshotReceiveStarted(from: string): void;
   snapshotReceiveEnded(from: string, seconds: number | undefined): void;
 }
 
-/** For a side that only asks others, and takes no part in Raft. */
+/** A no-op RaftPort for callers that only send peer requests and take no part in Raft. */
 export const silentRaft: RaftPort = {
   receive() {},
   receiveUnproven() {},

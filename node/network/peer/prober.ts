@@ -16,7 +16,7 @@ export class Prober {
   readonly #peerId: NodeId;
   readonly #picker: UrlPicker;
   #timer: Timer | undefined;
-  #underWay: Call | undefined;
+  #inFlight: Call | undefined;
   #isStopped = false;
 
   constructor(settings: PeerSettings, peerId: NodeId, picker: UrlPicker) {
@@ -33,7 +33,7 @@ export class Prober {
   stop(): void {
     this.#isStopped = true;
     this.#timer?.cancel();
-    this.#underWay?.abort();
+    this.#inFlight?.abort();
   }
 
   async #probe(clock: Clock): Promise<void> {
@@ -41,12 +41,12 @@ export class Prober {
     const startMs = clock.nowMs();
     const remote = hexId(this.#peerId);
     try {
-      this.#underWay = call(dialer, {
+      this.#inFlight = call(dialer, {
         ...{ url: this.#picker.get(), path: "/raft/probing", method: "GET", headers: {}, lane: "request" },
         dialTimeoutMs: limits.dialTimeoutMs,
         idleTimeoutMs: limits.readTimeoutMs,
       });
-      const { status, body } = await this.#underWay.answer;
+      const { status, body } = await this.#inFlight.answer;
       const roundTripMs = clock.nowMs() - startMs;
       const peerNowMs = readHealth(status, textOf(body));
       metrics.roundTripSeconds(remote, roundTripMs / 1000);
@@ -68,7 +68,7 @@ export class Prober {
   }
 }
 
-/** Returns the time of the peer's clock. Throws when the answer does not say that the peer is healthy. */
+/** Returns the time on the peer's clock. Throws unless the response says that the peer is healthy. */
 function readHealth(status: number, text: string): number {
   if (status !== 200) throw new Error(`got unexpected HTTP status code ${status}`);
   const health = JSON.parse(text) as { readonly OK?: unknown; readonly Now?: unknown };

@@ -6,7 +6,7 @@ import { remoteAddressOf } from "../../lib/net/ip-address.ts";
 import { WireError } from "../../wire/error.ts";
 import type { Message } from "../../wire/raft.ts";
 import { raftCodecs } from "../../wire/raft-codec.ts";
-import { answerError, answerTooLarge, readBody, refusesMethod } from "./answers.ts";
+import { readBody, rejectsMethod, sendError, sendTooLarge } from "./answers.ts";
 import { headerOf, incompatibilityOf, parseHexId, serverVersionOf } from "./compatibility.ts";
 import { counterMax, faultOf, type MessageFault, numbersOf } from "./message-check.ts";
 import { streamKindOf } from "./stream-kind.ts";
@@ -19,7 +19,7 @@ export async function serveMessage(
   response: ServerResponse,
 ): Promise<void> {
   const { limits, logger, metrics } = transport.settings;
-  if (refusesMethod(request, response, "POST") || refusesStranger(transport, request, response)) return;
+  if (rejectsMethod(request, response, "POST") || rejectsSender(transport, request, response)) return;
   noteSender(transport, request);
   const remoteAddress = remoteAddressOf(request.socket) ?? "unknown";
   const body = await readBody(request, {
@@ -29,7 +29,7 @@ export async function serveMessage(
   if (body === undefined) {
     metrics.receivedFailure(remoteAddress);
     logger.warn("failed to read Raft message", { "remote-address": remoteAddress, error: "too large" });
-    answerTooLarge(response);
+    sendTooLarge(response);
     return;
   }
   const message = decodedMessage(body);
@@ -39,14 +39,14 @@ export async function serveMessage(
       "remote-address": remoteAddress,
       error: message.message,
     });
-    answerError(response, { status: 400, text: "error unmarshalling raft message" });
+    sendError(response, { status: 400, text: "error unmarshalling raft message" });
     return;
   }
   metrics.receivedBytes(hexId(message.from), body.length);
-  if (refusesMessage(transport, message, response)) return;
+  if (rejectsMessage(transport, message, response)) return;
   if (message.type === "MsgSnap") {
-    // Without its store the message would replace the log by nothing. etcd, too, sends snapshots to /raft/snapshot.
-    answerError(response, { status: 400, text: "wrong raft message type" });
+    // A MsgSnap without its store would discard the Raft log. etcd also sends snapshots only to /raft/snapshot.
+    sendError(response, { status: 400, text: "wrong raft message type" });
     return;
   }
   transport.settings.raft.receiveUnproven(message);
@@ -61,37 +61,37 @@ export function serveStream(
   path: string,
 ): void {
   const { local, logger, raft } = transport.settings;
-  if (refusesMethod(request, response, "GET")) return;
+  if (rejectsMethod(request, response, "GET")) return;
   response.setHeader("X-Server-Version", serverVersionOf(local));
-  if (refusesStranger(transport, request, response)) return;
+  if (rejectsSender(transport, request, response)) return;
   const [kindName = "", idText = "", ...rest] = path.split("/").slice(3);
   const kind = streamKindOf(kindName);
   if (kind === undefined || rest.length > 0) {
-    answerError(response, { status: 404, text: "invalid path" });
+    sendError(response, { status: 404, text: "invalid path" });
     return;
   }
   const from = parseHexId(idText);
   if (from === undefined) {
-    answerError(response, { status: 404, text: "invalid from" });
+    sendError(response, { status: 404, text: "invalid from" });
     return;
   }
   const fields = { "local-member-id": hexId(local.nodeId), "remote-peer-id-from": hexId(from) };
   if (raft.isRemoved(from)) {
     logger.warn("rejected stream from remote peer because it was removed", fields);
-    answerError(response, { status: 410, text: "removed member" });
+    sendError(response, { status: 410, text: "removed member" });
     return;
   }
   if (!transport.hasPeer(from)) {
     const urls = headerOf(request.headers, "x-peerurls");
     if (urls !== undefined) transport.addRemote(from, urls.split(","));
     logger.warn("failed to find remote peer in cluster", fields);
-    answerError(response, { status: 404, text: "error sender not found" });
+    sendError(response, { status: 404, text: "error sender not found" });
     return;
   }
   const to = headerOf(request.headers, "x-raft-to") ?? "";
   if (to !== hexId(local.nodeId)) {
     logger.warn("ignored streaming request; ID mismatch", { ...fields, "remote-peer-id-header": to });
-    answerError(response, { status: 412, text: "to field mismatch" });
+    sendError(response, { status: 412, text: "to field mismatch" });
     return;
   }
   // The client sends nothing more on this connection, and the stream writer watches whether it still reads.
@@ -101,14 +101,14 @@ export function serveStream(
   transport.attach(from, kind, response);
 }
 
-/** Answers /raft/probing with the time of this member's clock, which also shows that the member is alive. */
+/** Serves /raft/probing. The response has the time on this member's clock, and shows that the member is alive. */
 export function serveProbe(response: ServerResponse): void {
   response.writeHead(200, { "Content-Type": "text/plain; charset=utf-8" });
   response.end(`{"OK":true,"Now":"${new Date().toISOString()}"}\n`);
 }
 
-/** Refuses senders of another cluster, and those whose version does not fit this one. Returns true when it refused. */
-export function refusesStranger(
+/** Rejects senders from another cluster or with an incompatible version. Returns true if the request was rejected. */
+export function rejectsSender(
   { settings }: Transport,
   request: IncomingMessage,
   response: ServerResponse,
@@ -125,11 +125,11 @@ export function refusesStranger(
     "remote-peer-server-version": headerOf(request.headers, "x-server-version"),
     "remote-peer-cluster-id": headerOf(request.headers, "x-etcd-cluster-id"),
   });
-  answerError(response, { status: 412, text: incompatibility });
+  sendError(response, { status: 412, text: incompatibility });
   return true;
 }
 
-/** Remembers the URLs of a sender that this member does not know as a peer, so that it can answer. */
+/** Remembers the URLs of a sender that is not a known peer, so that this member can reply to it. */
 export function noteSender(transport: Transport, request: IncomingMessage): void {
   const from = parseHexId(headerOf(request.headers, "x-server-from") ?? "");
   const urls = headerOf(request.headers, "x-peerurls");
@@ -137,11 +137,11 @@ export function noteSender(transport: Transport, request: IncomingMessage): void
 }
 
 /**
- * Refuses messages that Raft must not see. Returns true when it refused. A member that reads status 403 shuts itself
- * down, so only removed members get it. etcd also answers 403 to a message for another id, which would end a healthy
- * member when an address is reused.
+ * Rejects messages that Raft must not see. Returns true if the message was rejected. A member that gets status 403
+ * shuts itself down, so only removed members get it. etcd also responds with 403 to a message for another ID, which
+ * would shut down a healthy member when an address is reused.
  */
-export function refusesMessage({ settings }: Transport, message: Message, response: ServerResponse): boolean {
+export function rejectsMessage({ settings }: Transport, message: Message, response: ServerResponse): boolean {
   const { local, logger, metrics, raft } = settings;
   const fields = {
     "local-member-id": hexId(local.nodeId),
@@ -162,11 +162,11 @@ export function refusesMessage({ settings }: Transport, message: Message, respon
     fault === "toOther" ? "rejected Raft message to mismatch member" : "failed to process Raft message",
     { ...fields, fault, ...numbersOf(message) },
   );
-  answerError(response, refusalOf(fault));
+  sendError(response, rejectionOf(fault));
   return true;
 }
 
-function refusalOf(fault: MessageFault): { readonly status: number; readonly text: string } {
+function rejectionOf(fault: MessageFault): { readonly status: number; readonly text: string } {
   switch (fault) {
     case "malformed":
       return { status: 400, text: "malformed raft message" };

@@ -1,7 +1,7 @@
-// The texts by which members tell each other what they refuse. They are wire format, because real etcd members compare
+// The error texts of responses between members. They are part of the wire format, because real etcd members compare
 // them.
 
-export const refusalTexts = {
+export const errorTexts = {
   notFound: "membership: ID not found",
   notLearner: "membership: can only promote a learner member",
   notReady: "etcdserver: can only promote a learner member which is in sync with leader",

@@ -1,5 +1,5 @@
-// A sender that this member does not know as a peer. This happens when this member is behind, and has not read that the
-// sender was added. Answers go to the URLs that the sender names, so that this member can catch up.
+// A sender that is not a known peer. This happens when this member is behind and has not yet seen that the sender was
+// added. Replies go to the URLs that the sender provides, so that this member can catch up.
 
 import type { NodeId } from "../../lib/ids.ts";
 import type { Message } from "../../wire/raft.ts";

@@ -1,10 +1,10 @@
-// Interprets a peer's answer to a posted message.
+// Interprets a peer's response to a posted message.
 
 import { textOf } from "../../lib/bytes.ts";
-import type { Answer } from "./call.ts";
+import type { PeerResponse } from "./call.ts";
 
-/** Returns why the message was refused, or undefined when the peer has processed it. */
-export function refusalOfPost({ status, body }: Answer, onRemoved: () => void): Error | undefined {
+/** Returns the reason why the message was rejected, or undefined when the peer has processed it. */
+export function errorOfPost({ status, body }: PeerResponse, onRemoved: () => void): Error | undefined {
   const text = textOf(body).trimEnd();
   if (status === 204) return undefined;
   if (status === 403) {

@@ -13,22 +13,22 @@ import { ask, clusterId, headersOf, startMember } from "./testing/members.ts";
 import { message } from "./testing/messages.ts";
 
 const heartbeat = message("MsgHeartbeat", { from: nodeId(2), to: nodeId(1), term: 1 });
-const sound = raftCodecs.Message.encode(heartbeat);
+const valid = raftCodecs.Message.encode(heartbeat);
 
-test("a posted message is processed and answered with 204", async (t) => {
+test("a posted message is processed and gets status 204", async (t) => {
   const one = await startMember(t, 1);
-  const answer = await ask(one, "/raft", { method: "POST", headers: headersOf(2), body: sound });
-  assert.equal(answer.status, 204);
-  assert.equal(answer.headers["x-etcd-cluster-id"], hexId(clusterId));
+  const response = await ask(one, "/raft", { method: "POST", headers: headersOf(2), body: valid });
+  assert.equal(response.status, 204);
+  assert.equal(response.headers["x-etcd-cluster-id"], hexId(clusterId));
   assert.deepEqual(one.received, [heartbeat]);
 });
 
-/** Path, request, status and text as etcd 3.6 answers, where nothing else is said. */
-test("what is not sound is refused in etcd's words", async (t) => {
+/** Each row has a path, a request, and the status and text that etcd 3.6 returns, unless noted otherwise. */
+test("invalid requests are rejected with etcd's status and text", async (t) => {
   const one = await startMember(t, 1, { limits: { messageBytesMax: 1000 } });
   one.removed.add(nodeId(3));
   one.transport.addPeer(nodeId(2), ["http://127.0.0.1:1"]);
-  const post = (from: number, overrides: Record<string, string> = {}, body: Uint8Array = sound) => ({
+  const post = (from: number, overrides: Record<string, string> = {}, body: Uint8Array = valid) => ({
     method: "POST",
     headers: headersOf(from, overrides),
     body,
@@ -37,13 +37,13 @@ test("what is not sound is refused in etcd's words", async (t) => {
     headers: headersOf(from, { "X-Raft-To": "1", ...overrides }),
   });
   const fromRemoved = raftCodecs.Message.encode({ ...heartbeat, from: nodeId(3) });
-  // etcd answers 403 here and so ends the sender; a reused address is no reason for that.
+  // etcd responds with 403 here, which shuts the sender down; a reused address is no reason for that.
   const toOther = raftCodecs.Message.encode({ ...heartbeat, to: nodeId(9) });
   const fromSelf = raftCodecs.Message.encode({ ...heartbeat, from: nodeId(1) });
   const local = raftCodecs.Message.encode({ ...heartbeat, type: "MsgHup" });
   const table: readonly (readonly [string, Parameters<typeof ask>[2], number, string])[] = [
     ["/raft", { headers: headersOf(2) }, 405, "Method Not Allowed\n"],
-    ["/raft", { method: "POST", body: sound }, 412, "incompatible version\n"],
+    ["/raft", { method: "POST", body: valid }, 412, "incompatible version\n"],
     ["/raft", post(2, { "X-Etcd-Cluster-ID": "1" }), 412, "cluster ID mismatch\n"],
     ["/raft", post(2, { "X-Server-Version": "2.3.8" }), 412, "incompatible version\n"],
     ["/raft", post(2, { "X-Server-Version": "garbage" }), 412, "incompatible version\n"],
@@ -68,22 +68,22 @@ test("what is not sound is refused in etcd's words", async (t) => {
     ["/__proto__", {}, 404, "404 page not found\n"],
   ];
   for (const [path, request, status, text] of table) {
-    const answer = await ask(one, path, request);
-    assert.deepEqual([path, answer.status, answer.text], [path, status, text]);
+    const response = await ask(one, path, request);
+    assert.deepEqual([path, response.status, response.text], [path, status, text]);
   }
   assert.deepEqual(one.received, []);
 });
 
-test("a newer member and one that only patches differ from us are let in", async (t) => {
+test("accepts members with a newer, older or different patch version", async (t) => {
   const one = await startMember(t, 1);
   for (const version of ["3.7.1", "3.6.0", "3.5.33", "4.0.0", "3.6.14-rc.1+git"]) {
     const headers = headersOf(2, { "X-Server-Version": version, "X-Min-Cluster-Version": "3.6.99" });
-    const answer = await ask(one, "/raft", { method: "POST", headers, body: sound });
-    assert.equal(answer.status, 204, version);
+    const response = await ask(one, "/raft", { method: "POST", headers, body: valid });
+    assert.equal(response.status, 204, version);
   }
 });
 
-test("a body without an end, or larger than it says, is cut off at the bound", async (t) => {
+test("an endless body is aborted at the size limit", async (t) => {
   const one = await startMember(t, 1, { limits: { messageBytesMax: 64 * 1024 } });
   let status: number | undefined;
   let written = 0;
@@ -99,19 +99,19 @@ test("a body without an end, or larger than it says, is cut off at the bound", a
       response.resume();
     });
   });
-  const pour = (): void => {
+  const flood = (): void => {
     if (request.destroyed || written > 64 * 1024 * 1024) return;
     written += 16 * 1024;
-    request.write(new Uint8Array(16 * 1024), pour);
+    request.write(new Uint8Array(16 * 1024), flood);
   };
-  pour();
+  flood();
   await isOver;
   assert.ok(written < 32 * 1024 * 1024, `${written} bytes went in`);
   assert.ok(status === undefined || status === 413);
   assert.deepEqual(one.received, []);
 });
 
-test("connections that say nothing are closed", async (t) => {
+test("idle connections and stalled requests are closed", async (t) => {
   const one = await startMember(t, 1, { limits: { readTimeoutMs: 100 } });
   for (const opening of [
     "",
@@ -127,7 +127,7 @@ test("connections that say nothing are closed", async (t) => {
   assert.deepEqual(one.received, []);
 });
 
-test("a body that comes byte by byte is cut off, whatever it is for", async (t) => {
+test("a body that arrives byte by byte times out on every route", async (t) => {
   const one = await startMember(t, 1, { limits: { bodyTimeoutMs: 300 } });
   for (const path of ["/raft", "/members/hashkv", "/leases"]) {
     const socket = connect(one.port, "127.0.0.1");
@@ -144,26 +144,26 @@ test("a body that comes byte by byte is cut off, whatever it is for", async (t) 
   assert.deepEqual(one.received, []);
 });
 
-test("a connection accepted elsewhere is served, too", async (t) => {
+test("serves a connection that another listener accepted", async (t) => {
   const one = await startMember(t, 1);
   const handOver = createServer((socket) => one.serve(socket));
   await new Promise<void>((resolve) => handOver.listen(0, "127.0.0.1", resolve));
   t.after(() => handOver.close());
   const { port } = handOver.address() as { readonly port: number };
-  const answer = await ask({ port }, "/raft/probing");
-  assert.equal(answer.status, 200);
+  const response = await ask({ port }, "/raft/probing");
+  assert.equal(response.status, 200);
 });
 
-test("a probe is answered as etcd's prober wants it", async (t) => {
+test("a probe response has the format that etcd's prober expects", async (t) => {
   const one = await startMember(t, 1);
-  const answer = await ask(one, "/raft/probing");
-  assert.equal(answer.status, 200);
-  const { OK, Now } = JSON.parse(answer.text) as { readonly OK: boolean; readonly Now: string };
+  const response = await ask(one, "/raft/probing");
+  assert.equal(response.status, 200);
+  const { OK, Now } = JSON.parse(response.text) as { readonly OK: boolean; readonly Now: string };
   assert.equal(OK, true);
   assert.ok(Math.abs(Date.parse(Now) - Date.now()) < 60_000);
 });
 
-test("senders that nobody knows are answered at the URLs they name, a few of them", async (t) => {
+test("replies to a limited number of unknown senders at the URLs that they provide", async (t) => {
   const one = await startMember(t, 1, { limits: { remotesMax: 2 } });
   const asker = await startMember(t, 12);
   for (let id = 10; id < 20; id++) {
@@ -172,13 +172,13 @@ test("senders that nobody knows are answered at the URLs they name, a few of the
     const headers = headersOf(id, { "X-PeerURLs": id === 10 ? "no url" : urls });
     assert.equal((await ask(one, "/raft", { method: "POST", headers, body })).status, 204);
   }
-  // 11 and 12 were taken; 11 says it is reached where 12 listens, which refuses what is not for it.
+  // Only 11 and 12 were remembered. 11 gave the URL of 12, which rejects the message addressed to 11.
   for (const to of [11, 12, 13])
     one.transport.send([message("MsgHeartbeat", { from: nodeId(1), to: nodeId(to) })]);
   await eventually(() => asker.receivedFailures.length === 1);
 });
 
-const answering: Partial<MemberPort> = {
+const stubMember: Partial<MemberPort> = {
   clusterVersion: () => "3.6.0",
   membersJson: () => `[{"id":18249187646912138824,"peerURLs":["http://a:2380"],"name":"a"}]`,
   promote: async (id, authorization) => {
@@ -211,8 +211,8 @@ const answering: Partial<MemberPort> = {
   isDowngradeEnabled: async () => ({ ok: true, isEnabled: true }),
 };
 
-test("members, versions, hashes and downgrades are told in etcd's JSON and words", async (t) => {
-  const one = await startMember(t, 1, { member: answering });
+test("the member, version, hash and downgrade endpoints use etcd's JSON and error texts", async (t) => {
+  const one = await startMember(t, 1, { member: stubMember });
   const post = { method: "POST", headers: { Authorization: "token" } };
   const hash = (body: string, headers: Record<string, string> = {}) => ({ headers, body });
   const table: readonly (readonly [string, Parameters<typeof ask>[2], number, string])[] = [
@@ -262,16 +262,16 @@ test("members, versions, hashes and downgrades are told in etcd's JSON and words
     ["/version", post, 405, "Method Not Allowed\n"],
   ];
   for (const [path, request, status, text] of table) {
-    const answer = await ask(one, path, request);
-    assert.deepEqual([path, answer.status, answer.text], [path, status, text]);
+    const response = await ask(one, path, request);
+    assert.deepEqual([path, response.status, response.text], [path, status, text]);
   }
   const version = JSON.parse((await ask(one, "/version")).text) as Readonly<Record<string, string>>;
   assert.equal(version["etcdserver"], "3.6.14");
   assert.equal(version["etcdcluster"], "3.6.0");
 });
 
-test("leases are renewed and looked up in protobuf, within bounds", async (t) => {
-  const one = await startMember(t, 1, { member: answering });
+test("the lease endpoints use protobuf and limit the request size", async (t) => {
+  const one = await startMember(t, 1, { member: stubMember });
   const renew = (ID: LeaseId) => {
     const body = codecs.LeaseKeepAliveRequest.encode(codecs.LeaseKeepAliveRequest.create({ ID }));
     return ask(one, "/leases", { method: "POST", body });

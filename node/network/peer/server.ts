@@ -1,11 +1,11 @@
-// The HTTP/1.1 server of the peer port. It listens on an address, or gets connections that somebody else has accepted,
-// which is how TLS is added.
+// The HTTP/1.1 server of the peer port. It listens on an address, or serves connections that another listener has
+// accepted, which is how TLS is added.
 
 import type { IncomingMessage, Server, ServerResponse } from "node:http";
 import type { AddressInfo, Socket } from "node:net";
 import type { ListenAddress } from "../../lib/net/ip-address.ts";
 import { createServer } from "../../lib/net/node-http.ts";
-import { answerNotFound } from "./answers.ts";
+import { sendNotFound } from "./answers.ts";
 import { memberRoutes, promotePrefix, servePromote } from "./member-routes.ts";
 import { nativePath } from "./native-protocol.ts";
 import { NativeReceiver } from "./native-receiver.ts";
@@ -17,15 +17,15 @@ import type { Transport } from "./transport.ts";
 export interface PeerServerOptions {
   readonly transport: Transport;
   readonly member: MemberPort;
-  /** Called for a bug in a handler, or in what it called. It ends the process. */
+  /** Called for a bug in a handler or in code that it called. It makes the process exit. */
   readonly onUnexpected: (error: unknown) => void;
   /** Called with each server before it listens. */
   readonly prepareListener?: (server: Server) => void;
 }
 
-/** The head of a request must arrive within this time. */
+/** The headers of a request must arrive within this time. */
 const headMs = 10_000;
-/** No member sends larger heads. */
+/** No member sends larger headers. */
 const headBytesMax = 16 * 1024;
 const streamPrefix = "/raft/stream/";
 
@@ -33,7 +33,7 @@ export class PeerServer {
   readonly #options: PeerServerOptions;
   readonly #native: NativeReceiver;
   readonly #servers: Server[] = [];
-  /** Serves the connections that other listeners accepted. It does not listen, so it accepts none of its own. */
+  /** Serves the connections that other listeners accepted. It does not listen itself. */
   #adopting: Server | undefined;
 
   constructor(options: PeerServerOptions) {
@@ -60,7 +60,7 @@ export class PeerServer {
   serve(socket: Socket): void {
     if (this.#adopting === undefined) {
       this.#adopting = this.#create();
-      // Node's server starts its time limits for heads when it listens, which this one never does.
+      // Node's server starts its header timeouts on this event, but this server never listens.
       this.#adopting.emit("listening");
       this.#servers.push(this.#adopting);
     }
@@ -87,8 +87,8 @@ export class PeerServer {
     const { limits } = this.#options.transport.settings;
     const server = createServer({
       headersTimeout: headMs,
-      // Whole requests have no time limit, because sending a store may take long. Bodies are bounded by size and by
-      // silence.
+      // Whole requests have no time limit, because sending a store may take long. Bodies are bounded by a size limit
+      // and an idle timeout.
       requestTimeout: 0,
       connectionsCheckingInterval: headMs / 10,
       maxHeaderSize: headBytesMax,
@@ -107,8 +107,8 @@ export class PeerServer {
   }
 
   /**
-   * An answer may be sent before the request has arrived completely. The rest of the request may still arrive, but not
-   * for ever.
+   * A response may be sent before the request has arrived completely. The rest of the request must then arrive within
+   * the read timeout.
    */
   #endSoon(request: IncomingMessage): void {
     if (request.complete) return;
@@ -121,7 +121,7 @@ export class PeerServer {
     try {
       await this.#route(request, response);
     } catch (error) {
-      // Nobody waits for the answer to a request that was cut off.
+      // An aborted request needs no response.
       if (request.destroyed && !request.complete) return;
       this.#options.onUnexpected(error);
     }
@@ -133,7 +133,7 @@ export class PeerServer {
     if (path === "/raft") return serveMessage(transport, request, response);
     if (path.startsWith(streamPrefix)) return serveStream(transport, request, response, path);
     if (path === "/raft/snapshot")
-      return serveSnapshot(transport, request, response, (message) => this.#native.giveWayTo(message));
+      return serveSnapshot(transport, request, response, (message) => this.#native.abortFor(message));
     if (path === nativePath) return this.#native.serve(request, response);
     if (path === "/raft/probing") return serveProbe(response);
     const context = { settings: transport.settings, member };
@@ -141,6 +141,6 @@ export class PeerServer {
       return servePromote(context, request, response, path.slice(promotePrefix.length));
     }
     const route = Object.hasOwn(memberRoutes, path) ? memberRoutes[path] : undefined;
-    return route === undefined ? answerNotFound(response) : route(context, request, response);
+    return route === undefined ? sendNotFound(response) : route(context, request, response);
   }
 }

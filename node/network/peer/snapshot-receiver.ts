@@ -1,6 +1,6 @@
-// Serves POST /raft/snapshot, by which a leader sends its store as a bbolt file. The file is written through a port, compared with the
-// sender's digest if there is one, and made ready to be installed. Only then does Raft get the message, and the sender
-// its answer.
+// Serves POST /raft/snapshot, by which a leader sends its store as a bbolt file. The file is written through
+// SnapshotPort, checked against the sender's digest if there is one, and prepared for installation. Only then does Raft
+// get the message, and the sender its response.
 
 import { createHash } from "node:crypto";
 import type { IncomingMessage, ServerResponse } from "node:http";
@@ -10,13 +10,13 @@ import { humanBytes } from "../../lib/text/human-bytes.ts";
 import { WireError } from "../../wire/error.ts";
 import type { Message } from "../../wire/raft.ts";
 import { raftCodecs } from "../../wire/raft-codec.ts";
-import { answerError, refusesMethod } from "./answers.ts";
+import { rejectsMethod, sendError } from "./answers.ts";
 import { ByteQueue } from "./byte-queue.ts";
 import { headerOf } from "./compatibility.ts";
 import { sizeHeader } from "./native-protocol.ts";
 import { errorText } from "./peer-status.ts";
 import type { IncomingSnapshot, SnapshotFormat } from "./port.ts";
-import { noteSender, refusesMessage, refusesStranger } from "./raft-routes.ts";
+import { noteSender, rejectsMessage, rejectsSender } from "./raft-routes.ts";
 import type { PeerSettings } from "./settings.ts";
 import { digestTrailer } from "./snapshot-sender.ts";
 import type { Transport } from "./transport.ts";
@@ -24,10 +24,10 @@ import type { Transport } from "./transport.ts";
 const unknownSender = "UNKNOWN_SNAPSHOT_SENDER";
 const lengthBytes = 8;
 /**
- * A snapshot counts as standing still when less than this arrives within the allowed idle time. Even a slow network
- * needs only a moment for it.
+ * A snapshot counts as stalled when fewer bytes than this arrive within the idle timeout. Even a slow network needs
+ * only a moment for them.
  */
-const movedBytes = 64 * 1024;
+const progressBytesMin = 64 * 1024;
 
 /** `onAccepted` is called before the file is read. */
 export async function serveSnapshot(
@@ -38,13 +38,13 @@ export async function serveSnapshot(
 ): Promise<void> {
   const { settings } = transport;
   const { clock, limits, metrics, raft } = settings;
-  if (refusesMethod(request, response, "POST") || refusesStranger(transport, request, response)) {
+  if (rejectsMethod(request, response, "POST") || rejectsSender(transport, request, response)) {
     metrics.snapshotReceiveRefused(unknownSender);
     return;
   }
   noteSender(transport, request);
   const startMs = clock.nowMs();
-  const body = new MovingBody(request, settings);
+  const body = new TimedBody(request, settings);
   const queue = new ByteQueue();
   const message = await readMessage(body, queue, limits.snapshotMessageBytesMax).catch(
     (error: Error) => error,
@@ -52,22 +52,22 @@ export async function serveSnapshot(
   if (message instanceof Error) {
     metrics.receivedFailure(remoteAddressOf(request.socket) ?? "unknown");
     metrics.snapshotReceiveRefused(unknownSender);
-    refuseSnapshot(settings, response, 400, `failed to decode raft message (${message.message})`);
+    rejectSnapshot(settings, response, 400, `failed to decode raft message (${message.message})`);
     return;
   }
   const from = hexId(message.from);
   if (message.type !== "MsgSnap") {
     metrics.snapshotReceiveRefused(from);
-    refuseSnapshot(settings, response, 400, "wrong raft message type");
+    rejectSnapshot(settings, response, 400, "wrong raft message type");
     return;
   }
-  if (refusesMessage(transport, message, response)) return;
+  if (rejectsMessage(transport, message, response)) return;
   onAccepted(message);
   metrics.snapshotReceiveStarted(from);
   const failure = await receive(settings, { request, message, body, queue }).catch((error: Error) => error);
   if (failure !== undefined) {
     metrics.snapshotReceiveEnded(from, undefined);
-    refuseSnapshot(settings, response, 500, `failed to save KV snapshot (${errorText(failure)})`);
+    rejectSnapshot(settings, response, 500, `failed to save KV snapshot (${errorText(failure)})`);
     return;
   }
   raft.receiveUnproven(message);
@@ -76,14 +76,14 @@ export async function serveSnapshot(
 }
 
 /**
- * Reads a body whose sender has to go on sending. Only the time spent waiting for the sender counts, not the time that
- * the reader takes.
+ * Reads a body, and aborts it if the sender stalls. Only the time spent waiting for the sender counts, not the time
+ * that the consumer takes.
  */
-class MovingBody {
+class TimedBody {
   readonly #request: IncomingMessage;
   readonly #chunks: AsyncIterator<Uint8Array>;
   readonly #settings: PeerSettings;
-  /** The time spent waiting for the sender, and the bytes that arrived, since it last counted as moving. */
+  /** The time spent waiting for the sender, and the bytes received, since the last progress. */
   #waitedMs = 0;
   #bytes = 0;
 
@@ -104,7 +104,7 @@ class MovingBody {
       if (done === true) return undefined;
       this.#waitedMs += clock.nowMs() - startMs;
       this.#bytes += value.length;
-      if (this.#bytes >= movedBytes) this.#waitedMs = this.#bytes = 0;
+      if (this.#bytes >= progressBytesMin) this.#waitedMs = this.#bytes = 0;
       return value;
     } finally {
       timer.cancel();
@@ -113,7 +113,7 @@ class MovingBody {
 }
 
 /** Reads the message that a snapshot begins with. Bytes that arrived after it stay in the queue. */
-async function readMessage(body: MovingBody, queue: ByteQueue, bytesMax: number): Promise<Message> {
+async function readMessage(body: TimedBody, queue: ByteQueue, bytesMax: number): Promise<Message> {
   await fill(body, queue, lengthBytes);
   const length = queue.takeUint64();
   if (length === undefined || length > bytesMax) throw new Error("rafthttp: error limit exceeded");
@@ -121,7 +121,7 @@ async function readMessage(body: MovingBody, queue: ByteQueue, bytesMax: number)
   return raftCodecs.Message.decode(queue.take(length));
 }
 
-async function fill(body: MovingBody, queue: ByteQueue, length: number): Promise<void> {
+async function fill(body: TimedBody, queue: ByteQueue, length: number): Promise<void> {
   while (queue.length < length) {
     const chunk = await body.next();
     if (chunk === undefined) throw new WireError(queue.length, `${length} bytes`);
@@ -129,7 +129,7 @@ async function fill(body: MovingBody, queue: ByteQueue, length: number): Promise
   }
 }
 
-/** Receives the file. Unless all of it arrived as it was sent, this rejects, and the port cleans up. */
+/** Receives the file. If it is incomplete or corrupted, this rejects and the snapshot port cleans up. */
 async function receive(
   settings: PeerSettings,
   {
@@ -140,7 +140,7 @@ async function receive(
   }: {
     readonly request: IncomingMessage;
     readonly message: Message;
-    readonly body: MovingBody;
+    readonly body: TimedBody;
     readonly queue: ByteQueue;
   },
 ): Promise<undefined> {
@@ -167,7 +167,7 @@ async function receive(
   return undefined;
 }
 
-/** Logs the start of a transfer, and has the port prepare for the store. */
+/** Logs the start of a transfer, and asks the snapshot port to prepare for the store. */
 export async function beginReceiving(
   { logger, snapshots }: PeerSettings,
   message: Message,
@@ -191,15 +191,13 @@ function fieldsOf({ from, snapshot }: Message): Record<string, unknown> {
   return { "remote-snapshot-sender-id": hexId(from), "incoming-snapshot-index": snapshot?.metadata.index };
 }
 
-/**
- * Returns the size that the sender announced. It is undefined when the sender is a real etcd, or when it is not a size.
- */
+/** Returns the size that the sender announced, or undefined if the header is missing (as from etcd) or invalid. */
 export function announcedBytes(request: IncomingMessage): number | undefined {
   const bytes = Number(headerOf(request.headers, sizeHeader.toLowerCase()) ?? Number.NaN);
   return Number.isSafeInteger(bytes) && bytes >= 0 ? bytes : undefined;
 }
 
-/** Throws when the digest is not the sender's. Members of our kind announce the trailer; a real etcd sends none. */
+/** Throws when the digest differs from the sender's. etcdlike members announce the trailer; a real etcd sends none. */
 function checkDigest(request: IncomingMessage, digest: string): void {
   const isAnnounced = headerOf(request.headers, "trailer")?.toLowerCase() === digestTrailer.toLowerCase();
   const expected = request.trailers[digestTrailer.toLowerCase()];
@@ -209,7 +207,7 @@ function checkDigest(request: IncomingMessage, digest: string): void {
   );
 }
 
-export function refuseSnapshot(
+export function rejectSnapshot(
   { logger }: PeerSettings,
   response: ServerResponse,
   status: number,
@@ -217,5 +215,5 @@ export function refuseSnapshot(
 ): void {
   logger.warn("failed to save incoming database snapshot", { error: text });
   response.setHeader("Connection", "close");
-  answerError(response, { status, text });
+  sendError(response, { status, text });
 }

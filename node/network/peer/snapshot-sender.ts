@@ -1,25 +1,25 @@
-// Sends a store to a peer. A peer that has the native protocol (native-protocol.ts) gets it that way. Any other peer gets
-// etcd's: POST /raft/snapshot with the frame of the message and the bytes of a bbolt file, chunked. A trailer has the
-// SHA-256 of the file. etcd ignores it; an etcdlike member installs only a file that matches.
+// Sends a store to a peer, with the native protocol (native-protocol.ts) if the peer supports it. Otherwise it uses
+// etcd's: a chunked POST /raft/snapshot with the framed message and a bbolt file. A trailer has the SHA-256 of the
+// file. etcd ignores it; an etcdlike member installs only a file that matches.
 
 import type { ClientRequest } from "node:http";
 import { hexId, type NodeId } from "../../lib/ids.ts";
 import { humanBytes } from "../../lib/text/human-bytes.ts";
 import type { Message } from "../../wire/raft.ts";
-import { answerOf } from "./call.ts";
+import { responseOf } from "./call.ts";
 import { introduction } from "./compatibility.ts";
 import { messageFrame } from "./frames.ts";
 import { sizeHeader } from "./native-protocol.ts";
 import { NativeSender } from "./native-sender.ts";
 import type { OutgoingSnapshot } from "./port.ts";
-import { refusalOfPost } from "./response.ts";
+import { errorOfPost } from "./response.ts";
 import type { PeerSettings } from "./settings.ts";
 
 export const digestTrailer = "X-Etcdlike-Snapshot-Sha256";
 
 /** A snapshot that is being sent. */
 export interface SnapshotSend {
-  /** Resolves with the index of the store when the peer has taken it, and else with the error. */
+  /** Resolves with the index of the store when the peer has accepted it, or else with the error. */
   readonly outcome: Promise<number | Error>;
   abort(): void;
 }
@@ -37,18 +37,18 @@ export function sendSnapshot(
   const sendFile = async (file: OutgoingSnapshot): Promise<void> => {
     let idleTimeoutMs = limits.snapshotIdleMs;
     request = openRequest(settings, url, { fileBytes: file.sizeBytes, idleTimeoutMs: () => idleTimeoutMs });
-    const answer = answerOf(request);
+    const response = responseOf(request);
     const written = writeBody(request, file, (bytes) => metrics.sentBytes(to, bytes));
-    // A peer that answers before it has received everything refuses the snapshot. What is still written then fails.
-    await Promise.race([written, answer]);
-    idleTimeoutMs = limits.snapshotAnswerMs;
-    const failure = refusalOfPost(await answer, () => raft.onRemoved());
+    // A peer that responds before it has received everything is rejecting the snapshot. The remaining writes then fail.
+    await Promise.race([written, response]);
+    idleTimeoutMs = limits.snapshotResponseMs;
+    const failure = errorOfPost(await response, () => raft.onRemoved());
     if (failure !== undefined) throw failure;
   };
   const run = async (): Promise<number> => {
     if (snapshots === undefined) throw new Error("this member has no snapshots to send");
     const format = native.isAccepted().then((isNative) => (isNative ? "pages" : "bbolt"));
-    // The port reports this error, unless it fails before it needs the format.
+    // The snapshot port reports this error, unless it fails before it needs the format.
     format.catch(() => {});
     const snapshot = await snapshots.open(message, format);
     try {

@@ -35,7 +35,7 @@ function startPair(t: TestContext, tap: Tap = () => true): Promise<Pair> {
   });
 }
 
-test("a store arrives whole, Raft hears of it after, and the sender of its success", async (t) => {
+test("a snapshot arrives intact, reaches the receiver's Raft, and is reported to the sender as successful", async (t) => {
   const { sender, receiver, sent, got } = await startPair(t);
   sender.transport.send([snapshotMessage]);
   await eventually(() => sender.snapshotReports.length === 1);
@@ -48,26 +48,26 @@ test("a store arrives whole, Raft hears of it after, and the sender of its succe
   );
 });
 
-test("the store is opened before the peer has said which format it takes", async (t) => {
+test("the store is opened before the snapshot format is negotiated", async (t) => {
   const { sender, sent } = await startPair(t);
   sender.transport.send([snapshotMessage]);
   assert.deepEqual([sent.openCount, sent.opened], [1, []]);
   await eventually(() => sender.snapshotReports.length === 1);
 });
 
-test("a store of a real member, which sends no digest, is taken", async (t) => {
+test("accepts a snapshot without a digest, as a real etcd member sends it", async (t) => {
   const { receiver, got } = await startPair(t);
   const body = concatBytes([messageFrame(snapshotMessage), store]);
-  const answer = await ask(receiver, "/raft/snapshot", { method: "POST", headers: headersOf(1), body });
-  assert.equal(answer.status, 204);
+  const response = await ask(receiver, "/raft/snapshot", { method: "POST", headers: headersOf(1), body });
+  assert.equal(response.status, 204);
   assert.deepEqual([got.finished, got.announced], [[store], [undefined]]);
   assert.deepEqual(receiver.received, [snapshotMessage]);
 });
 
-test("a byte that changes on the way keeps the store from being installed", async (t) => {
+test("a snapshot that is corrupted in transit is not installed", async (t) => {
   let isDamaged = false;
   const { sender, receiver, got } = await startPair(t, (chunk) => {
-    // Deep inside a chunk of the store, where HTTP does not look.
+    // Corrupt a byte in the middle of a chunk, so that the HTTP framing stays valid.
     if (!isDamaged && chunk.length > 32 * 1024) {
       isDamaged = true;
       chunk[20_000] = (chunk[20_000] as number) ^ 1;
@@ -82,7 +82,7 @@ test("a byte that changes on the way keeps the store from being installed", asyn
   assert.ok(sender.warnings.some((text) => text.includes("damaged on its way")));
 });
 
-test("a store that breaks off is not installed", async (t) => {
+test("a truncated snapshot is not installed", async (t) => {
   const { sender, receiver, sent, got } = await startPair(t);
   sent.failure = new Error("the disk went away");
   sender.transport.send([snapshotMessage]);
@@ -92,14 +92,14 @@ test("a store that breaks off is not installed", async (t) => {
   assert.deepEqual(sender.unreachable, [two]);
 });
 
-test("a store that comes byte by byte is given up, before and within it, and a steady one is not", {
+test("a snapshot that stalls in its message or its data is aborted, but a slow steady one is accepted", {
   timeout: 60_000,
 }, async (t) => {
   const got = new Snapshots();
   const clock = new SteppedClock();
   const receiver = await startMember(t, 2, { snapshots: got, clock, limits: { snapshotIdleMs: 1500 } });
   const frame = messageFrame(snapshotMessage);
-  /** What was answered to a body that goes on like this, every 20 ms, until the end or as long as it may. */
+  /** Sends `start`, then `piece` every 20 ms until done or disconnected. Returns the response. */
   const send = async (
     start: Uint8Array,
     piece: Uint8Array,
@@ -134,7 +134,7 @@ test("a store that comes byte by byte is given up, before and within it, and a s
   assert.deepEqual([got.finished.length, receiver.received], [1, [snapshotMessage]]);
 });
 
-test("a store that cannot be installed fails at the sender, too", async (t) => {
+test("a snapshot that the receiver cannot install is reported as failed on the sender", async (t) => {
   const { sender, receiver, got } = await startPair(t);
   got.failure = new Error("no space left");
   sender.transport.send([snapshotMessage]);
@@ -144,7 +144,7 @@ test("a store that cannot be installed fails at the sender, too", async (t) => {
   assert.ok(sender.warnings.some((text) => text.includes("failed to save KV snapshot (no space left)")));
 });
 
-test("a snapshot to a peer that is not there, or of a member without stores, fails at once", async (t) => {
+test("a snapshot fails immediately if the peer is unreachable or the sender has no snapshot port", async (t) => {
   const snapshots = new Snapshots();
   const sender = await startMember(t, 1, { snapshots });
   sender.transport.addPeer(two, ["http://127.0.0.1:1"]);
@@ -158,7 +158,7 @@ test("a snapshot to a peer that is not there, or of a member without stores, fai
   assert.deepEqual(bare.snapshotReports, [[two, false]]);
 });
 
-test("what does not begin as a snapshot is refused", async (t) => {
+test("rejects a snapshot request that does not start with a valid MsgSnap", async (t) => {
   const { receiver, got } = await startPair(t);
   const lengthOnly = new Uint8Array(8);
   writeUint64(lengthOnly, 0, 65 * 1024 * 1024);
@@ -172,13 +172,13 @@ test("what does not begin as a snapshot is refused", async (t) => {
     [messageFrame({ ...snapshotMessage, snapshot: undefined }), 400, /^malformed raft message/],
   ];
   for (const [body, status, text] of table) {
-    const answer = await ask(receiver, "/raft/snapshot", { method: "POST", headers: headersOf(1), body });
-    assert.equal(answer.status, status);
-    assert.match(answer.text, text);
+    const response = await ask(receiver, "/raft/snapshot", { method: "POST", headers: headersOf(1), body });
+    assert.equal(response.status, status);
+    assert.match(response.text, text);
   }
   receiver.removed.add(one);
   const body = messageFrame(snapshotMessage);
-  const answer = await ask(receiver, "/raft/snapshot", { method: "POST", headers: headersOf(1), body });
-  assert.equal(answer.status, 403);
+  const response = await ask(receiver, "/raft/snapshot", { method: "POST", headers: headersOf(1), body });
+  assert.equal(response.status, 403);
   assert.deepEqual([receiver.received, got.finished], [[], []]);
 });

@@ -1,16 +1,16 @@
-// Tells a connection that moves slowly from one that stands still. Node sees bytes leave only when the kernel asks for
-// more. The kernel does that when a third of its buffer is free again, which may hold megabytes, and over a narrow link
-// this takes longer than any timeout. So the kernel is asked how much the other machine has acknowledged.
+// Distinguishes a slow connection from a stalled one. Node sees write progress only when the kernel asks for more data,
+// which happens when a third of the send buffer is free. That buffer may hold megabytes, so on a slow link this takes
+// longer than any timeout. This module therefore asks the kernel how many bytes the remote host has acknowledged.
 
 import { readFile } from "node:fs/promises";
 import type { ClientRequest, ServerResponse } from "node:http";
 import type { Socket } from "node:net";
 
 /**
- * Returns the time between checks. A connection is checked when Node saw nothing move for half the timeout, and again
- * at the end of the timeout.
+ * Returns the interval between checks. A connection is checked when Node has seen no activity for half the timeout, and
+ * again at the end of the timeout.
  */
-function lookMsOf(timeoutMs: number): number {
+function checkMsOf(timeoutMs: number): number {
   // Timers may run a little early.
   return Math.ceil(timeoutMs / 2) + 1;
 }
@@ -18,9 +18,9 @@ function lookMsOf(timeoutMs: number): number {
 export interface StallOptions {
   /** Called at every check. */
   readonly timeoutMs: () => number;
-  /** Tells whether somebody waits for this connection. While nobody does, it cannot stall. */
+  /** Returns true while the caller is waiting on this connection. Otherwise it cannot count as stalled. */
   readonly isAwaited?: () => boolean;
-  /** Called when no byte has moved in either direction for the whole timeout. */
+  /** Called when no byte was sent or received for the whole timeout. */
   readonly onStalled: () => void;
 }
 
@@ -29,9 +29,9 @@ interface Silence {
   readonly unacknowledged: number | undefined;
 }
 
-/** Watches the connection of a request or a response until it stalls or the message is over. */
+/** Monitors the connection of a request or a response until it stalls or the message is closed. */
 export function watchForStall(message: ClientRequest | ServerResponse, options: StallOptions): void {
-  // Node's server closes a connection when nobody listens for its timeout.
+  // Node's server closes a connection on timeout unless there is a listener for the event.
   message.on("timeout", () => {});
   if (message.socket === null) message.once("socket", (socket) => watch(socket, message, options));
   else watch(message.socket, message, options);
@@ -39,28 +39,28 @@ export function watchForStall(message: ClientRequest | ServerResponse, options: 
 
 function watch(socket: Socket, message: ClientRequest | ServerResponse, options: StallOptions): void {
   const { timeoutMs, isAwaited = () => true, onStalled } = options;
-  let lookMs = lookMsOf(timeoutMs());
+  let checkMs = checkMsOf(timeoutMs());
   let silence: Silence | undefined;
-  let lastLookMs = 0;
+  let lastCheckMs = 0;
   let isOver = false;
-  const look = async (): Promise<void> => {
-    // Node calls again after `lookMs`. If it calls later, it has seen something move. Reading the kernel's table takes
-    // time too, on a host with many connections, and that is not movement.
-    const isLate = performance.now() - lastLookMs > 1.5 * lookMs;
+  const check = async (): Promise<void> => {
+    // Node fires the timeout again after `checkMs`; a later call means that it has seen activity. Reading the kernel's
+    // table also takes time on a host with many connections, and must not count as activity.
+    const isLate = performance.now() - lastCheckMs > 1.5 * checkMs;
     const unacknowledged = isAwaited() ? await unacknowledgedBytes(socket) : undefined;
     if (isOver) return;
     const nowMs = performance.now();
     const hasMoved = isLate || unacknowledged !== silence?.unacknowledged;
-    lastLookMs = nowMs;
+    lastCheckMs = nowMs;
     if (!isAwaited()) silence = undefined;
-    else if (silence === undefined || hasMoved) silence = { sinceMs: nowMs - lookMs, unacknowledged };
+    else if (silence === undefined || hasMoved) silence = { sinceMs: nowMs - checkMs, unacknowledged };
     else if (nowMs - silence.sinceMs >= timeoutMs()) onStalled();
-    lookMs = lookMsOf(timeoutMs());
-    if (!isOver) socket.setTimeout(lookMs);
+    checkMs = checkMsOf(timeoutMs());
+    if (!isOver) socket.setTimeout(checkMs);
   };
-  const onTimeout = (): void => void look();
+  const onTimeout = (): void => void check();
   socket.on("timeout", onTimeout);
-  socket.setTimeout(lookMs);
+  socket.setTimeout(checkMs);
   message.once("close", () => {
     isOver = true;
     socket.off("timeout", onTimeout);
@@ -68,9 +68,9 @@ function watch(socket: Socket, message: ClientRequest | ServerResponse, options:
 }
 
 /**
- * Returns how many bytes the kernel has that the other machine has not acknowledged, or undefined where the system does
- * not tell. Connections between the same two ports of different addresses are counted as one. That is rare, and then a
- * stalled connection is not noticed while the other one moves.
+ * Returns how many bytes in the kernel's send queue are unacknowledged, or undefined if the OS does not report it.
+ * Connections with the same port pair but different addresses are summed. That is rare, and then a stalled connection
+ * goes unnoticed while the other one makes progress.
  */
 async function unacknowledgedBytes(socket: Socket): Promise<number | undefined> {
   const { localPort, remotePort, remoteFamily } = socket;

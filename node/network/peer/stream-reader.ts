@@ -1,5 +1,5 @@
-// Receives messages on a stream. The receiver opens the stream: it connects to the peer, checks the answer, decodes
-// messages until the connection ends, and then begins again.
+// Receives messages on a stream. The receiver opens the stream: it connects to the peer, checks the response, decodes
+// messages until the connection closes, and then reconnects.
 
 import type { ClientRequest, IncomingMessage } from "node:http";
 import { textOf } from "../../lib/bytes.ts";
@@ -31,8 +31,8 @@ export class StreamReader {
   #retryMs: number;
   #isStopped = false;
   #isConnected = false;
-  /** True when a stream was open since the last dial that was refused. */
-  #hasStood = false;
+  /** True if a stream was open since the last ECONNREFUSED. */
+  #hadStream = false;
 
   constructor(options: StreamReaderOptions) {
     this.#options = options;
@@ -47,7 +47,7 @@ export class StreamReader {
     this.#dial();
   }
 
-  /** Dials at once if it is waiting to do so. Called when the peer gave a sign of life, or when its URLs changed. */
+  /** Skips any pending backoff and dials immediately. Called when the peer has connected to us, or its URLs changed. */
   retryNow(): void {
     this.#retryMs = this.#options.settings.limits.retryMs;
     if (this.#retry === undefined) return;
@@ -109,7 +109,7 @@ export class StreamReader {
     const { settings, kind, peerId, status } = this.#options;
     if (response.statusCode !== 200) {
       readAll(response).then(
-        (body) => fail(this.#refusal(response, textOf(body).trimEnd())),
+        (body) => fail(this.#statusError(response, textOf(body).trimEnd())),
         (error: Error) => fail(error),
       );
       return;
@@ -119,7 +119,7 @@ export class StreamReader {
       return;
     }
     this.#isConnected = true;
-    this.#hasStood = true;
+    this.#hadStream = true;
     settings.logger.info("established TCP streaming connection with remote peer", {
       "stream-reader-type": streamNames[kind],
       ...this.#ids,
@@ -145,8 +145,8 @@ export class StreamReader {
     });
   }
 
-  /** Returns the error for an answer that is not a stream. */
-  #refusal(response: IncomingMessage, text: string): Error {
+  /** Returns the error for a response that is not a stream. */
+  #statusError(response: IncomingMessage, text: string): Error {
     const { settings, peerId } = this.#options;
     if (response.statusCode === 410) {
       settings.raft.onRemoved();
@@ -173,7 +173,7 @@ export class StreamReader {
       });
     } else {
       picker.failed(url);
-      if (isRefused(error)) this.#refused();
+      if (isRefused(error)) this.#onConnectionRefused();
     }
     status.deactivate(`${action} ${hexId(peerId)} on ${name}`, error);
     const { clock, limits } = settings;
@@ -184,10 +184,10 @@ export class StreamReader {
     this.#retryMs = Math.min(this.#retryMs * 2, limits.retryMsMax);
   }
 
-  /** Called when the kernel of the peer's machine refused a connection, because no process listens there. */
-  #refused(): void {
-    if (!this.#hasStood) return;
-    this.#hasStood = false;
+  /** Called on ECONNREFUSED, which means that no process is listening at the peer's address. */
+  #onConnectionRefused(): void {
+    if (!this.#hadStream) return;
+    this.#hadStream = false;
     this.#options.settings.raft.reportGone(this.#options.peerId);
   }
 

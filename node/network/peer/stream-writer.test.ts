@@ -1,4 +1,4 @@
-// Sends through a connection whose other end takes everything at once, as the kernel does for a quick peer.
+// Sends through a connection that accepts every write immediately, as the kernel does for a fast peer.
 
 import assert from "node:assert/strict";
 import { IncomingMessage, ServerResponse } from "node:http";
@@ -31,7 +31,7 @@ const settings: PeerSettings = {
   dialer: new Dialer(),
 };
 
-/** Returns a response, and the bytes that its connection took in each turn of the event loop. */
+/** Returns a response, and the bytes written to its connection in each turn of the event loop. */
 function quickConnection(): { readonly response: ServerResponse; readonly turns: number[] } {
   const turns: number[] = [];
   let isTurnNew = true;
@@ -61,7 +61,7 @@ function megabyte(number: number): Message {
   return append({ from: leader, to: follower, term: 1, logTerm: 1, index: number, commit: 0 }, entry);
 }
 
-test("a follower that takes everything at once does not keep the leader from its other work", async () => {
+test("a large backlog for a fast follower is spread over event loop turns", async () => {
   const status = new PeerStatus(settings, follower);
   const writer = new StreamWriter({ settings, kind: "append", peerId: follower, status, onLost() {} });
   const { response, turns } = quickConnection();
@@ -73,7 +73,7 @@ test("a follower that takes everything at once does not keep the leader from its
   assert.ok(Math.max(...turns) < 4 * mib, `one turn of the event loop sent ${Math.max(...turns)} bytes`);
 });
 
-test("a message larger than the queue goes alone, since Raft would repeat a refused one for ever", async () => {
+test("an empty queue accepts a message above its byte limit, since Raft would otherwise retry it forever", async () => {
   const small = { ...settings, limits: { ...defaultLimits, queueBytesMax: mib / 2 } };
   const status = new PeerStatus(small, follower);
   const writer = new StreamWriter({

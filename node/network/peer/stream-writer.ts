@@ -1,6 +1,6 @@
-// Sends messages on a stream that a peer has opened. The messages wait in a bounded queue, and those of one turn leave
-// in one write. They are encoded only when the connection can take them, so a slow peer does not keep a second copy of
-// the log in memory. What a quick peer lacks is spread over many turns of the event loop, so that this member goes on
+// Sends messages on a stream that a peer has opened. The messages wait in a bounded queue, and are batched into one
+// write per event loop turn. They are encoded only when the connection can accept them, so a slow peer does not keep a
+// second copy of the Raft log in memory. A fast peer's backlog is spread over many turns, so that this member keeps
 // serving clients meanwhile.
 
 import type { ServerResponse } from "node:http";
@@ -17,8 +17,8 @@ import { newEncoder, type StreamKind, streamNames } from "./stream-kind.ts";
 /** How much is encoded at a time. While this much waits for the network, nothing more is encoded. */
 const writeBytesMax = 1024 * 1024;
 /**
- * Buffers of batches from this size on are reused. Their length is rounded up, so that a slightly larger batch fits,
- * too.
+ * Batch buffers of at least this size are reused. Their length is rounded up, so that a slightly larger batch also
+ * fits.
  */
 const reusedBytesMin = 64 * 1024;
 
@@ -27,18 +27,18 @@ export interface StreamWriterOptions {
   readonly kind: StreamKind;
   readonly peerId: NodeId;
   readonly status: PeerStatus;
-  /** Called when messages that waited for the stream are lost. */
+  /** Called when queued messages are lost. */
   readonly onLost: () => void;
 }
 
 interface Connection {
   readonly response: ServerResponse;
   readonly encoder: FrameEncoder;
-  /** How many writes the network has not taken. */
+  /** The number of writes that have not completed. */
   unwrittenCount: number;
   /**
-   * The buffer of a batch that was sent, which the next batch can use. While a peer catches up, a new buffer for each
-   * batch would make the garbage collector stop this member again and again.
+   * The buffer of the previous batch, for reuse. While a peer catches up, a new buffer for each batch would cause
+   * frequent GC pauses.
    */
   spare: Uint8Array | undefined;
   heartbeat: Timer;
@@ -89,11 +89,11 @@ export class StreamWriter {
     status.activate();
   }
 
-  /** Returns false when the message was not taken, because there is no connection or the queue is full. */
+  /** Returns false when the message was not queued, because there is no connection or the queue is full. */
   send(message: Message): boolean {
     const { limits } = this.#options.settings;
     const bytes = raftCodecs.Message.size(message);
-    // A message larger than the queue goes alone: refused for its size, it would be repeated for ever.
+    // An empty queue accepts a message of any size, because Raft would retry an oversized one forever.
     const isFull =
       this.#queue.length >= limits.queueMessagesMax ||
       (this.#queue.length > 0 && this.#queueBytes + bytes > limits.queueBytesMax);
@@ -105,7 +105,7 @@ export class StreamWriter {
     return true;
   }
 
-  /** Closes the stream. What the network takes at once is still sent. */
+  /** Closes the stream. Queued messages that can be written without waiting are still sent. */
   stop(): void {
     const connection = this.#connection;
     if (connection === undefined) return;
@@ -156,8 +156,8 @@ export class StreamWriter {
       connection.unwrittenCount--;
       if (connection !== this.#connection || this.#queue.length === 0) return;
       connection.spare = bytes;
-      // While the kernel takes everything at once, this runs in the turn of the write. Another batch in the same turn
-      // would be followed by the next, until the peer has all that it lacks.
+      // If the kernel accepts the write immediately, this callback runs in the same event loop turn. Without deferring,
+      // batch after batch would block the loop until the peer has caught up.
       this.#flushBy((flush) => clock.defer(flush));
     });
     metrics.sentBytes(hexId(this.#options.peerId), bytes.length);

@@ -18,10 +18,10 @@ function heartbeat(from: TestMember, to: TestMember, commit = 0): Message {
   return message("MsgHeartbeat", { from: from.id, to: to.id, term: 1, commit });
 }
 
-/** The id of a member whose place a test's own server takes. */
+/** The ID of a peer that a fake server plays. */
 const other = nodeId(2);
 
-/** Answers every request as told, in the place of a member. */
+/** Starts a fake peer that handles every request with `onRequest`. Returns its URL. */
 async function fakePeer(t: TestContext, onRequest: Parameters<typeof createServer>[1]): Promise<string> {
   const server: Server = createServer({}, onRequest as never);
   await new Promise<void>((resolve) => server.listen(0, "127.0.0.1", resolve));
@@ -32,7 +32,7 @@ async function fakePeer(t: TestContext, onRequest: Parameters<typeof createServe
   return `http://127.0.0.1:${(server.address() as AddressInfo).port}`;
 }
 
-test("messages arrive in order on both streams, entries whole", async (t) => {
+test("messages arrive in order and intact on both streams", async (t) => {
   const [one, two] = await startPair(t);
   const fields = { from: one.id, to: two.id, term: 2, logTerm: 2, commit: 3 };
   const appends = [
@@ -57,7 +57,7 @@ test("messages arrive in order on both streams, entries whole", async (t) => {
   assert.deepEqual(one.unreachable, []);
 });
 
-test("a message larger than what is written at a time arrives whole", async (t) => {
+test("a message larger than the write batch size arrives intact", async (t) => {
   const [one, two] = await startPair(t);
   const data = "x".repeat(5 * 1024 * 1024);
   const fields = { from: one.id, to: two.id, term: 1, logTerm: 1, index: 1, commit: 1 };
@@ -66,7 +66,7 @@ test("a message larger than what is written at a time arrives whole", async (t) 
   assert.deepEqual(two.received[0]?.entries[0]?.data, utf8(data));
 });
 
-test("batches that follow one another each arrive as they were sent", async (t) => {
+test("consecutive large batches arrive unchanged", async (t) => {
   const [one, two] = await startPair(t);
   const fields = { from: one.id, to: two.id, term: 1, logTerm: 1, commit: 1 };
   const sent = Array.from({ length: 24 }, (_, i) =>
@@ -77,8 +77,8 @@ test("batches that follow one another each arrive as they were sent", async (t) 
   assert.deepEqual(two.received, sent);
 });
 
-test("idle streams live on by heartbeats of the link, and round trips are measured", async (t) => {
-  // Node's sockets time out by the machine's clock. Both ends share the event loop, so a busy machine delays them alike.
+test("link heartbeats keep idle streams open, and round-trip times are measured", async (t) => {
+  // Node's socket timeouts use the real clock. Both ends share the event loop, so a busy machine delays them equally.
   const readTimeoutMs = 2_000;
   const [one, two] = await startPair(t, { limits: { readTimeoutMs } });
   const since = one.transport.activeSinceMs(two.id);
@@ -88,20 +88,20 @@ test("idle streams live on by heartbeats of the link, and round trips are measur
   assert.ok(one.transport.isFullyConnected(two.id));
 });
 
-test("without a stream a message goes as a request of its own", async (t) => {
+test("without a stream, a message is sent as a separate request", async (t) => {
   const one = await startMember(t, 1);
   const two = await startMember(t, 2);
-  // The other does not know us as a peer, so it opens no stream.
+  // Member two does not know member one as a peer, so it opens no stream.
   one.transport.addPeer(two.id, [two.url]);
   one.transport.send([heartbeat(one, two, 7)]);
   await eventually(() => two.received.length === 1);
   assert.deepEqual(two.received, [heartbeat(one, two, 7)]);
-  // It answers at the URLs that the request named.
+  // It replies at the URLs from the request's headers.
   two.transport.send([message("MsgHeartbeatResp", { from: two.id, to: one.id, term: 1 })]);
   await eventually(() => one.received.length === 1);
 });
 
-test("messages to nobody, to strangers and to removed peers are ignored", async (t) => {
+test("messages without a recipient, or to unknown or removed peers, are ignored", async (t) => {
   const [one, two] = await startPair(t);
   one.transport.send([message("MsgHeartbeat", { from: one.id }), message("MsgHeartbeat", { to: nodeId(9) })]);
   one.transport.removePeer(two.id);
@@ -112,7 +112,7 @@ test("messages to nobody, to strangers and to removed peers are ignored", async 
   assert.equal(one.transport.activePeerCount, 0);
 });
 
-test("a peer that goes away is reported and found again when it is back", async (t) => {
+test("a peer that goes down is reported as unreachable, and reconnected when it returns", async (t) => {
   const [one, two] = await startPair(t);
   two.transport.removePeer(one.id);
   await two.closeServer();
@@ -127,7 +127,7 @@ test("a peer that goes away is reported and found again when it is back", async 
   await eventually(() => two.received.some(({ commit }) => commit === 5));
 });
 
-test("a peer is followed to a new URL, and a dead URL is passed over", async (t) => {
+test("skips a peer's dead URL, and reconnects when its URL is updated", async (t) => {
   const one = await startMember(t, 1);
   const two = await startMember(t, 2);
   two.transport.addPeer(one.id, [one.url]);
@@ -140,7 +140,7 @@ test("a peer is followed to a new URL, and a dead URL is passed over", async (t)
   await eventually(() => third.transport.isFullyConnected(one.id));
 });
 
-test("a peer that does not read stops nothing: its queue fills, the rest is dropped and reported", async (t) => {
+test("a peer that does not read never blocks the sender: excess messages are dropped and reported", async (t) => {
   const one = await startMember(t, 1, { limits: { queueMessagesMax: 100, writeTimeoutMs: 600 } });
   one.transport.addPeer(other, ["http://127.0.0.1:1"]);
   const socket = rawStream(t, one, "/raft/stream/msgapp/2", 2);
@@ -154,13 +154,13 @@ test("a peer that does not read stops nothing: its queue fills, the rest is drop
     await new Promise<void>((resolve) => setImmediate(resolve));
   }
   assert.ok(one.unreachable.includes(other), "drops are reported");
-  // Some MiB are with the kernel and 100 messages wait; the connection is given up.
+  // A few MiB are in the kernel's buffers and 100 messages are queued, so the write timeout closes the connection.
   await eventually(() => one.warnings.some((text) => text.includes("the peer took nothing for 600 ms")));
   socket.resume();
   await closed;
 });
 
-test("a peer that takes bytes slowly but steadily keeps its stream, and gets everything once", async (t) => {
+test("a peer that reads slowly but steadily keeps its stream and loses no messages", async (t) => {
   const one = await startMember(t, 1, { limits: { writeTimeoutMs: 450 } });
   one.transport.addPeer(other, ["http://127.0.0.1:1"]);
   const socket = rawStream(t, one, "/raft/stream/msgapp/2", 2);
@@ -168,7 +168,7 @@ test("a peer that takes bytes slowly but steadily keeps its stream, and gets eve
   let bytes = 0;
   socket.on("data", (chunk) => {
     bytes += chunk.length;
-    // 64 KiB in 8 ms, so that a batch takes longer than a peer that takes nothing may.
+    // Read 64 KiB every 8 ms, so that a batch takes longer than the write timeout.
     socket.pause();
     setTimeout(() => socket.resume(), 8);
   });
@@ -183,7 +183,7 @@ test("a peer that takes bytes slowly but steadily keeps its stream, and gets eve
   assert.deepEqual(one.unreachable, []);
 });
 
-test("a stream that falls silent is given up and opened anew", async (t) => {
+test("a silent stream times out and is reopened", async (t) => {
   let streams = 0;
   const url = await fakePeer(t, (request, response) => {
     if (!request.url?.startsWith("/raft/stream/message")) return;
@@ -197,9 +197,9 @@ test("a stream that falls silent is given up and opened anew", async (t) => {
   assert.deepEqual(one.received, []);
 });
 
-test("garbage ends a stream, and nothing of it reaches Raft", async (t) => {
+test("garbage bytes close a stream and do not reach Raft", async (t) => {
   let streams = 0;
-  const sound = message("MsgHeartbeat", { from: other, to: nodeId(1), term: 1 });
+  const valid = message("MsgHeartbeat", { from: other, to: nodeId(1), term: 1 });
   const url = await fakePeer(t, (request, response) => {
     if (!request.url?.startsWith("/raft/stream/message")) {
       response.writeHead(404).end();
@@ -207,16 +207,16 @@ test("garbage ends a stream, and nothing of it reaches Raft", async (t) => {
     }
     streams++;
     response.writeHead(200, { "X-Server-Version": compatibleVersion });
-    response.write(messageFrame(sound));
+    response.write(messageFrame(valid));
     response.write(new Uint8Array(64).fill(streams % 2 === 0 ? 0xff : 0));
   });
   const one = await startMember(t, 1, { limits: { readTimeoutMs: 200 } });
   one.transport.addPeer(other, [url]);
   await eventually(() => streams >= 4 && one.receivedFailures.includes("2"));
-  for (const got of one.received) assert.deepEqual(got, sound);
+  for (const got of one.received) assert.deepEqual(got, valid);
 });
 
-test("R15: unsound messages on a stream, such as for another member, are dropped, and the stream goes on", async (t) => {
+test("R15: invalid or misaddressed messages on a stream are dropped, and the stream stays open", async (t) => {
   const one = nodeId(1);
   const good = message("MsgHeartbeat", { from: other, to: one, term: 1, commit: 1 });
   const gap = { from: other, to: one, term: 2, logTerm: 1, index: 5, commit: 1 };
@@ -262,7 +262,7 @@ test("R15: unsound messages on a stream, such as for another member, are dropped
   assert.ok(member.receivedFailures.length >= bad.length);
 });
 
-test("a removed member is told, by stream and by request", async (t) => {
+test("a removed member learns of its removal from both stream and pipeline responses", async (t) => {
   const one = await startMember(t, 1);
   const two = await startMember(t, 2);
   one.removed.add(two.id);
@@ -285,7 +285,7 @@ test("members of two clusters never exchange a message", async (t) => {
   assert.deepEqual([one.removedCount, two.removedCount], [0, 0]);
 });
 
-test("what streams take before a stop still arrives", async (t) => {
+test("messages queued on a stream before stop() are still delivered", async (t) => {
   const [one, two] = await startPair(t);
   one.transport.send([message("MsgTimeoutNow", { from: one.id, to: two.id, term: 1 })]);
   one.transport.stop();
@@ -293,7 +293,7 @@ test("what streams take before a stop still arrives", async (t) => {
   assert.equal(two.received[0]?.type, "MsgTimeoutNow");
 });
 
-test("connections can be opened and accepted by somebody else, as TLS needs it", async (t) => {
+test("supports a custom dialer and listener, as TLS requires", async (t) => {
   const dialed = new Set<string>();
   const accepting = createSocketServer((socket) => two.serve(socket));
   await new Promise<void>((resolve) => accepting.listen(0, "127.0.0.1", resolve));
@@ -314,16 +314,16 @@ test("connections can be opened and accepted by somebody else, as TLS needs it",
   assert.deepEqual([...dialed], ["https://two.test:2380/"]);
 });
 
-test("peers are reached over unix sockets, each over its own", async (t) => {
-  const folder = scratchFolder(t);
+test("each peer is reached over its own unix socket", async (t) => {
+  const dir = scratchFolder(t);
   const one = await startMember(t, 1, { connect: connectWith(undefined) });
   const calls = new PeerCalls(one.transport.settings);
   for (const id of [2, 3]) {
     const other = await startMember(t, id, { member: { membersJson: () => `[${id}]` } });
     const accepting = createSocketServer((socket) => other.serve(socket));
-    await new Promise<void>((resolve) => accepting.listen(`${folder}/peer ${id}:1`, resolve));
+    await new Promise<void>((resolve) => accepting.listen(`${dir}/peer ${id}:1`, resolve));
     t.after(() => accepting.close());
-    const url = `unix://${folder}/peer ${id}:1`;
+    const url = `unix://${dir}/peer ${id}:1`;
     one.transport.addPeer(other.id, [url]);
     other.transport.addPeer(one.id, [one.url]);
     await eventually(() => one.transport.isFullyConnected(other.id));
@@ -333,7 +333,7 @@ test("peers are reached over unix sockets, each over its own", async (t) => {
   }
 });
 
-test("a peer that needs TLS is out of reach without it, and stops nothing", async (t) => {
+test("an https peer is reported as unreachable when TLS is not configured", async (t) => {
   const one = await startMember(t, 1);
   one.transport.addPeer(other, ["https://127.0.0.1:1"]);
   one.transport.send([message("MsgHeartbeat", { from: one.id, to: other, term: 1 })]);
@@ -354,13 +354,13 @@ class FailedDials {
   }
 }
 
-test("a peer that is there no more is reported once as gone, and again after it was back", async (t) => {
+test("an exited peer is reported as gone once per outage", async (t) => {
   const dials = new FailedDials();
   const [one, two] = await startPair(t, { connect: dials.connect });
   for (let round = 1; round <= 2; round++) {
     await two.closeServer();
     await eventually(() => one.gone.length >= round);
-    // Both streams stood, and each of them is dialed on and on.
+    // Both streams were open, and each keeps redialing.
     await dials.more(two.port);
     assert.ok(one.gone.length <= 2 * round, `${one.gone.length} reports`);
     assert.ok(one.gone.every((id) => id === two.id));
@@ -370,7 +370,7 @@ test("a peer that is there no more is reported once as gone, and again after it 
   }
 });
 
-test("a peer that was never reached, or resets connections, is not gone", async (t) => {
+test("a peer that was never reached, or resets connections, is not reported as gone", async (t) => {
   const dials = new FailedDials();
   const one = await startMember(t, 1, { connect: dials.connect });
   const resetting = createSocketServer((socket) => socket.resetAndDestroy());

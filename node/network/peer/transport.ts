@@ -1,11 +1,11 @@
-// The peer adapter: etcd 3.6's protocol between members. This class sends: it is the replica's network, and keeps
-// connections to every other member. server.ts receives.
+// The peer transport: etcd 3.6's protocol between members. This class is the sending side: it is the replica's network,
+// and keeps connections to every other member. server.ts is the receiving side.
 //
-// Each member opens two streams to every other member, and gets its messages there. A message to a member that has no
-// stream open is sent as a request of its own, and so is a store. Nothing here blocks: queues are bounded, and messages
-// that do not fit are dropped and reported, because Raft repeats them. The folder knows sockets and HTTP, and Raft's
-// messages only by their form; it must not know the log, the store or what an entry means. Tested over loopback sockets
-// beside the files, against bytes of etcd's own encoders, and with a real etcd in test/e2e/peer.
+// Each member opens two streams to every other member, and receives its messages on them. A message to a member without
+// an open stream is sent as a separate request, and so is a snapshot. Nothing here blocks: queues are bounded, and
+// excess messages are dropped and reported, because Raft retries them. This directory knows sockets, HTTP and the
+// format of Raft messages; it must not know the Raft log, the store or what an entry means. Tested here over loopback
+// sockets and against the output of etcd's encoders, and with a real etcd in test/e2e/peer.
 
 import type { ServerResponse } from "node:http";
 import { assert } from "../../lib/assert.ts";
@@ -23,7 +23,7 @@ import type { StreamKind } from "./stream-kind.ts";
 export interface TransportOptions {
   readonly local: LocalMember;
   readonly raft: RaftPort;
-  /** Without it a MsgSnap fails at once, and none is accepted. */
+  /** If undefined, sending a MsgSnap fails immediately, and incoming snapshots are rejected. */
   readonly snapshots: SnapshotPort | undefined;
   readonly clock: Clock;
   readonly logger: Logger;
@@ -44,7 +44,7 @@ export class Transport {
     this.settings = { ...ports, limits: { ...defaultLimits, ...limits }, dialer };
   }
 
-  /** Sends messages of the replica. Messages to nobody, and to members that are not peers, are ignored. */
+  /** Sends the replica's messages. Messages without a recipient, or to unknown members, are ignored. */
   send(messages: readonly Message[]): void {
     for (const message of messages) {
       if (message.to === noNode) continue;
@@ -53,7 +53,7 @@ export class Transport {
     }
   }
 
-  /** Starts to talk to a member, unless it is a peer already. */
+  /** Connects to a member, unless it is a peer already. */
   addPeer(id: NodeId, urls: readonly string[]): void {
     assert(!this.#isStopped, "peers are added to a running transport", { id });
     if (this.#peers.has(id)) return;
@@ -80,7 +80,7 @@ export class Transport {
     this.#log("removed remote peer", id);
   }
 
-  /** Returns when the peer became reachable, in milliseconds of the clock; undefined for one that is not reachable. */
+  /** Returns the clock time at which the peer became reachable, or undefined if it is unreachable. */
   activeSinceMs(id: NodeId): number | undefined {
     return this.#peers.get(id)?.activeSinceMs;
   }
@@ -91,7 +91,7 @@ export class Transport {
     return count;
   }
 
-  /** Tells whether both streams are open in both directions. */
+  /** Returns true if both streams are open in both directions. */
   isFullyConnected(id: NodeId): boolean {
     return this.#peers.get(id)?.isFullyConnected ?? false;
   }
@@ -107,7 +107,7 @@ export class Transport {
     peer.attach(kind, response);
   }
 
-  /** Called when an unknown sender claims to be a member and names the URLs where it can be reached. */
+  /** Called when an unknown sender claims to be a member and provides its peer URLs. */
   addRemote(id: NodeId, urls: readonly string[]): void {
     const { limits, local, logger, raft } = this.settings;
     const isKnown = id === noNode || id === local.nodeId || this.#peers.has(id) || this.#remotes.has(id);
@@ -120,7 +120,7 @@ export class Transport {
     this.#log("added new remote peer", id, { "remote-peer-urls": urls });
   }
 
-  /** Closes all connections to peers. Messages that the streams take at once are still sent. */
+  /** Closes all connections to peers. Queued messages that can be written without waiting are still sent. */
   stop(): void {
     this.#isStopped = true;
     for (const peer of [...this.#peers.values(), ...this.#remotes.values()]) peer.stop();

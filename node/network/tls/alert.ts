@@ -1,11 +1,11 @@
-// Handles TLS alerts. Whoever is turned away learns why, as from a Go program, and alerts that this member gets are
-// logged in Go's words. Node cannot send an alert of our choice, so its record is made here from the session's secret,
-// which OpenSSL gives out for key logs (RFC 8446, sections 5.2, 6 and 7.3). Before TLS 1.3 connections are only cut off.
+// Sends an alert to a rejected peer, as Go does, and reports received alerts with Go's error texts. Node cannot send an
+// arbitrary alert, so the record is built here from the traffic secret, which OpenSSL exposes for key logs (RFC 8446,
+// sections 5.2, 6 and 7.3). Before TLS 1.3, connections are closed without an alert.
 
 import { type CipherGCMTypes, createCipheriv, createHmac } from "node:crypto";
 import type { TLSSocket } from "node:tls";
 
-/** The texts of alerts by number, in Go's words. */
+/** Go's alert texts, by alert number. */
 const alerts = {
   40: "handshake failure",
   42: "bad certificate",
@@ -30,7 +30,7 @@ const tagBytes = 16;
 const ivBytes = 12;
 
 interface Suite {
-  /** Node's types have no name that includes all ciphers with additional data. */
+  /** Node's types have no common type for all AEAD ciphers. */
   readonly cipher: CipherGCMTypes;
   readonly keyBytes: number;
   readonly hash: "sha256" | "sha384";
@@ -50,7 +50,7 @@ export class AlertRecords {
   readonly #socket: TLSSocket;
   #secret: Buffer | undefined;
 
-  /** Makes records for the side of a connection that this process is on. It must be created before the handshake. */
+  /** `side` is this process's side of the connection. The object must be created before the handshake. */
   constructor(socket: TLSSocket, side: "CLIENT" | "SERVER") {
     this.#socket = socket;
     const label = `${side}_TRAFFIC_SECRET_0 `;
@@ -61,9 +61,9 @@ export class AlertRecords {
   }
 
   /**
-   * Returns the bytes that the connection below TLS must send for an alert. They are only valid as the very first
-   * record after the handshake, before any session ticket: records are counted, and their number is part of how they
-   * are encrypted. Returns undefined before TLS 1.3.
+   * Returns an encrypted alert record to write to the underlying socket. It is only valid as the very first record
+   * after the handshake, before any session ticket, because the record sequence number is an input to the encryption.
+   * Returns undefined before TLS 1.3.
    */
   first(alert: Alert): Buffer | undefined {
     const suite = suites[this.#socket.getCipher().standardName];
@@ -86,8 +86,8 @@ function derived(secret: Buffer, purpose: string, length: number, hash: Suite["h
 }
 
 /**
- * Changes the text of an error to Go's words when the other side sent an alert or does not speak TLS. Other errors stay
- * as they are.
+ * Replaces an error's message with Go's when the other side sent an alert or does not use TLS. Other errors are left
+ * unchanged.
  */
 export function explainTlsError(error: Error): void {
   if (/SSL routines:tls_validate_record_header|SSL routines:[^:]*:wrong version number/.test(error.message)) {

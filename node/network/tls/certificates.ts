@@ -1,5 +1,4 @@
-// Makes certificates and reads revocation lists with a library for X.509. The library is loaded only when one of the
-// two is needed.
+// Creates certificates and parses revocation lists with an X.509 library, which is loaded only on first use.
 
 import { webcrypto } from "node:crypto";
 import { isIP } from "node:net";
@@ -9,10 +8,7 @@ export interface SelfSignedPair {
   readonly keyPem: string;
 }
 
-/**
- * Makes a pair as etcd does for `--auto-tls`: ECDSA over P-521, signed by itself as a CA of its own, valid for these
- * hosts.
- */
+/** Creates a key pair as etcd does for `--auto-tls`: a self-signed ECDSA P-521 CA certificate, valid for these hosts. */
 export async function makeSelfSigned(
   hosts: readonly string[],
   validityYears: number,

@@ -1,4 +1,4 @@
-// How the certificates of the other side are read from a socket.
+// Tests how the peer's certificate chain is read from a socket.
 import assert from "node:assert/strict";
 import { readFileSync, writeFileSync } from "node:fs";
 import { test } from "node:test";
@@ -7,33 +7,33 @@ import { silentLogger } from "../../lib/log.ts";
 import { connectWith } from "./connect.ts";
 import { Credentials } from "./credentials.ts";
 import { Authority, type IssuedPair } from "./testing/authority.ts";
-import { ask, type Bed, makeBed, serve } from "./testing/bed.ts";
+import { ask, makeBed, serve, type TlsHarness } from "./testing/bed.ts";
 
 const blocksOf = (file: string) =>
   readFileSync(file, "utf8").match(/-----BEGIN[\s\S]*?-----END.*-----/g) ?? [];
 
 /** Rewrites the pair's file so that its certificate is followed by those of these CAs. */
-function sending(pair: IssuedPair, ...authorities: Authority[]): IssuedPair {
-  const blocks = [pair.certFile, ...authorities.map(({ caFile }) => caFile)].map((file) => blocksOf(file)[0]);
+function sending(pair: IssuedPair, ...cas: Authority[]): IssuedPair {
+  const blocks = [pair.certFile, ...cas.map(({ caFile }) => caFile)].map((file) => blocksOf(file)[0]);
   writeFileSync(pair.certFile, blocks.join("\n"));
   return pair;
 }
 
-async function twoLevelsBelow({ ca }: Bed) {
+async function twoLevelsBelow({ ca }: TlsHarness) {
   const upper = (await ca.intermediate("upper")).authority;
   return { upper, lower: (await upper.intermediate("lower")).authority };
 }
 
-test("neither side of an ordinary connection calls the function of Node that leaks certificates", async (t) => {
+test("a normal connection does not call getPeerX509Certificate, which leaks memory", async (t) => {
   const leaking = t.mock.method(TLSSocket.prototype, "getPeerX509Certificate");
-  const bed = await makeBed(t);
-  const { upper, lower } = await twoLevelsBelow(bed);
-  const port = await serve(t, bed);
+  const harness = await makeBed(t);
+  const { upper, lower } = await twoLevelsBelow(harness);
+  const port = await serve(t, harness);
   for (const pair of [
-    await bed.ca.issue({ name: "a" }),
+    await harness.ca.issue({ name: "a" }),
     sending(await lower.issue({ name: "b" }), lower, upper),
   ]) {
-    const credentials = await Credentials.open({ ...bed.settings, ...pair }, "client", silentLogger);
+    const credentials = await Credentials.open({ ...harness.settings, ...pair }, "client", silentLogger);
     const chunks = await connectWith(credentials, {})(new URL(`https://127.0.0.1:${port}`)).toArray();
     assert.equal(chunks.join(""), "hello http/1.1");
   }
@@ -41,35 +41,38 @@ test("neither side of an ordinary connection calls the function of Node that lea
 });
 
 test("intermediate CAs are accepted in any order", async (t) => {
-  const bed = await makeBed(t);
-  const { upper, lower } = await twoLevelsBelow(bed);
+  const harness = await makeBed(t);
+  const { upper, lower } = await twoLevelsBelow(harness);
   const client = sending(await lower.issue({ name: "client" }), upper, lower);
-  assert.equal(await ask(bed, await serve(t, bed), client), "hello h2");
+  assert.equal(await ask(harness, await serve(t, harness), client), "hello h2");
 });
 
-test("a CA file in which two CAs have signed each other does not stop the server", async (t) => {
-  const bed = await makeBed(t);
-  const client = await bed.ca.issue({ name: "client" });
-  const [one, two] = await bed.ca.crossSign(await Authority.create(bed.folder, "other"));
-  const trustedCaFile = `${bed.folder}/crossed.crt`;
+test("a CA file with two cross-signed CAs does not hang the server", async (t) => {
+  const harness = await makeBed(t);
+  const client = await harness.ca.issue({ name: "client" });
+  const [one, two] = await harness.ca.crossSign(await Authority.create(harness.folder, "other"));
+  const trustedCaFile = `${harness.folder}/crossed.crt`;
   writeFileSync(trustedCaFile, `${one}\n${two}`);
   // A client that knows its root would send it, and the search for issuers would end there.
   const withoutRoot = { ca: [], rejectUnauthorized: false };
-  assert.equal(await ask(bed, await serve(t, bed, { trustedCaFile }), client, withoutRoot), "hello h2");
+  assert.equal(
+    await ask(harness, await serve(t, harness, { trustedCaFile }), client, withoutRoot),
+    "hello h2",
+  );
 });
 
-// This test is the last, because it uses up what the process may leak.
-test("rejected clients can make a member leak only a bounded amount", async (t) => {
+// This test must run last, because it uses up the process's leak budget.
+test("the memory that rejected clients can make a member leak is bounded", async (t) => {
   const leaking = t.mock.method(TLSSocket.prototype, "getPeerX509Certificate");
-  const bed = await makeBed(t);
-  const port = await serve(t, bed);
-  const other = await Authority.create(bed.folder, "other");
-  const stranger = sending(await other.issue({ name: "stranger" }), ...Array(200).fill(other));
-  for (let i = 0; i < 24; i++) assert.match(await ask(bed, port, stranger), /^refused/);
+  const harness = await makeBed(t);
+  const port = await serve(t, harness);
+  const other = await Authority.create(harness.folder, "other");
+  const untrusted = sending(await other.issue({ name: "stranger" }), ...Array(200).fill(other));
+  for (let i = 0; i < 24; i++) assert.match(await ask(harness, port, untrusted), /^refused/);
   assert.ok(leaking.mock.callCount() < 20, `${leaking.mock.callCount()} chains have leaked`);
-  const { upper, lower } = await twoLevelsBelow(bed);
+  const { upper, lower } = await twoLevelsBelow(harness);
   assert.equal(
-    await ask(bed, port, sending(await lower.issue({ name: "client" }), lower, upper)),
+    await ask(harness, port, sending(await lower.issue({ name: "client" }), lower, upper)),
     "hello h2",
   );
 });

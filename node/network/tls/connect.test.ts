@@ -17,10 +17,10 @@ function resolveToTwoAddresses(t: TestContext): void {
   });
 }
 
-test("a peer is reached at its second address when the first refuses", async (t) => {
-  const bed = await makeBed(t);
-  const port = await serve(t, bed, {}, { onConnection: (socket) => socket.pipe(socket) });
-  const credentials = await Credentials.open(bed.settings, "client", silentLogger);
+test("a peer is reached at its second address after ECONNREFUSED at the first", async (t) => {
+  const harness = await makeBed(t);
+  const port = await serve(t, harness, {}, { onConnection: (socket) => socket.pipe(socket) });
+  const credentials = await Credentials.open(harness.settings, "client", silentLogger);
   resolveToTwoAddresses(t);
   const socket = connectWith(credentials, { serverName: "127.0.0.1" })(new URL(`https://peer.test:${port}`));
   t.after(() => socket.destroy());
@@ -28,17 +28,19 @@ test("a peer is reached at its second address when the first refuses", async (t)
   assert.equal(String(await once(socket, "data")), "hello");
 });
 
-test("the certificate at the second address is verified, and the peer hears why it is refused", async (t) => {
-  const bed = await makeBed(t);
-  const port = await serve(t, bed, {}, { onConnection: (socket) => socket.resume() });
-  const credentials = await Credentials.open(bed.settings, "client", silentLogger);
+test("the certificate at the second address is verified, and the peer gets an alert on rejection", async (t) => {
+  const harness = await makeBed(t);
+  const port = await serve(t, harness, {}, { onConnection: (socket) => socket.resume() });
+  const credentials = await Credentials.open(harness.settings, "client", silentLogger);
   resolveToTwoAddresses(t);
   const [error] = await once(connectWith(credentials)(new URL(`https://peer.test:${port}`)), "error");
   assert.match(String(error), /x509: certificate relies on legacy Common Name/);
-  await eventually(() => bed.warnings.some((text) => text.includes("remote error: tls: bad certificate")));
+  await eventually(() =>
+    harness.warnings.some((text) => text.includes("remote error: tls: bad certificate")),
+  );
 });
 
-test("when all addresses refuse, the error names them", async (t) => {
+test("when every address fails with ECONNREFUSED, the error lists them all", async (t) => {
   const credentials = await Credentials.open((await makeBed(t)).settings, "client", silentLogger);
   const port = await freePort();
   resolveToTwoAddresses(t);

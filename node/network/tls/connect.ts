@@ -5,9 +5,9 @@ import { connect as connectPlain, isIP, type Socket, type TcpNetConnectOpts } fr
 import { connect as connectTls, type TLSSocket } from "node:tls";
 import { AlertRecords, explainTlsError } from "./alert.ts";
 import type { Credentials } from "./credentials.ts";
-import { serverRefusal } from "./peer-check.ts";
+import { serverCertificateError } from "./peer-check.ts";
 
-/** A client in Go sends this alert to a server whose certificate it refuses, whatever the reason. */
+/** A Go client sends this alert whenever it rejects a server's certificate, regardless of the reason. */
 const badCertificate = 42;
 
 export interface ConnectOptions {
@@ -18,8 +18,8 @@ export interface ConnectOptions {
 }
 
 /**
- * Returns the function that opens connections for the peer dialer. Connections are plain for http and unix URLs, and
- * use TLS for others; these fail when `credentials` is undefined.
+ * Returns the function that opens connections for the peer dialer. http and unix URLs use plaintext. Other URLs use
+ * TLS, and fail when `credentials` is undefined.
  */
 export function connectWith(
   credentials: Credentials | undefined,
@@ -41,7 +41,7 @@ export function connectWith(
     const name = serverName ?? host;
     const { context, trusted } = credentials.current();
     // The option `socket` must not be used here. Node replaces the handle of a plain socket when it tries a host's next
-    // address, and TLS on top of the old handle ends the process with SIGSEGV.
+    // address, and TLS on top of the old handle crashes the process with SIGSEGV.
     const socket = connectTls({
       ...place,
       secureContext: context,
@@ -54,30 +54,30 @@ export function connectWith(
     socket.once("connect", () => {
       alerts = new AlertRecords(socket, "CLIENT");
     });
-    // These listeners are the first, so that all others see the changed text.
+    // These listeners are registered first, so that all others see the rewritten message.
     socket.on("error", explainTlsError).on("error", explainAttempts);
-    // What is written meanwhile is held until the other side is trusted.
+    // Buffer all writes until the server's certificate is verified.
     socket.cork();
     socket.once("secureConnect", () => {
-      const refusal = settings.isSelfSigned
+      const rejection = settings.isSelfSigned
         ? undefined
-        : serverRefusal(socket, trusted, { settings, host: name });
-      if (refusal === undefined) {
+        : serverCertificateError(socket, trusted, { settings, host: name });
+      if (rejection === undefined) {
         socket.uncork();
         return;
       }
-      // The end of the handshake leaves after this event, and the alert has to come behind it.
+      // The last handshake message is sent after this event, and the alert must follow it.
       setImmediate(() => {
         const last = socket.destroyed ? undefined : alerts?.first(badCertificate);
         if (last !== undefined) writeBelowTls(socket, last);
-        socket.destroy(new Error(refusal));
+        socket.destroy(new Error(rejection));
       });
     });
     return socket;
   };
 }
 
-/** The error for a host with several addresses has no message of its own. */
+/** Fills in the message of the AggregateError for a host with several addresses, which Node leaves empty. */
 function explainAttempts(error: Error): void {
   if (error instanceof AggregateError)
     error.message ||= error.errors.map(({ message }) => message).join("; ");
@@ -87,14 +87,11 @@ function writeBelowTls(socket: TLSSocket, record: Buffer): void {
   try {
     writeSync((socket as unknown as { _handle: { fd: number } })._handle.fd, record);
   } catch {
-    // The other side has closed the connection, so nobody would read the record.
+    // The other side has closed the connection, so the alert is no longer needed.
   }
 }
 
-/**
- * Returns the path of the socket file that a unix URL names: all that follows the scheme, with what looks like host and
- * port.
- */
+/** Returns the socket path of a unix URL: everything after the scheme, including the part that parses as host and port. */
 function socketPathOf(url: URL): string {
   return url.host + decodeURIComponent(url.pathname);
 }

@@ -8,7 +8,7 @@ import { type PairFiles, readPair } from "../../lib/pem-files.ts";
 import { Credentials } from "./credentials.ts";
 import { makeBed } from "./testing/bed.ts";
 
-test("a file that cannot be used is named with its flag, in words", async (t) => {
+test("the error for an unusable certificate or key file names the flag and explains the problem", async (t) => {
   const { folder, server, ca } = await makeBed(t);
   const other = await ca.issue({ name: "other" });
   const cert = readFileSync(server.certFile, "utf8");
@@ -79,7 +79,7 @@ test("a file that cannot be used is named with its flag, in words", async (t) =>
   assert.throws(() => readPair(at("missing")), /^Error: --cert-file: .*\/missing does not exist$/);
 });
 
-test("one file may hold both, in any order, with words between them", async (t) => {
+test("one file may hold both certificate and key, in any order and with other text between them", async (t) => {
   const { folder, server } = await makeBed(t);
   const [cert, key] = [readFileSync(server.certFile, "utf8"), readFileSync(server.keyFile, "utf8")];
   for (const text of [
@@ -93,7 +93,7 @@ test("one file may hold both, in any order, with words between them", async (t) 
   }
 });
 
-test("PEM is read however an editor, a shell or a template has encoded it", async (t) => {
+test("PEM is accepted in the encodings that editors, shells and templates produce", async (t) => {
   const { folder, server, ca, settings } = await makeBed(t);
   await ca.revoke(`${folder}/list`, [server.serial]);
   const utf16 = (text: string): Buffer => Buffer.from(text.replaceAll("\n", "\r\n"), "utf16le");

@@ -1,5 +1,5 @@
-// Holds the contents of the files behind TLS, and reads the files again when they have changed. Open connections keep
-// what they began with. When a new pair cannot be used, the one before stays in force, and the log says so.
+// Loads the TLS certificate, key, CA and CRL files, and reloads them when they change. Open connections are not
+// affected. If a new key pair cannot be used, the previous one stays in use and a warning is logged.
 
 import { constants } from "node:crypto";
 import { statSync } from "node:fs";
@@ -21,8 +21,8 @@ import type { TlsSettings } from "./settings.ts";
 export type Side = "server" | "client";
 
 /**
- * The revoked serial numbers. As in etcd, a list that cannot be read revokes every certificate, because nobody knows
- * what it would say.
+ * The revoked serial numbers. As in etcd, an unreadable CRL counts as revoking every certificate, because its contents
+ * are unknown.
  */
 export type RevokedSerials =
   | { readonly ok: true; readonly serials: ReadonlySet<string> }
@@ -37,7 +37,7 @@ export interface Loaded {
 }
 
 /**
- * OpenSSL needs this value to let clients resume sessions. Clients that showed a certificate cannot resume one, see
+ * OpenSSL needs this value to let clients resume sessions. Clients that presented a certificate cannot resume; see
  * `noTickets`.
  */
 const sessionIdContext = "etcdlike";
@@ -57,30 +57,21 @@ export class Credentials {
     this.#log = log;
   }
 
-  /**
-   * Rejects when a file is missing or has the wrong content, because a member must not start with a pair that cannot
-   * serve.
-   */
+  /** Rejects when a file is missing or invalid, because a member must not start with an unusable key pair. */
   static async open(settings: TlsSettings, side: Side, log: Logger): Promise<Credentials> {
     const credentials = new Credentials(settings, side, log);
     credentials.#load();
-    // A revocation list that cannot be read lets nobody in. It is logged now, and not at the first connection.
+    // An unreadable CRL rejects every client, so load it now to log the problem before the first connection.
     await credentials.revoked();
     return credentials;
   }
 
-  /**
-   * True when clients have to show a certificate. As in etcd, they have to as soon as trusted authorities are
-   * configured.
-   */
-  get asksForCertificate(): boolean {
+  /** True when clients must present a certificate. As in etcd, configuring a trusted CA file is enough to require one. */
+  get needsClientCert(): boolean {
     return this.settings.requiresClientCert || this.settings.trustedCaFile !== "";
   }
 
-  /**
-   * Returns the pair and the authorities that the files have now. While the files are not sound, it returns the last
-   * ones that were.
-   */
+  /** Returns the key pair and CAs from the current files. While the files are invalid, returns the last valid ones. */
   current(): Loaded {
     try {
       this.#load();
@@ -94,7 +85,7 @@ export class Credentials {
     return this.#loaded as Loaded;
   }
 
-  /** Returns the revoked serial numbers that the file has now. */
+  /** Returns the revoked serial numbers from the current CRL file. */
   async revoked(): Promise<RevokedSerials> {
     try {
       await this.#loadRevoked();
@@ -119,9 +110,9 @@ export class Credentials {
     // This is set before the attempt, so that a broken file is logged only once until it changes again.
     this.#fingerprint = fingerprint;
     const trusted = this.#trusted();
-    // A resumed session would skip the checks of the certificate and of its issuers. So would another certificate that
-    // is shown later in the same connection.
-    const noTickets = this.#side === "server" && this.asksForCertificate ? constants.SSL_OP_NO_TICKET : 0;
+    // Session resumption would skip the checks of the certificate chain. So would a renegotiation that presents another
+    // certificate.
+    const noTickets = this.#side === "server" && this.needsClientCert ? constants.SSL_OP_NO_TICKET : 0;
     const context = secureContextOf(pair, {
       minVersion,
       ...(maxVersion === undefined ? {} : { maxVersion }),
@@ -130,22 +121,22 @@ export class Credentials {
       secureOptions: constants.SSL_OP_NO_RENEGOTIATION | noTickets,
       sessionIdContext,
       honorCipherOrder: true,
-      // Servers name these authorities to clients, which may choose their certificate by them.
+      // Servers advertise these CAs to clients, which may use them to choose a certificate.
       ...(trustedCaFile === "" ? {} : { ca: trusted.map(({ x509 }) => x509.toString()) }),
     });
     this.#loaded = { context, trusted };
   }
 
   /**
-   * Returns the authorities in the file, or those that the system trusts when no file is configured. Returns none when
-   * no certificate is verified anyway.
+   * Returns the CAs in the file, or the system's CAs when no file is configured. Returns none when no certificates are
+   * verified.
    */
   #trusted(): readonly Certificate[] {
     const { trustedCaFile, isSelfSigned, flagPrefix } = this.settings;
     if (trustedCaFile !== "") {
-      return readAuthorities({ flag: `${flagPrefix}trusted-ca-file`, path: trustedCaFile });
+      return readCaFile({ flag: `${flagPrefix}trusted-ca-file`, path: trustedCaFile });
     }
-    if (isSelfSigned || (this.#side === "server" && !this.asksForCertificate)) return [];
+    if (isSelfSigned || (this.#side === "server" && !this.needsClientCert)) return [];
     const known = getCACertificates("system");
     return [...new Set(known.length > 0 ? known : getCACertificates("bundled"))].flatMap((text) => {
       try {
@@ -182,7 +173,7 @@ export class Credentials {
   }
 }
 
-function readAuthorities(file: NamedFile): readonly Certificate[] {
+function readCaFile(file: NamedFile): readonly Certificate[] {
   const place = `--${file.flag}: ${file.path}`;
   const certificates = readCertificates(file)
     .toString("latin1")
@@ -196,7 +187,7 @@ function readAuthorities(file: NamedFile): readonly Certificate[] {
   });
 }
 
-/** Returns a text that changes whenever the file is written or replaced. */
+/** Returns a string that changes whenever the file is written or replaced. */
 function fingerprintOf(path: string): string {
   if (path === "") return "";
   const stat = statSync(path, { throwIfNoEntry: false, bigint: true });

@@ -1,15 +1,13 @@
-// Translates versions and cipher suites from the names that etcd's flags take, which are Go's, to OpenSSL's.
+// Translates TLS versions and cipher suites from Go's names, which etcd's flags use, to OpenSSL's.
 
 import type { SecureVersion } from "node:tls";
 
 const versions: Readonly<Record<string, SecureVersion>> = { "TLS1.2": "TLSv1.2", "TLS1.3": "TLSv1.3" };
 
-/** The suites of TLS 1.3. Go offers all of them, whatever the flags name, and OpenSSL has the same names for them. */
+/** The TLS 1.3 suites. Go offers all of them regardless of the flags, and OpenSSL uses the same names. */
 const newestSuites = ["TLS_AES_128_GCM_SHA256", "TLS_AES_256_GCM_SHA384", "TLS_CHACHA20_POLY1305_SHA256"];
 
-/**
- * Go knows these suites, but OpenSSL does not have them any more. The flags may name them, but no connection uses them.
- */
+/** Suites that Go supports but OpenSSL has removed. The flags accept them, but no connection uses them. */
 const brokenSuites: readonly string[] = [
   "TLS_RSA_WITH_RC4_128_SHA",
   "TLS_RSA_WITH_3DES_EDE_CBC_SHA",
@@ -18,7 +16,7 @@ const brokenSuites: readonly string[] = [
   "TLS_ECDHE_RSA_WITH_3DES_EDE_CBC_SHA",
 ];
 
-/** The suites of TLS 1.2 that Go uses when the flags name none. All of them have forward secrecy. */
+/** Go's default TLS 1.2 suites. All of them have forward secrecy. */
 const usualSuites = [
   "TLS_ECDHE_ECDSA_WITH_AES_128_GCM_SHA256",
   "TLS_ECDHE_RSA_WITH_AES_128_GCM_SHA256",
@@ -64,7 +62,7 @@ const suites: Readonly<Record<string, string>> = {
   TLS_ECDHE_RSA_WITH_CHACHA20_POLY1305_SHA256: "ECDHE-RSA-CHACHA20-POLY1305",
 };
 
-/** Returns undefined for an empty text. Throws an Error with etcd's text for an unknown version. */
+/** Returns undefined for an empty string. Throws an Error with etcd's message for an unknown version. */
 export function tlsVersionOf(text: string): SecureVersion | undefined {
   if (text === "") return undefined;
   const version = versions[text];
@@ -73,8 +71,8 @@ export function tlsVersionOf(text: string): SecureVersion | undefined {
 }
 
 /**
- * Returns the suites as OpenSSL reads them. When there are no names, these are the ones that Go uses by default. Throws
- * an Error with etcd's text for an unknown suite.
+ * Returns an OpenSSL cipher list, with Go's default suites if `names` is empty. Throws an Error with etcd's message for
+ * an unknown suite.
  */
 export function ciphersOf(names: readonly string[]): string {
   const found = (names.length === 0 ? usualSuites : names).flatMap((name) => {

@@ -1,5 +1,5 @@
-// Limits the connections of a TLS server that are not verified yet. While there are too many, new connections are
-// closed before they cost anything. Verified connections do not count.
+// Limits the unverified connections of a TLS server. While there are too many, new connections are closed before their
+// handshake starts. Verified connections do not count.
 
 import type { Socket } from "node:net";
 import type { Logger } from "../../lib/log.ts";
@@ -7,8 +7,8 @@ import type { Logger } from "../../lib/log.ts";
 export class HandshakeGate {
   readonly #max: number;
   readonly #log: Logger;
-  #underWayCount = 0;
-  #isRefusing = false;
+  #pendingCount = 0;
+  #isRejecting = false;
 
   constructor(max: number, log: Logger) {
     this.#max = max;
@@ -17,20 +17,20 @@ export class HandshakeGate {
 
   /** Returns a function to call once the connection is verified. Returns undefined when the connection was closed. */
   enter(socket: Socket): (() => void) | undefined {
-    if (this.#underWayCount >= this.#max) {
+    if (this.#pendingCount >= this.#max) {
       // This is logged once each time the limit is reached, not for each connection.
-      if (!this.#isRefusing)
+      if (!this.#isRejecting)
         this.#log.warn("rejecting connections: too many handshakes under way", { max: this.#max });
-      this.#isRefusing = true;
+      this.#isRejecting = true;
       socket.destroy();
       return undefined;
     }
-    this.#isRefusing = false;
-    this.#underWayCount++;
-    let isUnderWay = true;
+    this.#isRejecting = false;
+    this.#pendingCount++;
+    let isPending = true;
     const leave = (): void => {
-      if (isUnderWay) this.#underWayCount--;
-      isUnderWay = false;
+      if (isPending) this.#pendingCount--;
+      isPending = false;
     };
     socket.once("close", leave);
     return leave;

@@ -1,6 +1,6 @@
-// Asks the resolver whether an address belongs to one of a certificate's names. Nobody waits longer than the deadline
-// for it. A name that is being looked up is not looked up a second time, so a resolver that cannot be reached holds no
-// more than one look-up for each name.
+// Checks in DNS whether an IP address belongs to one of a certificate's names. Callers never wait longer than the
+// deadline. Concurrent lookups of the same name are shared, so an unreachable resolver ties up at most one lookup per
+// name.
 
 import { lookup, Resolver } from "node:dns/promises";
 
@@ -10,20 +10,20 @@ export interface NameResolver {
   namesOf(address: string): Promise<readonly string[]>;
 }
 
-/** The deadline is as long as a handshake may take. */
+/** The same as the handshake timeout. */
 const deadlineMsDefault = 10_000;
 
 export class HostNames {
   readonly #resolver: NameResolver;
   readonly #deadlineMs: number;
-  readonly #underWay = new Map<string, Promise<readonly string[]>>();
+  readonly #inFlight = new Map<string, Promise<readonly string[]>>();
 
   constructor(resolver: NameResolver = systemResolver(), deadlineMs = deadlineMsDefault) {
     this.#resolver = resolver;
     this.#deadlineMs = deadlineMs;
   }
 
-  /** Returns "late" when the resolver has not answered in time, so that not everything was looked up. */
+  /** Returns "late" when the lookups did not finish before the deadline. */
   async find(hosts: readonly string[], address: string): Promise<"yes" | "no" | "late"> {
     if (hosts.length === 0) return "no";
     let timer: NodeJS.Timeout | undefined;
@@ -38,8 +38,8 @@ export class HostNames {
   }
 
   /**
-   * Looks up the addresses of the names and the names of the address, as etcd does. Wildcards can only match the
-   * latter.
+   * Does forward lookups of the names and a reverse lookup of the address, as etcd does. Wildcards can only match the
+   * reverse lookup.
    */
   async #isNamed(hosts: readonly string[], address: string): Promise<"yes" | "no"> {
     const wildcards = hosts.filter((host) => host.startsWith("*.")).map((host) => host.slice(1));
@@ -54,22 +54,22 @@ export class HostNames {
     return anyOf([...forward, reverse]);
   }
 
-  #once(key: string, ask: () => Promise<readonly string[]>): Promise<readonly string[]> {
-    const asked = this.#underWay.get(key);
-    if (asked !== undefined) return asked;
-    // A name that the resolver does not know has no address.
-    const answer = ask()
+  #once(key: string, query: () => Promise<readonly string[]>): Promise<readonly string[]> {
+    const pending = this.#inFlight.get(key);
+    if (pending !== undefined) return pending;
+    // A failed lookup counts as an empty result.
+    const result = query()
       .catch((): readonly string[] => [])
-      .finally(() => this.#underWay.delete(key));
-    this.#underWay.set(key, answer);
-    return answer;
+      .finally(() => this.#inFlight.delete(key));
+    this.#inFlight.set(key, result);
+    return result;
   }
 }
 
-/** Returns "yes" as soon as one of the answers is true. */
-async function anyOf(answers: readonly Promise<boolean>[]): Promise<"yes" | "no"> {
-  const found = answers.map(async (answer) => {
-    if (!(await answer)) throw new Error("not this one");
+/** Returns "yes" as soon as one of the results is true. */
+async function anyOf(results: readonly Promise<boolean>[]): Promise<"yes" | "no"> {
+  const found = results.map(async (result) => {
+    if (!(await result)) throw new Error("not this one");
     return "yes" as const;
   });
   return Promise.any(found).catch(() => "no" as const);

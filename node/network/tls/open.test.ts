@@ -7,8 +7,8 @@ import { scratchFolder } from "../../lib/testing/scratch.ts";
 import { openTls } from "./open.ts";
 import { makeBed } from "./testing/bed.ts";
 
-test("a member that makes its own certificate asks clients for none, whatever else is set, as etcd", async (t) => {
-  const folder = scratchFolder(t);
+test("a member with an auto-generated certificate never requests client certificates, as in etcd", async (t) => {
+  const dir = scratchFolder(t);
   const { server: pair, settings } = await makeBed(t);
   const asksFor = async (flags: readonly string[]): Promise<boolean | undefined> => {
     const decision = decide({
@@ -21,16 +21,16 @@ test("a member that makes its own certificate asks clients for none, whatever el
     const opened = await openTls({
       config,
       listenUrls,
-      fixturesPath: join(folder, "own"),
+      fixturesPath: join(dir, "own"),
       log: silentLogger,
     });
-    return opened?.server.asksForCertificate;
+    return opened?.server.needsClientCert;
   };
   assert.equal(await asksFor([]), false);
   assert.equal(await asksFor([`--cert-file=${pair.certFile}`, `--key-file=${pair.keyFile}`]), true);
 });
 
-test("a suite that is not known ends the start, also without a certificate", async () => {
+test("an unknown cipher suite fails startup, even without a certificate", async () => {
   const open = (suite: string): ReturnType<typeof openTls> => {
     const decision = decide({
       argv: [`--cipher-suites=${suite}`],

@@ -1,5 +1,4 @@
-// Turns the TLS configuration for clients or for peers into credentials. If the flags ask for it, a certificate is
-// made.
+// Turns the client or peer TLS configuration into credentials. With auto TLS, it generates a self-signed certificate.
 
 import type { TlsConfig } from "../../config/tls-config.ts";
 import type { EndpointUrl } from "../../config/values.ts";
@@ -18,9 +17,9 @@ export interface TlsPair {
 
 export interface TlsOpenOptions {
   readonly config: TlsConfig;
-  /** A certificate that is made here is valid for the hosts of these URLs. */
+  /** A generated certificate is valid for the hosts of these URLs. */
   readonly listenUrls: readonly EndpointUrl[];
-  /** The folder where a pair that is made here is kept. */
+  /** The directory that stores a generated key pair. */
   readonly fixturesPath: string;
   readonly log: Logger;
 }
@@ -42,8 +41,8 @@ export async function openTls(options: TlsOpenOptions): Promise<TlsPair | undefi
   if (certFile === "") return undefined;
   const settings: TlsSettings = {
     ...rest,
-    // As in etcd, a member that makes its own certificate ignores the flags about the certificates of others.
-    ...(isSelfSigned ? asksNothing : {}),
+    // As in etcd, a member with a generated certificate ignores the flags for verifying other certificates.
+    ...(isSelfSigned ? noVerification : {}),
     certFile,
     keyFile,
     minVersion: tlsVersionOf(minVersion) ?? "TLSv1.2",
@@ -57,7 +56,7 @@ export async function openTls(options: TlsOpenOptions): Promise<TlsPair | undefi
   };
 }
 
-const asksNothing = {
+const noVerification = {
   trustedCaFile: "",
   requiresClientCert: false,
   crlFile: "",

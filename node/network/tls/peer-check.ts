@@ -1,5 +1,5 @@
-// Checks the certificate of the other side as etcd does, and says why a connection is refused. The code in `go/`
-// decides whether a certificate is trusted and for which hosts it is valid, by the rules of Go's crypto/x509.
+// Verifies the other side's certificate as etcd does, and returns the reason for a rejection. The code in `go/` decides
+// whether a certificate is trusted and for which hosts it is valid, by the rules of Go's crypto/x509.
 
 import { isIP } from "node:net";
 import type { TLSSocket } from "node:tls";
@@ -18,42 +18,42 @@ export interface ClientChecks {
   readonly hostNames: HostNames;
 }
 
-export interface Refusal {
+export interface Rejection {
   readonly text: string;
-  /** The alert that the client gets. Without one it is only cut off, as etcd does in some cases. */
+  /** The alert to send to the client. Without one the connection is just closed, as etcd does in some cases. */
   readonly alert?: Alert;
 }
 
 /**
- * Returns why a client's connection is refused, or undefined when it is accepted. It must be called once, when the
- * handshake ends.
+ * Returns the reason to reject a client's connection, or undefined to accept it. Must be called once, when the
+ * handshake completes.
  */
-export async function clientRefusal(
+export async function clientRejection(
   socket: TLSSocket,
   trusted: readonly Certificate[],
   { credentials, checksClientAddress, hostNames }: ClientChecks,
-): Promise<Refusal | undefined> {
-  if (!credentials.asksForCertificate) return undefined;
+): Promise<Rejection | undefined> {
+  if (!credentials.needsClientCert) return undefined;
   const chain = sentChainOf(socket, trusted, "clientAuth");
   if (typeof chain === "string") return { text: chain, alert: 50 };
   if (chain === undefined) return { text: "tls: client didn't provide a certificate", alert: 116 };
-  const { sent, distrust } = chain;
-  if (distrust !== undefined) return { text: distrust, alert: alertOfDistrust(distrust) };
-  const wrongName = nameRefusal(sent[0], credentials.settings);
+  const { sent, trustError } = chain;
+  if (trustError !== undefined) return { text: trustError, alert: alertOfTrustError(trustError) };
+  const wrongName = nameError(sent[0], credentials.settings);
   if (wrongName !== undefined) return { text: wrongName, alert: 42 };
   const text =
-    (checksClientAddress ? await addressRefusal(socket, sent[0], hostNames) : undefined) ??
-    (await revocation(sent, credentials));
+    (checksClientAddress ? await addressError(socket, sent[0], hostNames) : undefined) ??
+    (await revocationError(sent, credentials));
   return text === undefined ? undefined : { text };
 }
 
-function alertOfDistrust(text: string): Alert {
+function alertOfTrustError(text: string): Alert {
   if (text.includes("signed by unknown authority")) return 48;
   return text.includes("has expired or is not yet valid") ? 45 : 42;
 }
 
-/** Returns the same for a connection that this member opened to the name or address `host`. */
-export function serverRefusal(
+/** Returns the reason to reject the server of a connection that this member opened to `host`, or undefined. */
+export function serverCertificateError(
   socket: TLSSocket,
   trusted: readonly Certificate[],
   { settings, host }: { readonly settings: TlsSettings; readonly host: string },
@@ -61,7 +61,7 @@ export function serverRefusal(
   try {
     const chain = sentChainOf(socket, trusted, "serverAuth") ?? "tls: received empty certificates message";
     if (typeof chain === "string") return chain;
-    return chain.distrust ?? hostNameRefusal(chain.sent[0], host) ?? nameRefusal(chain.sent[0], settings);
+    return chain.trustError ?? hostNameRefusal(chain.sent[0], host) ?? nameError(chain.sent[0], settings);
   } catch (error) {
     // The caller is an event listener, where an exception would make the member exit.
     return `tls: failed to verify certificate: ${String(error)}`;
@@ -69,24 +69,24 @@ export function serverRefusal(
 }
 
 /**
- * Checks a certificate against the lists of allowed names. etcd uses the same lists and the same text for members that
- * it connects to.
+ * Checks a certificate against the allowed common names and host names. etcd uses the same lists and error text for the
+ * members that it dials.
  */
-function nameRefusal(
+function nameError(
   certificate: Certificate,
   { allowedCns, allowedHostnames }: Pick<TlsSettings, "allowedCns" | "allowedHostnames">,
 ): string | undefined {
-  const isRefused =
+  const isRejected =
     (allowedCns.length > 0 && !allowedCns.includes(certificate.commonName)) ||
     (allowedHostnames.length > 0 && !allowedHostnames.some((host) => isGoodFor(certificate, host)));
-  return isRefused ? "client certificate authentication failed" : undefined;
+  return isRejected ? "client certificate authentication failed" : undefined;
 }
 
 /**
- * Checks the client's address against its certificate. A certificate without names is valid for any address, and one
- * with names only for theirs.
+ * Checks the client's IP address against its certificate. A certificate without SANs is valid for any address;
+ * otherwise the address must match a SAN.
  */
-async function addressRefusal(
+async function addressError(
   socket: TLSSocket,
   certificate: Certificate,
   hostNames: HostNames,
@@ -105,10 +105,10 @@ async function addressRefusal(
 }
 
 /**
- * Refuses when a certificate that was sent is revoked. As in etcd, only the serial numbers are compared, whoever issued
- * the certificate and whoever revoked it.
+ * Returns an error if any certificate that was sent is revoked. As in etcd, only the serial numbers are compared,
+ * regardless of who issued the certificate or the CRL.
  */
-async function revocation(
+async function revocationError(
   sent: readonly Certificate[],
   credentials: Credentials,
 ): Promise<string | undefined> {

@@ -1,4 +1,4 @@
-// `--auto-tls` and `--peer-auto-tls`: the member makes a pair for itself once, and keeps it in its data directory.
+// `--auto-tls` and `--peer-auto-tls`: the member generates a key pair once, and keeps it in its data directory.
 
 import { existsSync, mkdirSync, writeFileSync } from "node:fs";
 import type { Logger } from "../../lib/log.ts";
@@ -10,14 +10,14 @@ export interface SelfSignedFiles {
 }
 
 export async function selfSignedFiles(
-  folder: string,
+  dir: string,
   hosts: readonly string[],
   validityYears: number,
   log: Logger,
 ): Promise<SelfSignedFiles> {
-  const files = { certFile: `${folder}/cert.pem`, keyFile: `${folder}/key.pem` };
+  const files = { certFile: `${dir}/cert.pem`, keyFile: `${dir}/key.pem` };
   if (existsSync(files.certFile) && existsSync(files.keyFile)) return files;
-  mkdirSync(folder, { recursive: true, mode: 0o700 });
+  mkdirSync(dir, { recursive: true, mode: 0o700 });
   const { certPem, keyPem } = await makeSelfSigned(hosts, validityYears);
   writeFileSync(files.keyFile, keyPem, { mode: 0o600 });
   writeFileSync(files.certFile, certPem, { mode: 0o600 });

@@ -8,10 +8,10 @@ import { type Certificate, readCertificate } from "./go/certificate.ts";
 import { chainRefusal, type Usage } from "./go/chain.ts";
 
 export interface SentChain {
-  /** The other side's own certificate first. */
+  /** The leaf certificate is first. */
   readonly sent: readonly [Certificate, ...Certificate[]];
-  /** Why no trusted CA vouches for it. */
-  readonly distrust: string | undefined;
+  /** The verification error, or undefined if the chain is trusted. */
+  readonly trustError: string | undefined;
 }
 
 /** The fallback is no longer used once it has leaked this many encoded bytes for connections that were rejected. */
@@ -30,21 +30,21 @@ export function sentChainOf(
     } catch (error) {
       return `tls: failed to parse certificate: ${error instanceof Error ? error.message : String(error)}`;
     }
-    const [own, ...authorities] = sent;
+    const [own, ...intermediates] = sent;
     if (own === undefined) return undefined;
-    const reason = chainRefusal({ sent: [own, ...authorities], trusted, usage, nowMs: Date.now() });
+    const reason = chainRefusal({ sent: [own, ...intermediates], trusted, usage, nowMs: Date.now() });
     return {
-      sent: [own, ...authorities],
-      distrust: reason && `tls: failed to verify certificate: ${reason}`,
+      sent: [own, ...intermediates],
+      trustError: reason && `tls: failed to verify certificate: ${reason}`,
     };
   };
   const first = verified(linked(socket.getPeerCertificate(!hasCycle(trusted)) as DetailedPeerCertificate));
-  if (typeof first !== "object" || first.distrust === undefined || wastedBytesLeft <= 0) return first;
+  if (typeof first !== "object" || first.trustError === undefined || wastedBytesLeft <= 0) return first;
 
   const all: Buffer[] = [];
   for (let next = socket.getPeerX509Certificate(); next; next = next.issuerCertificate) all.push(next.raw);
   const second = verified(all);
-  if (typeof second !== "object" || second.distrust !== undefined)
+  if (typeof second !== "object" || second.trustError !== undefined)
     wastedBytesLeft -= Buffer.concat(all).length;
   return second;
 }
@@ -62,7 +62,7 @@ function linked(own: DetailedPeerCertificate): Buffer[] {
   return chain;
 }
 
-/** Node would follow trusted CAs that have signed each other without end. */
+/** Detects trusted CAs that have cross-signed each other, which Node would follow in an endless loop. */
 function hasCycle(trusted: readonly Certificate[]): boolean {
   let rest = trusted.map(({ x509 }) => x509).filter((one) => !one.checkIssued(one));
   for (let rounds = rest.length; rounds > 0; rounds--) {

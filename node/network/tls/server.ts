@@ -1,4 +1,4 @@
-// Accepts TLS connections, and hands them on once the client is verified. The handshake has a deadline, so silent
+// Accepts TLS connections, and passes them on once the client is verified. The handshake has a deadline, so silent
 // connections are closed.
 
 import { createServer, type Server, type Socket } from "node:net";
@@ -9,12 +9,12 @@ import { AlertRecords, explainTlsError } from "./alert.ts";
 import type { Credentials } from "./credentials.ts";
 import { HandshakeGate } from "./handshake-gate.ts";
 import { HostNames } from "./host-names.ts";
-import { clientRefusal, type Refusal } from "./peer-check.ts";
+import { clientRejection, type Rejection } from "./peer-check.ts";
 
 const handshakeTimeoutMsDefault = 10_000;
-/** A client that was turned away has this long to close its side. */
+/** A rejected client has this long to close its side. */
 const lingerMs = 1_000;
-/** Each handshake takes some tens of kilobytes. Clients that are turned away come again. */
+/** Each handshake takes tens of kilobytes. Rejected clients retry. */
 const handshakesMaxDefault = 1_000;
 
 export interface TlsServerOptions {
@@ -23,14 +23,11 @@ export interface TlsServerOptions {
   /** The name of this endpoint in the log. */
   readonly endpoint: "client" | "peer";
   readonly log: Logger;
-  /**
-   * Receives verified connections. `socket.alpnProtocol` is the protocol that was agreed on, or false when there is
-   * none.
-   */
+  /** Receives verified connections. `socket.alpnProtocol` is the negotiated protocol, or false when there is none. */
   readonly onConnection: (socket: TLSSocket) => void;
-  /** True when the client's address must be one of those in its certificate, if the certificate names any. */
+  /** True when the client's IP address must match a SAN of its certificate, if the certificate has any. */
   readonly checksClientAddress: boolean;
-  /** How many connections may be unverified at a time. One more is closed at once. */
+  /** How many connections may be unverified at a time. Further connections are closed immediately. */
   readonly handshakesMax?: number;
   readonly handshakeTimeoutMs?: number;
   readonly hostNames?: HostNames;
@@ -53,8 +50,8 @@ interface AcceptOptions extends TlsServerOptions {
 }
 
 /**
- * Does the handshake of one connection. The socket is made here and not by Node's TLS server, because that server
- * removes the first authority from what the client sent before it hands the connection on.
+ * Runs the handshake of one connection. The socket is created here and not by Node's TLS server, because that server
+ * removes the first CA from the client's chain before it passes the connection on.
  */
 function accept(raw: Socket, options: AcceptOptions): void {
   const { credentials, protocols, endpoint, log, onConnection, leave } = options;
@@ -63,57 +60,58 @@ function accept(raw: Socket, options: AcceptOptions): void {
   const socket = new TLSSocket(raw, {
     isServer: true,
     secureContext: context,
-    requestCert: credentials.asksForCertificate,
+    requestCert: credentials.needsClientCert,
     // The client is verified below, by Go's rules.
     rejectUnauthorized: false,
     ALPNProtocols: [...protocols],
   });
-  const alerts = credentials.asksForCertificate ? new AlertRecords(socket, "SERVER") : undefined;
+  const alerts = credentials.needsClientCert ? new AlertRecords(socket, "SERVER") : undefined;
   let isDecided = false;
-  const tell = (error: string): void => {
-    // TCP probes of load balancers and kubelets connect and close. As in etcd, that is no warning.
+  const logRejection = (error: string): void => {
+    // TCP probes of load balancers and kubelets connect and close. As in etcd, these are not logged as warnings.
     const level = error === "EOF" ? "debug" : "warn";
     log[level](`rejected connection on ${endpoint} endpoint`, { "remote-addr": remoteAddressOf(raw), error });
   };
-  const decide = (refusal: Refusal | undefined): void => {
+  const decide = (rejection: Rejection | undefined): void => {
     if (isDecided) return;
     isDecided = true;
     clearTimeout(deadline);
-    if (refusal === undefined) {
+    if (rejection === undefined) {
       leave();
       onConnection(socket);
       return;
     }
-    tell(refusal.text);
-    const last = refusal.alert === undefined ? undefined : alerts?.first(refusal.alert);
+    logRejection(rejection.text);
+    const last = rejection.alert === undefined ? undefined : alerts?.first(rejection.alert);
     if (last === undefined) socket.destroy();
     else endWith(last, raw, socket);
   };
   const deadline = setTimeout(decide, handshakeTimeoutMs, { text: "TLS handshake timeout" });
-  // Whatever a certificate makes the checks throw, it costs only this connection.
-  const failed = (error: unknown): Refusal => ({
+  // If a certificate makes the checks throw, only this connection fails.
+  const failed = (error: unknown): Rejection => ({
     text: `tls: failed to verify certificate: ${String(error)}`,
   });
   // A socket that was destroyed during verification has no TLS state left to read.
-  const verified = (refusal: Refusal | undefined) => decide(socket.destroyed ? { text: "EOF" } : refusal);
-  socket.once("secure", () => void clientRefusal(socket, trusted, options).catch(failed).then(verified));
+  const verified = (rejection: Rejection | undefined) =>
+    decide(socket.destroyed ? { text: "EOF" } : rejection);
+  socket.once("secure", () => void clientRejection(socket, trusted, options).catch(failed).then(verified));
   socket.once("close", () => decide({ text: "EOF" }));
-  // Node reports errors of TLS itself with this event, both before and after the connection is handed on.
+  // Node reports TLS-level errors with this event, both before and after the connection is passed on.
   socket.on("_tlsError", (error: Error) => {
     explainTlsError(error);
     if (!isDecided) {
       decide({ text: error.message });
       return;
     }
-    // A member of our kind looks at this one's certificate after the handshake, so its refusal comes when this side has decided.
-    if (error.message.startsWith("remote error: ")) tell(error.message);
+    // An etcdlike peer verifies our certificate after the handshake, so its alert arrives after we have accepted it.
+    if (error.message.startsWith("remote error: ")) logRejection(error.message);
     socket.destroy(error);
   });
 }
 
 /**
- * Sends an alert and closes the connection. What the client has sent meanwhile is read, because unread bytes would make
- * the system drop the alert on its way.
+ * Sends an alert and closes the connection. Pending client data is drained, because closing with unread bytes would
+ * make the kernel drop the alert.
  */
 function endWith(alert: Buffer, raw: Socket, socket: TLSSocket): void {
   const timer = setTimeout(() => socket.destroy(), lingerMs);

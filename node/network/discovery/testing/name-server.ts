@@ -1,4 +1,4 @@
-// A name server for tests: it answers questions for SRV, A and AAAA records from a table, over UDP on loopback.
+// A DNS server for tests. It serves SRV, A and AAAA queries from a table, over UDP on loopback.
 
 import { createSocket } from "node:dgram";
 
@@ -9,7 +9,7 @@ export interface ServiceRecord {
   readonly target: string;
 }
 
-/** Names are without the final dot. An address is IPv4. */
+/** Names have no trailing dot. Addresses are IPv4. */
 export interface Records {
   readonly services: Readonly<Record<string, readonly ServiceRecord[]>>;
   readonly addresses?: Readonly<Record<string, string>>;
@@ -17,8 +17,8 @@ export interface Records {
 
 export interface NameServer {
   readonly port: number;
-  /** The names that were asked for, in order. */
-  readonly asked: readonly string[];
+  /** The names that were queried, in order. */
+  readonly queried: readonly string[];
   close(): void;
 }
 
@@ -27,8 +27,8 @@ const noSuchName = 3;
 const headerBytes = 12;
 
 export async function startNameServer({ services, addresses = {} }: Records, port = 0): Promise<NameServer> {
-  const asked: string[] = [];
-  const answersTo = (name: string, type: number): readonly Buffer[] => {
+  const queried: string[] = [];
+  const recordsFor = (name: string, type: number): readonly Buffer[] => {
     if (type === types.service) return (services[name] ?? []).map(serviceData);
     const address = type === types.address ? addresses[name] : undefined;
     return address === undefined ? [] : [Buffer.from(address.split(".").map(Number))];
@@ -36,9 +36,9 @@ export async function startNameServer({ services, addresses = {} }: Records, por
   const socket = createSocket("udp4");
   socket.on("message", (query, { port: from, address }) => {
     const { name, type, end } = questionOf(query);
-    asked.push(name);
+    queried.push(name);
     const isKnown = name in services || name in addresses;
-    const records = answersTo(name, type);
+    const records = recordsFor(name, type);
     const header = Buffer.from(query.subarray(0, headerBytes));
     header.writeUInt16BE(0x8580 | (isKnown ? 0 : noSuchName), 2);
     header.writeUInt16BE(1, 4);
@@ -51,7 +51,7 @@ export async function startNameServer({ services, addresses = {} }: Records, por
     );
   });
   await new Promise<void>((resolve) => socket.bind(port, "127.0.0.1", resolve));
-  return { port: socket.address().port, asked, close: () => socket.close() };
+  return { port: socket.address().port, queried, close: () => socket.close() };
 }
 
 function questionOf(query: Buffer): { readonly name: string; readonly type: number; readonly end: number } {

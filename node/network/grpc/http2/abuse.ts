@@ -1,10 +1,10 @@
-// Limits how often a client may do what costs us something and gains it nothing. Above the limit its connection ends.
+// Rate-limits client actions that cost the server work and have no use. Above the limit the connection is closed.
 
 import { TokenBucket } from "./token-bucket.ts";
 
-/** Streams that the client reset, or made us reset: calls that were begun for nothing (the "rapid reset" attack). */
+/** Streams that the client reset or made us reset, which wastes the work on them (the "rapid reset" attack). */
 const resets = { burst: 2000, perSecond: 200 } as const;
-/** Frames without effect: repeated settings, empty bodies, priorities, unknown types, tiny continuations. */
+/** No-op frames: repeated SETTINGS, empty DATA, PRIORITY, unknown types and tiny CONTINUATION frames. */
 const glitches = { burst: 1000, perSecond: 100 } as const;
 
 export class Abuse {
@@ -21,7 +21,7 @@ export class Abuse {
     return this.#resets.take(nowMs);
   }
 
-  /** Returns false when there were too many frames without effect. */
+  /** Returns false when there were too many no-op frames. */
   onGlitch(nowMs: number): boolean {
     return this.#glitches.take(nowMs);
   }

@@ -1,5 +1,5 @@
-// One HTTP/2 connection, the server's side. Bytes go to the frame reader, what came on streams to the stream receiver,
-// and answers out through the sender. A client that breaks the rules of the connection is told so here, with a GOAWAY.
+// The server side of one HTTP/2 connection. The frame reader parses incoming bytes, the stream receiver handles stream
+// frames, and the sender writes responses. Connection errors are reported to the client here, with a GOAWAY.
 
 import type { Socket } from "node:net";
 import { hostPort, remoteAddressOf } from "../../../lib/net/ip-address.ts";
@@ -17,22 +17,22 @@ import { headerListBytesMax, StreamReceiver } from "./stream-receiver.ts";
 import { StreamTable } from "./stream-table.ts";
 
 /**
- * The size of responses that may wait for a client's window before new requests are queued. On top come the responses to
- * requests that were under way by then. A response that has a reservation in the budget counts only with its next piece.
+ * How many response bytes may wait for a client's window before new requests are queued. Responses to requests already
+ * in flight come on top. A response with a reservation in the memory budget counts only with its next piece.
  */
 const queuedBytesMax = 64 * 1024 * 1024;
-/** The same while the clients of all connections together take too little: a few of the largest values. */
+/** The limit while unsent responses exceed the server-wide limit. It fits a few of the largest values. */
 const tightBytesMax = 4 * 1024 * 1024;
-/** How long a client has to read the GOAWAY with which its connection ends. */
-const goodbyeMs = 1000;
+/** How long a client has to read the final GOAWAY before its socket is destroyed. */
+const goawayLingerMs = 1000;
 
-/** Takes the requests of a connection. */
+/** Handles the requests of a connection. */
 export interface ConnectionHost {
   /** Reports an exception that is a bug. If this returns, only the connection fails. */
   onUnexpected(error: unknown): void;
   /**
-   * Takes a request and its whole body, bytes [start, end), which the host may use only during the call. This runs for
-   * every unary request.
+   * Handles a request and its whole body, bytes [start, end), which the host may use only until it returns. This runs
+   * for every unary request.
    */
   onWhole(
     connection: Connection,
@@ -42,9 +42,9 @@ export interface ConnectionHost {
     start: number,
     end: number,
   ): void;
-  /** Takes a request whose body may follow. The host opens a stream for it, or answers without one. */
+  /** Handles a request whose body may follow. The host opens a stream for it, or responds without one. */
   onRequest(connection: Connection, streamId: number, head: RequestHead, isRemoteOpen: boolean): void;
-  /** Called when a connection that was overloaded no longer is. */
+  /** Called when a connection is no longer overloaded. */
   onRelieved(): void;
   onClosed(connection: Connection): void;
 }
@@ -53,10 +53,10 @@ export interface ConnectionOptions {
   readonly host: ConnectionHost;
   readonly flushQueue: FlushQueue;
   readonly streamsMax: number;
-  /** The largest size of a request's message. */
+  /** The maximum size of a request message. */
   readonly messageBytesMax: number;
   readonly keepalive: KeepaliveOptions;
-  /** The answers that wait for clients on all connections of the server, and how many bytes may. */
+  /** The unsent response bytes on all connections of the server, and their limit. */
   readonly waiting: { bytes: number; readonly bytesMax: number };
   readonly nowMs: () => number;
 }
@@ -66,7 +66,7 @@ type Phase = "open" | "closing" | "closed";
 export class Connection implements Flushable {
   readonly sender: Sender;
   readonly windows: ReceiveWindows;
-  /** When the bytes that are handled now arrived. */
+  /** The arrival time of the bytes that are being handled. */
   receivedMs = 0;
   readonly #socket: Socket;
   readonly #options: ConnectionOptions;
@@ -78,7 +78,7 @@ export class Connection implements Flushable {
   #wasOverloaded = false;
   #phase: Phase = "open";
   #isFlushDue = false;
-  /** True after a GOAWAY, the client's or ours. The connection closes when its last stream is over. */
+  /** True after either side has sent GOAWAY. The connection closes when its last stream is closed. */
   #isDraining = false;
 
   constructor(socket: Socket, options: ConnectionOptions) {
@@ -110,7 +110,7 @@ export class Connection implements Flushable {
       onWhole: (id, head, bytes, start, end) => host.onWhole(this, id, head, bytes, start, end),
       onRequest: (id, head, isRemoteOpen) => host.onRequest(this, id, head, isRemoteOpen),
       onStreamOver: () => {
-        this.#tellIfRelieved();
+        this.#checkRelieved();
         this.#closeIfDone();
       },
     });
@@ -150,7 +150,7 @@ export class Connection implements Flushable {
     return this.#phase === "open";
   }
 
-  /** True while so much waits for the client that no new call begins. */
+  /** True while so many response bytes are queued for the client that no new call may start. */
   get isOverloaded(): boolean {
     const { waiting } = this.#options;
     const isOver =
@@ -159,7 +159,7 @@ export class Connection implements Flushable {
     return isOver;
   }
 
-  #tellIfRelieved(): void {
+  #checkRelieved(): void {
     if (!this.#wasOverloaded || this.isOverloaded) return;
     this.#wasOverloaded = false;
     this.#options.host.onRelieved();
@@ -188,7 +188,7 @@ export class Connection implements Flushable {
     return stream;
   }
 
-  /** Ends the body of a request that came as a whole, after the owner of its stream was given the bytes. */
+  /** Ends the body of a request that arrived in one piece, after the stream's owner has received the bytes. */
   endOfBody(streamId: number, owner: StreamOwner): void {
     const stream = this.#streams.get(streamId);
     if (stream?.owner !== owner) return;
@@ -197,10 +197,10 @@ export class Connection implements Flushable {
   }
 
   /**
-   * Answers with one message, on `stream` if one was opened. Returns false when the client's window has no room for the
-   * answer, which then needs a stream to wait on.
+   * Responds with one message, on `stream` if one was opened. Returns false when the response does not fit in the
+   * client's window; the caller must then queue it on a stream.
    */
-  answer(streamId: number, stream: Stream | undefined, message: Uint8Array): boolean {
+  respond(streamId: number, stream: Stream | undefined, message: Uint8Array): boolean {
     if (!this.isOpen) return true;
     const window = stream === undefined ? this.sender.initialWindow : stream.sendWindow;
     if (!this.sender.unary(streamId, window, message)) return false;
@@ -208,8 +208,8 @@ export class Connection implements Flushable {
     return true;
   }
 
-  /** As `answer`, for a message that is encoded into the output, without a copy. This runs for every unary request. */
-  answerEncoded<T>(
+  /** Like `respond`, but encodes the message into the output without a copy. This runs for every unary request. */
+  respondEncoded<T>(
     streamId: number,
     stream: Stream | undefined,
     encoding: MessageWriter<T>,
@@ -225,14 +225,14 @@ export class Connection implements Flushable {
     return true;
   }
 
-  /** Answers with one block of fields, which are names and values in turn. */
-  answerFields(streamId: number, fields: readonly string[], isRemoteOpen: boolean): void {
+  /** Responds with a single header block, given as alternating names and values. */
+  respondHeaders(streamId: number, fields: readonly string[], isRemoteOpen: boolean): void {
     if (!this.isOpen) return;
     this.sender.headers(streamId, this.sender.encoder.plain(fields), true);
     if (isRemoteOpen) this.#receiver.sendReset(streamId, ErrorCode.noError);
   }
 
-  /** As `answerFields`, on a stream that was opened. The stream is over then. */
+  /** Like `respondHeaders`, for a stream that was opened. Closes the stream. */
   endWithFields(stream: Stream, fields: readonly string[]): void {
     if (!stream.isLocalOpen || !this.isOpen) return;
     this.sender.drop(stream);
@@ -240,10 +240,10 @@ export class Connection implements Flushable {
     this.#onSent(stream);
   }
 
-  /** Sends the first header block of an answer that has more to come. */
+  /** Sends the response headers without ending the stream. */
   sendHead(stream: Stream, block: Uint8Array): void {
     if (!stream.isLocalOpen || !this.isOpen) return;
-    stream.isAnswered = true;
+    stream.hasResponse = true;
     this.sender.headers(stream.id, block, false);
   }
 
@@ -255,13 +255,13 @@ export class Connection implements Flushable {
   /** Encodes a message of a stream into the output, without a copy. Returns false when it has to be queued instead. */
   sendEncoded<T>(stream: Stream, encoding: MessageWriter<T>, message: T, messageBytes: number): boolean {
     if (!stream.isLocalOpen || !this.isOpen) return true;
-    const at = this.sender.messageRoom(stream, messageBytes);
+    const at = this.sender.reserveMessage(stream, messageBytes);
     if (at < 0) return false;
     encoding.writeTo(this.sender.output.target, at, message);
     return true;
   }
 
-  /** Sends a body whose pieces are made when it is their turn. */
+  /** Sends a body whose pieces are produced on demand. */
   sendBodyFrom(stream: Stream, source: Source): void {
     if (!stream.isLocalOpen || !this.isOpen) {
       source.onGone?.();
@@ -281,25 +281,25 @@ export class Connection implements Flushable {
     this.#receiver.sendReset(stream.id, code);
   }
 
-  /** Tells the client to go elsewhere. Calls under way may finish. */
+  /** Starts a graceful shutdown by sending GOAWAY. Calls in flight may finish. */
   drain(): void {
     if (!this.isOpen || this.#isDraining) return;
     this.#isDraining = true;
-    this.#receiver.refuseFurther();
+    this.#receiver.rejectNewStreams();
     this.#sendGoaway(ErrorCode.noError, "");
     this.#closeIfDone();
   }
 
-  /** Ends every call and the connection. */
+  /** Closes the connection immediately, which cancels every call. */
   destroy(): void {
     this.#socket.destroy();
   }
 
-  /** Ends what takes too long, and sends our own pings. The server calls this once a second. */
+  /** Enforces timeouts and sends keepalive pings. The server calls this once per second. */
   sweep(nowMs: number): void {
     if (!this.isOpen) return;
     // The limit rises when other connections have sent their responses.
-    this.#tellIfRelieved();
+    this.#checkRelieved();
     const verdict = this.#keepalive.sweep(nowMs, {
       isHandshakeOpen: this.#reader.isHandshakeOpen,
       isFrameOpen: this.#reader.isFrameOpen,
@@ -327,28 +327,28 @@ export class Connection implements Flushable {
     this.#isFlushDue = false;
     if (this.#phase === "closed") return;
     this.sender.pump();
-    this.#tellIfRelieved();
+    this.#checkRelieved();
     const parts = this.sender.output.take();
     if (parts.length === 0) return;
-    let hasRoom = true;
-    if (parts.length === 1) hasRoom = this.#socket.write(parts[0] as Buffer);
+    let isWritable = true;
+    if (parts.length === 1) isWritable = this.#socket.write(parts[0] as Buffer);
     else {
       this.#socket.cork();
-      for (const part of parts) hasRoom = this.#socket.write(part);
+      for (const part of parts) isWritable = this.#socket.write(part);
       this.#socket.uncork();
     }
-    if (hasRoom) {
+    if (isWritable) {
       if (this.sender.hasMore) setImmediate(() => this.#flushSoon());
       return;
     }
-    // While the client reads nothing, nothing is read from it: that bounds the answers that wait for it here.
+    // Stop reading while the client is not reading, which bounds the responses queued for it.
     this.sender.isCongested = true;
     this.#keepalive.onCongested(this.#options.nowMs());
     this.#socket.pause();
   }
 
   #onDrain(): void {
-    // A turn later, so that a fast reader of a long answer does not keep others waiting.
+    // Resume in the next event loop turn, so that a fast reader of a large response does not starve other clients.
     setImmediate(() => {
       if (this.#phase === "closed") return;
       this.sender.isCongested = false;
@@ -404,9 +404,9 @@ export class Connection implements Flushable {
 
   #onPing(payload: Uint8Array): void {
     this.sender.frame(FrameType.ping, Flag.ack, 0, payload);
-    const hadAnswer = this.sender.hasAnswered;
-    this.sender.hasAnswered = false;
-    if (this.#pings.onPing(this.#options.nowMs(), { hasCalls: this.#streams.size > 0, hadAnswer })) return;
+    const hadResponse = this.sender.hasResponded;
+    this.sender.hasResponded = false;
+    if (this.#pings.onPing(this.#options.nowMs(), { hasCalls: this.#streams.size > 0, hadResponse })) return;
     throw new ConnectionError(ErrorCode.enhanceYourCalm, "too_many_pings");
   }
 
@@ -414,7 +414,7 @@ export class Connection implements Flushable {
     if (!stream.isLocalOpen) return;
     const { isRemoteOpen } = stream;
     this.#receiver.forget(stream);
-    // The answer is complete, and what the client still has to say is not wanted (RFC 9113, section 8.1).
+    // The response is complete, so the rest of the request is not needed (RFC 9113, section 8.1).
     if (isRemoteOpen) this.#receiver.sendReset(stream.id, ErrorCode.noError);
     this.#closeIfDone();
   }
@@ -440,15 +440,15 @@ export class Connection implements Flushable {
     this.sender.frame(FrameType.goaway, 0, 0, payload);
   }
 
-  /** Sends what is left and closes the connection. A client that does not read it is cut off. */
+  /** Flushes the output and closes the connection. The socket is destroyed if the client does not read in time. */
   #close(): void {
     this.#phase = "closing";
     this.#reader.end();
     this.flush();
     this.#socket.end();
-    // Bytes that still arrive are read and dropped, or the client would see a reset instead of the reason.
+    // Keep reading and discarding bytes, or the client would see a TCP reset instead of the GOAWAY.
     this.#socket.resume();
-    const timer = setTimeout(() => this.#socket.destroy(), goodbyeMs);
+    const timer = setTimeout(() => this.#socket.destroy(), goawayLingerMs);
     this.#socket.once("close", () => clearTimeout(timer));
   }
 }

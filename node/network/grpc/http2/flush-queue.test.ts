@@ -3,7 +3,7 @@ import { test } from "node:test";
 import { setImmediate as turn } from "node:timers/promises";
 import { type Flushable, FlushQueue } from "./flush-queue.ts";
 
-/** A connection that notes how many bytes each of its writes took. */
+/** A connection that records the size of each write. */
 class FakeConnection implements Flushable {
   readonly writes: number[] = [];
   readonly #queue: FlushQueue;
@@ -28,7 +28,7 @@ class FakeConnection implements Flushable {
   }
 }
 
-test("a connection writes once a turn, and early when much waits and another one's answers begin", async () => {
+test("a connection flushes once per turn, or early if it has a large backlog when another connection sends", async () => {
   const queue = new FlushQueue();
   const [a, b, c] = [new FakeConnection(queue), new FakeConnection(queue), new FakeConnection(queue)];
   for (let i = 0; i < 20; i++) a.send(50);
@@ -36,7 +36,7 @@ test("a connection writes once a turn, and early when much waits and another one
   b.send(50);
   assert.deepEqual(a.writes, [1000]);
   c.send(50);
-  assert.deepEqual(b.writes, [], "a single answer waits for the end of the turn");
+  assert.deepEqual(b.writes, [], "a single response waits for the end of the turn");
   for (let i = 0; i < 20; i++) c.send(50);
   a.send(50);
   assert.deepEqual(c.writes, [1050]);
@@ -48,7 +48,7 @@ test("a connection writes once a turn, and early when much waits and another one
   assert.deepEqual(a.writes, [1000, 100, 10]);
 });
 
-test("what promises of the same turn send leaves in the same write", async () => {
+test("data sent from promise callbacks of the same event loop turn is flushed in one write", async () => {
   const connection = new FakeConnection(new FlushQueue());
   setImmediate(async () => {
     for (let i = 0; i < 5; i++) {

@@ -1,6 +1,6 @@
-// Gathers what the connections want to send during one turn of the event loop, so that each writes once, after the code
-// of the turn has run. A connection may write earlier: answers come in the order of the requests, so when the answers
-// of another connection begin, the one before mostly has all of its own, and its client can go on.
+// Batches the output of each connection into one write at the end of the event loop turn. A connection may be flushed
+// earlier: responses are produced in request order, so when another connection starts to respond, the previous one
+// usually has all its responses, and its client need not wait.
 
 export interface Flushable {
   /** How many bytes a flush would send now. */
@@ -8,7 +8,7 @@ export interface Flushable {
   flush(): void;
 }
 
-/** Fewer bytes than this wait for the end of the turn, because they are not worth a write of their own. */
+/** Smaller outputs wait for the end of the turn, because they are not worth a separate write. */
 const earlyBytesMin = 512;
 
 const settled = Promise.resolve();
@@ -31,8 +31,8 @@ export class FlushQueue {
   }
 
   /**
-   * Streams answer through promises. Node runs a tick that a promise asks for after all other promises, so the event of a
-   * write leaves together with its answer.
+   * Streams respond through promises. Node runs a nextTick callback scheduled from a promise after all other promise
+   * callbacks, so a write's watch event is flushed together with its response.
    */
   readonly #runAfterPromises = (): void => process.nextTick(() => this.#run());
 

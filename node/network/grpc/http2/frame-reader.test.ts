@@ -36,7 +36,7 @@ function reader(): { readonly reader: FrameReader; readonly seen: string[] } {
   return { reader: new FrameReader(sink), seen };
 }
 
-test("frames are the same wherever the bytes are parted", () => {
+test("parses the same frames wherever the input is split", () => {
   const bytes = Buffer.concat([
     ...opening,
     frame(FrameType.headers, Flag.padded, 1, "\x02one--"),
@@ -52,16 +52,16 @@ test("frames are the same wherever the bytes are parted", () => {
     ...["ping 12345678", "window 1 256", "reset 1"],
   ];
   for (let at = 0; at <= bytes.length; at++) {
-    const { reader: parted, seen } = reader();
-    parted.read(bytes.subarray(0, at));
-    parted.read(bytes.subarray(at));
+    const { reader: split, seen } = reader();
+    split.read(bytes.subarray(0, at));
+    split.read(bytes.subarray(at));
     assert.deepEqual(seen, expected, `parted at ${at}`);
-    assert.equal(parted.isFrameOpen, false);
-    assert.equal(parted.isHandshakeOpen, false);
+    assert.equal(split.isFrameOpen, false);
+    assert.equal(split.isHandshakeOpen, false);
   }
 });
 
-test("a frame that is wrong by itself ends the connection with its reason", () => {
+test("a malformed frame causes a connection error with the matching code", () => {
   const cases: readonly [frame: Buffer, code: number][] = [
     [frame(FrameType.data, 0, 0, "x"), ErrorCode.protocolError],
     [frame(FrameType.data, Flag.padded, 1, "\x05x"), ErrorCode.protocolError],
@@ -73,16 +73,16 @@ test("a frame that is wrong by itself ends the connection with its reason", () =
     [frame(FrameType.data, 0, 1, "x".repeat(16_385)), ErrorCode.frameSizeError],
   ];
   for (const [bytes, code] of cases) {
-    const { reader: refusing } = reader();
-    refusing.read(Buffer.concat(opening));
+    const { reader: strict } = reader();
+    strict.read(Buffer.concat(opening));
     assert.throws(
-      () => refusing.read(bytes),
+      () => strict.read(bytes),
       (error) => error instanceof ConnectionError && error.code === code,
     );
   }
 });
 
-test("nothing is read after the end, not even what has come already", () => {
+test("end() stops parsing and discards buffered bytes", () => {
   const { reader: ended, seen } = reader();
   ended.read(Buffer.concat(opening));
   ended.read(frame(FrameType.ping, 0, 0, "12345678").subarray(0, 12));

@@ -1,5 +1,5 @@
-// Cuts the bytes of a connection into frames, and joins header blocks that come in several frames. It refuses frames
-// that are wrong by themselves; the connection above checks whether a frame fits the streams and windows.
+// Splits the bytes of a connection into frames, and joins header blocks that span several frames. It rejects malformed
+// frames; the connection checks whether a frame is valid for the state of the streams and windows.
 
 import { paddingOf } from "./frame-shape.ts";
 import {
@@ -17,7 +17,7 @@ import {
 const preface = Buffer.from("PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n", "latin1");
 /** The compressed header fields of a request may not be longer than this. */
 const headerBlockBytesMax = 64 * 1024;
-/** A client that cuts a header block into smaller parts than this only wants to cause work. */
+/** Smaller CONTINUATION frames count as abuse, because they only cause work. */
 const continuationBytesMin = 1024;
 
 /** Receives the frames. The sink may use the bytes only during the call, and every method may throw ConnectionError. */
@@ -35,19 +35,19 @@ export interface FrameSink {
     frameBytes: number,
   ): void;
   /**
-   * Receives a whole header block [start, end). The next frame begins at `next`. Returns where reading goes on, which
-   * is after `next` when the sink has read the following frame as well. Called for every request.
+   * Receives a whole header block [start, end). The next frame begins at `next`. Returns the offset at which to resume,
+   * which is after `next` if the sink has also consumed the following frame. Called for every request.
    */
   onFields(streamId: number, isEnd: boolean, bytes: Buffer, start: number, end: number, next: number): number;
   onReset(streamId: number): void;
   onSettings(bytes: Uint8Array, start: number, end: number): void;
   onSettingsAck(): void;
-  /** Receives the payload of a PING, which has eight bytes. */
+  /** Receives the 8-byte payload of a PING. */
   onPing(payload: Uint8Array): void;
   onPingAck(payload: Uint8Array): void;
   onGoaway(): void;
   onWindowUpdate(streamId: number, increment: number): void;
-  /** Called for a frame that changes nothing. */
+  /** Called for a frame that has no effect. */
   onIdleFrame(): void;
   /** Called when the beginning of a frame or a header block has arrived without the rest. */
   onBeginning(): void;
@@ -65,7 +65,7 @@ export class FrameReader {
   #expects: "preface" | "settings" | "any" | "nothing" = "preface";
   /** The beginning of a frame whose rest has not arrived. */
   #rest: Uint8Array | undefined;
-  /** A header block that goes on in CONTINUATION frames. */
+  /** A header block that continues in CONTINUATION frames. */
   #block: HeaderBlock | undefined;
 
   constructor(sink: FrameSink) {
@@ -82,7 +82,7 @@ export class FrameReader {
     return this.#rest !== undefined || this.#block !== undefined;
   }
 
-  /** Hands every whole frame to the sink, and keeps the rest until more comes. Throws ConnectionError. */
+  /** Passes every complete frame to the sink, and buffers the remaining bytes. Throws ConnectionError. */
   read(chunk: Buffer): void {
     const rest = this.#rest;
     this.#rest = undefined;
@@ -95,12 +95,12 @@ export class FrameReader {
       this.#readFrom(Buffer.concat([rest, chunk]), 0, true);
       return;
     }
-    this.#cut(Buffer.concat([rest, chunk.subarray(0, missing)]), 0);
+    this.#readFrames(Buffer.concat([rest, chunk.subarray(0, missing)]), 0);
     this.#readFrom(chunk, missing, false);
   }
 
   #readFrom(bytes: Buffer, start: number, hasBegun: boolean): void {
-    const at = this.#cut(bytes, start);
+    const at = this.#readFrames(bytes, start);
     if (at === bytes.length || this.#expects === "nothing") return;
     if (!hasBegun || at > 0) this.#sink.onBeginning();
     // The rest is copied, because a view of a few bytes would keep the whole chunk in memory.
@@ -115,7 +115,7 @@ export class FrameReader {
   }
 
   /** Reads the frames that begin at `start`. Returns the offset of the first byte that belongs to no whole frame. */
-  #cut(bytes: Buffer, start: number): number {
+  #readFrames(bytes: Buffer, start: number): number {
     let at = start;
     if (this.#expects === "preface") {
       const length = Math.min(preface.length, bytes.length);
@@ -215,7 +215,7 @@ export class FrameReader {
     }
     if ((flags & Flag.priority) !== 0) {
       if (to - from < 5) throw new ConnectionError(ErrorCode.frameSizeError, "HEADERS without its priority");
-      refuseOwnDependency(streamId, bytes, from);
+      rejectSelfDependency(streamId, bytes, from);
       from += 5;
     }
     const isEnd = (flags & Flag.endStream) !== 0;
@@ -250,7 +250,7 @@ export class FrameReader {
   #onPriority(streamId: number, bytes: Uint8Array, start: number, end: number): void {
     if (streamId === 0) throw new ConnectionError(ErrorCode.protocolError, "PRIORITY on stream 0");
     expectBytes("PRIORITY", end - start, 5);
-    refuseOwnDependency(streamId, bytes, start);
+    rejectSelfDependency(streamId, bytes, start);
     this.#sink.onIdleFrame();
   }
 
@@ -283,7 +283,7 @@ function expectBytes(name: string, bytes: number, expected: number): void {
   if (bytes !== expected) throw new ConnectionError(ErrorCode.frameSizeError, `${name} of ${bytes} bytes`);
 }
 
-function refuseOwnDependency(streamId: number, bytes: Uint8Array, at: number): void {
+function rejectSelfDependency(streamId: number, bytes: Uint8Array, at: number): void {
   if ((uint32At(bytes, at) & streamIdMax) !== streamId) return;
   throw new ConnectionError(ErrorCode.protocolError, `stream ${streamId} depends on itself`);
 }

@@ -1,4 +1,4 @@
-// Reads from the bytes of a frame how much of it is padding, and whether it is the whole body of a request.
+// Inspects a frame's bytes for its padding length, and for whether it holds the whole body of a request.
 
 import {
   ConnectionError,

@@ -1,16 +1,16 @@
-// Keeps decoded header blocks, because clients send the same block again and again. While the dynamic table stays the
-// same, equal bytes mean equal fields, so a block that did not change the table is decoded once. Every request asks
-// here first.
+// Caches decoded header blocks, because clients send the same block repeatedly. While the HPACK dynamic table is
+// unchanged, equal bytes mean equal fields, so a block that did not change the table is decoded once. Every request
+// checks this cache first.
 //
-// A call with a deadline tells the time that is left, so each of its blocks is another one. These are decoded, and then
-// compared with earlier heads, which saves checking and reading all other fields again.
+// A call with a deadline sends the remaining time, so its block differs every time. Such blocks are decoded and then
+// compared with earlier headers, which saves validating and parsing all other fields again.
 
 import type { HpackDecoder } from "./hpack-decoder.ts";
 import { type RequestHead, requestHead, variantOf } from "./request-head.ts";
 
 /** A few entries suffice, because the calls of a connection differ little: a few methods, with and without a token. */
 const entriesMax = 8;
-/** Longer header blocks are not kept, and are decoded every time. */
+/** Longer header blocks are not cached. */
 const blockBytesMax = 512;
 
 interface Entry {
@@ -21,7 +21,7 @@ interface Entry {
 
 const varyingName = "grpc-timeout";
 
-/** A head with the varying field, and the decoded list that it was made of. */
+/** Parsed headers that include the varying field, and the decoded list that they were parsed from. */
 interface Pattern {
   readonly fields: readonly string[];
   /** The position of the varying value in the list. */
@@ -41,7 +41,7 @@ export class HeadCache {
   }
 
   /**
-   * Returns the head of the request in bytes [start, end). Throws ConnectionError, or StreamError when the request is
+   * Returns the request headers in bytes [start, end). Throws ConnectionError, or StreamError when the request is
    * malformed.
    */
   head(bytes: Uint8Array, start: number, end: number): RequestHead {

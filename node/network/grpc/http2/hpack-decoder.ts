@@ -14,7 +14,7 @@ interface Entry {
 }
 
 export interface HeaderList {
-  /** Names and values in turn; each character is one byte. Fields beyond the size limit are missing. */
+  /** Alternating names and values; each character is one byte. Fields beyond the size limit are omitted. */
   readonly fields: readonly string[];
   readonly isTooLarge: boolean;
 }
@@ -27,7 +27,7 @@ export class HpackDecoder {
   #first = 0;
   #tableBytes = 0;
   #tableBytesMax: number;
-  /** Grows with every change of the table. While it stays the same, equal bytes decode to equal fields. */
+  /** Incremented on every change of the table. While it stays the same, equal bytes decode to equal fields. */
   generation = 0;
   #at = 0;
 
@@ -110,7 +110,7 @@ export class HpackDecoder {
     this.#first = 0;
   }
 
-  /** Reads an integer whose first byte has `prefixBits` bits for it (RFC 7541, section 5.1). */
+  /** Reads an integer with a prefix of `prefixBits` bits (RFC 7541, section 5.1). */
   #integer(block: Uint8Array, end: number, prefixBits: number): number {
     const limit = (1 << prefixBits) - 1;
     let value = (block[this.#at++] as number) & limit;

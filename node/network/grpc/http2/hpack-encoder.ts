@@ -1,5 +1,5 @@
-// Encodes the header blocks of answers. The two fields that every gRPC answer carries are put into the peer's dynamic
-// table once, and take one byte each after that. All other fields are written in full.
+// Encodes response header blocks. The two fields that every gRPC response carries are added to the peer's dynamic table
+// once, and take one byte each after that. All other fields are written as literals.
 
 import { concatBytes } from "../../../lib/bytes.ts";
 import { StaticIndex } from "./static-table.ts";
@@ -25,7 +25,7 @@ const dropTable = Uint8Array.of(0x20);
 const newestIndex = 62;
 
 export class HpackEncoder {
-  /** How many entries of the table are newer than each of our two; undefined while that one is not in the table. */
+  /** For each of the two fields, the number of newer table entries; undefined while the field is not in the table. */
   #contentTypeAge: number | undefined;
   #okStatusAge: number | undefined;
   #hasTable = true;
@@ -42,7 +42,7 @@ export class HpackEncoder {
     this.#okTrailers = undefined;
   }
 
-  /** Returns the header block that almost every gRPC answer begins with. */
+  /** Returns the default header block of a gRPC response. */
   grpcHead(): Uint8Array {
     const known = this.#grpcHead;
     if (known !== undefined) return known;
@@ -51,7 +51,7 @@ export class HpackEncoder {
     return block;
   }
 
-  /** Returns the trailers of an answer without an error. */
+  /** Returns the trailers of a successful response. */
   okTrailers(): Uint8Array {
     const known = this.#okTrailers;
     if (known !== undefined) return known;
@@ -60,7 +60,7 @@ export class HpackEncoder {
     return block;
   }
 
-  /** Encodes any fields, given as names and values in turn, without the dynamic table. */
+  /** Encodes any fields, given as alternating names and values, without the dynamic table. */
   plain(fields: readonly string[]): Uint8Array {
     const parts = this.#preamble();
     for (let i = 0; i < fields.length; i += 2)
@@ -68,7 +68,7 @@ export class HpackEncoder {
     return concatBytes(parts);
   }
 
-  /** Keeps the two common blocks once they are the same for every answer. */
+  /** Caches the two common blocks once they are the same for every response. */
   #settle(): void {
     if (!this.#hasTable) {
       this.#grpcHead = concatBytes([status200, plainContentType]);
@@ -118,7 +118,7 @@ function text(bytes: Uint8Array): Uint8Array {
   return concatBytes([integer(bytes.length, 7), bytes]);
 }
 
-/** Encodes an integer whose first byte has `prefixBits` bits for it. The other bits of that byte are zero. */
+/** Encodes an integer with a prefix of `prefixBits` bits. The other bits of the first byte are zero. */
 function integer(value: number, prefixBits: number): Uint8Array {
   const limit = (1 << prefixBits) - 1;
   if (value < limit) return Uint8Array.of(value);

@@ -38,7 +38,7 @@ const requests = [
   ],
 ];
 
-test("the single fields of RFC 7541, C.2 are read", () => {
+test("decodes the single fields of RFC 7541, C.2", () => {
   const blocks = [
     "400a 6375 7374 6f6d 2d6b 6579 0d63 7573 746f 6d2d 6865 6164 6572",
     "040c 2f73 616d 706c 652f 7061 7468",
@@ -53,7 +53,7 @@ test("the single fields of RFC 7541, C.2 are read", () => {
   ]);
 });
 
-test("the requests of RFC 7541, C.3 and C.4 are read, without and with Huffman code", () => {
+test("decodes the requests of RFC 7541, C.3 and C.4, without and with Huffman coding", () => {
   const plain = [
     "8286 8441 0f77 7777 2e65 7861 6d70 6c65 2e63 6f6d",
     "8286 84be 5808 6e6f 2d63 6163 6865",
@@ -68,7 +68,7 @@ test("the requests of RFC 7541, C.3 and C.4 are read, without and with Huffman c
   assert.deepEqual(decodeAll(new HpackDecoder(plenty), ...coded), requests);
 });
 
-test("the answers of RFC 7541, C.6 are read with a table of 256 bytes, which evicts", () => {
+test("decodes the responses of RFC 7541, C.6, with evictions from a 256-byte table", () => {
   const blocks = [
     "4882 6402 5885 aec3 771a 4b61 96d0 7abe 9410 54d4 44a8 2005 9504 0b81 66e0 82a6 2d1b ff6e 919d 29ad 1718 63c7 8f0b 97c8 e9ae 82ae 43d3",
     "4883 640e ffc1 c0bf",
@@ -87,7 +87,7 @@ test("the answers of RFC 7541, C.6 are read with a table of 256 bytes, which evi
   ]);
 });
 
-test("what cannot be decoded ends the connection", () => {
+test("an undecodable header block causes a connection error", () => {
   const blocks = {
     "index 0": "80",
     "an index beyond the tables": "ff00",
@@ -105,7 +105,7 @@ test("what cannot be decoded ends the connection", () => {
   }
 });
 
-test("a list above the limit is cut off, while the table goes on", () => {
+test("a header list above the limit is truncated, but still updates the dynamic table", () => {
   const decoder = new HpackDecoder({ tableBytes: 4096, listBytesMax: 200 });
   const name = "6e".repeat(10);
   const value = "76".repeat(100);
@@ -117,7 +117,7 @@ test("a list above the limit is cut off, while the table goes on", () => {
   assert.deepEqual(decodeAll(decoder, "be"), [["n".repeat(10), "v".repeat(100)]]);
 });
 
-test("equal blocks share a head until the table changes", () => {
+test("equal header blocks share one parsed result until the dynamic table changes", () => {
   const decoder = new HpackDecoder(plenty);
   const cache = new HeadCache(decoder);
   const read = (hex: string) => {
@@ -133,7 +133,7 @@ test("equal blocks share a head until the table changes", () => {
   assert.equal(read("828684be").authority, "b");
 });
 
-test("random fields of another implementation are read as it wrote them", async () => {
+test("decodes random fields encoded by Node's HTTP/2 client", async () => {
   const random = new SeededRandom(7);
   const below = (bound: number): number => random.below(bound);
   const letters = "abcdefghijklmnopqrstuvwxyz0123456789-";
@@ -183,7 +183,7 @@ test("random fields of another implementation are read as it wrote them", async 
   assert.deepEqual(received, sent);
 });
 
-test("what the encoder writes, the decoder reads, in every state of the peer's table", () => {
+test("encoded headers decode correctly in every state of the peer's dynamic table", () => {
   const ok = ["grpc-status", "0"];
   const head = [":status", "200", "content-type", "application/grpc"];
   for (const sizes of [[], [4096], [65_536], [0], [100], [0, 4096]]) {
@@ -203,7 +203,7 @@ test("what the encoder writes, the decoder reads, in every state of the peer's t
   }
 });
 
-test("an answer to a warm connection is three bytes of fields", () => {
+test("response headers and trailers take 3 bytes once the dynamic table is filled", () => {
   const encoder = new HpackEncoder();
   encoder.grpcHead();
   encoder.okTrailers();

@@ -3,7 +3,7 @@
 
 import { ConnectionError, ErrorCode } from "./protocol.ts";
 
-/** The code length in bits of each byte value, and at the end that of the end marker. */
+/** The code length in bits of each byte value, followed by that of the EOS symbol. */
 const lengths = [
   13, 23, 28, 28, 28, 28, 28, 28, 28, 24, 30, 28, 28, 30, 28, 28, 28, 28, 28, 28, 28, 28, 30, 28, 28, 28, 28,
   28, 28, 28, 28, 28, 6, 10, 10, 12, 13, 6, 8, 11, 10, 10, 8, 11, 8, 6, 6, 6, 5, 5, 5, 6, 6, 6, 6, 6, 6, 6, 7,
@@ -24,9 +24,7 @@ const firstCode = new Int32Array(lengthMax + 2);
 const firstSymbol = new Int32Array(lengthMax + 2);
 const symbolCounts = new Int32Array(lengthMax + 2);
 const symbols = new Int32Array(lengths.length);
-/**
- * A lookup by the next eight bits for codes of up to eight bits: symbol * 16 + length, or zero when the code is longer.
- */
+/** Maps the next 8 bits to symbol * 16 + length for codes of up to 8 bits, and to zero for longer codes. */
 const shortCodes = new Int32Array(256);
 
 buildTables();
@@ -70,7 +68,7 @@ export function decodeHuffman(bytes: Uint8Array, start: number, end: number): st
     text += String.fromCharCode(symbolAt(bytes, bit, length));
     bit += length;
   }
-  // The last bits hold codes that are shorter than a byte, and then padding: fewer than eight bits, all of them ones.
+  // The last bits hold codes shorter than a byte, followed by padding of fewer than 8 bits, all set to 1.
   while (bit < endBit) {
     const length = longCodeLength(bytes, bit, endBit);
     if (length === 0) break;

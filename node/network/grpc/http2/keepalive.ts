@@ -1,19 +1,19 @@
-// Watches the time on one connection: it pings silent clients, and ends connections whose client is too slow.
+// Enforces the timeouts of one connection: pings idle clients, and closes the connection if the client is too slow.
 
 export interface KeepaliveOptions {
-  /** A connection that was silent this long is pinged. Zero turns pings off. */
+  /** A connection that was idle this long is pinged. Zero turns pings off. */
   readonly intervalMs: number;
-  /** A client that does not answer a ping within this time is gone. */
+  /** A client that does not acknowledge a ping within this time is considered dead. */
   readonly timeoutMs: number;
-  /** Clients may ping this often while they have calls. */
+  /** The minimum interval between a client's pings while it has active calls. */
   readonly minIntervalMs: number;
 }
 
 /** The first settings of a client must arrive within this time after its connection was accepted. */
 const handshakeMsMax = 10_000;
-/** This much time may pass from the first byte of a frame, or the first frame of a header block, to the last. */
+/** The time limit for receiving the rest of a frame or header block after it has started. */
 const frameMsMax = 30_000;
-/** A client that reads nothing for this long is taken for gone, and its connection is closed. */
+/** A client that reads nothing for this long is considered dead, and its connection is closed. */
 const stallMsMax = 60_000;
 
 export type Verdict = "fine" | "ping" | "slow" | "gone";
@@ -33,7 +33,7 @@ export class Keepalive {
     this.#lastActiveMs = nowMs;
   }
 
-  /** This runs for everything that arrives, so it does not read the clock. */
+  /** This runs for every received chunk, so it does not read the clock. */
   onBytes(): void {
     this.#hadBytes = true;
   }

@@ -7,7 +7,7 @@ import { TokenBucket } from "./token-bucket.ts";
 const options = { intervalMs: 60_000, timeoutMs: 20_000, minIntervalMs: 5000 };
 const quiet = { isHandshakeOpen: false, isFrameOpen: false, isStalled: false };
 
-test("a handshake that does not end is cut off", () => {
+test("an unfinished handshake times out after 10 seconds", () => {
   const keepalive = new Keepalive(options, 0);
   keepalive.onBytes();
   assert.equal(keepalive.sweep(10_000, { ...quiet, isHandshakeOpen: true }), "fine");
@@ -15,7 +15,7 @@ test("a handshake that does not end is cut off", () => {
   assert.equal(keepalive.sweep(10_001, { ...quiet, isHandshakeOpen: true }), "slow");
 });
 
-test("a frame or header block that comes byte by byte is cut off", () => {
+test("a frame or header block that arrives byte by byte times out after 30 seconds", () => {
   const keepalive = new Keepalive(options, 0);
   keepalive.onFrameBegins(5000);
   for (let ms = 6000; ms <= 35_000; ms += 1000) {
@@ -25,14 +25,14 @@ test("a frame or header block that comes byte by byte is cut off", () => {
   assert.equal(keepalive.sweep(35_001, { ...quiet, isFrameOpen: true }), "slow");
 });
 
-test("a client that takes nothing for a minute is gone", () => {
+test("a client that reads nothing for a minute is considered dead", () => {
   const keepalive = new Keepalive(options, 0);
   keepalive.onCongested(1000);
   assert.equal(keepalive.sweep(61_000, { ...quiet, isStalled: true }), "fine");
   assert.equal(keepalive.sweep(61_001, { ...quiet, isStalled: true }), "gone");
 });
 
-test("a silent connection is pinged, and gone when it stays silent", () => {
+test("an idle connection is pinged, and considered dead if it does not respond", () => {
   const keepalive = new Keepalive(options, 0);
   assert.equal(keepalive.sweep(59_999, quiet), "fine");
   assert.equal(keepalive.sweep(60_000, quiet), "ping");
@@ -43,32 +43,32 @@ test("a silent connection is pinged, and gone when it stays silent", () => {
   assert.equal(keepalive.sweep(141_001, quiet), "gone");
 });
 
-test("without an interval no connection is pinged", () => {
+test("a zero keepalive interval disables pings", () => {
   const keepalive = new Keepalive({ ...options, intervalMs: 0 }, 0);
   assert.equal(keepalive.sweep(1e9, quiet), "fine");
 });
 
-const calling = { hasCalls: true, hadAnswer: false };
+const calling = { hasCalls: true, hadResponse: false };
 
-test("the fourth ping too many ends a connection, unless something was sent in between", () => {
+test("the fourth ping in quick succession closes a connection, unless a response was sent in between", () => {
   const policy = new PingPolicy(5000);
   for (const ms of [0, 1000, 2000]) assert.ok(policy.onPing(ms, calling));
-  assert.ok(policy.onPing(3000, { ...calling, hadAnswer: true }));
+  assert.ok(policy.onPing(3000, { ...calling, hadResponse: true }));
   for (const ms of [4000, 5000]) assert.ok(policy.onPing(ms, calling));
   assert.equal(policy.onPing(6000, calling), false);
 });
 
-test("pings at the allowed pace are always welcome with calls, and too early without", () => {
+test("pings at the minimum interval are accepted with active calls, and are too frequent without calls", () => {
   const policy = new PingPolicy(5000);
   for (let i = 0; i < 100; i++) assert.ok(policy.onPing(i * 5000, calling));
   const idle = new PingPolicy(5000);
   assert.deepEqual(
-    Array.from({ length: 4 }, (_, i) => idle.onPing(i * 60_000, { hasCalls: false, hadAnswer: false })),
+    Array.from({ length: 4 }, (_, i) => idle.onPing(i * 60_000, { hasCalls: false, hadResponse: false })),
     [true, true, true, false],
   );
 });
 
-test("a bucket gives its burst and then its rate, never more than the burst", () => {
+test("a token bucket allows a burst and then refills at its rate, up to the burst size", () => {
   const bucket = new TokenBucket({ burst: 3, perSecond: 2 }, 0);
   const takes = (nowMs: number, count: number) => Array.from({ length: count }, () => bucket.take(nowMs));
   assert.deepEqual(takes(0, 4), [true, true, true, false]);

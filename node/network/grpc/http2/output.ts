@@ -1,5 +1,5 @@
-// Gathers what one connection sends. Frames are appended to buffers, and everything of one turn of the event loop
-// leaves in one write.
+// The output buffer of one connection. Frames are appended to buffers, and the output of one event loop turn is sent in
+// one write.
 
 import { writeFrameHead } from "./protocol.ts";
 
@@ -7,18 +7,18 @@ const bufferBytesMin = 512;
 const bufferBytesMax = 64 * 1024;
 /** The unused rest of a buffer is kept for the next turn when its size is between these two. */
 const keptBytes = { min: 256, max: 4096 } as const;
-/** Messages of at least this size are sent from where they lie; smaller ones are copied into the buffer. */
+/** Messages of at least this size are sent without a copy; smaller ones are copied into the buffer. */
 const sharedBytesMin = 4096;
 
 export class Output {
-  /** Full buffers and bytes that are sent from where they lie, in the order in which they leave. */
+  /** Full buffers and uncopied messages, in send order. */
   #parts: Buffer[] = [];
   #buffer: Buffer = empty;
-  /** Bytes [start, at) of `#buffer` are written and not handed out yet. */
+  /** Bytes [start, at) of `#buffer` are written but not yet in `#parts`. */
   #start = 0;
   #at = 0;
   #partBytes = 0;
-  /** The size of the next buffer. Turns resemble each other, so it follows the size of the last one. */
+  /** The size of the next buffer, estimated from the output size of the previous turn. */
   #expectedBytes = bufferBytesMin;
 
   /** How many bytes wait to be sent. */
@@ -60,7 +60,7 @@ export class Output {
     return at;
   }
 
-  /** The buffer in which `reserve` made room. */
+  /** The buffer in which `reserve` reserved space. */
   get target(): Buffer {
     return this.#buffer;
   }

@@ -1,9 +1,9 @@
-// Judges the pings of clients as a Go server does: after more than two that come too early, the connection ends.
-// Clients also ping to measure the line, once a round trip while a long answer arrives. These pings are welcome,
-// because a count of early pings starts anew when an answer was sent to the client.
+// Enforces the keepalive policy as a Go server does: more than two early pings close the connection.
+// Clients also ping once per round trip while they receive a large response, to estimate the bandwidth-delay product.
+// These pings are accepted, because sending a response to the client resets the count of early pings.
 
 const strikesMax = 2;
-/** A client without calls may ping this often. */
+/** The minimum interval between pings of a client without active calls. */
 const idleIntervalMs = 2 * 60 * 60 * 1000;
 
 export class PingPolicy {
@@ -16,13 +16,13 @@ export class PingPolicy {
   }
 
   /**
-   * Returns false when the client pings too often. `hadAnswer` is true when headers or a body were sent to it since its
+   * Returns false when the client pings too often. `hadResponse` is true if headers or data were sent to it since its
    * last ping.
    */
-  onPing(nowMs: number, client: { readonly hasCalls: boolean; readonly hadAnswer: boolean }): boolean {
+  onPing(nowMs: number, client: { readonly hasCalls: boolean; readonly hadResponse: boolean }): boolean {
     const intervalMs = nowMs - this.#lastMs;
     this.#lastMs = nowMs;
-    if (client.hadAnswer) this.#strikes = 0;
+    if (client.hadResponse) this.#strikes = 0;
     else if (intervalMs < (client.hasCalls ? this.#minIntervalMs : idleIntervalMs)) this.#strikes += 1;
     return this.#strikes <= strikesMax;
   }

@@ -1,8 +1,8 @@
-// The HTTP/2 server below gRPC (RFC 9113, RFC 7541). This folder turns the bytes of connections into requests, and
-// answers into bytes, under limits that hold against a hostile client. It knows nothing of gRPC's messages and methods.
-// Tested with the RFCs' own examples, against other implementations, by h2spec and by the fuzzer in test/fuzz.
+// The HTTP/2 server below gRPC (RFC 9113, RFC 7541). This directory parses requests and serializes responses, with
+// limits that protect against hostile clients. It knows nothing of gRPC's messages and methods.
+// Tested with the RFCs' examples, against other implementations, by h2spec and by the fuzzer in test/h2.
 //
-// This file has the numbers of the protocol, and the two kinds of errors by which a client breaks it.
+// This file defines the protocol's constants, and its connection and stream errors.
 
 export const frameHeadBytes = 9;
 /**
@@ -54,7 +54,7 @@ export const ErrorCode = {
   enhanceYourCalm: 11,
 } as const;
 
-/** Thrown when the peer breaks the protocol in a way that ends the connection. The peer is told with GOAWAY. */
+/** A protocol violation that closes the connection. It is reported to the peer with GOAWAY. */
 export class ConnectionError extends Error {
   override readonly name = "ConnectionError";
   readonly code: number;
@@ -65,9 +65,7 @@ export class ConnectionError extends Error {
   }
 }
 
-/**
- * Thrown when the peer breaks the rules of one stream. The peer is told with RST_STREAM, and the connection goes on.
- */
+/** A protocol violation that closes only one stream. It is reported to the peer with RST_STREAM. */
 export class StreamError extends Error {
   override readonly name = "StreamError";
   readonly code: number;
@@ -95,7 +93,7 @@ export function writeUint32(target: Uint8Array, at: number, value: number): void
   target[at + 3] = value;
 }
 
-/** Writes the head of a frame. Returns the offset where the payload follows. */
+/** Writes a frame header. Returns the offset of the payload. */
 export function writeFrameHead(
   target: Uint8Array,
   at: number,

@@ -14,12 +14,12 @@ interface Upload {
   /** The client's side. */
   window: number;
   unsentBytes: number;
-  /** The server's side: of the message that comes in. */
+  /** The server's side: the bytes still missing from the current message. */
   missingBytes: number;
 }
 
-/** A client and the windows, with a line between them on which things take their time. */
-class Line {
+/** A simulated client connected to the receive windows by a link with latency. */
+class Link {
   readonly uploads: Upload[] = [];
   readonly windows: ReceiveWindows;
   readonly #up: (() => void)[] = [];
@@ -48,7 +48,7 @@ class Line {
     this.windows.open();
   }
 
-  /** The client sends messages of these sizes on a stream of their own. */
+  /** Makes the client send messages of these sizes on a new stream. */
   upload(...messages: number[]): Upload {
     const stream = new Stream({
       id: 2 * this.uploads.length + 1,
@@ -64,11 +64,11 @@ class Line {
     return upload;
   }
 
-  /** Everything that is under way arrives, one way and then the other; false when nothing was. */
+  /** Delivers everything in flight, first to the client and then to the server. Returns false when the link is idle. */
   roundTrip(): boolean {
     this.roundTrips += 1;
     for (const arrive of this.#down.splice(0)) arrive();
-    // A frame of each in turn, as clients do.
+    // The streams send one frame each in round-robin order, as real clients do.
     for (let isSending = true; isSending; ) {
       isSending = false;
       for (const upload of this.uploads) if (this.send(upload)) isSending = true;
@@ -78,7 +78,7 @@ class Line {
     return arriving.length > 0 || this.#down.length > 0;
   }
 
-  /** The client sends a frame of a stream if it may. */
+  /** Sends one frame of the upload if the windows allow it. */
   send(upload: Upload): boolean {
     const bytes = Math.min(frameBytesMax, upload.unsentBytes, upload.window, this.#connectionWindow);
     if (bytes <= 0) return false;
@@ -89,7 +89,7 @@ class Line {
     return true;
   }
 
-  /** Something arrives at one of the ends. */
+  /** Delivers the next frame in flight to the server (`isUp`) or to the client. */
   arrive(isUp: boolean): void {
     (isUp ? this.#up : this.#down).shift()?.();
   }
@@ -123,47 +123,47 @@ class Line {
 
 const megabyte = 1024 * 1024;
 
-test("a message that is larger than the window comes in two round trips, and later ones in one", () => {
-  const line = new Line();
+test("the first message larger than the window takes two round trips, and later messages take one", () => {
+  const link = new Link();
   const tripsOf = (): number => {
-    const before = line.roundTrips;
-    const { stream } = line.upload(megabyte);
-    while (stream.isRemoteOpen) assert.ok(line.roundTrip());
-    return line.roundTrips - before;
+    const before = link.roundTrips;
+    const { stream } = link.upload(megabyte);
+    while (stream.isRemoteOpen) assert.ok(link.roundTrip());
+    return link.roundTrips - before;
   };
   assert.deepEqual([tripsOf(), tripsOf(), tripsOf()], [2, 1, 1]);
 });
 
-test("a thousand large messages together share the line, and memory stays within its bound", () => {
-  const line = new Line();
-  for (let i = 0; i < 3; i++) line.upload(2 * megabyte);
-  while (line.roundTrip()) {}
-  assert.equal(line.initialWindow, 2 * megabyte);
-  for (let i = 0; i < 1000; i++) line.upload(megabyte);
-  const before = line.roundTrips;
-  while (line.roundTrip()) {}
-  assert.ok(line.uploads.every(({ stream }) => !stream.isRemoteOpen));
-  assert.ok(line.heldBytesHighest < 64 * megabyte, `${line.heldBytesHighest} bytes were held`);
-  // A thousand times a megabyte, at most 16 of them a round trip.
-  assert.ok(line.roundTrips - before < 200, `${line.roundTrips - before} round trips`);
+test("1,000 concurrent large messages share the link, and memory stays within its limit", () => {
+  const link = new Link();
+  for (let i = 0; i < 3; i++) link.upload(2 * megabyte);
+  while (link.roundTrip()) {}
+  assert.equal(link.initialWindow, 2 * megabyte);
+  for (let i = 0; i < 1000; i++) link.upload(megabyte);
+  const before = link.roundTrips;
+  while (link.roundTrip()) {}
+  assert.ok(link.uploads.every(({ stream }) => !stream.isRemoteOpen));
+  assert.ok(link.heldBytesHighest < 64 * megabyte, `${link.heldBytesHighest} bytes were held`);
+  // 1,000 messages of 1 MiB, at most 16 per round trip.
+  assert.ok(link.roundTrips - before < 200, `${link.roundTrips - before} round trips`);
 });
 
-test("whatever comes in whatever order, no client is held back for good, and none sends more than it may", () => {
+test("under random schedules, no upload stalls forever and none exceeds its window", () => {
   for (let seed = 1; seed <= 40; seed++) {
     const random = new SeededRandom(seed);
-    const line = new Line();
+    const link = new Link();
     for (let step = 0; step < 4000; step++) {
-      const upload = line.uploads[random.below(line.uploads.length + 1)];
-      if (upload !== undefined) line.send(upload);
-      else if (line.uploads.length < 200) {
+      const upload = link.uploads[random.below(link.uploads.length + 1)];
+      if (upload !== undefined) link.send(upload);
+      else if (link.uploads.length < 200) {
         const sizes = [10, 20_000, 300_000, megabyte, 3 * megabyte];
         const count = 1 + random.below(3);
-        line.upload(...Array.from({ length: count }, () => sizes[random.below(sizes.length)] as number));
+        link.upload(...Array.from({ length: count }, () => sizes[random.below(sizes.length)] as number));
       }
-      line.arrive(random.below(2) === 0);
+      link.arrive(random.below(2) === 0);
     }
-    while (line.roundTrip()) {}
-    const stuck = line.uploads.filter(({ stream }) => stream.isRemoteOpen);
+    while (link.roundTrip()) {}
+    const stuck = link.uploads.filter(({ stream }) => stream.isRemoteOpen);
     assert.equal(stuck.length, 0, `seed ${seed}`);
   }
 });

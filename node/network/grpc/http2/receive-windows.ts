@@ -1,41 +1,41 @@
-// Decides how much clients may send. The connection's window is given back as soon as bytes arrive; memory is bounded
-// by the windows of the streams.
+// Receive-side flow control. The connection window is replenished as soon as bytes arrive; memory is bounded by the
+// stream windows.
 //
-// A stream begins with a small window. When the head of a larger message tells its length, the stream gets a window for
-// the whole message at once, so that the message arrives without further round trips. While many bytes are held or
-// promised, streams queue for such windows. One stream always has its window, so that its message can be completed.
+// A stream starts with a small window. When the length prefix announces a larger message, the stream gets a window for
+// the whole message, so that it arrives without further round trips. While many bytes are buffered or promised, streams
+// queue for such windows. At least one stream always gets its window, so that its message can be completed.
 //
-// A ping is sent together with such a window. If the client has used up its old window by the time it answers, the old
-// window held it back, and new streams begin with larger windows from then on. They begin with small ones again when
-// many bytes are held for unfinished requests.
+// A ping is sent together with such a window. If the client has used up its old window by the time it acknowledges the
+// ping, the old window was the bottleneck, and the initial window size is increased. It is reduced again when many
+// bytes are buffered for unfinished requests.
 
 import { frameBytesMax, initialWindowBytes } from "./protocol.ts";
 import type { Stream } from "./stream.ts";
 
-/** The connection's window is larger than what a line with long delays carries at a time. */
+/** The connection window exceeds the bandwidth-delay product of a high-latency link. */
 const connectionWindowBytes = 16 * 1024 * 1024;
 /** The window of a stream on a new connection. */
 export const streamWindowBytes = 256 * 1024;
-/** The largest window that streams begin with. It fits a request of the usual largest size. */
+/** The largest initial stream window. It fits a request of the usual maximum size. */
 const streamWindowBytesMax = 2 * 1024 * 1024;
-/** The window that streams begin with while many large requests arrive together. */
+/** The initial stream window while many large requests arrive concurrently. */
 const streamWindowBytesMin = frameBytesMax;
-/** When more bytes than this are held, streams begin with the smallest window. */
+/** When more bytes than this are buffered, the initial stream window drops to the minimum. */
 const heldBytesLowMax = 16 * 1024 * 1024;
-/** While more bytes than this are held or promised, streams wait for larger windows. */
+/** While more bytes than this are buffered or promised, streams wait for larger windows. */
 const dueBytesMax = 32 * 1024 * 1024;
 /**
- * When more bytes than this are held, the stream that brought the last ones ends. The limit is higher if needed, so
+ * When more bytes than this are buffered, the stream that exceeded the limit fails. The limit is raised if needed, so
  * that the largest request fits twice.
  */
 const heldBytesMax = 128 * 1024 * 1024;
 
-/** Sends to the client what the windows decide. */
+/** Sends flow-control frames to the client. */
 export interface WindowSink {
   windowUpdate(streamId: number, bytes: number): void;
   /** Sends a new SETTINGS_INITIAL_WINDOW_SIZE. `onSettingsAck` is called when the client has acknowledged it. */
   initialWindow(bytes: number): void;
-  /** Sends a ping. `onProbeAck` is called when the client has answered it. */
+  /** Sends a ping. `onProbeAck` is called when the client has acknowledged it. */
   probe(): void;
   /** Returns the open streams. */
   streams(): Iterable<Stream>;
@@ -44,24 +44,21 @@ export interface WindowSink {
 export class ReceiveWindows {
   readonly #sink: WindowSink;
   readonly #heldBytesMax: number;
-  /** Received bytes that were not given back to the connection's window yet. */
+  /** Received bytes that were not yet returned to the connection window. */
   #owedBytes = 0;
   #connectionWindow = connectionWindowBytes;
-  /**
-   * The window that new streams begin with. A change of it also changes the windows of open streams, as the protocol
-   * demands.
-   */
+  /** The initial stream window. Changing it also changes the windows of open streams, as the protocol requires. */
   #initialWindow = streamWindowBytes;
   /** The window that the client assumes until it acknowledges our settings. */
   #formerInitialWindow = streamWindowBytes;
   #isSettled = false;
   #heldBytes = 0;
-  /** Bytes that are still missing of messages whose streams have a window for all of it. */
+  /** The outstanding bytes of messages whose streams were granted a window for the whole message. */
   #promisedBytes = 0;
   #waiting: Stream[] = [];
   /**
-   * The stream whose client is being measured. When its `receiveWindow` is down to `usedUp`, the client has used up the
-   * window that it had before.
+   * The stream that the pending ping measures. When its `receiveWindow` is down to `usedUp`, the client has used up its
+   * previous window.
    */
   #probe: { readonly stream: Stream; readonly usedUp: number; readonly messageBytes: number } | undefined;
 
@@ -109,9 +106,7 @@ export class ReceiveWindows {
     if (bytes > this.#initialWindow) this.#changeInitialWindow(bytes);
   }
 
-  /**
-   * Records that the stream's owner keeps `bytes` more bytes. Returns false when the connection holds more than it may.
-   */
+  /** Records that the stream's owner buffers `bytes` more bytes. Returns false when the connection is over its limit. */
   hold(stream: Stream, bytes: number): boolean {
     stream.heldBytes += bytes;
     this.#heldBytes += bytes;
@@ -123,13 +118,13 @@ export class ReceiveWindows {
   release(stream: Stream, bytes: number): void {
     stream.heldBytes -= bytes;
     this.#heldBytes -= bytes;
-    this.#feed();
+    this.#grantWaiting();
   }
 
   /**
-   * Lets the client send more on this stream. `missingBytes` is how much the owner needs to complete the message that
-   * it has a part of. It is zero when there is no such message; the window is given back in large steps then. Called
-   * for every frame of a large request.
+   * Lets the client send more on this stream. `missingBytes` is how much the owner needs to complete a partially
+   * received message. If it is zero, the window is replenished in large steps. Called for every frame of a large
+   * request.
    */
   grant(stream: Stream, missingBytes: number): void {
     if (!stream.isRemoteOpen) return;
@@ -144,10 +139,10 @@ export class ReceiveWindows {
     stream.isPromised = false;
     stream.isWaiting = true;
     this.#waiting.push(stream);
-    this.#feed();
+    this.#grantWaiting();
   }
 
-  /** Releases everything that is held for a stream that has ended. */
+  /** Releases all bytes that are buffered or promised for a closed stream. */
   forget(stream: Stream): void {
     stream.isRemoteOpen = false;
     this.#setMissing(stream, 0);
@@ -160,8 +155,8 @@ export class ReceiveWindows {
     if (bytes === 0) stream.isPromised = false;
   }
 
-  /** Gives waiting streams windows for their whole messages, in turn. */
-  #feed(): void {
+  /** Grants waiting streams windows for their whole messages, in FIFO order. */
+  #grantWaiting(): void {
     while (this.#waiting.length > 0) {
       const stream = this.#waiting[0] as Stream;
       const { missingBytes } = stream;
@@ -178,10 +173,10 @@ export class ReceiveWindows {
     }
   }
 
-  /** Sends a ping to find out whether the client uses up its old window before it hears of the larger one. */
+  /** Sends a ping to find out whether the client uses up its old window before the window update reaches it. */
   #measure(stream: Stream, window: number): void {
     if (this.#probe !== undefined || this.#initialWindow >= streamWindowBytesMax) return;
-    // The window counts as used up when less than a frame is left, because a client may not care to send so little.
+    // The window counts as used up when less than a frame is left, because a client may not send so small a frame.
     const usedUp = stream.receiveWindow - window + frameBytesMax;
     this.#probe = { stream, usedUp, messageBytes: stream.heldBytes + stream.missingBytes };
     this.#sink.probe();
@@ -193,7 +188,7 @@ export class ReceiveWindows {
   }
 
   #giveConnection(): void {
-    // A client that was told to send less on each stream gets no more window before it has acknowledged that.
+    // After the initial window was reduced, withhold connection window until the client has acknowledged the change.
     if (this.#initialWindow < this.#formerInitialWindow) return;
     this.#sink.windowUpdate(0, this.#owedBytes);
     this.#connectionWindow += this.#owedBytes;
@@ -201,7 +196,7 @@ export class ReceiveWindows {
   }
 
   /**
-   * Changes the window that streams begin with. Only one change is under way at a time, so that we know what the client
+   * Changes the initial stream window. Only one change is in flight at a time, so that we know which size the client
    * assumes.
    */
   #changeInitialWindow(bytes: number): void {
@@ -211,8 +206,8 @@ export class ReceiveWindows {
     this.#initialWindow = bytes;
     this.#sink.initialWindow(bytes);
     if (bytes > this.#formerInitialWindow) return;
-    // Some streams may have sent more than they may now, and need a new window. Streams whose owner still has whole
-    // messages to take get it when the owner takes them.
+    // Some streams may now be over their window and need an update. Streams that still buffer complete messages get the
+    // update when their owner consumes those messages.
     for (const stream of this.#sink.streams()) {
       if (stream.missingBytes > 0 || stream.heldBytes === 0) this.grant(stream, stream.missingBytes);
     }

@@ -1,5 +1,5 @@
-// Reads the header fields of a request. Pseudo-header fields are checked (RFC 9113, section 8) and have properties of
-// their own; the other fields stay as they came.
+// Parses the header fields of a request. Pseudo-header fields are validated (RFC 9113, section 8) and stored as
+// separate properties; the other fields are kept unchanged.
 
 import { ErrorCode, StreamError } from "./protocol.ts";
 
@@ -8,15 +8,15 @@ export interface RequestHead {
   readonly path: string;
   readonly scheme: string;
   readonly authority: string;
-  /** The regular fields, names and values in turn. */
+  /** The regular fields, as alternating names and values. */
   readonly fields: readonly string[];
   /** Undefined when the request does not have the field. */
   readonly contentLength: number | undefined;
-  /** True when the fields went over the size limit. Only the first ones are here then. */
+  /** True when the fields exceeded the size limit, in which case `fields` is truncated. */
   readonly isTooLarge: boolean;
-  /** Set when an earlier head differs from this one only in the value of `grpc-timeout`. */
+  /** Set when an earlier request's headers differ from these only in the value of `grpc-timeout`. */
   readonly variant: { readonly of: RequestHead; readonly timeout: string } | undefined;
-  /** The server above keeps here what it has derived from this head. Equal requests may share a head. */
+  /** The gRPC server caches its parse of these headers here. Identical requests may share this object. */
   extension: unknown;
 }
 
@@ -73,7 +73,7 @@ export function requestHead(fields: readonly string[], isTooLarge: boolean): Req
   };
 }
 
-/** Does the same for fields that are those of an earlier head, but for the timeout at `valueAt`. */
+/** Like `requestHead`, for fields that differ from those of `of` only in the timeout at `valueAt`. */
 export function variantOf(of: RequestHead, fields: readonly string[], valueAt: number): RequestHead {
   const timeout = checkedValue(fields[valueAt - 1] as string, fields[valueAt] as string);
   return {
@@ -112,7 +112,7 @@ function checkRegular(fields: readonly string[]): number | undefined {
   return contentLength;
 }
 
-/** Tells whether a field name has only lower-case letters, digits and the allowed signs (RFC 9110, section 5.6.2). */
+/** Returns true if a field name has only lower-case letters, digits and token symbols (RFC 9110, section 5.6.2). */
 function isToken(name: string): boolean {
   if (name.length === 0) return false;
   for (let i = 0; i < name.length; i++) if (tokenCharacters[name.charCodeAt(i)] !== 1) return false;

@@ -17,7 +17,7 @@ function openStream(): Stream {
   });
 }
 
-/** The bodies of the DATA frames that would leave now. */
+/** Returns the payloads of the DATA frames that would be sent now. */
 function dataIn(sender: Sender): Buffer[] {
   sender.pump();
   const bytes = Buffer.concat(sender.output.take());
@@ -35,7 +35,7 @@ const pieces = Array.from({ length: 10_000 }, (_, i) => Buffer.from(String(i).pa
 const whole = Buffer.concat(pieces);
 const sizes = [16_384, 16_384, 16_384, whole.length - 3 * 16_384];
 
-test("frames are as full as the windows allow, whatever pieces a body is queued in", () => {
+test("frames are as full as the windows allow, regardless of the size of the queued pieces", () => {
   const sender = new Sender({ waiting: { bytes: 0 }, onDirty: () => {}, onSent: () => {} });
   const stream = openStream();
   for (const piece of pieces) sender.body(stream, piece);
@@ -47,7 +47,7 @@ test("frames are as full as the windows allow, whatever pieces a body is queued 
   );
 });
 
-test("so they are where the pieces are made while the body leaves", () => {
+test("frames are also full when the pieces are produced on demand", () => {
   const sent: Stream[] = [];
   const sender = new Sender({
     waiting: { bytes: 0 },
@@ -69,22 +69,22 @@ test("so they are where the pieces are made while the body leaves", () => {
   assert.equal(sender.queuedBytes, 0);
 });
 
-test("a message of a stream is written at once only within the windows, and never ahead of queued bytes", () => {
+test("a stream message is written directly only if it fits the windows, and never ahead of queued bytes", () => {
   const sender = new Sender({ waiting: { bytes: 0 }, onDirty: () => {}, onSent: () => {} });
   const stream = openStream();
-  const at = sender.messageRoom(stream, 2);
+  const at = sender.reserveMessage(stream, 2);
   sender.output.target.set([7, 8], at);
   assert.deepEqual(dataIn(sender), [Buffer.from([0, 0, 0, 0, 2, 7, 8])]);
-  assert.equal(sender.messageRoom(stream, 16_380), -1, "more than a frame");
+  assert.equal(sender.reserveMessage(stream, 16_380), -1, "more than a frame");
   let count = 0;
-  while (sender.messageRoom(stream, 9_995) >= 0) count++;
+  while (sender.reserveMessage(stream, 9_995) >= 0) count++;
   assert.equal(count, 6);
   assert.equal(stream.sendWindow, windowBytes - 60_007);
   sender.addStreamWindow(stream, 10_000);
-  assert.equal(sender.messageRoom(stream, 9_995), -1, "the window of the connection");
+  assert.equal(sender.reserveMessage(stream, 9_995), -1, "the window of the connection");
   sender.addWindow(10_000);
   sender.body(stream, Buffer.from("queued"));
-  assert.equal(sender.messageRoom(stream, 2), -1, "bytes are queued");
+  assert.equal(sender.reserveMessage(stream, 2), -1, "bytes are queued");
   assert.deepEqual(dataIn(sender).at(-1), Buffer.from("queued"));
-  assert.ok(sender.messageRoom(stream, 9_995) >= 0);
+  assert.ok(sender.reserveMessage(stream, 9_995) >= 0);
 });

@@ -1,4 +1,4 @@
-// Writes the frames that a connection sends. Bodies are sent as far as the windows allow, and streams take turns.
+// Writes the frames that a connection sends. Bodies are sent as far as the windows allow, round-robin across streams.
 
 import { HpackEncoder } from "./hpack-encoder.ts";
 import { Output } from "./output.ts";
@@ -15,16 +15,13 @@ import {
 } from "./protocol.ts";
 import { lowWaterBytes, type Source, type Stream } from "./stream.ts";
 
-/** gRPC puts a byte for "compressed" and four bytes of length in front of a message. */
+/** gRPC prefixes a message with a 1-byte compressed flag and a 4-byte length. */
 const messageHeadBytes = 5;
 const frameHead = 9;
-/**
- * This many body bytes are sent in one turn: enough to fill a socket, and few enough that other work does not wait
- * long.
- */
+/** The limit on body bytes per event loop turn: enough to fill a socket, but not enough to delay other work for long. */
 const turnBytesMax = 256 * 1024;
 
-/** The trailers of an answer without an error. Their header block is the same every time. */
+/** The trailers of a successful response. Their header block is the same every time. */
 export const okTrailers: readonly string[] = ["grpc-status", "0"];
 
 export interface SenderOptions {
@@ -36,7 +33,7 @@ export interface SenderOptions {
   readonly onSent: (stream: Stream) => void;
 }
 
-/** Writes an encoded message into existing bytes. */
+/** Encodes a message into an existing buffer. */
 export interface MessageWriter<T> {
   writeTo(target: Uint8Array, offset: number, message: T): number;
 }
@@ -48,28 +45,28 @@ export class Sender {
   /** How many body bytes the client lets us send on all streams together. */
   #window = initialWindowBytes;
   #initialWindow = initialWindowBytes;
-  /** Streams that can send, in turn. Those before `#first` have had their turn. */
+  /** The round-robin queue of streams that can send. Entries before `#first` were already served. */
   #scheduled: Stream[] = [];
   #first = 0;
-  /** Bytes that are queued on streams and wait for a window or for the socket. What a source has yet to make is none. */
+  /** Bytes queued on streams, waiting for a window or the socket. Excludes bytes that a source has yet to produce. */
   queuedBytes = 0;
   /** The bytes that were sent from the queues of all streams. */
   sentBytes = 0;
   /** True while the socket accepts no more. Bodies wait then, but control frames do not. */
   isCongested = false;
-  /** True after headers or a part of a body were sent. Whoever reads it sets it back to false. */
-  hasAnswered = false;
+  /** True after headers or body bytes were sent. The reader of this flag resets it. */
+  hasResponded = false;
 
   constructor(options: SenderOptions) {
     this.#options = options;
   }
 
-  /** The window that a new stream begins with. */
+  /** The initial send window of a new stream. */
   get initialWindow(): number {
     return this.#initialWindow;
   }
 
-  /** True when bodies could be sent now, and only wait because of the bound of a turn. */
+  /** True when body bytes could be sent now, and only wait because of the per-turn limit. */
   get hasMore(): boolean {
     return this.#first < this.#scheduled.length && this.#window > 0 && !this.isCongested;
   }
@@ -87,7 +84,7 @@ export class Sender {
   }
 
   headers(streamId: number, block: Uint8Array, isEnd: boolean): void {
-    this.hasAnswered = true;
+    this.hasResponded = true;
     const flags = Flag.endHeaders | (isEnd ? Flag.endStream : 0);
     if (block.length <= frameBytesMax) {
       this.frame(FrameType.headers, flags, streamId, block);
@@ -101,7 +98,7 @@ export class Sender {
     }
   }
 
-  /** Writes a whole gRPC answer with one message. Returns false when the windows have no room for it. */
+  /** Writes a whole gRPC response with one message. Returns false when it cannot be sent immediately. */
   unary(streamId: number, streamWindow: number, message: Uint8Array): boolean {
     const at = this.reserveUnary(streamId, streamWindow, message.length);
     if (at < 0) return false;
@@ -110,15 +107,15 @@ export class Sender {
   }
 
   /**
-   * Writes the same frames but leaves the message out: the caller writes it into the output's target at the returned
-   * offset, before anything else is sent. Returns -1 when there is no room. Almost every unary call is answered here,
-   * and needs no stream.
+   * Like `unary`, but only reserves space for the message: the caller writes it into `output.target` at the returned
+   * offset, before anything else is sent. Returns -1 when it cannot be sent immediately. Almost every unary response
+   * takes this path, and needs no stream object.
    */
   reserveUnary(streamId: number, streamWindow: number, messageBytes: number): number {
     const bodyBytes = messageHeadBytes + messageBytes;
-    if (!this.#maySendAtOnce(bodyBytes, streamWindow)) return -1;
+    if (!this.#canSendNow(bodyBytes, streamWindow)) return -1;
     this.#window -= bodyBytes;
-    this.hasAnswered = true;
+    this.hasResponded = true;
     const head = this.encoder.grpcHead();
     const trailers = this.encoder.okTrailers();
     const { output } = this;
@@ -136,23 +133,23 @@ export class Sender {
     return messageAt;
   }
 
-  /** Does the same for one message of a stream. A stream gets no room while it has bytes queued, or the turn is used up. */
-  messageRoom(stream: Stream, messageBytes: number): number {
+  /** Like `reserveUnary`, for a stream message. Also returns -1 if the stream has a backlog or the turn's limit is hit. */
+  reserveMessage(stream: Stream, messageBytes: number): number {
     const bodyBytes = messageHeadBytes + messageBytes;
     const { output } = this;
     if (stream.queuedBytes > 0 || output.size >= turnBytesMax) return -1;
-    if (!this.#maySendAtOnce(bodyBytes, stream.sendWindow)) return -1;
+    if (!this.#canSendNow(bodyBytes, stream.sendWindow)) return -1;
     this.#window -= bodyBytes;
     stream.sendWindow -= bodyBytes;
-    this.hasAnswered = true;
+    this.hasResponded = true;
     const at = output.reserve(frameHead + bodyBytes);
     const bodyAt = writeFrameHead(output.target, at, bodyBytes, FrameType.data, 0, stream.id);
     this.#options.onDirty();
     return writeMessageHead(output.target, bodyAt, messageBytes);
   }
 
-  /** True when a body fits into one frame and both windows, and no other stream waits for its turn. */
-  #maySendAtOnce(bodyBytes: number, streamWindow: number): boolean {
+  /** True when a body fits into one frame and both windows, and no other stream is waiting to send. */
+  #canSendNow(bodyBytes: number, streamWindow: number): boolean {
     const isWritable = bodyBytes <= this.#window && bodyBytes <= streamWindow && bodyBytes <= frameBytesMax;
     return isWritable && !this.isCongested && this.#first === this.#scheduled.length;
   }
@@ -166,7 +163,7 @@ export class Sender {
     this.#schedule(stream);
   }
 
-  /** Queues a body whose pieces are made while it is sent. Only the end of the stream may be queued after it. */
+  /** Queues a body whose pieces are produced on demand. Only the end of the stream may be queued after it. */
   bodyFrom(stream: Stream, source: Source): void {
     stream.source = source;
     this.#fill(stream, 0);
@@ -192,7 +189,7 @@ export class Sender {
     stream.trailers = undefined;
   }
 
-  /** Writes bodies to the output, as far as the windows and the bound of a turn allow. */
+  /** Writes bodies to the output, as far as the windows and the per-turn limit allow. */
   pump(): void {
     while (this.hasMore && this.output.size < turnBytesMax) {
       const stream = this.#scheduled[this.#first++] as Stream;
@@ -247,19 +244,19 @@ export class Sender {
   }
 
   /**
-   * Sends one frame, as full as the windows allow and whatever the size of the queued pieces, because clients give
-   * windows back frame by frame. This runs for every body frame.
+   * Sends one frame, as full as the windows allow regardless of the size of the queued pieces, because clients
+   * replenish windows frame by frame. This runs for every body frame.
    */
   #sendFrame(stream: Stream): void {
-    const room = Math.min(frameBytesMax, this.#window, stream.sendWindow);
-    this.#fill(stream, room);
-    const length = Math.min(room, stream.queuedBytes);
+    const bytesMax = Math.min(frameBytesMax, this.#window, stream.sendWindow);
+    this.#fill(stream, bytesMax);
+    const length = Math.min(bytesMax, stream.queuedBytes);
     this.#count(stream, -length);
     stream.sentBytes += length;
     this.sentBytes += length;
     stream.sendWindow -= length;
     this.#window -= length;
-    this.hasAnswered = true;
+    this.hasResponded = true;
     const { trailers } = stream;
     const isLast = stream.queuedBytes === 0 && stream.source === undefined && trailers !== undefined;
     const isEnd = isLast && trailers.length === 0;
@@ -311,7 +308,7 @@ export class Sender {
     }
   }
 
-  /** Bytes that are queued count for their stream, their connection and the server. */
+  /** Updates the queued byte counts of the stream, the connection and the server. */
   #count(stream: Stream, bytes: number): void {
     stream.queuedBytes += bytes;
     this.queuedBytes += bytes;

@@ -22,7 +22,7 @@ export function ourSettings(streamsMax: number, headerListBytesMax: number): Uin
   ]);
 }
 
-/** Returns the setting that changes the window that streams begin with. */
+/** Returns a SETTINGS payload that changes the initial stream window. */
 export function initialWindowSetting(bytes: number): Uint8Array {
   return payloadOf([[Setting.initialWindowSize, bytes]]);
 }

@@ -66,5 +66,5 @@ export const staticTable: readonly (readonly [name: string, value: string])[] = 
   ["www-authenticate", ""],
 ];
 
-/** The indexes of the fields that answers use. */
+/** The indexes of the fields that responses use. */
 export const StaticIndex = { status200: 8, status: 8, contentType: 31 } as const;

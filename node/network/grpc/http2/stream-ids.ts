@@ -1,13 +1,10 @@
-// Remembers what is needed of streams that are not open: the last id, the ids that were skipped, and the streams that
-// we reset.
+// Tracks the state of streams that are not open: the last id, the ids that were skipped, and the streams that we reset.
 
 /**
  * How many gaps are remembered. Clients count up by two, so gaps are rare; a client with more gets a less exact error.
  */
 const gapsMax = 16;
-/**
- * How many reset streams are remembered, so that their late frames are ignored. No more can have frames on their way.
- */
+/** How many reset streams are remembered, so that their late frames are ignored. No more can have frames in flight. */
 const resetsMax = 1000;
 
 export class StreamIds {

@@ -1,6 +1,6 @@
-// Takes what a client sends on the streams of a connection: requests, bodies, trailers, resets and windows. Requests go
-// to the connection's host, bodies to the owner of their stream. A client that breaks the rules of one stream gets it
-// reset; whoever breaks the rules of the connection, or does too much that has no effect, gets a ConnectionError.
+// Handles the stream frames that a client sends: headers, data, trailers, resets and window updates. Requests go to the
+// connection's host, and bodies to the owner of their stream. A stream error resets the stream; a connection error, or
+// too many no-op frames, throws ConnectionError.
 
 import { Abuse } from "./abuse.ts";
 import { wholeBodyEnd } from "./frame-shape.ts";
@@ -22,7 +22,7 @@ import type { Stream } from "./stream.ts";
 import { StreamIds } from "./stream-ids.ts";
 import type { StreamTable } from "./stream-table.ts";
 
-/** The size of all fields of a request together, by HPACK's count. */
+/** The maximum size of a request's header list, as HPACK counts it. */
 export const headerListBytesMax = 64 * 1024;
 
 export interface StreamReceiverParts {
@@ -32,7 +32,7 @@ export interface StreamReceiverParts {
   readonly streams: StreamTable;
   readonly streamsMax: number;
   readonly nowMs: () => number;
-  /** Takes a request and its whole body, as `ConnectionHost.onWhole` does. */
+  /** Handles a request and its whole body; see `ConnectionHost.onWhole`. */
   readonly onWhole: (
     streamId: number,
     head: RequestHead,
@@ -40,9 +40,9 @@ export interface StreamReceiverParts {
     start: number,
     end: number,
   ) => void;
-  /** Takes a request whose body may follow, as `ConnectionHost.onRequest` does. */
+  /** Handles a request whose body may follow; see `ConnectionHost.onRequest`. */
   readonly onRequest: (streamId: number, head: RequestHead, isRemoteOpen: boolean) => void;
-  /** The client ended a stream before its answer did: by a reset, or by breaking a rule. */
+  /** Called when a client's reset or protocol violation closes a stream before its response is complete. */
   readonly onStreamOver: () => void;
 }
 
@@ -55,9 +55,9 @@ export class StreamReceiver {
   readonly #decoder = new HpackDecoder({ tableBytes, listBytesMax: headerListBytesMax });
   readonly #heads = new HeadCache(this.#decoder);
   readonly #abuse: Abuse;
-  /** How many resets came for streams that were closed. */
+  /** How many resets arrived for streams that were already closed. */
   #lateResets = 0;
-  /** The highest stream whose request is taken. */
+  /** The highest stream id that is accepted. */
   #lastStreamId = streamIdMax;
 
   constructor(parts: StreamReceiverParts) {
@@ -68,17 +68,17 @@ export class StreamReceiver {
     this.#abuse = new Abuse(parts.nowMs());
   }
 
-  /** The highest stream whose request was taken or will be, as GOAWAY tells it. */
+  /** The highest stream id that was or will be processed, as reported in GOAWAY. */
   get lastStreamId(): number {
     return Math.min(this.#ids.last, this.#lastStreamId);
   }
 
-  /** Refuses the requests that come from now on. */
-  refuseFurther(): void {
+  /** Resets all later streams with REFUSED_STREAM. */
+  rejectNewStreams(): void {
     this.#lastStreamId = this.#ids.last;
   }
 
-  /** Takes bytes [start, end) of a body, out of a DATA frame of `frameBytes`. */
+  /** Handles body bytes [start, end) from a DATA frame of size `frameBytes`. */
   onData(
     streamId: number,
     bytes: Uint8Array,
@@ -114,8 +114,8 @@ export class StreamReceiver {
   }
 
   /**
-   * Takes a whole header block, bytes [from, to). What follows it in `bytes` begins at `next`, and a request's whole
-   * body is taken with it where it is there already. Returns where the next frame begins. This runs for every request.
+   * Handles a whole header block, bytes [from, to). The following frame begins at `next`; if it holds the request's
+   * whole body, it is consumed too. Returns the offset of the next unread frame. This runs for every request.
    */
   onFields(streamId: number, isEnd: boolean, bytes: Buffer, from: number, to: number, next: number): number {
     const stream = this.#streams.get(streamId);
@@ -139,7 +139,7 @@ export class StreamReceiver {
       return next;
     }
     if (isEnd) {
-      if ((head.contentLength ?? 0) !== 0) this.#refuseBody(streamId);
+      if ((head.contentLength ?? 0) !== 0) this.#rejectBody(streamId);
       else this.#parts.onRequest(streamId, head, false);
       return next;
     }
@@ -153,7 +153,7 @@ export class StreamReceiver {
       throw new ConnectionError(ErrorCode.flowControlError, "more DATA than the connection's window");
     }
     if (head.contentLength !== undefined && head.contentLength !== wholeEnd - start) {
-      this.#refuseBody(streamId);
+      this.#rejectBody(streamId);
     } else this.#parts.onWhole(streamId, head, bytes, start, wholeEnd);
     return wholeEnd;
   }
@@ -164,13 +164,13 @@ export class StreamReceiver {
     }
     const stream = this.#streams.get(streamId);
     if (stream === undefined) {
-      // The reset crossed the end of the answer, which happens at most once for each stream.
+      // The reset raced with the end of the response, which happens at most once for each stream.
       this.#lateResets += 1;
       if (this.#lateResets > this.#ids.count) this.countGlitch();
       return;
     }
-    // A call that had its answer, or the beginning of it, was not begun for nothing.
-    if (!stream.isAnswered) this.#countReset();
+    // A reset after the response has started does not count as abuse.
+    if (!stream.hasResponse) this.#countReset();
     this.forget(stream);
     stream.owner.onReset();
     this.#parts.onStreamOver();
@@ -198,13 +198,13 @@ export class StreamReceiver {
     }
   }
 
-  /** Resets a stream. Frames of it that are still on their way are ignored. */
+  /** Resets a stream. Its frames that are still in flight are ignored. */
   sendReset(streamId: number, code: number): void {
     this.#ids.reset(streamId);
     this.#sender.uint32Frame(FrameType.rstStream, streamId, code);
   }
 
-  /** Takes a stream out of everything that knows it. Nothing is sent on it any more. */
+  /** Removes a stream from the sender, the windows and the stream table. Nothing more is sent on it. */
   forget(stream: Stream): void {
     stream.isLocalOpen = false;
     this.#sender.drop(stream);
@@ -226,7 +226,7 @@ export class StreamReceiver {
   }
 
   /** Resets a stream whose body is not as long as content-length says. */
-  #refuseBody(streamId: number): void {
+  #rejectBody(streamId: number): void {
     this.#countReset();
     this.sendReset(streamId, ErrorCode.protocolError);
   }
@@ -266,7 +266,7 @@ export class StreamReceiver {
     stream.owner.onEnd();
   }
 
-  /** Handles a frame for a stream that is not open: it is late when we reset the stream, and wrong otherwise. */
+  /** Handles a frame for a stream that is not open: it is ignored if we reset the stream, and an error otherwise. */
   #onLateFrame(streamId: number, name: string): void {
     if (streamId > this.#ids.last) {
       throw new ConnectionError(ErrorCode.protocolError, `${name} on stream ${streamId}, which is idle`);
@@ -276,7 +276,7 @@ export class StreamReceiver {
     this.sendReset(streamId, ErrorCode.streamClosed);
   }
 
-  /** Resets a stream whose rules the client broke. */
+  /** Resets a stream after a stream error. */
   #failStream(stream: Stream, code: number): void {
     this.#countReset();
     this.forget(stream);

@@ -16,7 +16,7 @@ function streamOf(id: number): Stream {
   });
 }
 
-test("the table holds what a plain map holds, with streams that come and go and some that stay", () => {
+test("the stream table behaves like a Map, with short-lived and long-lived streams", () => {
   for (let seed = 1; seed <= 20; seed++) {
     const random = new SeededRandom(seed);
     const table = new StreamTable();
@@ -31,7 +31,7 @@ test("the table holds what a plain map holds, with streams that come and go and 
         id += 2 * (1 + random.below(random.below(20) === 0 ? 5000 : 2));
       } else {
         const ids = [...model.keys()];
-        // Mostly one of the oldest, but never the very first, as with a watch.
+        // Usually delete one of the oldest streams, but never the first, which stays open like a watch.
         const gone = ids[1 + random.below(random.below(4) === 0 ? ids.length : 3)] ?? id;
         table.delete(gone);
         model.delete(gone);

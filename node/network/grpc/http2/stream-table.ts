@@ -1,18 +1,16 @@
-// Finds the open streams of a connection by id. It is a table of slots with linear probing: ids count up, so the place
-// of a stream follows from its id and is mostly free. Every call that needs a stream is added and removed here; a Map
-// would leave old tables to the garbage collector all the time.
+// Finds the open streams of a connection by id, in a hash table with linear probing. Ids are sequential, so a stream's
+// home slot follows from its id and is usually free. Every call that needs a stream is added and removed here; a Map
+// would constantly rehash and leave old tables to the garbage collector.
 
 import type { Stream } from "./stream.ts";
 
 const slotsMin = 8;
-/**
- * An empty table with more slots than this is made small again. Smaller tables are kept, because streams come in waves.
- */
+/** An empty table with more slots than this is shrunk. Smaller tables are kept, because streams arrive in bursts. */
 const keptSlotsMax = 1024;
 
 export class StreamTable {
-  // Invariant: the number of slots is a power of two, at most half of them are used, and between a stream and the place
-  // of its id no slot is empty.
+  // Invariant: the number of slots is a power of two, at most half of them are used, and no slot is empty between a
+  // stream's home slot and its actual slot.
   #slots: (Stream | undefined)[] = emptySlots(slotsMin);
   #size = 0;
 
@@ -23,7 +21,7 @@ export class StreamTable {
   get(id: number): Stream | undefined {
     const slots = this.#slots;
     const mask = slots.length - 1;
-    for (let at = placeOf(id, mask); ; at = (at + 1) & mask) {
+    for (let at = homeSlot(id, mask); ; at = (at + 1) & mask) {
       const stream = slots[at];
       if (stream === undefined || stream.id === id) return stream;
     }
@@ -39,16 +37,16 @@ export class StreamTable {
   delete(id: number): void {
     const slots = this.#slots;
     const mask = slots.length - 1;
-    let hole = placeOf(id, mask);
+    let hole = homeSlot(id, mask);
     while (slots[hole]?.id !== id) {
       if (slots[hole] === undefined) return;
       hole = (hole + 1) & mask;
     }
-    // The streams after the hole move up, as far as the places of their ids allow.
+    // Shift the streams after the hole back, but not past their home slots.
     for (let at = (hole + 1) & mask; ; at = (at + 1) & mask) {
       const stream = slots[at];
       if (stream === undefined) break;
-      if (((at - placeOf(stream.id, mask)) & mask) < ((at - hole) & mask)) continue;
+      if (((at - homeSlot(stream.id, mask)) & mask) < ((at - hole) & mask)) continue;
       slots[hole] = stream;
       hole = at;
     }
@@ -67,7 +65,7 @@ export class StreamTable {
   #place(stream: Stream): void {
     const slots = this.#slots;
     const mask = slots.length - 1;
-    let at = placeOf(stream.id, mask);
+    let at = homeSlot(stream.id, mask);
     while (slots[at] !== undefined) at = (at + 1) & mask;
     slots[at] = stream;
   }
@@ -80,7 +78,7 @@ export class StreamTable {
 }
 
 /** Returns the slot where the search for an id begins. The lowest bit is left out, because clients' ids are odd. */
-function placeOf(id: number, mask: number): number {
+function homeSlot(id: number, mask: number): number {
   return (id >>> 1) & mask;
 }
 

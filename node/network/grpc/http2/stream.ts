@@ -1,6 +1,6 @@
-// The state of one stream. Only calls that outlast the bytes that brought them have one.
+// The state of one stream. A call that completes while its request bytes are being handled needs no Stream.
 
-/** Handles what happens on a stream, and answers on it. */
+/** Handles the events of a stream, and responds on it. */
 export interface StreamOwner {
   /**
    * Receives bytes [start, end) of the body. If `isLast` is true, `onEnd` follows. The owner may keep the bytes, which
@@ -13,16 +13,16 @@ export interface StreamOwner {
   onReset(): void;
   /** Called when no more than `lowWaterBytes` are left in the queue. */
   onDrain(): void;
-  /** Called when the connection holds more unread bytes than it may. The stream must release its bytes and end. */
+  /** Called when the connection's unread bytes exceed its limit. The stream must release its bytes and close. */
   onOverload(): void;
 }
 
-/** A body whose pieces are made when it is their turn to be sent. */
+/** A body whose pieces are produced on demand, as they are sent. */
 export interface Source {
   /** The size of all pieces together. */
   readonly size: number;
   next(): Uint8Array | undefined;
-  /** Called when all pieces were made, or when no more are needed. */
+  /** Called when all pieces were produced, or when no more are needed. */
   readonly onGone: (() => void) | undefined;
 }
 
@@ -36,19 +36,19 @@ export class Stream {
   isRemoteOpen: boolean;
   /** True while we may send. */
   isLocalOpen = true;
-  /** True when the answer has begun. */
-  isAnswered = false;
+  /** True once the response headers were sent. */
+  hasResponse = false;
   /** Body bytes announced by content-length and not received yet; undefined when none were announced. */
   bodyBytesLeft: number | undefined;
 
   /** How many bytes the client lets us send. It may be negative after a change of settings. */
   sendWindow: number;
-  /** Created when something has to wait, which is rare. */
+  /** Created on the first write that has to wait, which is rare. */
   queue: Uint8Array[] | undefined;
   /** How many bytes of the first item were sent. */
   queueOffset = 0;
   queuedBytes = 0;
-  /** Makes the bytes that follow the queue. */
+  /** Produces the bytes that follow the queue. */
   source: Source | undefined;
   /** The bytes that were sent from the queue. */
   sentBytes = 0;
@@ -56,11 +56,11 @@ export class Stream {
   trailers: readonly string[] | undefined;
   isScheduled = false;
 
-  /** How many bytes the client may send beyond the window that streams begin with. It is mostly negative. */
+  /** The receive window, relative to the initial window size. It is usually negative. */
   receiveWindow = 0;
   /** Received bytes that the owner keeps in memory. */
   heldBytes = 0;
-  /** How many bytes are missing until the message that the owner has a part of is complete. */
+  /** How many bytes are missing from the owner's partially received message. */
   missingBytes = 0;
   /** True when the client has a window for all missing bytes. */
   isPromised = false;

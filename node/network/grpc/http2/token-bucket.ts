@@ -1,4 +1,4 @@
-// Limits how often something may happen: `burst` times at once, and `perSecond` times a second after that.
+// A rate limiter that allows a burst of `burst` events, and `perSecond` events per second after that.
 
 export class TokenBucket {
   readonly #burst: number;
@@ -13,7 +13,7 @@ export class TokenBucket {
     this.#sinceMs = nowMs;
   }
 
-  /** Returns false when it happens too often. */
+  /** Takes a token. Returns false when the rate is exceeded. */
   take(nowMs: number): boolean {
     if (this.#tokens < 1) {
       const earned = ((nowMs - this.#sinceMs) / 1000) * this.#perSecond;

@@ -14,11 +14,11 @@ import { startGrpcServer } from "./server.ts";
 
 export const empty = Buffer.alloc(0);
 const { range, put } = services.kv;
-/** A range request, which the server answers at once. */
-export const one = message(range.request.encode(range.request.create({ key: Buffer.from("k") })));
+/** A range request, to which the server responds immediately. */
+export const rangeBody = message(range.request.encode(range.request.create({ key: Buffer.from("k") })));
 
-/** What the handlers recorded. */
-export const toy = { running: 0, cancelled: 0, chunksMade: 0, unexpected: [] as unknown[] };
+/** The events that the handlers recorded. */
+export const fake = { running: 0, cancelled: 0, chunksMade: 0, unexpected: [] as unknown[] };
 let listener: Server;
 let server: GrpcServer;
 let port: number;
@@ -29,11 +29,11 @@ export async function startServer(): Promise<void> {
     routes: [
       unary(range, () => ({ header: undefined, kvs: [], more: false, count: 1 })),
       unary(put, (_request, call) => {
-        toy.running += 1;
+        fake.running += 1;
         return new Promise((_resolve, reject) =>
           call.onCancel(() => {
-            toy.running -= 1;
-            toy.cancelled += 1;
+            fake.running -= 1;
+            fake.cancelled += 1;
             reject(new Error("nobody waits for this"));
           }),
         );
@@ -45,7 +45,7 @@ export async function startServer(): Promise<void> {
       })),
       serverStream(services.maintenance.snapshot, async function* () {
         for (;;) {
-          toy.chunksMade += 1;
+          fake.chunksMade += 1;
           yield { header: undefined, remainingBytes: 1, blob: new Uint8Array(32 * 1024), version: "" };
         }
       }),
@@ -66,7 +66,7 @@ export async function startServer(): Promise<void> {
       fields: ["x-path", path],
       body: Readable.from([Buffer.from(`${method} ${Buffer.concat(await body.toArray()).length}`)]),
     }),
-    onUnexpected: (error) => toy.unexpected.push(error),
+    onUnexpected: (error) => fake.unexpected.push(error),
     maxConcurrentStreams: 3000,
   });
   listener = createServer((socket) => server.serve(socket)).listen(0, "127.0.0.1");
@@ -74,15 +74,15 @@ export async function startServer(): Promise<void> {
   port = (listener.address() as AddressInfo).port;
 }
 
-/** Stops the server, and fails if a client caused an error that the server takes for a bug. */
+/** Stops the server, and fails if a client caused an error that the server treats as a bug. */
 export async function stopServer(): Promise<void> {
   listener.close();
   await server.stop(100);
-  const bugs = toy.unexpected.filter((error) => (error as Error).message !== "nobody waits for this");
+  const bugs = fake.unexpected.filter((error) => (error as Error).message !== "nobody waits for this");
   assert.deepEqual(bugs, []);
 }
 
-/** Runs a hostile client, and then checks that the server still answers an honest one. */
+/** Runs a hostile client, and then checks that the server still serves a well-behaved client. */
 export async function hostile(act: (client: RawClient) => Promise<void>, options = {}): Promise<void> {
   const client = await RawClient.open(port, options);
   try {
@@ -91,9 +91,9 @@ export async function hostile(act: (client: RawClient) => Promise<void>, options
     client.close();
   }
   const honest = await RawClient.open(port);
-  const answer = await honest.call(1, range.path, one);
+  const response = await honest.call(1, range.path, rangeBody);
   honest.close();
-  assert.equal(answer.fields["grpc-status"], "0");
+  assert.equal(response.fields["grpc-status"], "0");
 }
 
 /** Returns how many streaming calls are open on the server. */
@@ -101,11 +101,11 @@ export function openStreams(): number {
   return server.openStreams.size;
 }
 
-/** Checks that the server ended the connection with this code. Returns the text that came with it. */
+/** Checks that the server closed the connection with this GOAWAY code. Returns the GOAWAY's debug text. */
 export async function endsWith(client: RawClient, code: number): Promise<string> {
-  const goodbye = await client.goaway();
-  assert.equal(goodbye?.code, code, goodbye?.text);
-  return goodbye?.text ?? "";
+  const goaway = await client.goaway();
+  assert.equal(goaway?.code, code, goaway?.text);
+  return goaway?.text ?? "";
 }
 
 /** Returns how many body bytes a client received on one stream, or on all. */
@@ -140,7 +140,7 @@ export function windowOf(client: RawClient, streamId: number): number {
   return bytes;
 }
 
-/** Returns the window that streams begin with, according to the server's last settings. */
+/** Returns the initial stream window from the server's latest settings. */
 function initialWindowOf(client: RawClient): number {
   let bytes = 65_535;
   for (const { type, payload } of client.frames) {

@@ -1,4 +1,4 @@
-// An HTTP/2 client that sends bytes, so that tests can do what no client library would.
+// A frame-level HTTP/2 client, so that tests can send input that no client library would.
 
 import { connect, type Socket } from "node:net";
 import { HpackDecoder } from "../http2/hpack-decoder.ts";
@@ -12,8 +12,8 @@ export interface Frame {
   readonly payload: Buffer;
 }
 
-export interface RawAnswer {
-  /** The fields of all header blocks of the stream, head and trailers. */
+export interface RawResponse {
+  /** The response headers and trailers of the stream. */
   readonly fields: Readonly<Record<string, string>>;
   readonly body: Buffer;
   /** The code of the RST_STREAM frame that ended the stream, if there was one. */
@@ -72,7 +72,7 @@ export class RawClient {
     this.frame(FrameType.headers, flags, streamId, this.block(path, fields));
   }
 
-  /** Sends a request without a body that has exactly these fields, given as names and values in turn. */
+  /** Sends a request without a body that has exactly these fields, given as alternating names and values. */
   fields(streamId: number, fields: readonly string[]): void {
     const block = this.#encoder.plain([...fields]);
     this.frame(FrameType.headers, Flag.endHeaders | Flag.endStream, streamId, block);
@@ -97,20 +97,20 @@ export class RawClient {
     this.frame(FrameType.data, isEnd ? Flag.endStream : 0, streamId, bytes);
   }
 
-  /** Makes one whole call and returns its answer. */
+  /** Sends a unary request and returns its response. */
   async call(
     streamId: number,
     path: string,
     body: Uint8Array,
     fields: Readonly<Record<string, string>> = {},
-  ): Promise<RawAnswer> {
+  ): Promise<RawResponse> {
     this.headers(streamId, path, { fields });
     this.data(streamId, body);
     return this.answer(streamId);
   }
 
-  /** Waits for the end of a stream and returns its answer. */
-  async answer(streamId: number): Promise<RawAnswer> {
+  /** Waits for the end of a stream and returns its response. */
+  async answer(streamId: number): Promise<RawResponse> {
     await this.until(() => this.isClosed || this.frames.some((frame) => isEndOf(frame, streamId)));
     const own = this.frames.filter((frame) => frame.streamId === streamId);
     const reset = own.find(({ type }) => type === FrameType.rstStream);
@@ -121,10 +121,7 @@ export class RawClient {
     };
   }
 
-  /**
-   * Waits until the connection has ended. Returns the code and text of the GOAWAY frame, or undefined when there was
-   * none.
-   */
+  /** Waits until the connection is closed. Returns the code and text of the GOAWAY frame, if there was one. */
   async goaway(): Promise<{ readonly code: number; readonly text: string } | undefined> {
     await this.until(() => this.isClosed);
     const frame = this.frames.find(({ type }) => type === FrameType.goaway);
@@ -196,7 +193,7 @@ export function frameBytes(type: number, flags: number, streamId: number, payloa
   return bytes;
 }
 
-/** Returns a gRPC message with its head. */
+/** Returns a length-prefixed gRPC message. */
 export function message(bytes: Uint8Array, { isCompressed = false, length = bytes.length } = {}): Buffer {
   const framed = Buffer.alloc(5 + bytes.length);
   framed[0] = isCompressed ? 1 : 0;

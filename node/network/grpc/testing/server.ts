@@ -1,4 +1,4 @@
-// Starts a gRPC server for tests. It has a leader and logs nothing, unless a test sets these otherwise.
+// Starts a gRPC server for tests. By default it has a leader and logs nothing.
 
 import { Readable } from "node:stream";
 import { admissionOf } from "../../../api/testing/admission.ts";

@@ -1,4 +1,4 @@
-// Builds the answers of the JSON gateway: it maps our error codes to HTTP statuses, and writes errors as JSON.
+// Builds the responses of the JSON gateway: maps gRPC status codes to HTTP statuses, and writes errors as JSON.
 
 import { Readable } from "node:stream";
 import { ApiError, type ErrorCode, errorCodes } from "../../../api/errors.ts";
@@ -28,18 +28,14 @@ const statuses: Readonly<Record<ErrorCode, number>> = {
 
 const jsonType = ["content-type", "application/json"];
 
-/**
- * The fields of an answer with messages. The second one is the content type that the gateway got from the gRPC service.
- */
+/** The headers of a response with messages. The second one forwards the content type of the gRPC service. */
 export const messageFields: readonly string[] = [
   ...jsonType,
   "grpc-metadata-content-type",
   "application/grpc",
 ];
 
-/**
- * Returns the error that the client gets. It throws everything but an ApiError or a JsonError, because that is a bug.
- */
+/** Returns the error for the client. Rethrows anything but an ApiError or a JsonError, because that is a bug. */
 export function asApiError(error: unknown): ApiError {
   if (error instanceof ApiError) return error;
   if (error instanceof JsonError) return new ApiError("InvalidArgument", error.message);
@@ -51,7 +47,7 @@ export function errorResponse(error: ApiError): HttpResponse {
   return wholeResponse(statuses[error.code], [...jsonType, ...challenge], errorText(error, JSON.stringify));
 }
 
-/** Returns the answer of a stream that failed before its first message. */
+/** Returns the response of a stream that failed before its first message. */
 export function streamErrorResponse(error: ApiError): HttpResponse {
   return { status: statuses[error.code], fields: jsonType, body: Readable.from([errorChunk(error)]) };
 }
@@ -65,7 +61,7 @@ function errorText({ code, message }: ApiError, quote: (text: string) => string)
   return `{"code":${errorCodes.indexOf(code)},"message":${quote(message)}}`;
 }
 
-/** Replaces what a field value may not hold: everything but printable ASCII. */
+/** Replaces everything but printable ASCII, which is all that a header value may contain. */
 function fieldValue(text: string): string {
   return text.replaceAll(/[^ -~]/g, "?");
 }

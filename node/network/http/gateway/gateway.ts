@@ -1,8 +1,8 @@
-// etcd's JSON gateway: a POST with JSON is a call of the gRPC API, as etcd offers it with grpc-gateway. The gateway knows
-// neither sockets nor services. A request becomes protobuf (wire/json-request.ts) and a call within the process
-// (api/local-calls.ts), so the checks and metrics of gRPC apply. The encoded response becomes JSON piece by piece while it is
-// sent. Error texts are those of Go's encoding/json and protojson. It is tested with toy calls here, and against a real etcd
-// by `npm run test:conformance`.
+// etcd's JSON gateway (grpc-gateway), which maps a POST with a JSON body to an RPC. The gateway knows neither sockets
+// nor services. A request is converted to protobuf (wire/json-request.ts) and run as an in-process call
+// (api/local-calls.ts), so gRPC's checks and metrics apply. The encoded response is converted to JSON incrementally
+// while it is sent. Error texts are those of Go's encoding/json and protojson. It is tested with fake handlers here,
+// and against a real etcd by `npm run test:conformance`.
 
 import { posix } from "node:path";
 import { Readable } from "node:stream";
@@ -26,23 +26,21 @@ export interface GatewayOptions {
   readonly calls: LocalCalls;
   /** The largest request message, measured as protobuf. */
   readonly maxRequestBytes: number;
-  /** How long a message may take to arrive, and how long the client may take to read a piece of an answer. */
+  /** How long a message may take to arrive, and how long the client may take to read a piece of a response. */
   readonly patienceMs?: number;
 }
 
-/**
- * JSON needs more bytes than protobuf: base64 makes four bytes of three, and names and white space need room as well.
- */
+/** JSON needs more bytes than protobuf: base64 expands data by a third, and field names and whitespace add more. */
 const jsonBytesPerByte = 2;
 const jsonOverheadBytes = 1024 * 1024;
-/** The memory for messages that have arrived in part. Messages that come in one piece do not count. */
+/** The memory budget for partially received messages. Messages that arrive in one piece do not count. */
 const requestBudgetBytes = 128 * 1024 * 1024;
 const defaultPatienceMs = 60_000;
 
 export class Gateway {
   /** The largest request message, measured as JSON. */
   readonly jsonBytesMax: number;
-  /** The memory for messages that are incomplete. */
+  /** The memory budget for partially received messages. */
   readonly requestBudget: RequestBudget;
   readonly #calls: LocalCalls;
   readonly #limits: MessageLimits;
@@ -54,13 +52,13 @@ export class Gateway {
     this.#limits = { jsonBytesMax: this.jsonBytesMax, patienceMs, budget: this.requestBudget };
   }
 
-  /** Tells whether the gateway answers requests for this URL. */
+  /** Returns true if this URL belongs to the gateway. */
   serves(url: string): boolean {
     const path = decoded(pathOf(url)) ?? url;
     return path === "/v3" || path.startsWith("/v3/") || path.startsWith("/v3beta/");
   }
 
-  /** Answers a request for which `serves` returns true. Rejects only when there is a bug. */
+  /** Handles a request for which `serves` returns true. Rejects only when there is a bug. */
   async serve(request: HttpRequest): Promise<HttpResponse> {
     const raw = pathOf(request.path).replace(/^\/v3beta\//, "/v3/");
     const clean = raw === "/v3" ? "/v3/" : posix.normalize(raw);
@@ -145,7 +143,7 @@ export class Gateway {
     } catch (error) {
       return streamErrorResponse(asApiError(error));
     }
-    // A client that watches may read nothing for a long time.
+    // A watch client may legitimately not read for a long time.
     const stallMs = method.kind === "bidi" ? undefined : this.#limits.patienceMs;
     const body = new PulledBody({ next: () => lines.next(), onGone: cancel, stallMs, signal: call.signal });
     return { status: 200, fields, body };
@@ -158,7 +156,7 @@ async function* only(message: Uint8Array): AsyncIterable<Uint8Array> {
   yield message;
 }
 
-/** Ends the requests of a stream where the JSON is invalid, as etcd does, or where the body breaks off. */
+/** Ends a stream's requests at invalid JSON, as etcd does, or when the body is truncated. */
 async function* untilMalformed(
   messages: AsyncIterable<Uint8Array>,
   body: Readable,
@@ -170,14 +168,14 @@ async function* untilMalformed(
   }
 }
 
-/** True when the client went away before the end of the body. */
+/** True when the client disconnected before the end of the body. */
 function isBroken(body: Readable): boolean {
   return body.destroyed && !body.readableEnded;
 }
 
 /**
- * Applies the method that a form names instead of POST. The body of such a request belongs to the form, and is not a
- * message.
+ * Applies the X-HTTP-Method-Override header of a form POST. The body of such a request is form data, and is not parsed
+ * as a message.
  */
 function overridden(request: HttpRequest): HttpRequest {
   const { "x-http-method-override": method = "", "content-type": type } = request.headers;
@@ -188,7 +186,7 @@ function overridden(request: HttpRequest): HttpRequest {
 
 const metadataPrefix = "grpc-metadata-";
 
-/** Returns the fields that the service gets as metadata: the token, the override, and fields with the metadata prefix. */
+/** Returns the gRPC metadata from the headers: the token, the membership override, and headers with the prefix. */
 function metadataOf({ headers }: HttpRequest): ReadonlyMap<string, string> {
   const metadata = new Map<string, string>();
   for (const [name, value] of Object.entries(headers)) {
@@ -200,10 +198,7 @@ function metadataOf({ headers }: HttpRequest): ReadonlyMap<string, string> {
   return metadata;
 }
 
-/**
- * Returns the client's timeout, or undefined when there is no limit, which zero means as well. Throws ApiError when the
- * field is malformed.
- */
+/** Returns the client's timeout, or undefined if it is absent or zero. Throws ApiError when the header is malformed. */
 function timeoutOf({ headers }: HttpRequest): number | undefined {
   const text = headers["grpc-timeout"];
   if (text === undefined || text === "") return undefined;

@@ -62,5 +62,5 @@ const paths: Readonly<Record<string, Method>> = {
   "/v3/etcdlike/usage/top": usage.top,
 };
 
-/** This is a map, because an object would also find the properties of its prototype. */
+/** A Map, because a lookup in an object would also find the properties of its prototype. */
 export const methodByGatewayPath: ReadonlyMap<string, Method> = new Map(Object.entries(paths));

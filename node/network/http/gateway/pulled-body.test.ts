@@ -6,7 +6,7 @@ import { PulledBody } from "./pulled-body.ts";
 
 const pieceBytes = 64 * 1024;
 
-test("a client that takes everything at once does not keep others waiting for a long answer", async () => {
+test("a large response to a fast client is spread over event loop turns", async () => {
   const count = 200;
   let left = count;
   const body = new PulledBody({

@@ -1,23 +1,23 @@
-// The body of an answer, whose pieces are made when the client has room for them.
+// A response body whose pieces are produced on demand, as the client reads them.
 
 import { Readable } from "node:stream";
 import type { Delivery } from "../../../api/call.ts";
 
-/** After this much the next piece waits for another turn of the event loop. A quick client would get all in one turn. */
+/** Yield to the event loop after this many bytes. Otherwise a fast client would get the whole body in one turn. */
 const turnBytesMax = 256 * 1024;
 
 export interface PulledBodyOptions {
   /** Returns the next piece, or undefined after the last. */
   readonly next: () => Promise<Uint8Array | undefined>;
-  /** Called once, when the body is complete or nobody reads it any more. */
+  /** Called once, when the body is complete or destroyed. */
   readonly onGone: () => void;
-  /** A client that reads nothing for this long loses the rest. Undefined means that there is no limit. */
+  /** The body is aborted if the client reads nothing for this long. Undefined means no limit. */
   readonly stallMs: number | undefined;
-  /** Aborted when the client is gone, which may happen before anybody reads the body. */
+  /** Aborted when the client disconnects, which may happen before the body is first read. */
   readonly signal: AbortSignal;
 }
 
-/** Lets admission control watch the body of a call, and evict it. */
+/** Lets admission control monitor the progress of a response body, and evict it. */
 export class BodyDelivery implements Delivery {
   readonly remote: string;
   /** Undefined until the response has begun. */
@@ -29,7 +29,7 @@ export class BodyDelivery implements Delivery {
   }
 
   takeReadBytes(): number {
-    const bytes = (this.body?.givenBytes ?? 0) - this.#bytesBefore;
+    const bytes = (this.body?.pushedBytes ?? 0) - this.#bytesBefore;
     this.#bytesBefore += bytes;
     return bytes;
   }
@@ -40,15 +40,15 @@ export class BodyDelivery implements Delivery {
 }
 
 export class PulledBody extends Readable {
-  /** The bytes that were handed out so far. */
-  givenBytes = 0;
-  /** Dropped with the body, so that a connection that lingers does not keep the response in memory. */
+  /** The bytes pushed to the reader so far. */
+  pushedBytes = 0;
+  /** Cleared on destroy, so that a lingering connection does not keep the response in memory. */
   #options: PulledBodyOptions | undefined;
   readonly #onSignal = (): void => {
     this.destroy();
   };
   #stall: NodeJS.Timeout | undefined;
-  /** The bytes that were handed out since the last wait. */
+  /** The bytes pushed since the last yield to the event loop. */
   #turnBytes = 0;
 
   constructor(options: PulledBodyOptions) {
@@ -90,7 +90,7 @@ export class PulledBody extends Readable {
       this.#stall = setTimeout(() => this.destroy(new Error("the client takes nothing")), stallMs);
     }
     this.#turnBytes += piece?.length ?? 0;
-    this.givenBytes += piece?.length ?? 0;
+    this.pushedBytes += piece?.length ?? 0;
     this.push(piece ?? null);
   }
 }

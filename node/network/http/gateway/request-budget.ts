@@ -1,16 +1,16 @@
-// Counts the memory of JSON messages that have arrived in part, over HTTP and WebSockets together. When it runs out, the
-// clients that have left a message unfinished for a while lose theirs, so they cannot lock out the others.
+// The memory budget for partially received JSON messages, shared by HTTP and WebSockets. When it runs out, messages
+// that have been unfinished for a while are evicted, so that slow clients cannot lock out the others.
 
 export interface RequestShare {
   /** Returns false when there is not enough memory left. */
   take(bytes: number): boolean;
-  /** Gives back at most as much as the share holds. */
+  /** Returns bytes to the budget, at most as many as the share holds. */
   give(bytes: number): void;
 }
 
 interface Holder {
   bytes: number;
-  /** When its present message began. */
+  /** When the current message started to arrive. */
   sinceMs: number;
   readonly evict: () => void;
 }
@@ -20,7 +20,7 @@ const evictableAfterMs = 5000;
 
 export class RequestBudget {
   readonly #nowMs: () => number;
-  /** The shares that hold something, oldest first. */
+  /** The shares that hold memory, oldest first. */
   readonly #holders = new Set<Holder>();
   #freeBytes: number;
 
@@ -29,7 +29,7 @@ export class RequestBudget {
     this.#nowMs = nowMs;
   }
 
-  /** `evict` must drop the unfinished message and fail its request. Its bytes were given back by then. */
+  /** `evict` must drop the unfinished message and fail its request. Its bytes are released before the call. */
   open(evict: () => void): RequestShare {
     const holder = { bytes: 0, sinceMs: 0, evict };
     return { take: (bytes) => this.#take(holder, bytes), give: (bytes) => this.#give(holder, bytes) };

@@ -30,7 +30,7 @@ function code(wanted: string) {
   return (error: unknown): boolean => error instanceof ApiError && error.code === wanted;
 }
 
-test("messages come one by one, from whatever pieces", async () => {
+test("messages are yielded one by one, regardless of how the body is split", async () => {
   const { body, next } = reading();
   body.write(` {"ID":1}{"ID":`);
   assert.equal(await next(), 1n);
@@ -42,7 +42,7 @@ test("messages come one by one, from whatever pieces", async () => {
   assert.equal(await next(), undefined);
 });
 
-test("what is held of messages that are not whole has a bound for all bodies together", async () => {
+test("partially received messages of all request bodies share one memory budget", async () => {
   const budget = new RequestBudget(20_000);
   const hoarder = reading({ budget });
   hoarder.body.write(`{"bogus":"${"x".repeat(8_000)}`);
@@ -61,7 +61,7 @@ test("what is held of messages that are not whole has a bound for all bodies tog
   const waiting = later.next();
   await new Promise(setImmediate);
   later.body.end(`"}`);
-  assert.equal(await waiting, 0n, "the room is free again");
+  assert.equal(await waiting, 0n, "the budget is free again");
   assert.ok(budget.open(() => {}).take(20_000));
 });
 
@@ -86,13 +86,13 @@ test("a message that stays unfinished is evicted when another one needs its memo
   assert.ok(budget.open(() => {}).take(20_000));
 });
 
-test("a message above the limit is refused before it is whole", async () => {
+test("a message above the size limit is rejected before it is complete", async () => {
   const { body, next } = reading({ jsonBytesMax: 1000 });
   body.write(`{"bogus":"${"x".repeat(2000)}`);
   await assert.rejects(next(), code("ResourceExhausted"));
 });
 
-test("a message that was begun has to end, and one that is due to begin", async () => {
+test("a started message and a required first message time out, but an idle stream does not", async () => {
   const patienceMs = 50;
   const begun = reading({ patienceMs });
   begun.body.write(`{"ID":1}{"ID"`);

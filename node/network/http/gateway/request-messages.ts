@@ -1,5 +1,5 @@
-// Reads the messages in the body of a request. They are JSON values that follow one another. They are read as they
-// arrive, and no further ahead than the caller asks for.
+// Reads the messages of a request body, which is a sequence of JSON values. They are parsed as they arrive, and only
+// when the caller asks for the next one.
 
 import type { Readable } from "node:stream";
 import { ApiError, apiError } from "../../../api/errors.ts";
@@ -12,13 +12,13 @@ export interface MessageLimits {
   readonly jsonBytesMax: number;
   /** How long a message may take from its first byte to its last. */
   readonly patienceMs: number;
-  /** The memory that all bodies share while they are being read. */
+  /** The memory budget that all request bodies share while they are being read. */
   readonly budget: RequestBudget;
 }
 
 /**
  * Yields each message as protobuf. If `isFirstDue` is true, the first message must also begin within the time limit.
- * Throws JsonError, ApiError when a limit is exceeded, and what the body itself throws.
+ * Throws JsonError, ApiError when a limit is exceeded, and any error of the body stream.
  */
 export async function* messagesOf(
   body: Readable,

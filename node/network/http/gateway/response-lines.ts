@@ -13,7 +13,7 @@ export class ResponseLines {
   readonly #type: JsonMessage;
   /** The line that is being written. Undefined after the last one. */
   #text: JsonText | undefined;
-  /** The bytes of the message that the line takes next. */
+  /** The next message bytes to convert for the current line. */
   #bytes: Uint8Array | undefined;
 
   constructor(stream: LocalStream, type: JsonMessage) {
@@ -28,8 +28,8 @@ export class ResponseLines {
   }
 
   /**
-   * Returns the next piece of text, or undefined after the last one. An error between two responses becomes the last
-   * line. One within a response rejects, so that the client does not take half a line for a whole one.
+   * Returns the next piece of text, or undefined at the end. An error between two responses becomes the last line. An
+   * error in the middle of a response rejects, so that the client does not mistake half a line for a whole one.
    */
   async next(): Promise<Uint8Array | undefined> {
     while (this.#text !== undefined) {

@@ -1,6 +1,6 @@
 // Serves the gateway over WebSockets, for clients such as browsers that cannot send and receive at the same time over
-// HTTP/1.1. What the client sends is the body of a POST, and each line of the answer is sent as one message. etcd uses
-// grpc-websocket-proxy for this.
+// HTTP/1.1. The client's messages form the body of a POST, and each line of the response is sent as one message. etcd
+// uses grpc-websocket-proxy for this.
 
 import type { IncomingMessage } from "node:http";
 import type { Socket } from "node:net";
@@ -8,14 +8,14 @@ import { type Duplex, Readable } from "node:stream";
 import { type WebSocket, WebSocketServer } from "ws";
 import type { HttpRequest } from "../../../lib/net/http-exchange.ts";
 import { remoteAddressOf } from "../../../lib/net/ip-address.ts";
-import { askedOver1, type Guard } from "../guard.ts";
+import { type Guard, requestInfoOf } from "../guard.ts";
 import type { Gateway } from "./gateway.ts";
 
-/** The close code of a server that has no room. */
+/** The WebSocket close code for an overloaded server. */
 const tryAgainLater = 1013;
 /** The size of a client's ping or pong without its data: flags, length and mask. */
 const controlHeadBytes = 6;
-/** While more than this waits for the client to read, its pings are not answered. */
+/** While more than this many bytes wait for the client to read them, its pings get no pong. */
 const unreadBytesMax = 64 * 1024;
 
 export class GatewaySockets {
@@ -33,29 +33,29 @@ export class GatewaySockets {
       clientTracking: false,
       maxPayload: gateway.jsonBytesMax,
       autoPong: false,
-      // A token follows the word Bearer in the list of protocols, because browsers can set no other field.
+      // A token follows the word Bearer in the list of subprotocols, because browsers cannot set any other header.
       handleProtocols: (_protocols, request) => (protocolOf(request).startsWith("Bearer") ? "Bearer" : false),
     });
     this.#server.on("wsClientError", (_error, socket, { method }) => {
-      if (method === "GET") refuse(socket, "400 Bad Request", "Bad Request");
-      else refuse(socket, "405 Method Not Allowed", "Method Not Allowed");
+      if (method === "GET") rejectUpgrade(socket, "400 Bad Request", "Bad Request");
+      else rejectUpgrade(socket, "405 Method Not Allowed", "Method Not Allowed");
     });
   }
 
-  /** Tells whether a request for another protocol is a WebSocket request that the gateway serves. */
+  /** Returns true if an upgrade request is a WebSocket request for a gateway path. */
   wants({ headers, url = "" }: IncomingMessage): boolean {
     return headers.upgrade?.toLowerCase() === "websocket" && this.#gateway.serves(url);
   }
 
-  /** Answers a request for which `wants` returned true. `head` has the bytes that arrived after it. */
+  /** Handles a request for which `wants` returned true. `head` has the bytes that arrived after the headers. */
   upgrade(request: IncomingMessage, socket: Duplex, head: Buffer): void {
     socket.on("error", () => socket.destroy());
-    const { refusal, fields } = this.#guard(askedOver1(request));
-    if (refusal !== undefined)
-      refuse(socket, `${refusal.status} Misdirected Request`, refusal.body.trimEnd());
-    // A page may open a WebSocket to any server and read its answers, so only this check keeps foreign pages out.
+    const { reply, fields } = this.#guard(requestInfoOf(request));
+    if (reply !== undefined)
+      rejectUpgrade(socket, `${reply.status} Misdirected Request`, reply.body.trimEnd());
+    // Browsers do not apply CORS to WebSockets, so only this check keeps out pages from other origins.
     else if (request.headers.origin !== undefined && fields.length === 0)
-      refuse(socket, "403 Forbidden", "Forbidden");
+      rejectUpgrade(socket, "403 Forbidden", "Forbidden");
     else this.#server.handleUpgrade(request, socket, head, (webSocket) => this.#serve(webSocket, request));
   }
 
@@ -77,15 +77,15 @@ export class GatewaySockets {
       gone.abort();
       body.destroy();
     });
-    this.#answer(webSocket, request, { body, signal: gone.signal }).catch((error) => {
+    this.#respond(webSocket, request, { body, signal: gone.signal }).catch((error) => {
       this.#onUnexpected(error);
       webSocket.terminate();
     });
   }
 
   /**
-   * Counts the bytes that arrive until they are a whole message. When there is no room for them, the connection is
-   * closed.
+   * Charges incoming bytes to the request budget until they form a whole message. Closes the connection when the budget
+   * is exhausted.
    */
   #countUnfinished(webSocket: WebSocket, socket: Socket): void {
     const share = this.#gateway.requestBudget.open(() => webSocket.terminate());
@@ -95,7 +95,7 @@ export class GatewaySockets {
       webSocket.close(tryAgainLater, "too many unfinished messages");
       socket.destroySoon();
     });
-    // Pings and pongs may come between the parts of a message. Only their own bytes are given back then.
+    // Pings and pongs may arrive between the fragments of a message, so they release only their own bytes.
     for (const name of ["ping", "pong"] as const) {
       webSocket.on(name, (data: Buffer) => share.give(controlHeadBytes + data.length));
     }
@@ -104,7 +104,7 @@ export class GatewaySockets {
     }
   }
 
-  async #answer(
+  async #respond(
     webSocket: WebSocket,
     request: IncomingMessage,
     sent: Pick<HttpRequest, "body" | "signal">,
@@ -119,12 +119,12 @@ export class GatewaySockets {
       remoteAddress: remoteAddressOf(socket) ?? "",
       ...sent,
     });
-    // A send to a client that reads nothing never ends, so the loop would not notice that its body was given up.
+    // A send to a client that does not read never completes, so the loop would not notice that the body was aborted.
     response.body.once("error", () => webSocket.terminate());
     try {
       await sendLines(webSocket, response.body);
     } catch {
-      // The client is gone, or reads nothing.
+      // The client has disconnected or stopped reading.
       webSocket.terminate();
     }
   }
@@ -156,7 +156,7 @@ function send(webSocket: WebSocket, bytes: Uint8Array, fin: boolean): Promise<vo
   });
 }
 
-function refuse(socket: Duplex, status: string, text: string): void {
+function rejectUpgrade(socket: Duplex, status: string, text: string): void {
   const fields = "Connection: close\r\nContent-Type: text/plain; charset=utf-8\r\nSec-Websocket-Version: 13";
   socket.end(`HTTP/1.1 ${status}\r\n${fields}\r\nContent-Length: ${text.length + 1}\r\n\r\n${text}\n`);
 }

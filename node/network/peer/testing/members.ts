@@ -19,7 +19,7 @@ import { Transport } from "../transport.ts";
 
 export const clusterId = 0xcdf818194e3a8c32n;
 
-/** Retries come soon, and no timeout ends on a busy machine. A test of a timeout sets a shorter one. */
+/** Short retry delays, and timeouts that never fire on a busy machine. Tests of a timeout set a shorter one. */
 const testLimits: Partial<PeerLimits> = {
   readTimeoutMs: 60_000,
   writeTimeoutMs: 60_000,
@@ -42,7 +42,7 @@ export class TestMember {
   readonly id: NodeId;
   readonly transport: Transport;
   readonly received: Message[] = [];
-  /** Those messages of `received` that came on a stream from the member that they name as their sender. */
+  /** The subset of `received` that arrived on the stream of the message's own sender. */
   readonly proven: Message[] = [];
   readonly unreachable: NodeId[] = [];
   readonly gone: NodeId[] = [];
@@ -50,7 +50,7 @@ export class TestMember {
   readonly removed = new Set<NodeId>();
   readonly roundTrips: number[] = [];
   readonly receivedFailures: string[] = [];
-  /** Text and error of everything that was logged as a warning. */
+  /** The message and error of every logged warning. */
   readonly warnings: string[] = [];
   removedCount = 0;
   port = 0;
@@ -112,7 +112,7 @@ export class TestMember {
     this.#server.serve(socket);
   }
 
-  /** Closes the server and its connections, so that nobody answers. The transport goes on. */
+  /** Closes the server and its connections, which makes the member unreachable. The transport keeps running. */
   async closeServer(): Promise<void> {
     await this.#server.stop();
     this.#server = this.#newServer();
@@ -173,7 +173,7 @@ export async function startPair(
   return [one, two];
 }
 
-export interface RawAnswer {
+export interface RawResponse {
   readonly status: number;
   readonly headers: IncomingHttpHeaders;
   readonly body: Buffer;
@@ -186,12 +186,12 @@ export interface RawRequest {
   readonly body?: Uint8Array | string;
 }
 
-/** Sends a request exactly as it is given, and returns the answer. */
+/** Sends a request exactly as it is given, and returns the response. */
 export function ask(
   member: { readonly port: number },
   path: string,
   options: RawRequest = {},
-): Promise<RawAnswer> {
+): Promise<RawResponse> {
   const { method = "GET", body } = options;
   const length = body === undefined ? {} : { "Content-Length": String(Buffer.byteLength(body)) };
   const headers = { ...length, ...options.headers };
@@ -218,7 +218,7 @@ export function ask(
   });
 }
 
-/** Returns the headers that a sound member with this id sends. */
+/** Returns the headers that a correct member with this id sends. */
 export function headersOf(
   id: number,
   overrides: Readonly<Record<string, string>> = {},
@@ -227,7 +227,7 @@ export function headersOf(
   return { ...introduction(local), ...overrides };
 }
 
-/** Opens a stream by hand. The connection reads only what the test tells it to read. */
+/** Opens a stream over a raw socket, so that the test controls when it reads. */
 export function rawStream(t: TestContext, member: TestMember, path: string, from: number): Socket {
   const socket = connect(member.port, "127.0.0.1");
   t.after(() => socket.destroy());

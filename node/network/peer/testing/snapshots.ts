@@ -29,14 +29,14 @@ export const snapshotMessage: Message = message("MsgSnap", {
   },
 });
 
-/** The message after the pages, which have followed ten more entries. */
+/** The message that follows the pages, by which time ten more entries were applied. */
 export const lastMessage: Message = structuredClone(snapshotMessage);
 Object.assign(lastMessage.snapshot?.metadata ?? {}, { index: 80 });
 
-/** A store of some MiB whose bytes differ from place to place. */
+/** A 3 MiB store with position-dependent bytes. */
 export const store = new Uint8Array(3 * 1024 * 1024).map((_, at) => (at * 31) % 251);
 
-/** Records what a member did with snapshots. */
+/** A snapshot port that records its calls. */
 export class Snapshots implements SnapshotPort {
   readonly opened: SnapshotFormat[] = [];
   readonly begun: SnapshotFormat[] = [];
@@ -46,7 +46,7 @@ export class Snapshots implements SnapshotPort {
   readonly finished: Uint8Array[] = [];
   /** Sizes that were announced. */
   readonly announced: (number | undefined)[] = [];
-  /** Ends a store that is sent after its bytes, and a store that is received when it is finished. */
+  /** If set, an outgoing store throws this after its bytes, and an incoming store throws it from `finish`. */
   failure: Error | undefined;
   #isReceiving = false;
 
@@ -103,7 +103,7 @@ export interface Pair {
   readonly got: Snapshots;
 }
 
-/** Sees every chunk on the way between the members, and may change it. When it returns false, the connection breaks. */
+/** Intercepts every chunk between the members, and may modify it. Returning false breaks the connection. */
 export type Tap = (chunk: Buffer, direction: "toReceiver" | "toSender") => boolean;
 
 interface PairOptions {

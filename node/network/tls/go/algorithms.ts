@@ -15,11 +15,11 @@ import {
 } from "./der.ts";
 
 export interface PublicKey {
-  /** The key and its algorithm as they are encoded, in hex. */
+  /** The DER encoding of the key and its algorithm, in hex. */
   readonly encoded: string;
   /** The size of an RSA key. It is zero for other keys. */
   readonly rsaBits: number;
-  /** The reason why no signature by this key counts. */
+  /** The reason why this key cannot be used to verify signatures, if any. */
   readonly problem: string | undefined;
 }
 
@@ -35,7 +35,7 @@ const keyIds = {
 const curves = ["06052b81040021", "06082a8648ce3d030107", "06052b81040022", "06052b81040023"];
 const rsaBitsMin = 1024;
 
-/** Throws when the key is malformed. A key of an unknown kind is no error until it is used. */
+/** Throws when the key is malformed. An unknown key type is not an error until the key is used. */
 export function readPublicKey(info: Element | undefined, x509: X509Certificate): PublicKey {
   const [algorithm, key] = childrenOf(info);
   const [idElement, parameterElement] = childrenOf(algorithm);

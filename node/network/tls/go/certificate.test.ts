@@ -5,9 +5,9 @@ import { scratchFolder } from "../../../lib/testing/scratch.ts";
 import { Authority } from "../testing/authority.ts";
 import { readCertificate } from "./certificate.ts";
 
-test("the last of several common names counts, with its commas", async (t) => {
-  const folder = scratchFolder(t);
-  const ca = await Authority.create(folder);
+test("the last of several common names is used, including any commas in it", async (t) => {
+  const dir = scratchFolder(t);
+  const ca = await Authority.create(dir);
   for (const [subject, commonName] of [
     ["CN=evil, CN=good", "good"],
     ["CN=good, O=x, CN=evil", "evil"],

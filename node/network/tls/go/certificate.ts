@@ -9,7 +9,7 @@ import { readDistinguishedName } from "./names.ts";
 
 export interface Certificate extends Extensions {
   readonly x509: X509Certificate;
-  /** The distinguished names as they are encoded, in hex. Go compares these bytes. */
+  /** The DER-encoded distinguished names, in hex. Go compares these bytes. */
   readonly subject: string;
   readonly issuer: string;
   /** The last of the subject's common names, or an empty string when there is none. */
@@ -36,7 +36,7 @@ export function readCertificate(source: Uint8Array | string): Certificate {
   if (encoded(algorithm) !== encoded(outerAlgorithm))
     throw new Error("a certificate with two signature algorithms");
   const [notBefore, notAfter] = childrenOf(validity);
-  // The first two are the unique ids of the issuer and the subject, which nothing uses.
+  // The first two are the unique IDs of the issuer and the subject, which are unused.
   const [, , list] = optionalFields(rest, [0x81, 0x82, 0xa3]);
   const extensions = readExtensions(
     version === 3 && list !== undefined ? childrenOf(elementIn(list.content)) : [],

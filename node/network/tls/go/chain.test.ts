@@ -1,5 +1,5 @@
-// Chains that OpenSSL and Go judge differently, or that need a look at every part. `npm run test:etcd` holds random ones
-// against Go itself.
+// Tests chains that OpenSSL and Go judge differently, or where every certificate matters. `npm run test:etcd` compares
+// random chains with Go itself.
 
 import assert from "node:assert/strict";
 import { readFileSync } from "node:fs";
@@ -9,9 +9,9 @@ import { Authority, type IssueOptions } from "../testing/authority.ts";
 import { type Certificate, readCertificate } from "./certificate.ts";
 import { chainRefusal } from "./chain.ts";
 
-async function authority(t: TestContext, name = "ca"): Promise<Authority> {
-  const folder = scratchFolder(t);
-  return Authority.create(folder, name);
+async function createCa(t: TestContext, name = "ca"): Promise<Authority> {
+  const dir = scratchFolder(t);
+  return Authority.create(dir, name);
 }
 
 const read = (file: string): readonly Certificate[] =>
@@ -25,31 +25,31 @@ function judge(
   trusted: readonly Certificate[],
   { usage = "clientAuth", nowMs = Date.now() }: { usage?: "clientAuth" | "serverAuth"; nowMs?: number } = {},
 ): string {
-  const [own, ...authorities] = sent;
+  const [own, ...intermediates] = sent;
   assert.ok(own !== undefined);
-  return chainRefusal({ sent: [own, ...authorities], trusted, usage, nowMs }) ?? "trusted";
+  return chainRefusal({ sent: [own, ...intermediates], trusted, usage, nowMs }) ?? "trusted";
 }
 
-test("the issuer is enough, whoever issued that one; a stranger of the same name is not", async (t) => {
-  const root = await authority(t);
+test("a trusted intermediate CA is enough, but an unrelated CA with the same name is not", async (t) => {
+  const root = await createCa(t);
   const { authority: below } = await root.intermediate("below");
   const { certFile } = await below.issue({ name: "client" });
-  const [own, sentAuthority] = read(certFile) as [Certificate, Certificate];
+  const [own, sentCa] = read(certFile) as [Certificate, Certificate];
   const [ofRoot, ofBelow] = [read(root.caFile), read(below.caFile)];
-  assert.equal(judge([own, sentAuthority], ofRoot), "trusted");
+  assert.equal(judge([own, sentCa], ofRoot), "trusted");
   assert.equal(judge([own], ofBelow), "trusted");
-  assert.equal(judge([own, sentAuthority], ofBelow), "trusted");
+  assert.equal(judge([own, sentCa], ofBelow), "trusted");
   assert.equal(judge([own], [own]), "trusted");
   const unknown = "x509: certificate signed by unknown authority";
   assert.equal(judge([own], ofRoot), unknown);
-  assert.equal(judge([own, sentAuthority], []), unknown);
-  assert.equal(judge([own, sentAuthority], read((await authority(t)).caFile)), unknown);
-  // A certificate that is no authority's answers for nobody, also when it is trusted itself.
-  assert.equal(judge([sentAuthority], [own]), unknown);
+  assert.equal(judge([own, sentCa], []), unknown);
+  assert.equal(judge([own, sentCa], read((await createCa(t)).caFile)), unknown);
+  // A non-CA certificate cannot vouch for other certificates, even if it is trusted itself.
+  assert.equal(judge([sentCa], [own]), unknown);
 });
 
-test("a certificate is for the uses it names, for any where it names none or all", async (t) => {
-  const root = await authority(t);
+test("a certificate is valid for its extended key usages, and for all if it lists none or anyExtendedKeyUsage", async (t) => {
+  const root = await createCa(t);
   const trusted = read(root.caFile);
   const issue = async (usages: IssueOptions["usages"] = []): Promise<readonly Certificate[]> =>
     read((await root.issue({ name: "one", usages })).certFile);
@@ -63,12 +63,12 @@ test("a certificate is for the uses it names, for any where it names none or all
   assert.equal(judge(await issue(["serverAuth"]), trusted, { usage: "serverAuth" }), "trusted");
 });
 
-test("dates count for everybody in the chain", async (t) => {
-  const root = await authority(t);
+test("the validity period of every certificate in the chain is checked", async (t) => {
+  const root = await createCa(t);
   const sent = read((await root.issue({ name: "one" })).certFile);
   const dayMs = 24 * 3_600_000;
   assert.match(judge(sent, read(root.caFile), { nowMs: Date.now() + 40 * dayMs }), /expired .* is after /);
-  // The authority's first day is behind the certificate's.
+  // The CA's notBefore is later than the leaf's.
   assert.match(
     judge(sent, read(root.caFile), { nowMs: Date.now() - 1.5 * dayMs }),
     /not yet valid: .* is before /,

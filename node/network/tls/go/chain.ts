@@ -1,7 +1,7 @@
-// Decides whether a certificate is trusted, as Go's crypto/x509 does. Unlike OpenSSL, it accepts certificates from an
-// intermediate CA when only that CA is in the file, certificates for any use, and keys that no policy of OpenSSL allows.
-// It rejects signatures over SHA-1. The code in this folder may be stricter than Go about unusual certificates, but must
-// never accept a chain that Go rejects. `npm run test:etcd -- --only chains` compares it with Go on generated chains.
+// Decides whether a certificate is trusted, as Go's crypto/x509 does. Unlike OpenSSL, it accepts an intermediate CA as
+// the only trust anchor, certificates with anyExtendedKeyUsage, and keys that no OpenSSL policy allows. It rejects
+// SHA-1 signatures. The code in this directory may be stricter than Go about unusual certificates, but must never
+// accept a chain that Go rejects. `npm run test:etcd -- --only chains` compares it with Go on generated chains.
 
 import type { Certificate } from "./certificate.ts";
 import { constraintProblem } from "./name-constraints.ts";
@@ -18,75 +18,73 @@ const usageIds: Readonly<Record<Usage | "any", string>> = {
 /** crypto/tls rejects a handshake with a larger RSA key in any certificate, because it is slow to verify. */
 const rsaBitsMax = 8192;
 
-/** No more signatures are checked, however many authorities the other side sends. */
+/** The limit on signature checks, regardless of how many intermediates the other side sends. */
 const signatureChecksMax = 100;
 
 export interface ChainOptions {
-  /** The certificates that were sent: the other side's own first, then authorities in any order. */
+  /** The certificates that were sent: the leaf first, then intermediates in any order. */
   readonly sent: readonly [Certificate, ...Certificate[]];
   readonly trusted: readonly Certificate[];
   readonly usage: Usage;
   readonly nowMs: number;
 }
 
-/**
- * Returns undefined when a trusted authority vouches for the certificate. Otherwise returns the reason in Go's words.
- */
+/** Returns undefined when the leaf chains to a trusted CA. Otherwise returns the reason, with Go's error text. */
 export function chainRefusal({ sent, trusted, usage, nowMs }: ChainOptions): string | undefined {
-  const [leaf, ...authorities] = sent;
+  const [leaf, ...intermediates] = sent;
   if (sent.some(({ key }) => key.rsaBits > rsaBitsMax))
     return `tls: an RSA key has more than ${rsaBitsMax} bits`;
   const problem = validity(leaf, nowMs) ?? leaf.key.problem;
   if (problem !== undefined) return problem;
-  const search: Search = { authorities, trusted, usage, nowMs, checks: 0, refusal: undefined };
+  const search: Search = { intermediates, trusted, usage, nowMs, checks: 0, rejection: undefined };
   const isTrusted = trusted.some(({ x509 }) => x509.raw.equals(leaf.x509.raw));
-  if (isTrusted ? isFor([leaf], usage) : leadsToTrusted([leaf], search)) return undefined;
-  return search.refusal ?? (isTrusted ? wrongUsage : "x509: certificate signed by unknown authority");
+  if (isTrusted ? allowsUsage([leaf], usage) : leadsToTrusted([leaf], search)) return undefined;
+  return search.rejection ?? (isTrusted ? wrongUsage : "x509: certificate signed by unknown authority");
 }
 
 interface Search extends Omit<ChainOptions, "sent"> {
-  readonly authorities: readonly Certificate[];
+  readonly intermediates: readonly Certificate[];
   checks: number;
-  /** The best reason for a refusal that was found so far. */
-  refusal: string | undefined;
+  /** The most specific rejection reason found so far. */
+  rejection: string | undefined;
 }
 
 const wrongUsage = "x509: certificate specifies an incompatible key usage";
 const notCa = "x509: certificate is not authorized to sign other certificates";
 
 /**
- * Searches for a chain that ends at a trusted certificate. It goes depth first through the possible issuers of the last
- * certificate, trusted ones before those that were sent.
+ * Searches depth first for a chain that ends at a trusted certificate. Among the possible issuers of the last
+ * certificate, trusted ones are tried before those that were sent.
  */
 function leadsToTrusted(chain: readonly Certificate[], search: Search): boolean {
   const last = chain.at(-1) as Certificate;
-  for (const pool of [search.trusted, search.authorities]) {
+  for (const pool of [search.trusted, search.intermediates]) {
     for (const issuer of candidatesFor(last, pool)) {
       if (++search.checks > signatureChecksMax) return false;
-      if (isWithin(issuer, chain) || !hasSigned(issuer, last)) continue;
+      if (isInChain(issuer, chain) || !hasSigned(issuer, last)) continue;
       // A certificate before version 3 has no basic constraints. It is a CA only if it is trusted directly.
-      const isLeaf = pool === search.authorities && !issuer.isCa;
+      const isLeaf = pool === search.intermediates && !issuer.isCa;
       const problem = validity(issuer, search.nowMs) ?? (isLeaf ? notCa : lengthProblem(issuer, chain));
       if (problem !== undefined) {
-        search.refusal ??= problem;
+        search.rejection ??= problem;
         continue;
       }
       const longer = [...chain, issuer];
-      if (pool === search.authorities) {
+      if (pool === search.intermediates) {
         if (leadsToTrusted(longer, search)) return true;
         continue;
       }
-      const refusal = wholeChainProblem(longer, search.usage);
-      if (refusal === undefined) return true;
-      search.refusal = refusal;
+      const rejection = wholeChainProblem(longer, search.usage);
+      if (rejection === undefined) return true;
+      search.rejection = rejection;
     }
   }
   return false;
 }
 
 /**
- * Returns the possible issuers in Go's order, which decides what is found within the limit of signature checks. Key ids
- * only affect this order: first those that are equal, then those of which one is missing, then those that differ.
+ * Returns the possible issuers in Go's order, which decides what is found within the limit of signature checks. Key IDs
+ * only affect this order: matching IDs first, then a missing ID on either side, then mismatching IDs.
  */
 function candidatesFor(
   { issuer, authorityKeyId }: Certificate,
@@ -101,13 +99,11 @@ function candidatesFor(
 
 function wholeChainProblem(chain: readonly Certificate[], usage: Usage): string | undefined {
   if (!hasValidPolicies(chain)) return "x509: no valid chains built: invalid policies";
-  return isFor(chain, usage) ? constraintProblem(chain) : wrongUsage;
+  return allowsUsage(chain, usage) ? constraintProblem(chain) : wrongUsage;
 }
 
-/**
- * Tells whether the chain has this authority already. As in Go, the same authority may occur again with other names.
- */
-function isWithin({ subject, key, namesEncoded }: Certificate, chain: readonly Certificate[]): boolean {
+/** Returns true if the chain already contains this CA. As in Go, the same CA may occur again with different SANs. */
+function isInChain({ subject, key, namesEncoded }: Certificate, chain: readonly Certificate[]): boolean {
   for (const other of chain) {
     if (other.subject !== subject || other.key.encoded !== key.encoded) continue;
     if (other.namesEncoded === namesEncoded) return true;
@@ -146,8 +142,8 @@ function lengthProblem({ pathLengthMax }: Certificate, chain: readonly Certifica
     : undefined;
 }
 
-/** Every certificate of the chain must allow the use. */
-function isFor(chain: readonly Certificate[], usage: Usage): boolean {
+/** Every certificate of the chain must allow the extended key usage. */
+function allowsUsage(chain: readonly Certificate[], usage: Usage): boolean {
   return chain.every(
     ({ usages }) => usages.length === 0 || usages.includes(usageIds.any) || usages.includes(usageIds[usage]),
   );

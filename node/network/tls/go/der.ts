@@ -1,5 +1,5 @@
-// Reads DER, the encoding of certificates, as far as certificates need it: tags of one byte and definite lengths.
-// OpenSSL also accepts the looser BER and Go does not, so every function here throws on anything but DER.
+// Parses the subset of DER that certificates need: one-byte tags and definite lengths. OpenSSL also accepts the looser
+// BER and Go does not, so every function here throws on anything but DER.
 
 export interface Element {
   readonly tag: number;
@@ -19,7 +19,7 @@ export const tags = {
   set: 0x31,
 } as const;
 
-/** Returns the elements that follow one another in these bytes. Throws when the bytes are not DER. */
+/** Returns the consecutive elements in these bytes. Throws when the bytes are not DER. */
 function elementsIn(bytes: Uint8Array): readonly Element[] {
   const elements: Element[] = [];
   for (let at = 0; at < bytes.length; ) {
@@ -44,7 +44,7 @@ function elementsIn(bytes: Uint8Array): readonly Element[] {
   return elements;
 }
 
-/** Returns the one element that these bytes hold. */
+/** Returns the single element in these bytes. */
 export function elementIn(bytes: Uint8Array): Element {
   const [first, ...others] = elementsIn(bytes);
   if (first === undefined || others.length > 0) throw new Error("DER: expected exactly one element");
@@ -60,7 +60,7 @@ export function childrenOf(element: Element | undefined, tag: number = tags.sequ
   return elementsIn(contentOf(element, tag));
 }
 
-/** Returns the fields of a sequence in which all are optional. They must have these tags, in this order. */
+/** Returns the fields of a sequence whose fields are all optional. They must have these tags, in this order. */
 export function optionalFields(
   fields: readonly Element[],
   order: readonly number[],
@@ -88,7 +88,7 @@ export function countOf(element: Element | undefined, tag: number = tags.integer
   return Number(value);
 }
 
-/** Returns an object id in hex. Go limits each of its numbers to 31 bits, except in the id of a policy. */
+/** Returns an OID in hex. Go limits each of its components to 31 bits, except in policy OIDs. */
 export function objectIdOf(element: Element | undefined, size: "limited" | "any" = "limited"): string {
   let value = 0;
   for (const byte of contentOf(element, tags.objectId)) {

@@ -1,5 +1,5 @@
-// Parses the extensions of a certificate. Go rejects a certificate when an extension that it knows is malformed, even
-// one that verification does not use, so those are parsed here too.
+// Parses the extensions of a certificate. Go rejects a certificate if any known extension is malformed, even one that
+// verification does not use, so those are parsed here too.
 
 import {
   bitsOf,
@@ -17,23 +17,23 @@ import {
 import { type GeneralName, readAlternativeName, readConstraint } from "./names.ts";
 
 export interface Extensions {
-  /** The alternative names. The common name is not among them. */
+  /** The subject alternative names (SANs). The common name is not among them. */
   readonly names: readonly GeneralName[];
-  /** The encoded extension with the alternative names, in hex; undefined when there is none. */
+  /** The encoded SAN extension, in hex; undefined when there is none. */
   readonly namesEncoded: string | undefined;
   /** The extended key usages. An empty list allows any use. */
   readonly usages: readonly string[];
   readonly isCa: boolean;
   /** True when the key usage includes signing certificates, or does not restrict the key at all. */
   readonly allowsCertSign: boolean;
-  /** How many CAs may be between this one and the leaf. */
+  /** The maximum number of CAs between this certificate and the leaf. */
   readonly pathLengthMax: number;
   readonly constraints: NameConstraints | undefined;
   readonly policies: Policies;
   /** The key ids in hex, or empty strings. */
   readonly subjectKeyId: string;
   readonly authorityKeyId: string;
-  /** True when a critical extension is unknown, or holds something that is not understood. */
+  /** True when a critical extension is unknown, or has unsupported content. */
   readonly hasUnhandledCritical: boolean;
 }
 
@@ -43,7 +43,7 @@ export interface NameConstraints {
   readonly excluded: readonly GeneralName[];
 }
 
-/** Each count says how many more certificates may follow before the rule applies. It is infinite without a rule. */
+/** Each count is how many more certificates may follow before its constraint applies; infinite if there is none. */
 interface Policies {
   readonly ids: readonly string[];
   readonly mappings: readonly { readonly from: string; readonly to: string }[];
@@ -147,7 +147,7 @@ function limitOf(element: Element | undefined, tag: number = tags.integer): numb
   return element === undefined ? Number.POSITIVE_INFINITY : countOf(element, tag);
 }
 
-/** A key usage has nine bits. The sixth allows signing certificates. */
+/** The key usage extension has 9 bits. The sixth is keyCertSign. */
 function allowsCertSign(keyUsage: Element | undefined): boolean {
   const [first = 0, second = 0] = keyUsage === undefined ? [] : bitsOf(keyUsage);
   return (first & 0x04) !== 0 || (first === 0 && second < 0x80);
@@ -184,7 +184,7 @@ function policiesOf(values: Values): Policies {
   };
 }
 
-/** Throws when the locations of the issuer or of revocation lists are malformed. Nothing is fetched from them. */
+/** Throws when the authority information access or CRL distribution points are malformed. Their URLs are not fetched. */
 function checkLocations(values: Values): void {
   for (const access of listOf(values, ids.authorityAccess)) objectIdOf(childrenOf(access)[0]);
   for (const point of listOf(values, ids.distributionPoints)) {

@@ -14,7 +14,7 @@ function named(...values: readonly string[]): {
   return { names, commonName: "a.example" };
 }
 
-test("an address is a number, however it is written", () => {
+test("IP addresses are compared by value, regardless of their notation", () => {
   const same = ["::1", "0:0:0:0:0:0:0:1", "0000::0001", "::0.0.0.1", "[::1]"];
   for (const host of same) assert.ok(isGoodFor(named("::1"), host), host);
   for (const host of ["127.0.0.1", "::ffff:127.0.0.1", "::ffff:7f00:1"])
@@ -24,7 +24,7 @@ test("an address is a number, however it is written", () => {
   assert.ok(isGoodFor(named("2001:db8::a:0:1"), "2001:DB8:0:0:0:a:0:1"));
 });
 
-test("a wildcard is the whole first label and stands for one", () => {
+test("a wildcard must be the whole first label, and matches exactly one label", () => {
   const cases: readonly (readonly [pattern: string, host: string, isGood: boolean])[] = [
     ["a.example", "A.example.", true],
     ["*.example", "a.example", true],
@@ -43,7 +43,7 @@ test("a wildcard is the whole first label and stands for one", () => {
   }
 });
 
-test("the common name is no host's, and the refusal says what the certificate is good for", () => {
+test("the common name is not used as a host name, and the error lists the certificate's SANs", () => {
   assert.equal(hostNameRefusal(named("a.example"), "a.example"), undefined);
   assert.match(hostNameRefusal(named(), "a.example") ?? "", /relies on legacy Common Name field/);
   const of =

@@ -1,11 +1,11 @@
-// Decides whether a certificate is valid for a host, as Go's VerifyHostname does. Only the alternative names count, a
-// wildcard must be the whole first label, and addresses are compared as numbers.
+// Decides whether a certificate is valid for a host, as Go's VerifyHostname does. Only the SANs are used, a wildcard
+// must be the whole first label, and IP addresses are compared by value.
 
 import { isIPv4, isIPv6 } from "node:net";
 import type { Certificate } from "./certificate.ts";
 import { ipv4Prefix } from "./names.ts";
 
-/** `host` is a name, or an address with or without brackets. */
+/** `host` is a DNS name, or an IP address with or without brackets. */
 export function isGoodFor({ names }: Pick<Certificate, "names">, host: string): boolean {
   const address = addressBytes(/^\[.+\]$/.test(host) ? host.slice(1, -1) : host);
   const name = lowerCase(host);
@@ -15,7 +15,7 @@ export function isGoodFor({ names }: Pick<Certificate, "names">, host: string): 
   });
 }
 
-/** Returns the 16 bytes of an address in hex. Returns undefined for other texts, and for addresses with a zone. */
+/** Returns the 16 bytes of an IP address in hex. Returns undefined for other strings and addresses with a zone. */
 export function addressBytes(text: string): string | undefined {
   if (isIPv4(text)) return ipv4Prefix + ipv4Hex(text);
   if (!isIPv6(text) || text.includes("%")) return undefined;
@@ -42,10 +42,7 @@ function ipv4Hex(text: string): string {
     .join("");
 }
 
-/**
- * Compares a host with a name in a certificate. Names that no host can have are only equal to themselves, and their
- * wildcards do not count.
- */
+/** Compares a host with a DNS name in a certificate. Invalid host names only match exactly, without wildcard expansion. */
 function matches(pattern: string, name: string): boolean {
   const bare = name.replace(/\.$/, "");
   if (!isHostName(bare) || !(isHostName(pattern) || isHostName(pattern.replace(/^\*\./, "")))) {
@@ -65,7 +62,7 @@ export function lowerCase(text: string): string {
   return text.replace(/[A-Z]/g, (letter) => letter.toLowerCase());
 }
 
-/** Returns undefined when the certificate is valid for the host. Otherwise says in Go's words what it is valid for. */
+/** Returns undefined when the certificate is valid for the host. Otherwise returns Go's error text. */
 export function hostNameRefusal(
   certificate: Pick<Certificate, "names" | "commonName">,
   host: string,

@@ -1,6 +1,5 @@
-// Checks the constraints of CAs that may issue certificates for some names only (RFC 5280, section 4.2.1.10), as Go's
-// crypto/x509 reads them. Email addresses and URIs are rejected when an issuer has constraints on them, because members
-// have no such names.
+// Checks the name constraints of CAs (RFC 5280, section 4.2.1.10), as Go's crypto/x509 interprets them. Email addresses
+// and URIs are rejected when an issuer has constraints on them, because members have no such names.
 
 import type { Certificate } from "./certificate.ts";
 import type { NameConstraints } from "./extensions.ts";
@@ -8,8 +7,8 @@ import { lowerCase } from "./host-name.ts";
 import { type GeneralName, ipv4Prefix, isComparable } from "./names.ts";
 
 /**
- * Returns undefined when every name is within the constraints of its issuers. `chain` begins with the other side's own
- * certificate, and each certificate is followed by its issuer.
+ * Returns undefined when every name is within the constraints of its issuers. `chain` begins with the leaf, and each
+ * certificate is followed by its issuer.
  */
 export function constraintProblem(chain: readonly Certificate[]): string | undefined {
   for (const [i, { constraints }] of chain.entries()) {
@@ -21,7 +20,7 @@ export function constraintProblem(chain: readonly Certificate[]): string | undef
 }
 
 function isAllowed(name: GeneralName, constraints: NameConstraints): boolean {
-  // A malformed name could slip past an excluded one: "a.example." does not end with "example".
+  // A malformed name could bypass an exclusion: "a.example." does not end with "example".
   if (!isComparable(name)) return false;
   const { kind, value } = name;
   const alike = (bases: readonly GeneralName[]): readonly string[] =>
@@ -32,10 +31,10 @@ function isAllowed(name: GeneralName, constraints: NameConstraints): boolean {
     const host = lowerCase(value);
     const isPermitted = permitted.length === 0 || permitted.some((base) => isInDomain(host, lowerCase(base)));
     return (
-      isPermitted && !excluded.map(lowerCase).some((base) => isInDomain(host, base) || mayMeet(host, base))
+      isPermitted && !excluded.map(lowerCase).some((base) => isInDomain(host, base) || mayMatch(host, base))
     );
   }
-  // An IPv4 address in IPv6 form belongs to neither family for certain.
+  // An IPv4-mapped IPv6 address is rejected, because its address family is ambiguous.
   if (kind !== "address" || [value, ...permitted, ...excluded].some((text) => text.startsWith(ipv4Prefix)))
     return false;
   // Go looks up one of several ranges by its first address, so it may miss addresses below 10.0.0.5 in 10.0.0.5/8.
@@ -49,8 +48,8 @@ function isInDomain(host: string, domain: string): boolean {
   return domain === "" || host === domain || host.endsWith(domain.startsWith(".") ? domain : `.${domain}`);
 }
 
-/** Tells whether a wildcard stands for an excluded name. Go takes every first label that begins with "*" for one. */
-function mayMeet(host: string, excluded: string): boolean {
+/** Returns true if a wildcard could match an excluded name. Go treats any first label starting with "*" as a wildcard. */
+function mayMatch(host: string, excluded: string): boolean {
   return host.startsWith("*") && afterLabel(host) !== "" && afterLabel(host) === afterLabel(excluded);
 }
 

@@ -5,18 +5,18 @@ import { isUtf8 } from "node:buffer";
 import { isIP, isIPv6 } from "node:net";
 import { childrenOf, type Element, hex, objectIdOf, tags } from "./der.ts";
 
-/** An address is 4 or 16 bytes in hex. In a range of addresses, a mask of the same length follows. */
+/** An IP address is 4 or 16 bytes in hex. In an address range, a mask of the same length follows. */
 export interface GeneralName {
   readonly kind: "host" | "address" | "email" | "uri" | "other";
   readonly value: string;
 }
 
-/** An IPv4 address begins with these digits when it is written as an IPv6 address. */
+/** The hex prefix of an IPv4-mapped IPv6 address. */
 export const ipv4Prefix = "00000000000000000000ffff";
 
 const commonNameId = "550403";
 
-/** Throws when any attribute is malformed. Of several common names, the last one counts. */
+/** Throws when any attribute is malformed. If there are several common names, the last one is used. */
 export function readDistinguishedName(name: Element | undefined): { readonly commonName: string } {
   let commonName = "";
   for (const attribute of childrenOf(name).flatMap((set) => childrenOf(set, tags.set))) {
@@ -93,7 +93,7 @@ function isValidBase({ kind, value }: GeneralName): boolean {
   return isDomain(value.replace(/^\.(?=.)/, "")) && (kind !== "uri" || isIP(value) === 0);
 }
 
-/** Tells whether an alternative name is well-formed enough to be compared with constraints. */
+/** Returns true if an alternative name is well-formed enough to be compared with constraints. */
 export function isComparable({ kind, value }: GeneralName): boolean {
   if (kind === "host") return isDomain(value);
   if (kind === "email") return isMailbox(value);

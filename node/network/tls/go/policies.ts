@@ -1,6 +1,6 @@
-// Checks certificate policies (RFC 5280, section 6.1). etcd asks for no particular policy, so a chain only fails when a
-// certificate requires an explicit policy and none holds from the root to the leaf. The RFC's policy tree is therefore
-// reduced to its last level: the policies that the next certificate may list.
+// Checks certificate policies (RFC 5280, section 6.1). etcd requires no particular policy, so a chain only fails when a
+// certificate requires an explicit policy and none is valid from the root to the leaf. The RFC's policy tree is
+// therefore reduced to its last level: the policies that the next certificate may list.
 
 import type { Certificate } from "./certificate.ts";
 
@@ -15,7 +15,7 @@ export function hasValidPolicies(chain: readonly Certificate[]): boolean {
   for (const certificate of chain.slice(0, -1).reverse()) {
     const { policies } = certificate;
     const isLeaf = certificate === chain[0];
-    // A CA that only changes its key does not count as a step.
+    // A self-issued CA certificate, as used for key rollover, does not count as a step.
     const step = !isLeaf && certificate.subject === certificate.issuer ? 0 : 1;
     const inherited = policies.ids.includes(anyPolicy) && (anyAfter > 0 || step === 0) ? expected : [];
     const listed = policies.ids.filter(

@@ -76,7 +76,7 @@ test("a version 1 or 2 certificate can sign others only if it is trusted directl
   }
 });
 
-test("a CA whose only key usage is the ninth bit cannot sign certificates", () => {
+test("a CA whose only key usage is decipherOnly cannot sign certificates", () => {
   assert.equal(
     verdict(({ ca }) => setExtension(ca, "keyUsage", "03020204")),
     "trusted",
@@ -87,7 +87,7 @@ test("a CA whose only key usage is the ninth bit cannot sign certificates", () =
   );
 });
 
-test("a required policy must hold from the CA to the leaf", () => {
+test("a required policy must be valid from the CA to the leaf", () => {
   const withPolicy = (id: string, mappings = ""): string =>
     verdict(({ leaf, ca }) => {
       setExtension(ca, "policyConstraints", "3003800100", true);
@@ -102,7 +102,7 @@ test("a required policy must hold from the CA to the leaf", () => {
   assert.match(withPolicy("2a01", firstToSecond), /invalid policies/);
 });
 
-test("no spelling of a name gets past name constraints", () => {
+test("alternative spellings of a name do not bypass name constraints", () => {
   const constraints = nameConstraints({
     permitted: [address("0a000000ff000000")],
     excluded: [host("a.example")],
@@ -121,7 +121,7 @@ test("no spelling of a name gets past name constraints", () => {
   }
 });
 
-test("RSA-PSS counts only over SHA-2 with a salt as long as the hash", () => {
+test("RSA-PSS is accepted only with SHA-2 and a salt as long as the hash", () => {
   const pair = generateKeyPairSync("rsa", { modulusLength: 1024 });
   const sha256 = sequence(objectId("608648016503040201"), "0500");
   const hashes = [der(0xa0, sha256), der(0xa1, sequence(objectId("2a864886f70d010108"), sha256))];

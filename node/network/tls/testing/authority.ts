@@ -1,4 +1,4 @@
-// A certificate authority for tests. It writes pairs and revocation lists into a folder.
+// A CA for tests. It writes key pairs and revocation lists into a directory.
 
 import "reflect-metadata";
 import { webcrypto } from "node:crypto";
@@ -38,8 +38,8 @@ export interface IssueOptions {
 
 type Keys = Parameters<typeof x509.X509CertificateGenerator.createSelfSigned>[0]["keys"];
 
-interface AuthorityParts {
-  readonly folder: string;
+interface CaParts {
+  readonly dir: string;
   readonly name: string;
   readonly keys: Keys;
   readonly certificate: x509.X509Certificate;
@@ -48,25 +48,25 @@ interface AuthorityParts {
 
 export class Authority {
   readonly caFile: string;
-  readonly #folder: string;
+  readonly #dir: string;
   readonly #keys: Keys;
   readonly #certificate: x509.X509Certificate;
-  /** The certificate that is sent after those that this authority issues. It is empty for a trusted authority. */
+  /** The PEM that is appended to the certificates that this CA issues. It is empty for a root CA. */
   readonly #chainPem: string;
   #issued: number;
 
-  private constructor({ folder, name, keys, certificate, isRoot }: AuthorityParts) {
-    this.#folder = folder;
-    this.caFile = `${folder}/${name}.crt`;
+  private constructor({ dir, name, keys, certificate, isRoot }: CaParts) {
+    this.#dir = dir;
+    this.caFile = `${dir}/${name}.crt`;
     this.#keys = keys;
     this.#certificate = certificate;
     this.#chainPem = isRoot ? "" : `\n${certificate.toString("pem")}`;
-    // Two authorities should not give out the same serial numbers, because revocation lists know nothing else.
+    // Root and intermediate CAs use different serial numbers, because revocation checks compare only serial numbers.
     this.#issued = isRoot ? 0x10 : 0x1000;
     writeFileSync(this.caFile, certificate.toString("pem"));
   }
 
-  static async create(folder: string, name = "ca"): Promise<Authority> {
+  static async create(dir: string, name = "ca"): Promise<Authority> {
     const keys = await newKeys();
     const certificate = await x509.X509CertificateGenerator.createSelfSigned({
       serialNumber: "01",
@@ -77,10 +77,10 @@ export class Authority {
       keys,
       extensions: [new x509.BasicConstraintsExtension(true, undefined, true)],
     });
-    return new Authority({ folder, name, keys, certificate, isRoot: true });
+    return new Authority({ dir, name, keys, certificate, isRoot: true });
   }
 
-  /** Creates an authority below this one. The certificates that it issues are followed by its own. */
+  /** Creates an intermediate CA. The certificate files that it issues also contain its own certificate. */
   async intermediate(name: string): Promise<{ readonly authority: Authority; readonly serial: string }> {
     const keys = await newKeys();
     const serial = (this.#issued++).toString(16);
@@ -95,7 +95,7 @@ export class Authority {
       signingKey: this.#keys.privateKey,
       extensions: [new x509.BasicConstraintsExtension(true, undefined, true)],
     });
-    const authority = new Authority({ folder: this.#folder, name, keys, certificate, isRoot: false });
+    const authority = new Authority({ dir: this.#dir, name, keys, certificate, isRoot: false });
     return { authority, serial };
   }
 
@@ -117,7 +117,7 @@ export class Authority {
     return Promise.all([signed(this, other), signed(other, this)]);
   }
 
-  /** Writes NAME.crt and NAME.key, and replaces those that were there. */
+  /** Writes NAME.crt and NAME.key, and overwrites existing files. */
   async issue(options: IssueOptions): Promise<IssuedPair> {
     const { name, commonName = name, subject = `CN=${commonName}`, hosts = [], usages = [] } = options;
     const { isExpired = false, isEarly = false, rsaBits, hash = "SHA-256" } = options;
@@ -144,17 +144,14 @@ export class Authority {
       ],
     });
     const key = Buffer.from(await webcrypto.subtle.exportKey("pkcs8", keys.privateKey)).toString("base64");
-    const certFile = `${this.#folder}/${name}.crt`;
-    const keyFile = `${this.#folder}/${name}.key`;
+    const certFile = `${this.#dir}/${name}.crt`;
+    const keyFile = `${this.#dir}/${name}.key`;
     writeFileSync(certFile, `${certificate.toString("pem")}${this.#chainPem}`);
     writeFileSync(keyFile, `-----BEGIN PRIVATE KEY-----\n${key}\n-----END PRIVATE KEY-----\n`);
     return { certFile, keyFile, serial };
   }
 
-  /**
-   * Writes a revocation list with these serial numbers. It is PEM unless DER is asked for, which real etcd members
-   * need.
-   */
+  /** Writes a revocation list with these serial numbers. The default is PEM; real etcd members need DER. */
   async revoke(file: string, serials: readonly string[], form: "pem" | "der" = "pem"): Promise<void> {
     const crl = await x509.X509CrlGenerator.create({
       issuer: this.#certificate.subject,

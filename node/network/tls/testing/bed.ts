@@ -1,4 +1,4 @@
-// A TLS server and its clients on loopback, with certificates that are made for the test.
+// A test harness with a TLS server and clients on loopback, and certificates generated for each test.
 
 import { readFileSync } from "node:fs";
 import type { AddressInfo } from "node:net";
@@ -12,7 +12,7 @@ import { createTlsServer, type TlsServerOptions } from "../server.ts";
 import type { TlsSettings } from "../settings.ts";
 import { Authority, type IssuedPair } from "./authority.ts";
 
-export interface Bed {
+export interface TlsHarness {
   readonly folder: string;
   readonly ca: Authority;
   readonly server: IssuedPair;
@@ -21,7 +21,7 @@ export interface Bed {
   readonly settings: TlsSettings;
 }
 
-export async function makeBed(t: TestContext): Promise<Bed> {
+export async function makeBed(t: TestContext): Promise<TlsHarness> {
   const folder = scratchFolder(t);
   const ca = await Authority.create(folder);
   const server = await ca.issue({ name: "server", hosts: ["127.0.0.1"] });
@@ -44,19 +44,19 @@ export async function makeBed(t: TestContext): Promise<Bed> {
   return { folder, ca, server, warnings: [], settings };
 }
 
-/** Serves "hello" to every client that is let in, unless `onConnection` does something else. Returns the port. */
+/** Serves "hello" to every accepted client, unless `onConnection` is overridden. Returns the port. */
 export async function serve(
   t: TestContext,
-  bed: Bed,
+  harness: TlsHarness,
   changes: Partial<TlsSettings> = {},
   options: Pick<TlsServerOptions, "handshakesMax" | "handshakeTimeoutMs" | "hostNames"> &
     Partial<Pick<TlsServerOptions, "onConnection">> = {},
 ): Promise<number> {
   const log: Logger = {
     ...silentLogger,
-    warn: (text, fields) => bed.warnings.push(`${text}: ${String(fields?.["error"])}`),
+    warn: (text, fields) => harness.warnings.push(`${text}: ${String(fields?.["error"])}`),
   };
-  const credentials = await Credentials.open({ ...bed.settings, ...changes }, "server", log);
+  const credentials = await Credentials.open({ ...harness.settings, ...changes }, "server", log);
   const server = createTlsServer({
     credentials,
     protocols: ["h2", "http/1.1"],
@@ -71,11 +71,9 @@ export async function serve(
   return (server.address() as AddressInfo).port;
 }
 
-/**
- * Returns what a client with this pair reads until the end. If it is refused, returns the code or message of the error.
- */
+/** Connects with this key pair. Returns everything that the server sent, or "refused: " and the error's code or message. */
 export function ask(
-  bed: Bed,
+  harness: TlsHarness,
   port: number,
   pair?: IssuedPair,
   options: ConnectionOptions = {},
@@ -85,7 +83,7 @@ export function ask(
     const socket: TLSSocket = connect({
       port,
       host: "127.0.0.1",
-      ca: readFileSync(bed.ca.caFile),
+      ca: readFileSync(harness.ca.caFile),
       ALPNProtocols: ["h2"],
       ...(pair === undefined ? {} : { cert: readFileSync(pair.certFile), key: readFileSync(pair.keyFile) }),
       ...options,

@@ -3,7 +3,7 @@
 
 import { constants, generateKeyPairSync, type KeyObject, sign } from "node:crypto";
 
-/** A string stands for bytes in hex. */
+/** A string is hex-encoded bytes. */
 type Bytes = Uint8Array | string;
 
 export interface Draft {
