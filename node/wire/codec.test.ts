@@ -27,7 +27,7 @@ const schemas = [auth, server, internal, rpc, health, membership, kv, election, 
   .flatMap((module) => Object.values(module) as unknown[])
   .filter((value) => (value as DescMessage).kind === "message") as DescMessage[];
 
-/** A codec of each kind for every message, the hand-written ones included. */
+/** Every available codec of every message, including the hand-written ones. */
 const allCodecs = schemas.flatMap((schema) => {
   const candidates = [codecOf(schema as never), genericCodecs, codecs].map((source) =>
     "decode" in source ? source : (source as unknown as Record<string, Codec<never>>)[schema.name],
@@ -40,7 +40,7 @@ const allCodecs = schemas.flatMap((schema) => {
 const hex = (bytes: Uint8Array) => Buffer.from(bytes).toString("hex");
 const bytesOf = (text: string) => new Uint8Array(Buffer.from(text, "hex"));
 
-test("every message of the API and of log entries has a codec", () => {
+test("every API message and Raft entry message has a codec", () => {
   const names = new Set(Object.values(codecs).map((codec) => codec.typeName));
   const missing = schemas.filter((schema) => !names.has(schema.typeName)).map((schema) => schema.typeName);
   assert.deepEqual(missing, ["membershippb.Member"]);
@@ -57,20 +57,20 @@ test("every message decodes to the plain value of what protobuf-es encoded", () 
   }
 });
 
-test("every message encodes to the bytes of protobuf-es", () => {
+test("every message encodes to the same bytes as with protobuf-es", () => {
   const random = new SeededRandom(2);
   for (const { schema, codec } of allCodecs) {
     for (let round = 0; round < 25; round++) {
       const message = drawMessage(schema, random, { onlySafe: true });
       const expected = toBinary(schema, message as never);
       assert.equal(hex(codec.encode(plainOf(schema, message))), hex(expected), schema.typeName);
-      // The bytes are also what another reader understands.
+      // Another decoder reads the same values from these bytes.
       assert.deepEqual(plainOf(schema, fromBinary(schema, expected) as never), plainOf(schema, message));
     }
   }
 });
 
-test("bytes cut or flipped anywhere give a value or a WireError, the same from both codecs", () => {
+test("truncated or corrupted bytes give the same value or a WireError from both codecs", () => {
   const random = new SeededRandom(3);
   for (const name of ["KeyValue", "PutRequest", "RangeRequest", "TxnRequest", "WatchRequest"] as const) {
     const schema = schemas.find((candidate) => candidate.name === name) as DescMessage;
@@ -89,7 +89,7 @@ function outcome(codec: Codec<unknown, never>, bytes: Uint8Array): unknown {
     return codec.decode(bytes);
   } catch (error) {
     assert.ok(error instanceof WireError, String(error));
-    return "refused";
+    return "rejected";
   }
 }
 
@@ -134,7 +134,7 @@ const golden: [what: string, codec: Codec<unknown, never>, value: unknown, hex: 
     "080210041a016b40008204017a",
   ],
   [
-    "empty headers of nested answers",
+    "empty headers of nested responses",
     codecs.TxnResponse,
     {
       header,
@@ -196,7 +196,7 @@ const golden: [what: string, codec: Codec<unknown, never>, value: unknown, hex: 
     }),
     "0890e4d0b287d3aeeefe0112035055541a022f70220176280032003800400048ffffffffffffffffff01500058006000680070007800800100880101",
   ],
-  ["log metadata", codecs.Metadata, { NodeID: nodeId(id), ClusterID: 2n }, "0890e4d0b287d3aeeefe011002"],
+  ["WAL metadata", codecs.Metadata, { NodeID: nodeId(id), ClusterID: 2n }, "0890e4d0b287d3aeeefe011002"],
   [
     "put entry",
     codecs.InternalRaftRequest,
@@ -213,7 +213,7 @@ const golden: [what: string, codec: Codec<unknown, never>, value: unknown, hex: 
     "0801c23e00",
   ],
   [
-    "far fields of an entry",
+    "high-numbered fields of an entry",
     codecs.InternalRaftRequest,
     codecs.InternalRaftRequest.create({
       ID: 1n,
@@ -248,13 +248,13 @@ const golden: [what: string, codec: Codec<unknown, never>, value: unknown, hex: 
 ];
 
 for (const [what, codec, value, expected] of golden) {
-  test(`etcd's bytes: ${what}`, () => {
+  test(`matches etcd's encoding: ${what}`, () => {
     assert.equal(hex(codec.encode(value as never)), expected);
     assert.deepEqual(codec.decode(bytesOf(expected)), value);
   });
 }
 
-test("integers beyond the safe range saturate, unknown enum numbers survive", () => {
+test("integers beyond the safe range saturate, and unknown enum numbers are preserved", () => {
   const etcds = "0a010012010018ffffffffffffffffff0120ffffffffffffffff7f280230096880808080808080808001";
   const request = codecs.RangeRequest.decode(bytesOf(etcds));
   assert.equal(request.limit, -1);
@@ -264,7 +264,7 @@ test("integers beyond the safe range saturate, unknown enum numbers survive", ()
   assert.equal(request.sortTarget, 9);
 });
 
-test("Go's decoding rules hold: merging, last one wins, truncated enums, skipped groups", () => {
+test("decoding follows Go: sub-messages merge, the last value wins, enums are truncated, groups are skipped", () => {
   const merged = codecs.PutResponse.decode(bytesOf("0a0208010a021002"));
   assert.deepEqual(merged.header, codecs.ResponseHeader.create({ clusterId: 1n, memberId: nodeId(2) }));
   const last = codecs.RequestOp.decode(bytesOf("0a030a01410a021802"));
@@ -291,7 +291,7 @@ const malformed: [hex: string, offset: number, expectation: string][] = [
 ];
 
 for (const [input, offset, expectation] of malformed) {
-  test(`${input} is refused: expected ${expectation}`, () => {
+  test(`${input} is rejected: expected ${expectation}`, () => {
     assert.throws(
       () => codecs.DeleteRangeRequest.decode(bytesOf(input)),
       (error) => {
@@ -308,7 +308,7 @@ test("a string that is not UTF-8 keeps its bytes, as in etcd", () => {
   assert.equal(hex(encode(decode(bytesOf("0a0361ff62")))), "0a0361ff62");
 });
 
-test("every unknown field that etcd keeps is skipped", () => {
+test("skips every kind of unknown field that etcd accepts", () => {
   const deepGroups = "7b".repeat(100_000) + "7c".repeat(100_000);
   for (const unknown of [deepGroups, "7b00017c", "f8ffffff3f01", "c0be8080800101"]) {
     assert.deepEqual(codecs.DeleteRangeRequest.decode(bytesOf(`${unknown}0a0141`)).key, utf8("A"));
@@ -323,7 +323,7 @@ function nestedTxn(levels: number): TxnRequest {
   return txn;
 }
 
-test("nesting is bounded, and what a client may send fits into a log entry", () => {
+test("nesting depth is limited, and the deepest request from a client fits into a Raft entry", () => {
   const deepest = nestedTxn(nestingLevelsMax);
   const bytes = codecs.TxnRequest.encode(deepest);
   assert.equal(hex(codecs.TxnRequest.encode(codecs.TxnRequest.decode(bytes))), hex(bytes));
@@ -335,12 +335,12 @@ test("nesting is bounded, and what a client may send fits into a log entry", () 
   assert.equal(hex(codecs.InternalRaftRequest.encode(decoded)), hex(entry));
 });
 
-test("a transaction nested deeper than the usual limit on operations is read, so that its check can refuse it", () => {
+test("decodes a transaction nested beyond the default operation limit, so that validation can reject it", () => {
   const bytes = codecs.TxnRequest.encode(nestedTxn(2 * 130));
   assert.equal(hex(codecs.TxnRequest.encode(codecs.TxnRequest.decode(bytes))), hex(bytes));
 });
 
-test("unknown fields are skipped, and the first is found by number", () => {
+test("unknown fields are skipped, and unknownField returns the number of the first one", () => {
   const known = codecs.InternalRaftRequest.encode(
     codecs.InternalRaftRequest.create({ ID: 5n, authEnable: {} }),
   );
@@ -350,7 +350,7 @@ test("unknown fields are skipped, and the first is found by number", () => {
   assert.equal(codecs.InternalRaftRequest.decode(strange).ID, 5n);
 });
 
-test("encoded sub-messages are spliced wherever a message stands", () => {
+test("pre-encoded bytes can replace any sub-message", () => {
   const stored = codecs.KeyValue.create({ key: utf8("k"), value: utf8("v"), modRevision: 9 });
   const range = { header, kvs: [stored, stored], more: true, count: 7 };
   const spliced = { ...range, kvs: [codecs.KeyValue.encode(stored), stored] };
@@ -364,7 +364,7 @@ test("encoded sub-messages are spliced wherever a message stands", () => {
   assert.equal(hex(txn(codecs.RangeResponse.encode(range))), hex(txn(range)));
 });
 
-test("an encoder that failed midway leaves nothing behind for the next message", () => {
+test("a failed encoding does not affect the next message", () => {
   const broken = codecs.CompactionRequest.create({ revision: 2 ** 60 });
   assert.throws(() => codecs.CompactionRequest.encode(broken), { name: "AssertionFailure" });
   assert.equal(
@@ -373,7 +373,7 @@ test("an encoder that failed midway leaves nothing behind for the next message",
   );
 });
 
-test("messages larger than the kept buffer are written whole, and small ones after them", () => {
+test("encodes a message larger than the reused buffer, and a small message after it", () => {
   const blob = new Uint8Array(3_000_000).fill(7);
   const decoded = codecs.SnapshotResponse.decode(
     codecs.SnapshotResponse.encode({ header, remainingBytes: 1, blob, version: "3.6.0" }),

@@ -50,7 +50,7 @@ export interface Codec<In, Out = In> {
   /** Throws WireError when the bytes are malformed. Bytes in the result are views of `bytes`. */
   decode(bytes: Uint8Array): In;
   encode(message: Out): Uint8Array;
-  /** Messages that are sent often have this; it writes them without a copy. */
+  /** Set for frequently sent messages, so that they can be written without a copy. */
   readonly encoding?: Encoding<Out>;
   /** Returns the encoding of a large message piece by piece, or undefined for a message that is written as a whole. */
   encodePieces?(message: Out): Pieces | undefined;
@@ -61,15 +61,15 @@ export interface Codec<In, Out = In> {
 }
 
 /**
- * How deep messages may be nested in a message from a client. Deeper ones are refused with a WireError, so that
+ * The maximum nesting depth of a message from a client. Deeper messages are rejected with a WireError, so that
  * recursion here and in the handlers is bounded. A nested transaction takes two levels and counts as one operation, so
- * this leaves room for what the limit on operations allows.
+ * this is enough for everything that the operation limit allows.
  */
 export const nestingLevelsMax = 900;
 
 /**
- * How deep messages may be nested in a log entry. This is more than clients may send, because a member without our
- * bound may have accepted the entry, and an entry that cannot be read stops the member.
+ * The maximum nesting depth of a Raft entry. This is more than clients may send, because a member without our limit may
+ * have accepted the entry, and an entry that cannot be decoded stops the member.
  */
 export const entryNestingLevelsMax = 1_000;
 
@@ -115,7 +115,7 @@ interface MessagePlan {
   blank: PlainRecord;
 }
 
-/** All decoded messages share this list for repeated fields without items; decoding replaces it before it adds one. */
+/** All decoded messages share this list for empty repeated fields. The decoder replaces it before adding an item. */
 const emptyList: Value[] = Object.freeze([]) as unknown as Value[];
 
 const pointerFields: ReadonlySet<string> = new Set<PointerField>(["PrevExist", "Refresh"]);

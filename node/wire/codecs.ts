@@ -1,9 +1,9 @@
-// Wire turns protobuf bytes into the plain types of the core and back; it is pure and synchronous. It knows etcd's wire
-// formats and the 64-bit integer rule (int64.ts), and nothing of transports, stores or what a message means. It is
-// tested against protobuf-es with random messages, and against golden bytes produced by etcd's own code.
+// This directory converts between protobuf bytes and the plain types of the core; it is pure and synchronous. It knows
+// etcd's wire formats and the 64-bit integer rule (int64.ts), and nothing of transports, stores or what a message
+// means. It is tested against protobuf-es with random messages, and against golden bytes produced by etcd's own code.
 //
-// This file holds the codecs of all messages of the API and of log entries, each under the message's plain name. Raft's
-// own messages are in raft-codec.ts; hot-*.ts hold hand-written codecs that produce the same bytes.
+// This file holds the codecs of all API messages and Raft entry payloads, each under its unqualified name. Raft's own
+// messages are in raft-codec.ts; hot-*.ts hold hand-written codecs that produce the same bytes.
 
 import type { DescMessage, Message } from "@bufbuild/protobuf";
 import type { GenMessage } from "@bufbuild/protobuf/codegenv2";
@@ -63,7 +63,7 @@ type CodecsOf<Module> = {
     : never]: Codec<Plain<MessageOf<Module[K]>>, Outgoing<MessageOf<Module[K]>>>;
 };
 
-/** All codecs by message name. Two modules define a `Member`; this one is that of the client API. */
+/** All codecs by message name. Two modules define a `Member`; this type has the client API's. */
 export type Codecs = CodecsOf<typeof rpc> &
   CodecsOf<typeof kv> &
   CodecsOf<typeof auth> &
@@ -92,7 +92,7 @@ export const genericCodecs: Codecs = {
   InternalRaftRequest: codecOf(internal.InternalRaftRequestSchema, { levelsMax: entryNestingLevelsMax }),
 };
 
-/** The codec of every message: hand-written for the messages of hot calls, generic for the others. */
+/** The codec of every message: hand-written for the messages on hot paths, generic for the others. */
 export const codecs: Codecs = {
   ...genericCodecs,
   Event: { ...genericCodecs.Event, encode: encodeEvent },

@@ -1,4 +1,4 @@
-/** Thrown when bytes are not the message they should be. The text says what was expected, and at which byte. */
+/** Thrown when bytes cannot be decoded as the expected message. The text says what was expected, and at which byte. */
 export class WireError extends Error {
   override readonly name = "WireError";
   /** Position in the bytes that were handed to the decoder. */

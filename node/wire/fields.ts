@@ -7,25 +7,25 @@ import { numberSize, writeNumber } from "./int64.ts";
 /** The length of the prefix that gRPC puts in front of every message. */
 export const frameHeadBytes = 5;
 
-/** Messages of at least this size get room for the prefix; copying smaller ones is cheaper than separate buffers. */
+/** Messages of at least this size reserve space for the prefix; copying smaller ones is cheaper than separate buffers. */
 const framedMessageBytesMin = 16 * 1024;
 
 const slab = new Slab();
 
 /**
- * Returns a buffer for one encoded message; the caller must write every byte of it. Small messages share blocks of
- * memory. A large one has room for the gRPC prefix in front of it, so that the transport can send it without a copy.
+ * Returns a buffer for one encoded message; the caller must write every byte of it. Small messages share a slab. A
+ * large message has space reserved for the gRPC prefix, so that the transport can send it without a copy.
  */
 export function newMessage(size: number): Uint8Array {
   if (size < framedMessageBytesMin) return slab.take(size);
   return new Uint8Array(new ArrayBuffer(frameHeadBytes + size), frameHeadBytes);
 }
 
-/** Returns the whole buffer of a message from `newMessage`, with the room in front, or undefined when it has none. */
+/** Returns the buffer of a message from `newMessage`, including the prefix space, or undefined if it has none. */
 export function frameBufferOf(message: Uint8Array): Uint8Array | undefined {
   const { buffer, byteOffset, length } = message;
-  const hasRoom = byteOffset === frameHeadBytes && buffer.byteLength === frameHeadBytes + length;
-  return hasRoom && length >= framedMessageBytesMin ? new Uint8Array(buffer) : undefined;
+  const hasPrefix = byteOffset === frameHeadBytes && buffer.byteLength === frameHeadBytes + length;
+  return hasPrefix && length >= framedMessageBytesMin ? new Uint8Array(buffer) : undefined;
 }
 
 /** The tag byte of an integer, bool or enum field. */

@@ -1,5 +1,5 @@
-// Hand-written codec for the log entries of puts and transactions. Each is an InternalRaftRequest with this one
-// operation and a header. Values and bytes are the same as those of the generic codec.
+// Hand-written codec for the Raft entries of puts and transactions. Each is an InternalRaftRequest with one operation
+// and a header. Values and bytes are the same as those of the generic codec.
 
 import { emptyBytes, equalBytes } from "../lib/bytes.ts";
 import { Slab } from "../lib/collections/slab.ts";
@@ -34,7 +34,7 @@ const usernameTag = 18;
 const authRevisionField = 3;
 const authRevisionTag = 24;
 
-/** The id of a request as two unsigned halves of 32 bits. A bigint would cost as much as the rest of the header. */
+/** A request ID as two unsigned 32-bit halves. A bigint would cost as much as the rest of the header. */
 export interface EntryId {
   readonly idLow: number;
   readonly idHigh: number;
@@ -96,8 +96,8 @@ export function decodeHotEntry(bytes: Uint8Array): PutEntry | TxnEntry | undefin
 }
 
 /**
- * Entries have blocks of their own: Raft keeps thousands of them and drops them in order, so a block goes as a whole. A
- * buffer for each value of some kilobytes would make V8 collect garbage far more often.
+ * Entries have their own slab: Raft keeps thousands of them and drops them in order, so each block is freed as a whole.
+ * A separate buffer for each value of a few kilobytes would make V8 run GC far more often.
  */
 const entries = new Slab(128 * 1024);
 
@@ -159,7 +159,7 @@ function nextTag(reader: Reader): number {
   return reader.position === reader.end ? 0 : reader.tag();
 }
 
-/** The name of the last user, decoded and encoded. Most requests come from the same user as the one before. */
+/** Caches the last user name, decoded and encoded. Most requests come from the same user as the previous one. */
 let lastName = "";
 let lastNameBytes = emptyBytes;
 

@@ -1,6 +1,6 @@
-// Hand-written encoders for the responses of the hot calls. They compute the size first, then write once into a buffer
-// of exactly that size. Stored key values and encoded events are copied in as they are. The bytes are the same as those
-// of the generic codec.
+// Hand-written encoders for the responses on hot paths. They compute the size first, then write once into a buffer of
+// exactly that size. Stored KeyValues and encoded events are copied in unchanged. The bytes are the same as those of
+// the generic codec.
 
 import { emptyBytes, utf8 } from "../lib/bytes.ts";
 import type { NodeId } from "../lib/ids.ts";
@@ -67,7 +67,7 @@ export function writeDeleteRangeResponse(
   return at;
 }
 
-/** A range response that is written as a whole; its key values may be shared with other responses. */
+/** A range response that is written as a whole; its KeyValues may be shared with other responses. */
 type RangeForm = OutgoingRangeResponse | SharedRangeResponse;
 
 export function encodeRangeResponse(response: RangeForm): Uint8Array {
@@ -107,7 +107,7 @@ export function encodeRangeStreamResponse(response: OutgoingRangeStreamResponse)
   return target;
 }
 
-/** Encodes an event. The hub does so once per event, and all watchers that get the event share the bytes. */
+/** Encodes an event. The watch hub does so once per event, and all watchers that get the event share the bytes. */
 export function encodeEvent(event: OutgoingEvent): Uint8Array {
   const target = new Uint8Array(eventSize(event));
   writeEvent(target, 0, event);
@@ -138,7 +138,7 @@ export function watchEventsSize(events: Events): number {
   return events.length < sharedEventsMin ? eventsSize(events) : encodedEvents(events).length;
 }
 
-/** Every response to a watcher passes here. Those with the same long list of events share its encoding. */
+/** This runs for every watch response. Responses with the same long list of events share its encoding. */
 export function writeWatchResponse(
   target: Uint8Array,
   offset: number,
@@ -163,10 +163,10 @@ function reasonOf({ cancelReason }: OutgoingWatchResponse): Uint8Array {
 
 type Events = OutgoingWatchResponse["events"];
 
-/** Fewer events are copied one by one, which costs less than a buffer for them. */
+/** Shorter event lists are copied event by event, which is cheaper than allocating a shared buffer. */
 const sharedEventsMin = 8;
 
-/** The encoded form of each list of events. The last one alone is not enough, as streams with own lists take turns. */
+/** Caches the encoding of each event list. Caching only the last is not enough, as streams with other lists interleave. */
 const encodedLists = new WeakMap<Events, Uint8Array>();
 
 /** Returns the `events` fields of a response, encoded one after the other. Callers with the same list share the bytes. */
@@ -288,7 +288,7 @@ export function writeHeaderField(target: Uint8Array, offset: number, header: Hea
   return writeNumberFieldUnlessZero(target, afterRevision, 4, header.raftTerm);
 }
 
-// Every header of a member carries the same two ids, so their encoding is kept from one header to the next.
+// Every header of a member carries the same two IDs, so their encoding is cached.
 let lastClusterId = 0n;
 let lastMemberId = 0n as NodeId;
 let lastIds = new Uint8Array(0);

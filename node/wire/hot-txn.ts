@@ -1,5 +1,5 @@
-// Hand-written codecs for transactions: the request, as clients send it and as the log holds it, and the response.
-// Values, bytes and the bound on nesting are the same as those of the generic codec.
+// Hand-written codecs for transactions: the request, as sent by clients and stored in Raft entries, and the response.
+// Values, bytes and the nesting limit are the same as those of the generic codec.
 
 import { emptyBytes } from "../lib/bytes.ts";
 import type { LeaseId } from "../lib/ids.ts";
@@ -233,7 +233,7 @@ function writeCompare(target: Uint8Array, offset: number, compare: Compare): num
   const { rangeEnd } = compare;
   if (rangeEnd.length === 0) return at;
   target[at] = rangeEndTagBytes[0];
-  // writeFieldStart writes tags of one byte only, so it writes one here that the second byte of the real tag replaces.
+  // writeFieldStart only writes one-byte tags, so its tag is a placeholder that the real tag's second byte overwrites.
   const start = writeFieldStart(target, at + 1, 0, rangeEnd.length);
   target[at + 1] = rangeEndTagBytes[1];
   target.set(rangeEnd, start);

@@ -83,7 +83,7 @@ function rounds(seed: number, body: (random: Random) => void): void {
   for (let round = 0; round < 300; round++) body(random);
 }
 
-test("a key value has the bytes of the generic codec, and a scan finds its fields", () => {
+test("a KeyValue encodes as with the generic codec, and a scan finds its fields", () => {
   rounds(1, (random) => {
     const kv = drawKeyValue(random);
     const bytes = encodeKeyValue(kv);
@@ -127,14 +127,14 @@ test("a range spliced from stored bytes equals one encoded from values", () => {
   });
 });
 
-test("a shared range is encoded once, in pieces that are the answer of every call but for its header", () => {
+test("a shared range is encoded once, and its responses share every piece but the header", () => {
   const random = new SeededRandom(10);
   for (const keys of [3000, 9000, 0]) {
     const kvs = Array.from({ length: keys }, () =>
       encodeKeyValue({ ...drawKeyValue(random), value: new Uint8Array(1000) }),
     );
     const shared = new SharedRange(PackedKvs.of(kvs), keys > 0, 7000);
-    const answers = [1, 2].map(() => {
+    const responses = [1, 2].map(() => {
       const header = drawHeader(random);
       const expected = encodeRangeResponse({ header, kvs, more: keys > 0, count: 7000 });
       assert.ok(Buffer.from(encodeRangeResponse({ header, shared })).equals(expected));
@@ -154,10 +154,10 @@ test("a shared range is encoded once, in pieces that are the answer of every cal
       return parts;
     });
     // The first part holds the header.
-    const [one, two] = answers.map((parts) => parts.slice(1, -1));
+    const [one, two] = responses.map((parts) => parts.slice(1, -1));
     assert.ok(
       one?.every((part, i) => part === two?.[i]),
-      "pieces are shared, also those that nobody keeps",
+      "pieces are shared, even for a range that is too large to cache",
     );
   }
 });
@@ -193,7 +193,7 @@ test("an event spliced from stored bytes equals one encoded from values", () => 
   });
 });
 
-test("a put's answer has the bytes of the generic codec", () => {
+test("a put response encodes as with the generic codec", () => {
   rounds(6, (random) => {
     const prevKv = random.below(2) === 0 ? undefined : drawKeyValue(random);
     const response = { header: drawHeader(random), prevKv };
@@ -205,7 +205,7 @@ test("a put's answer has the bytes of the generic codec", () => {
   });
 });
 
-test("a keepalive's answer has the bytes of the generic codec", () => {
+test("a keepalive response encodes as with the generic codec", () => {
   rounds(6, (random) => {
     const [header, ID, TTL] = [
       drawHeader(random),
@@ -223,7 +223,7 @@ test("a keepalive's answer has the bytes of the generic codec", () => {
   });
 });
 
-/** As it is without users, and as it is with some, whose names follow each other or not. */
+/** Returns a random request header, with or without a user, so that consecutive names may repeat or change. */
 function drawHead(random: Random): RequestHeader {
   const username = ["", "root", "ada", "grüße"][random.below(4)] as string;
   return { ID: drawId(random), username, authRevision: random.below(2) === 0 ? 0 : drawCount(random) };
@@ -242,7 +242,7 @@ function readsAsPut(entry: Uint8Array): boolean {
   }
 }
 
-test("an entry that holds more than a put and who sent it is left to the generic codec", () => {
+test("an entry that is not exactly a put and a header is left to the generic codec", () => {
   const { InternalRaftRequest } = genericCodecs;
   const put = codecs.PutRequest.create({ key: utf8("k") });
   const header = { ID: 7n, username: "", authRevision: 0 };
@@ -258,13 +258,13 @@ test("an entry that holds more than a put and who sent it is left to the generic
     assert.equal(decodeHotEntry(entry), undefined, hex(entry));
   }
   const plain = encodePutEntry({ idLow: 7, idHigh: 0, username: "ada", authRevision: 3, put });
-  assert.equal(decodeHotEntry(Uint8Array.of(...plain, 0xc0, 0x3e, 1)), undefined, "an unknown field behind");
+  assert.equal(decodeHotEntry(Uint8Array.of(...plain, 0xc0, 0x3e, 1)), undefined, "a trailing unknown field");
   for (let cut = 0; cut < plain.length; cut++) {
     assert.ok(!readsAsPut(plain.subarray(0, cut)), `the first ${cut} bytes`);
   }
 });
 
-test("a transaction's log entry has the bytes of the generic codec", () => {
+test("a transaction's Raft entry encodes as with the generic codec", () => {
   rounds(8, (random) => {
     const drawn = drawMessage(TxnRequestSchema as unknown as DescMessage, random, { onlySafe: true });
     const txn = plainOf(TxnRequestSchema as unknown as DescMessage, drawn) as unknown as TxnRequest;
@@ -278,10 +278,10 @@ test("a transaction's log entry has the bytes of the generic codec", () => {
   });
 });
 
-test("a transaction's answer spliced from stored bytes equals one encoded from values", () => {
+test("a transaction response spliced from stored bytes equals one encoded from values", () => {
   rounds(9, (random) => {
     const kvs = drawList(random, drawKeyValue);
-    const answer = (stored: boolean): OutgoingTxnResponse => {
+    const response = (stored: boolean): OutgoingTxnResponse => {
       const all = stored ? kvs.map(encodeKeyValue) : kvs;
       const inner = { clusterId: 0n, memberId: nodeId(0n), revision: 7, raftTerm: 0 };
       return {
@@ -296,13 +296,13 @@ test("a transaction's answer spliced from stored bytes equals one encoded from v
         ],
       };
     };
-    const expected = hex(genericCodecs.TxnResponse.encode(answer(false)));
-    assert.equal(hex(codecs.TxnResponse.encode(answer(false))), expected);
-    assert.equal(hex(codecs.TxnResponse.encode(answer(true))), expected);
+    const expected = hex(genericCodecs.TxnResponse.encode(response(false)));
+    assert.equal(hex(codecs.TxnResponse.encode(response(false))), expected);
+    assert.equal(hex(codecs.TxnResponse.encode(response(true))), expected);
   });
 });
 
-test("a put's log entry has the bytes of the generic codec", () => {
+test("a put's Raft entry encodes as with the generic codec", () => {
   rounds(7, (random) => {
     const put: PutRequest = {
       key: drawBytes(random),

@@ -60,7 +60,7 @@ test("numbers and ids are written as the varint of their two's complement", () =
   }
 });
 
-test("a saturated number goes out as the bound of int64 that a client may have sent", () => {
+test("a saturated number is encoded as the int64 limit that a client may have sent", () => {
   const target = new Uint8Array(16);
   for (const [bound, sent] of [
     [Number.MAX_SAFE_INTEGER, 2n ** 63n - 1n],
@@ -72,7 +72,7 @@ test("a saturated number goes out as the bound of int64 that a client may have s
   }
 });
 
-test("random numbers survive both halves", () => {
+test("random numbers round-trip through their two halves", () => {
   const random = new SeededRandom(7);
   for (let i = 0; i < 1_000; i++) {
     const magnitude = random.bits32() * 2 ** random.below(21);
@@ -81,7 +81,7 @@ test("random numbers survive both halves", () => {
   }
 });
 
-test("an unsafe number is a bug, not a message", () => {
+test("encoding a number that is not a safe integer fails an assertion", () => {
   assert.throws(() => int64.writeNumber(new Uint8Array(16), 0, 2 ** 53), { name: "AssertionFailure" });
   assert.throws(() => int64.writeNumber(new Uint8Array(16), 0, 0.5), { name: "AssertionFailure" });
 });

@@ -1,9 +1,9 @@
 // The only place where 64-bit wire integers become numbers and back.
 //
-// What the cluster counts is a `number`. Inbound values beyond +-MAX_SAFE_INTEGER saturate: no stored value
-// ever equals the bound, so every comparison with a client's integer keeps its exact answer. Outbound, a
-// number is split into two 32-bit halves, and no bigint is made; the saturation bounds go out as the bounds of
-// int64, so that a client that sent one gets it back. Ids are bigints and pass untouched.
+// Values that the cluster counts are `number`s. Inbound values beyond +-MAX_SAFE_INTEGER saturate: no stored value ever
+// equals the bound, so every comparison with a client's integer keeps its exact result. Outbound, a number is split
+// into two 32-bit halves without creating a bigint; saturated values are encoded as the int64 limits, so that a client
+// that sent one gets it back. IDs are bigints and pass through unchanged.
 
 import { assert } from "../lib/assert.ts";
 
@@ -12,12 +12,12 @@ const two32 = 0x1_0000_0000;
 /** The upper half of MAX_SAFE_INTEGER + 1. */
 const unsafeHigh = 0x20_0000;
 
-/** Returns the lower 32 bits of a safe integer in two's complement. Saturated values go out as the bound of int64. */
+/** Returns the lower 32 bits of a safe integer in two's complement. Saturated values map to the int64 limits. */
 export function lowHalf(value: number): number {
   return value === Number.MIN_SAFE_INTEGER ? 0 : value >>> 0;
 }
 
-/** Returns the upper 32 bits of a safe integer in two's complement, unsigned. Saturated values go as in `lowHalf`. */
+/** Returns the upper 32 bits of a safe integer in two's complement, unsigned. See `lowHalf` for saturated values. */
 export function highHalf(value: number): number {
   if (value === Number.MAX_SAFE_INTEGER) return 0x7fff_ffff;
   return value === Number.MIN_SAFE_INTEGER ? 0x8000_0000 : Math.floor(value / two32) >>> 0;
@@ -64,7 +64,7 @@ export function varintSize(low: number, high: number): number {
 
 /** Returns how many bytes the varint of a safe integer takes; a negative one takes 10. */
 export function numberSize(value: number): number {
-  // Most numbers are small, and need no division. This runs some twenty times for a put.
+  // Most numbers are small, and need no division. This runs about 20 times per put.
   if ((value & smallBits) === value) return varintSize(value & smallBits, 0);
   return varintSize(lowHalf(value), highHalf(value));
 }

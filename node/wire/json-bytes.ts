@@ -1,4 +1,4 @@
-// The bytes with a meaning in JSON text (RFC 8259, section 2), shared by the scanner and the reader of requests.
+// The structural characters of JSON (RFC 8259, section 2), shared by the scanner and the request parser.
 
 export const space = 0x20;
 export const quote = 0x22;
@@ -10,7 +10,7 @@ export const closeBracket = 0x5d;
 export const openBrace = 0x7b;
 export const closeBrace = 0x7d;
 
-/** Says whether a byte is white space. This runs for every byte outside of strings. */
+/** Returns true if a byte is whitespace. This runs for every byte outside of strings. */
 export function isSpace(byte: number): boolean {
   return byte === space || byte === 0x09 || byte === 0x0a || byte === 0x0d;
 }

@@ -34,7 +34,7 @@ export interface JsonField {
 export interface JsonMessage {
   readonly typeName: string;
   readonly byNumber: ReadonlyMap<number, JsonField>;
-  /** Fields by either of their names. This is a map, so that `__proto__` is a name like any other. */
+  /** Fields by either of their names. This is a Map, so that `__proto__` has no special meaning. */
   readonly byName: ReadonlyMap<string, JsonField>;
 }
 

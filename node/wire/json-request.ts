@@ -1,6 +1,6 @@
-// Turns a JSON text into the protobuf message it stands for. This follows protobuf's JSON mapping, with the error texts
-// of Go's protojson: field names in either spelling, 64-bit integers as numbers or strings, bytes as base64 of both
-// alphabets, enums by name or number. Unknown fields are ignored, and a null counts as an absent field.
+// Converts JSON text to an encoded protobuf message. This follows protobuf's JSON mapping, with the error texts of Go's
+// protojson: field names in snake or camel case, 64-bit integers as numbers or strings, bytes as standard or URL-safe
+// base64, enums by name or number. Unknown fields are ignored, and a null counts as an absent field.
 
 import { nestingLevelsMax } from "./codec.ts";
 import {
@@ -26,7 +26,7 @@ export function protobufOf(message: JsonMessage, json: Uint8Array): Uint8Array {
 
 type Scalar = bigint | boolean | string | Uint8Array;
 
-/** One step of the encoding: a scalar field with its value, or the begin or end of a sub-message. */
+/** One step of the encoding: a scalar field with its value, or the start or end of a sub-message. */
 interface Item {
   readonly field: JsonField;
   readonly what: "value" | "begin" | "end";
@@ -89,7 +89,7 @@ class JsonReader {
     this.#at++;
   }
 
-  /** Reads one field. `seen` holds the field numbers and oneofs that this message had so far, to refuse duplicates. */
+  /** Reads one field. `seen` holds the field numbers and oneofs of this message so far, to reject duplicates. */
   #field(
     message: JsonMessage,
     levels: number,
@@ -194,7 +194,7 @@ class JsonReader {
     return unescaped;
   }
 
-  /** Returns the error for a surrogate without its other half. It quotes the characters after the escape, as in Go. */
+  /** Returns the error for an unpaired surrogate. It quotes the characters after the escape, as in Go. */
   #loneSurrogate(start: number, text: string): JsonError {
     for (const match of text.matchAll(
       /\\u(d[89ab][\da-f]{2})\\u(d[c-f][\da-f]{2})|\\u(d[89a-f][\da-f]{2})|\\./gi,
@@ -209,7 +209,7 @@ class JsonReader {
     return this.#syntaxError(start, "invalid escape code in string");
   }
 
-  /** Skips the value of an unknown field. Strings in it are decoded all the same, so that invalid ones are refused. */
+  /** Skips the value of an unknown field. Strings in it are still decoded, so that invalid ones are rejected. */
   #skip(): void {
     let open = 0;
     do {
@@ -250,7 +250,7 @@ function problem(text: string): JsonError {
 
 const letterN = 0x6e;
 
-/** Says whether a byte can be part of a number or a literal. */
+/** Returns true if a byte can be part of a number or a literal. */
 function isOfToken(byte: number | undefined): boolean {
   if (byte === undefined || isSpace(byte)) return false;
   switch (byte) {
@@ -283,7 +283,7 @@ function scalarOf(field: JsonField, token: string, isString: boolean): Scalar | 
   }
 }
 
-/** Decodes base64 of either alphabet, padded or not. Line breaks are skipped, as in Go. */
+/** Decodes standard or URL-safe base64, padded or not. Line breaks are skipped, as in Go. */
 function bytesOf(text: string): Uint8Array | undefined {
   const compact = /[\r\n]/.test(text) ? text.replaceAll(/[\r\n]/g, "") : text;
   const isPadded = text.length % 4 === 0;
@@ -310,7 +310,7 @@ const bounds = {
 /** An integer of 64 bits has at most this many digits. */
 const digitsMax = 20;
 
-/** Returns the integer that a JSON number stands for. A fraction or exponent is allowed if the value is an integer. */
+/** Parses a JSON number as an integer. A fraction or exponent is allowed if the value is an integer. */
 function integerOf(token: string, kind: keyof typeof bounds | "message"): bigint | undefined {
   if (kind === "message") return undefined;
   const parts = /^(-?)(0|[1-9]\d*)(?:\.(\d+))?(?:e([+-]?\d+))?$/i.exec(token);

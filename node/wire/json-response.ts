@@ -1,6 +1,6 @@
-// Turns a protobuf message into JSON by protobuf's mapping, with the options of etcd's gateway: field names as in the
-// .proto file, 64-bit integers as strings, bytes as base64, enums by name, and absent fields left out. The text is made
-// piece by piece, so that a large message is never copied as a whole.
+// Converts a protobuf message to JSON by protobuf's mapping, with the options of etcd's gateway: field names as in the
+// .proto file, 64-bit integers as strings, bytes as base64, enums by name, and absent fields omitted. The text is
+// produced piece by piece, so that a large message is never copied as a whole.
 
 import { assert } from "../lib/assert.ts";
 import { emptyBytes } from "../lib/bytes.ts";
@@ -14,15 +14,15 @@ const pieceCharacters = 64 * 1024;
 /** A message that is being written. The frames form a stack, with the outermost message first. */
 interface Frame {
   readonly message: JsonMessage;
-  /** The reader's end for the message around this one. */
+  /** The end offset of the enclosing message. */
   readonly outerEnd: number;
   /** The field that was written last, or undefined before the first. */
   field: JsonField | undefined;
 }
 
 /**
- * Makes the JSON text of one message. The message must come from our encoders: its fields are in number order, which is
- * also the order of declaration, and the items of a list follow each other.
+ * Produces the JSON text of one message. The message must come from our encoders: its fields are in number order, which
+ * is also the order of declaration, and the items of a list are consecutive.
  */
 export class JsonText {
   readonly #pieces: Pieces;
@@ -54,8 +54,8 @@ export class JsonText {
   }
 
   /**
-   * Returns the next piece of the text, or undefined after the last one. If the message is still incomplete then, the
-   * text goes on when its `pieces` have more.
+   * Returns the next piece of the text, or undefined if there is none. If the message is still incomplete then, the
+   * text continues when `pieces` has more data.
    */
   next(): Uint8Array | undefined {
     while (this.#frames.length > 0 && this.#text.length < pieceCharacters && this.#step());
@@ -70,7 +70,7 @@ export class JsonText {
     this.#text += "{";
   }
 
-  /** Returns false when the next piece of the message is not there yet. */
+  /** Returns false when the next piece of the message is not available yet. */
   #step(): boolean {
     const frame = this.#frames.at(-1) as Frame;
     if (this.#reader.position < this.#reader.end) this.#field(frame);
@@ -89,7 +89,7 @@ export class JsonText {
     const tag = reader.tag();
     const field = frame.message.byNumber.get(tag >>> 3);
     if (field === undefined) {
-      // A stored key value is sent as it is, so it may have fields that only a newer etcd knows.
+      // A stored KeyValue is sent unchanged, so it may have fields that only a newer etcd knows.
       reader.skip(tag);
       return;
     }
@@ -105,7 +105,7 @@ export class JsonText {
     } else this.#scalar(frame, field);
   }
 
-  /** Writes what precedes a value: a comma, the field's name, and the brackets of lists. */
+  /** Writes the text before a value: a comma, the field's name, and the brackets of lists. */
   #name(frame: Frame, field: JsonField): void {
     const before = frame.field;
     frame.field = field;

@@ -3,7 +3,7 @@ import { test } from "node:test";
 import { utf8 } from "../lib/bytes.ts";
 import { JsonError, JsonScanner } from "./json-scanner.ts";
 
-/** The text of the first value, "" for none; or what is wrong. */
+/** Returns the text of the first value, "" if there is none, or the error. */
 function firstOf(text: string): string {
   const scanner = new JsonScanner();
   const bytes = utf8(text);
@@ -17,7 +17,7 @@ function firstOf(text: string): string {
   }
 }
 
-test("a value ends where it ends, whatever follows", () => {
+test("finds the end of a value, regardless of the text that follows", () => {
   const values = [
     `{}`,
     `[]`,
@@ -31,7 +31,7 @@ test("a value ends where it ends, whatever follows", () => {
   ];
   for (const value of values) {
     for (const rest of ["", " ", "x", "{", "\n{}"]) {
-      // A number or literal goes on in a letter or another digit only where that is one of it.
+      // None of these suffixes can continue a number or a literal.
       assert.equal(firstOf(value + rest), value, value + rest);
     }
   }
@@ -39,7 +39,7 @@ test("a value ends where it ends, whatever follows", () => {
   assert.equal(firstOf(" \t\r\n"), "");
 });
 
-test("what is no JSON is refused in the words of Go's encoding/json", () => {
+test("invalid JSON is rejected with the error texts of Go's encoding/json", () => {
   const beginning = "looking for beginning of value";
   const key = "looking for beginning of object key string";
   const table: readonly (readonly [string, string])[] = [
@@ -74,7 +74,7 @@ test("what is no JSON is refused in the words of Go's encoding/json", () => {
   for (const [text, problem] of table) assert.equal(firstOf(text), `error: ${problem}`, text.slice(0, 20));
 });
 
-test("values are found in whatever pieces they come", () => {
+test("finds values regardless of how the input is split", () => {
   const texts = [`{"a":"\\u00e9 é","b":[1.5e-3,true]}`, "[]", `"x"`, "-12", " null"];
   const bytes = utf8(`${texts.join(" ")} `);
   for (let size = 1; size < bytes.length; size++) {

@@ -1,4 +1,4 @@
-// Finds the end of a JSON value in bytes that may arrive in pieces, and refuses invalid JSON. The error texts are those
+// Finds the end of a JSON value in bytes that may arrive in pieces, and rejects invalid JSON. The error texts are those
 // of Go's encoding/json, whose decoder is the first to see a request's body in etcd's gateway.
 
 import { never } from "../lib/assert.ts";
@@ -15,7 +15,7 @@ import {
   space,
 } from "./json-bytes.ts";
 
-/** Thrown for a text that is not valid JSON, or not the JSON of the message. The client gets the error's text. */
+/** Thrown for invalid JSON, or JSON that does not match the message type. The client gets the error's text. */
 export class JsonError extends Error {
   override readonly name = "JsonError";
 }
@@ -51,7 +51,7 @@ type State =
 /** In these states a number may be complete. */
 const numberEnds: ReadonlySet<State> = new Set(["zero", "digits", "fraction", "exponentDigits"]);
 
-/** Says whether a byte ended the value. A number's end only shows at the byte after it, which is not part of it. */
+/** Whether a byte ended the value. A number's end is only detected at the next byte, which is not part of it. */
 type Step = "goesOn" | "endsWith" | "endsBefore";
 
 export class JsonScanner {
@@ -69,7 +69,7 @@ export class JsonScanner {
     return this.#isBegun;
   }
 
-  /** Reads on in `bytes` from `start`. Returns the offset after the value, or undefined while more bytes are needed. */
+  /** Continues scanning `bytes` at `start`. Returns the offset after the value, or undefined if more bytes are needed. */
   scan(bytes: Uint8Array, start: number): number | undefined {
     for (let at = start; at < bytes.length; at++) {
       const byte = bytes[at] as number;
@@ -80,7 +80,7 @@ export class JsonScanner {
     return undefined;
   }
 
-  /** Tells the scanner that no more bytes come. Returns false after white space alone; throws for a partial value. */
+  /** Signals the end of the input. Returns false if there was only whitespace; throws for a partial value. */
   end(): boolean {
     if (!this.#isBegun) return false;
     if (this.#open.length === 0 && numberEnds.has(this.#state)) return true;
@@ -107,18 +107,18 @@ export class JsonScanner {
         return this.#beginKey(byte);
       case "colon":
         if (isSpace(byte)) return "goesOn";
-        return byte === colon ? this.#to("value") : refuse(byte, "after object key");
+        return byte === colon ? this.#to("value") : reject(byte, "after object key");
       case "next":
         return this.#next(byte);
       case "string":
         if (byte === quote) return this.#isKey ? this.#endKey() : this.#endValue();
-        return byte === backslash ? this.#to("escape") : refuse(byte, "in string literal");
+        return byte === backslash ? this.#to("escape") : reject(byte, "in string literal");
       case "escape":
         this.#hexDigits = 0;
         if (byte === letterU) return this.#to("hex");
-        return escapes.has(byte) ? this.#to("string") : refuse(byte, "in string escape code");
+        return escapes.has(byte) ? this.#to("string") : reject(byte, "in string escape code");
       case "hex":
-        if (!isHex(byte)) refuse(byte, "in \\u hexadecimal character escape");
+        if (!isHex(byte)) reject(byte, "in \\u hexadecimal character escape");
         return ++this.#hexDigits === 4 ? this.#to("string") : "goesOn";
       case "literal":
         return this.#stepLiteral(byte);
@@ -144,7 +144,7 @@ export class JsonScanner {
     }
     if (isDigit(byte)) return this.#to("digits");
     const literal = literals.get(byte);
-    if (literal === undefined) return refuse(byte, "looking for beginning of value");
+    if (literal === undefined) return reject(byte, "looking for beginning of value");
     this.#literal = literal;
     this.#literalAt = 1;
     return this.#to("literal");
@@ -152,7 +152,7 @@ export class JsonScanner {
 
   #beginKey(byte: number): Step {
     if (isSpace(byte)) return "goesOn";
-    if (byte !== quote) refuse(byte, "looking for beginning of object key string");
+    if (byte !== quote) reject(byte, "looking for beginning of object key string");
     this.#isKey = true;
     return this.#to("string");
   }
@@ -164,7 +164,7 @@ export class JsonScanner {
 
   #enter(kind: "object" | "array", state: State): Step {
     if (this.#open.length === levelsMax) {
-      refuse(kind === "object" ? openBrace : openBracket, "exceeded max depth");
+      reject(kind === "object" ? openBrace : openBracket, "exceeded max depth");
     }
     this.#open.push(kind);
     return this.#to(state);
@@ -185,13 +185,13 @@ export class JsonScanner {
     const isObject = this.#open.at(-1) === "object";
     if (byte === comma) return this.#to(isObject ? "key" : "value");
     if (byte === (isObject ? closeBrace : closeBracket)) return this.#close();
-    return refuse(byte, isObject ? "after object key:value pair" : "after array element");
+    return reject(byte, isObject ? "after object key:value pair" : "after array element");
   }
 
   #stepLiteral(byte: number): Step {
     const expected = this.#literal[this.#literalAt] as string;
     if (byte !== expected.charCodeAt(0)) {
-      refuse(byte, `in literal ${this.#literal} (expecting '${expected}')`);
+      reject(byte, `in literal ${this.#literal} (expecting '${expected}')`);
     }
     return ++this.#literalAt === this.#literal.length ? this.#endValue() : "goesOn";
   }
@@ -200,22 +200,22 @@ export class JsonScanner {
     switch (state) {
       case "minus":
         if (byte === digit0) return this.#to("zero");
-        return isDigit(byte) ? this.#to("digits") : refuse(byte, "in numeric literal");
+        return isDigit(byte) ? this.#to("digits") : reject(byte, "in numeric literal");
       case "zero":
       case "digits":
         if (state === "digits" && isDigit(byte)) return "goesOn";
         if (byte === point) return this.#to("point");
         return isExponent(byte) ? this.#to("exponent") : this.#endNumber(byte);
       case "point":
-        return isDigit(byte) ? this.#to("fraction") : refuse(byte, "after decimal point in numeric literal");
+        return isDigit(byte) ? this.#to("fraction") : reject(byte, "after decimal point in numeric literal");
       case "fraction":
         if (isDigit(byte)) return "goesOn";
         return isExponent(byte) ? this.#to("exponent") : this.#endNumber(byte);
       case "exponent":
         if (byte === plus || byte === minus) return this.#to("exponentSign");
-        return isDigit(byte) ? this.#to("exponentDigits") : refuse(byte, "in exponent of numeric literal");
+        return isDigit(byte) ? this.#to("exponentDigits") : reject(byte, "in exponent of numeric literal");
       case "exponentSign":
-        return isDigit(byte) ? this.#to("exponentDigits") : refuse(byte, "in exponent of numeric literal");
+        return isDigit(byte) ? this.#to("exponentDigits") : reject(byte, "in exponent of numeric literal");
       case "exponentDigits":
         return isDigit(byte) ? "goesOn" : this.#endNumber(byte);
       default:
@@ -248,7 +248,7 @@ const literals: ReadonlyMap<number, string> = new Map(
   ["true", "false", "null"].map((text) => [text.charCodeAt(0), text]),
 );
 
-/** Says whether a byte inside a string neither ends it nor starts an escape. */
+/** Returns true if a byte inside a string neither ends it nor starts an escape. */
 function isPlain(byte: number): boolean {
   return byte >= space && byte !== quote && byte !== backslash;
 }
@@ -266,7 +266,7 @@ function isExponent(byte: number): boolean {
   return byte === 0x65 || byte === 0x45;
 }
 
-function refuse(byte: number, where: string): never {
+function reject(byte: number, where: string): never {
   throw new JsonError(`invalid character ${quoted(byte)} ${where}`);
 }
 

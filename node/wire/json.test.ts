@@ -33,7 +33,7 @@ function forEachDrawn(run: (type: DescMessage, bytes: Uint8Array) => void): void
   }
 }
 
-test("every message goes out as the JSON that protobuf-es makes of it, in the order of its fields", () => {
+test("every message converts to the same JSON as with protobuf-es, in field order", () => {
   forEachDrawn((type, bytes) => {
     const expected = toJson(type, fromBinary(type, bytes), { useProtoFieldName: true });
     const json = jsonOf(type, bytes);
@@ -41,7 +41,7 @@ test("every message goes out as the JSON that protobuf-es makes of it, in the or
   });
 });
 
-test("every message comes back from its JSON in either spelling as it was", () => {
+test("every message round-trips through JSON with snake-case and camel-case field names", () => {
   forEachDrawn((type, bytes) => {
     const original = fromBinary(type, bytes);
     for (const useProtoFieldName of [true, false]) {
@@ -52,7 +52,7 @@ test("every message comes back from its JSON in either spelling as it was", () =
   });
 });
 
-test("texts are escaped, and within a Go map for HTML as well", () => {
+test("strings are escaped, with Go's HTML escaping if isHtmlSafe is set", () => {
   const { requestType } = services.maintenance.downgrade;
   const version = `<a&b>"\\\u2028\u0001é`;
   const bytes = codecs.DowngradeRequest.encode(codecs.DowngradeRequest.create({ version }));
@@ -63,7 +63,7 @@ test("texts are escaped, and within a Go map for HTML as well", () => {
   );
 });
 
-test("a large message comes in pieces", () => {
+test("the JSON of a large message is produced in pieces", () => {
   const value = new Uint8Array(10_000).fill(7);
   const kv = codecs.KeyValue.encode(codecs.KeyValue.create({ key: Uint8Array.of(1), value }));
   const bytes = codecs.RangeResponse.encode({
@@ -77,7 +77,7 @@ test("a large message comes in pieces", () => {
   assert.equal(JSON.parse(jsonOf(services.kv.range.responseType, bytes)).kvs.length, 100);
 });
 
-test("a message that is there in pieces goes out as the same text", () => {
+test("a message that is supplied in pieces converts to the same JSON", () => {
   const kvs = Array.from({ length: 500 }, (_, i) =>
     codecs.KeyValue.encode(codecs.KeyValue.create({ key: Uint8Array.of(i), value: new Uint8Array(1000) })),
   );
@@ -109,7 +109,7 @@ function problemOf(json: string | Uint8Array, type = rangeType): string {
   }
 }
 
-test("integers are numbers or strings, with point and exponent too while they are integers", () => {
+test("integers may be numbers or strings, with a fraction or exponent if the value is integral", () => {
   for (const text of ["10", `"10"`, "10.0", "1e1", "1E+1", `"0.1e2"`, "1000e-2", `"10 x"`]) {
     assert.equal(range(`{"limit":${text}}`).limit, 10, text);
   }
@@ -138,7 +138,7 @@ test("integers are numbers or strings, with point and exponent too while they ar
   assert.equal(range(`{"limit":"-9223372036854775808"}`).limit, Number.MIN_SAFE_INTEGER);
 });
 
-test("bytes are base64 of either alphabet, padded or not", () => {
+test("bytes may be standard or URL-safe base64, padded or not", () => {
   for (const text of ["+/8=", "+/8", "-_8=", "-_8", "\\u002b/8="]) {
     assert.deepEqual([...range(`{"key":"${text}"}`).key], [0xfb, 0xff], text);
   }
@@ -148,19 +148,19 @@ test("bytes are base64 of either alphabet, padded or not", () => {
   }
 });
 
-test("enums are names or numbers, and a name that nobody knows is nothing", () => {
+test("enums may be names or numbers, and an unknown name is ignored", () => {
   assert.equal(range(`{"sort_order":"DESCEND"}`).sortOrder, 2);
   assert.equal(range(`{"sortOrder":17}`).sortOrder, 17);
   assert.equal(range(`{"sort_order":"BOGUS"}`).sortOrder, 0);
   assert.match(problemOf(`{"sort_order":2147483648}`), /enum field sortOrder: 2147483648/);
 });
 
-test("what is unknown or null is nothing, names of Object.prototype too", () => {
+test("unknown fields, Object.prototype property names and nulls are ignored", () => {
   const json = `{"__proto__":{"limit":1},"constructor":[{},"\\ud83d\\ude00",null,-1],"toString":"]}","key":null,"limit":3}`;
   assert.deepEqual(range(json), codecs.RangeRequest.create({ limit: 3 }));
 });
 
-test("a field comes once, and one of a oneof", () => {
+test("duplicate fields and conflicting oneof fields are rejected", () => {
   assert.equal(problemOf(`{"limit":1,\n "limit":2}`), `proto: (line 2:2): duplicate field "limit"`);
   assert.match(problemOf(`{"range_end":"","rangeEnd":""}`), /duplicate field "rangeEnd"/);
   assert.equal(
@@ -169,7 +169,7 @@ test("a field comes once, and one of a oneof", () => {
   );
 });
 
-test("what is no message where one belongs, and text that is no Unicode, is a syntax error", () => {
+test("a non-object in place of a message, or invalid Unicode, is a syntax error", () => {
   const txn = jsonMessageOf(services.kv.txn.requestType);
   assert.equal(problemOf("[1]"), "proto: syntax error (line 1:1): unexpected token [");
   assert.equal(problemOf(`{"compare":"a"}`, txn), `proto: syntax error (line 1:12): unexpected token "a"`);
@@ -186,7 +186,7 @@ test("what is no message where one belongs, and text that is no Unicode, is a sy
   );
 });
 
-test("messages within messages are bounded", () => {
+test("the nesting depth of messages is limited", () => {
   const txn = jsonMessageOf(services.kv.txn.requestType);
   const nested = (levels: number): string => {
     const open = `{"success":[{"request_txn":`.repeat(levels / 2);

@@ -12,7 +12,7 @@ export function packedBytesOf(entry: Entry): number {
   return lengthBytes + raftCodecs.Entry.size(entry);
 }
 
-/** Returns the entries, or with `field` the whole protobuf field of that number that holds them. */
+/** Returns the packed entries. With `field`, wraps them in a protobuf bytes field of that number. */
 export function packEntries(entries: readonly Entry[], field?: number): Uint8Array {
   let bytes = 0;
   for (const entry of entries) bytes += packedBytesOf(entry);

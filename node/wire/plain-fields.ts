@@ -1,10 +1,10 @@
-// Encodes protobuf fields one by one, for the few messages of other formats than etcd's: profiles and traces. Each
-// function returns one field, or none when the value is the one that the format leaves out.
+// Encodes protobuf fields one by one, for the few non-etcd messages: profiles and traces. Each function returns one
+// encoded field, or no bytes for a default value that protobuf omits.
 
 import { assert } from "../lib/assert.ts";
 import { concatBytes, emptyBytes, utf8 } from "../lib/bytes.ts";
 
-/** The types of fields on the wire. */
+/** Protobuf wire types. */
 const eightBytes = 1;
 const lengthDelimited = 2;
 const fourBytes = 5;
@@ -19,19 +19,19 @@ export function integer(number: number, value: number | bigint): Field {
   return BigInt(value) === 0n ? emptyBytes : oneInteger(number, value);
 }
 
-/** Writes zero, too, as a field needs that is one of several. */
+/** Like `integer`, but also writes zero, as a oneof field requires. */
 export function oneInteger(number: number, value: number | bigint): Field {
   return Uint8Array.from([...varint(number << 3), ...varint(value)]);
 }
 
-/** A value that always takes eight bytes, as times in nanoseconds do. */
+/** A fixed 8-byte value, as used for timestamps in nanoseconds. */
 export function fixed64(number: number, value: bigint): Field {
   const digits = Buffer.alloc(8);
   digits.writeBigUInt64LE(value);
   return concatBytes([Uint8Array.from(varint((number << 3) | eightBytes)), digits]);
 }
 
-/** A value that always takes four bytes. */
+/** A fixed 4-byte value. */
 export function fixed32(number: number, value: number): Field {
   const digits = Buffer.alloc(4);
   digits.writeUInt32LE(value);

@@ -31,8 +31,8 @@ export type Plain<M> = {
 };
 
 /**
- * A message on its way out. Wherever a sub-message stands, its encoded bytes may stand instead:
- * stored key values and shared events are spliced into the answer as they are.
+ * A message to be encoded. Any sub-message may be given as encoded bytes instead, so that stored KeyValues and shared
+ * events are spliced into the response unchanged.
  */
 export type Outgoing<M> = {
   readonly [K in Exclude<keyof M, "$typeName" | "$unknown">]-?: OutgoingField<TypeNameOf<M>, K, M[K]>;

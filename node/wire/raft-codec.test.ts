@@ -80,8 +80,8 @@ const golden: [what: string, codec: SizedCodec<unknown>, value: unknown, hex: st
     snapshot,
     "0a03010203121e0a1708010890e4d0b287d3aeeefe011003180418052006280110ac021802",
   ],
-  ["log metadata", raftCodecs.WalMetadata, { nodeId: big, clusterId: 2n }, "0890e4d0b287d3aeeefe011002"],
-  ["zero log metadata", raftCodecs.WalMetadata, { nodeId: noNode, clusterId: 0n }, "08001000"],
+  ["WAL metadata", raftCodecs.WalMetadata, { nodeId: big, clusterId: 2n }, "0890e4d0b287d3aeeefe011002"],
+  ["zero WAL metadata", raftCodecs.WalMetadata, { nodeId: noNode, clusterId: 0n }, "08001000"],
   ["zero message", raftCodecs.Message, noMessage, "0800100018002000280030004000500058006800"],
   [
     "heartbeat",
@@ -149,9 +149,9 @@ const golden: [what: string, codec: SizedCodec<unknown>, value: unknown, hex: st
     },
     "0802120408001000120d08011090e4d0b287d3aeeefe011a0178",
   ],
-  ["zero log record", raftCodecs.WalRecord, { type: 0, crc: 0, data: emptyBytes }, "08001000"],
+  ["zero WAL record", raftCodecs.WalRecord, { type: 0, crc: 0, data: emptyBytes }, "08001000"],
   [
-    "log record",
+    "WAL record",
     raftCodecs.WalRecord,
     { type: 2, crc: 2 ** 32 - 1, data: utf8("data") },
     "080210ffffffff0f1a0464617461",
@@ -167,7 +167,7 @@ const golden: [what: string, codec: SizedCodec<unknown>, value: unknown, hex: st
 ];
 
 for (const [what, codec, value, expected] of golden) {
-  test(`etcd's bytes: ${what}`, () => {
+  test(`matches etcd's encoding: ${what}`, () => {
     assert.equal(codec.size(value), expected.length / 2);
     assert.equal(hex(codec.encode(value)), expected);
     assert.deepEqual(codec.decode(bytesOf(expected)), value);
@@ -191,7 +191,7 @@ const schemas: [codec: SizedCodec<unknown>, schema: DescMessage][] = [
   [raftCodecs.SnapFile, snappb.snapshotSchema],
 ] as [SizedCodec<unknown>, unknown][] as [SizedCodec<unknown>, DescMessage][];
 
-test("random messages keep their bytes from protobuf-es through decoding and encoding", () => {
+test("random messages from protobuf-es decode and re-encode to the same bytes", () => {
   const random = new SeededRandom(4);
   for (const [codec, schema] of schemas) {
     for (let round = 0; round < 200; round++) {
@@ -201,9 +201,9 @@ test("random messages keep their bytes from protobuf-es through decoding and enc
   }
 });
 
-test("bytes cut or flipped anywhere give a value or a WireError", () => {
+test("truncated or corrupted bytes give a value or a WireError", () => {
   const random = new SeededRandom(5);
-  let refused = 0;
+  let rejected = 0;
   for (const [codec, schema] of schemas) {
     for (let round = 0; round < 200; round++) {
       const bytes = toBinary(schema, drawMessage(schema, random, { onlySafe: true }, 2) as never);
@@ -212,14 +212,14 @@ test("bytes cut or flipped anywhere give a value or a WireError", () => {
         codec.decode(bytes.subarray(0, round % 2 === 0 ? bytes.length : random.below(bytes.length)));
       } catch (error) {
         assert.ok(error instanceof WireError, String(error));
-        refused++;
+        rejected++;
       }
     }
   }
-  assert.ok(refused > 300, `only ${refused} refused`);
+  assert.ok(rejected > 300, `only ${rejected} rejected`);
 });
 
-test("the names stand at the positions of their wire numbers", () => {
+test("the position of each enum name equals its wire number", () => {
   const numbers = (table: Record<string, number>) =>
     Object.entries(table)
       .sort(([, a], [, b]) => a - b)
@@ -230,7 +230,7 @@ test("the names stand at the positions of their wire numbers", () => {
   assert.deepEqual(numbers(raftpb.ConfChangeTransition), [...confChangeTransitions]);
 });
 
-const refusals: [what: string, codec: SizedCodec<unknown>, hex: string, message: RegExp][] = [
+const malformed: [what: string, codec: SizedCodec<unknown>, hex: string, message: RegExp][] = [
   ["an unsafe index", raftCodecs.Entry, "18ffffffffffffff0f", /expected an index below 2\^53 - 1 at byte 1/],
   ["an unsafe term", raftCodecs.HardState, "08ffffffffffffffffff01", /expected a term below/],
   ["an unknown entry type", raftCodecs.Entry, "0803", /expected a known entry type instead of 3 at byte 1/],
@@ -245,13 +245,13 @@ const refusals: [what: string, codec: SizedCodec<unknown>, hex: string, message:
   ],
 ];
 
-for (const [what, codec, input, message] of refusals) {
-  test(`${what} is refused by name`, () => {
+for (const [what, codec, input, message] of malformed) {
+  test(`${what} is rejected with a specific error`, () => {
     assert.throws(() => codec.decode(bytesOf(input)), { name: "WireError", message });
   });
 }
 
-test("a peer that packs ids or omits fields is understood, and fields to come are skipped", () => {
+test("decodes packed IDs and omitted fields, and skips unknown fields", () => {
   assert.deepEqual(raftCodecs.ConfState.decode(bytesOf("0a020102")), { ...noConfState, voters: ids(1, 2) });
   assert.deepEqual(raftCodecs.Message.decode(bytesOf("0808")), { ...noMessage, type: "MsgHeartbeat" });
   assert.deepEqual(raftCodecs.Entry.decode(bytesOf("10077a0141")), { ...noEntry, term: 7 });

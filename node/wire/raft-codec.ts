@@ -44,7 +44,7 @@ export interface SizedCodec<T> {
   decode(bytes: Uint8Array): T;
 }
 
-/** The body of one frame of the write-ahead log. */
+/** The body of one WAL frame. */
 export interface WalRecord {
   readonly type: number;
   /** Running CRC-32C over the data of this and all earlier records. */
@@ -52,13 +52,13 @@ export interface WalRecord {
   readonly data: Uint8Array;
 }
 
-/** The record of the write-ahead log that names the member and the cluster it belongs to. */
+/** The WAL record that identifies the member and its cluster. */
 export interface WalMetadata {
   readonly nodeId: NodeId;
   readonly clusterId: bigint;
 }
 
-/** A snapshot record of the write-ahead log. Old logs lack the conf state. */
+/** A snapshot record of the WAL. Old WAL files lack the conf state. */
 export interface WalSnapshot {
   readonly index: number;
   readonly term: number;
@@ -90,7 +90,7 @@ export const raftCodecs = {
   SnapFile: codec<SnapFile>(snapFileSize, writeSnapFile, readSnapFile),
 } as const;
 
-/** The encoded length of an entry, which size limits of messages and batches count. */
+/** The encoded length of an entry, as counted by the size limits of messages and batches. */
 export const entrySize = write.entrySize;
 
 function codec<T>(

@@ -1,5 +1,5 @@
 // Decodes Raft's messages and persistent state. Each function reads up to the reader's `end`. A term or index beyond
-// the safe integers, or the number of an unknown type, is refused with a WireError that names it.
+// the safe integers, or an unknown type number, is rejected with a WireError that names it.
 
 import { emptyBytes } from "../lib/bytes.ts";
 import type { NodeId } from "../lib/ids.ts";
@@ -25,7 +25,7 @@ import { confChangeTransitions, entryTypes } from "./raft-write.ts";
 import type { Reader } from "./reader.ts";
 import { readNested, skipBeyond } from "./reader.ts";
 
-/** How deep messages may be nested. A storage message holds responses, and these hold no further ones. */
+/** The maximum nesting depth. A storage message holds responses, which hold no further responses. */
 const messageLevelsMax = 4;
 
 /** The case labels here and below are tags: the field number times 8, plus the wire type. */

@@ -1,6 +1,6 @@
 // Encodes Raft's messages and persistent state, byte for byte as raft 3.6 does. Scalars, snapshot metadata and conf
-// state are always written, even when zero; bytes only when not empty; Message.snapshot only when present. Entries pass
-// here by the thousand, so the size is computed first and everything is written once.
+// state are always written, even when zero; bytes only when not empty; Message.snapshot only when present. This is a
+// hot path for entries, so the size is computed first and everything is written once.
 
 import type { NodeId } from "../lib/ids.ts";
 import {
@@ -58,7 +58,7 @@ export function writeEntry(target: Uint8Array, offset: number, entry: Entry): nu
   return at + entry.data.length;
 }
 
-/** Writes all of an entry but the bytes of its data, which follow at the returned offset. */
+/** Writes an entry except for its data bytes, which belong at the returned offset. */
 export function writeEntryHead(target: Uint8Array, offset: number, entry: Entry): number {
   let at = writeNumberField(target, offset, 1, entryTypeNumber[entry.type]);
   at = writeNumberField(target, at, 2, entry.term);

@@ -9,7 +9,7 @@ export interface Entry {
   readonly type: EntryType;
   readonly term: number;
   readonly index: number;
-  /** Raft does not look into the data and keeps it verbatim. It is empty in the first entry of a new leader. */
+  /** Raft treats the data as opaque bytes. It is empty in the first entry of a new leader. */
   readonly data: Uint8Array;
 }
 

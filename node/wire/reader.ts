@@ -154,7 +154,7 @@ export class Reader {
     }
   }
 
-  /** Groups may be nested to any depth. Only the wire types within them count, not the field numbers. */
+  /** Groups may be nested to any depth. Only the wire types within them are checked, not the field numbers. */
   #skipGroup(): void {
     for (let depth = 1; depth > 0; ) {
       this.#varint();
@@ -206,7 +206,7 @@ export function readNested<T>(reader: Reader, read: (reader: Reader) => T): T {
   return value;
 }
 
-/** Skips an unknown field. Fields up to `knownMax` are known, so here they have the wrong wire type: this throws. */
+/** Skips an unknown field. Throws for a field number up to `knownMax`, which gets here only with a wrong wire type. */
 export function skipBeyond(reader: Reader, tag: number, knownMax: number): void {
   if (tag >>> 3 <= knownMax) throw new WireError(reader.position, `the wire type of field ${tag >>> 3}`);
   reader.skip(tag);

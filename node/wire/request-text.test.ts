@@ -9,7 +9,7 @@ const key = utf8("a");
 const { PutRequest, RangeRequest, InternalRaftRequest } = codecs;
 
 // The expected texts are those of a real etcd 3.6.14 for the same requests.
-test("a range has its fields, and a key the escapes of Go's text format", () => {
+test("prints the fields of a range, and escapes keys as Go's text format does", () => {
   const range = RangeRequest.create({
     ...{ key, rangeEnd: utf8("b"), limit: 5, revision: 2, sortOrder: 1, sortTarget: 2 },
     ...{ serializable: true, keysOnly: true, minModRevision: 1 },
@@ -25,7 +25,7 @@ test("a range has its fields, and a key the escapes of Go's text format", () => 
   );
 });
 
-test("an entry has its header first, and sizes in the place of values", () => {
+test("prints an entry's header first, and sizes instead of values", () => {
   const header = { ID: 11288169801067753731n, username: "", authRevision: 0 };
   const text = (operation: object): string =>
     entryText(InternalRaftRequest.encode(InternalRaftRequest.create({ header, ...operation })));
@@ -41,7 +41,7 @@ test("an entry has its header first, and sizes in the place of values", () => {
   );
 });
 
-test("of very many operations and very long keys the text has the beginning", () => {
+test("truncates very long keys and operation lists", () => {
   const put = PutRequest.create({ key: new Uint8Array(20_000).fill(97), value: key });
   assert.equal(
     requestText(rpc.PutRequestSchema, PutRequest.encode(put)),
@@ -58,7 +58,7 @@ test("of very many operations and very long keys the text has the beginning", ()
   );
 });
 
-test("passwords are in no text", () => {
+test("never prints passwords", () => {
   const authUserAdd = codecs.AuthUserAddRequest.create({
     name: "u",
     password: "secret",

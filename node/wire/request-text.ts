@@ -1,7 +1,6 @@
-// Prints requests for log lines, in the form that etcd's lines have: protobuf's text format on one line. Values of keys
-// are left out, and only their sizes are printed; passwords are left out entirely. This is only called for lines that
-// are written. etcd prints all keys and operations. Here very long keys and lists are cut, because a line is made in one
-// turn of the event loop.
+// Formats requests for log lines as etcd does: protobuf's text format on one line. Values are replaced by their sizes,
+// and passwords are omitted entirely. This is only called for lines that are actually logged. etcd prints all keys and
+// operations; here very long keys and lists are truncated, because a line is built in one turn of the event loop.
 
 import type { DescMessage } from "@bufbuild/protobuf";
 import { InternalRaftRequestSchema } from "../../proto/gen/etcdserverpb/raft_internal_pb.ts";
@@ -9,15 +8,15 @@ import * as rpc from "../../proto/gen/etcdserverpb/rpc_pb.ts";
 import { type JsonField, type JsonMessage, jsonMessageOf } from "./json-fields.ts";
 import { Reader, wireBytes } from "./reader.ts";
 
-/** A field of an encoded message: the text of a scalar, or the bytes of a message or of other bytes. */
+/** A field of an encoded message: the text of a scalar, or the bytes of a message, string or bytes field. */
 interface Part {
   readonly field: JsonField;
   readonly value: string | Uint8Array;
 }
 
-/** The most items of a list that are printed. */
+/** The maximum number of list items to print. */
 const itemsMax = 1000;
-/** The most bytes of one key that are printed. */
+/** The maximum number of bytes to print for one key. */
 const bytesMax = 16 * 1024;
 
 type Printer = (parts: readonly Part[]) => string;
@@ -28,7 +27,7 @@ export function requestText(type: DescMessage, request: Uint8Array): string {
   return printerOf(message)(partsOf(message, request));
 }
 
-/** Prints the request in a log entry. */
+/** Prints the request in a Raft entry. */
 export function entryText(data: Uint8Array): string {
   return requestText(InternalRaftRequestSchema, data);
 }
@@ -84,7 +83,7 @@ function opText(op: Part): string {
     .join("");
 }
 
-/** Operations with other fields than their request has, or with secrets. */
+/** Operations with a custom format, because their printed fields differ from the request's or it has secrets. */
 const operations: Readonly<Record<string, (fields: ReadonlyMap<string, string>) => string>> = {
   lease_grant: (fields) => `ttl:${fields.get("TTL") ?? 0}-second id:${hexLease(fields)}`,
   lease_revoke: (fields) => `id:${hexLease(fields)}`,
@@ -113,7 +112,7 @@ function hexLease(fields: ReadonlyMap<string, string>): string {
     .padStart(16, "0");
 }
 
-/** Returns the scalars of a message by name, with texts as they are. */
+/** Returns the scalars of a message by name, with strings unquoted. */
 function textsIn(part: Part): ReadonlyMap<string, string> {
   return new Map(
     partsIn(part).map(({ field, value }) => [

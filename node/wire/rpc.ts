@@ -1,5 +1,5 @@
 // The plain types of the messages, and the tables of their enums. An enum field is a plain number, so that an unknown
-// number reaches the handler, which refuses it with its own error.
+// number reaches the handler, which rejects it with its own error.
 
 import type * as auth from "../../proto/gen/authpb/auth_pb.ts";
 import type * as archive from "../../proto/gen/etcdlikepb/archive_pb.ts";
@@ -169,10 +169,10 @@ export type ProclaimResponse = Plain<election.ProclaimResponse>;
 export type HealthCheckRequest = Plain<health.HealthCheckRequest>;
 export type HealthCheckResponse = Plain<health.HealthCheckResponse>;
 
-// The outgoing forms below may hold encoded bytes in place of key values, events or nested responses.
+// The outgoing forms below may hold encoded bytes in place of KeyValues, events or nested responses.
 
 export type OutgoingRangeResponse = Outgoing<rpc.RangeResponse>;
-/** A RangeResponse that shares everything but its header with the responses to other calls. */
+/** A RangeResponse that shares everything but its header with the responses to other requests. */
 export interface SharedRangeResponse {
   readonly header: ResponseHeader;
   readonly shared: SharedRange;

@@ -43,7 +43,7 @@ test("a method found by its path decodes its request and encodes its response", 
   const { request, response } = services.kv.deleteRange;
   const sent = codecs.DeleteRangeRequest.create({ key: utf8("a"), prevKv: true });
   assert.deepEqual(request.decode(request.encode(sent)), sent);
-  const answer = { header: codecs.ResponseHeader.create({ revision: 3 }), deleted: 1, prevKvs: [] };
-  assert.deepEqual(response.decode(response.encode(answer)), answer);
+  const message = { header: codecs.ResponseHeader.create({ revision: 3 }), deleted: 1, prevKvs: [] };
+  assert.deepEqual(response.decode(response.encode(message)), message);
   assert.equal(methodByPath.get("/etcdserverpb.KV/Nothing"), undefined);
 });

@@ -26,7 +26,7 @@ export interface Method<RequestCodec = Codec<unknown, never>, ResponseCodec = Co
   readonly kind: MethodKind;
   readonly request: RequestCodec;
   readonly response: ResponseCodec;
-  /** Descriptors of the messages, from which the JSON codecs are made. */
+  /** Descriptors of the messages, from which the JSON codecs are built. */
   readonly requestType: DescMessage;
   readonly responseType: DescMessage;
 }
@@ -86,7 +86,7 @@ function methodsOf<Service extends { readonly kind: "service" }>(service: Servic
   return Object.fromEntries(entries) as MethodsOf<Service>;
 }
 
-/** Returns the codec of a message by its plain name. No two messages of the services have the same one. */
+/** Returns the codec of a message by its unqualified name, which is unique among the services' messages. */
 function codecFor(message: DescMessage): Codec<unknown, never> {
   const byName = codecs as unknown as Readonly<Record<string, Codec<unknown, never>>>;
   return must(byName[message.name], "every message of a service has a codec", { message: message.typeName });

@@ -1,5 +1,5 @@
-// The part that the responses to equal ranges have in common: everything but the header. It is encoded once, and all
-// calls that get this response share the bytes.
+// The part that the responses to identical range requests have in common: everything but the header. It is encoded
+// once, and all those responses share the bytes.
 
 import type { Pieces } from "./codec.ts";
 import {
@@ -10,13 +10,13 @@ import {
   writeNumberFieldUnlessZero,
 } from "./fields.ts";
 
-/** Up to this size a response is worth keeping for others that ask for the same. */
+/** Responses up to this size are worth caching for identical requests. */
 const keptBytesMax = 8 * 1024 * 1024;
 const pieceBytes = 128 * 1024;
 
 /**
- * The key values of a RangeResponse as they are sent. A list of a million small arrays would take several times the
- * memory, and keep whole pages of the store in it.
+ * The KeyValues of a RangeResponse in their wire form. A list of a million small arrays would take several times the
+ * memory, and keep whole pages of the store alive.
  */
 export class PackedKvs {
   readonly pieces: Uint8Array[] = [];
@@ -29,7 +29,7 @@ export class PackedKvs {
     return packed;
   }
 
-  /** Copies the key values. */
+  /** Copies the encoded KeyValues. */
   add(kvs: readonly Uint8Array[]): void {
     for (let start = 0; start < kvs.length; ) {
       let end = start;
@@ -48,11 +48,11 @@ export class PackedKvs {
   }
 }
 
-/** Fields 2 to 4 of a RangeResponse: the key values, `more` and `count`. */
+/** Fields 2 to 4 of a RangeResponse: `kvs`, `more` and `count`. */
 export class SharedRange {
   readonly more: boolean;
   readonly count: number;
-  /** The number of key values in it. `count` is that of all keys in the range. */
+  /** The number of KeyValues returned. `count` is the number of all keys in the range. */
   readonly kvCount: number;
   /** The encoded length of the fields in bytes. */
   readonly size: number;
@@ -68,7 +68,7 @@ export class SharedRange {
     this.#pieces = [...kvs.pieces, tail];
   }
 
-  /** True when the response is small enough to be kept for a while. */
+  /** True when the response is small enough to be cached. */
   get isKept(): boolean {
     return this.size <= keptBytesMax;
   }

@@ -1,5 +1,5 @@
-// Joins and orders the lists of TopResponses. A member does this with the counts of its minutes, and a client with the
-// responses of the members, so both have the same order.
+// Merges and sorts the lists of TopResponses. A member uses this for its per-minute counts, and a client for the
+// responses of several members, so both produce the same order.
 
 import { sortKeyOf } from "../lib/collections/sort-key.ts";
 import { loadOf, sumOfTraffic, type Traffic } from "../lib/traffic.ts";
@@ -7,7 +7,7 @@ import type { KeyLoad, TopResponse } from "./rpc.ts";
 
 export type TopLists = Omit<TopResponse, "header" | "windowMs">;
 
-/** The length of the lists when a request names none, and their greatest length. */
+/** The default and maximum length of the lists. */
 export const topLimits = { usual: 10, max: 100 } as const;
 
 /** Returns the `limit` largest entries of each list. Traffic is summed; keys and watchers keep their highest figures. */
@@ -35,7 +35,7 @@ export function mergeTop(tops: readonly TopLists[], limit: number): TopLists {
 }
 
 interface MergeRules<Item> {
-  /** Items with equal ids are joined. */
+  /** Items with equal IDs are merged. */
   id(item: Item): string;
   join(a: Item, b: Item): Item;
   rank(item: Item): number;

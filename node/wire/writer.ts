@@ -1,5 +1,5 @@
-// Writes protobuf data from its end to its start. This way the length of a sub-message is known when it has to be
-// written, so one pass suffices. Fields are prepended in falling number order and come out in rising order.
+// Writes protobuf data back to front, so that the length of a sub-message is known when its prefix is written and one
+// pass suffices. Fields are prepended in descending number order and come out in ascending order.
 
 import { assert } from "../lib/assert.ts";
 import { bytesOfString } from "../lib/text/go-string.ts";
@@ -8,7 +8,7 @@ import { highHalf, lowHalf, varintSize, writeVarint } from "./int64.ts";
 
 /** Most messages fit into this without growing the buffer. */
 const initialBytes = 4096;
-/** A buffer that grew past this is dropped after use, so that one large answer does not pin memory. */
+/** A buffer that grew past this is dropped after use, so that one large response does not pin memory. */
 const keptBytesMax = 1 << 20;
 
 export class Writer {
@@ -29,7 +29,7 @@ export class Writer {
     return written;
   }
 
-  /** Discards everything written so far. Callers do this before each message, since an error may leave half of one. */
+  /** Discards everything written so far. Callers do this before each message, since an error may leave a partial one. */
   reset(): void {
     if (this.#buffer.length > keptBytesMax) this.#buffer = new Uint8Array(initialBytes);
     this.#start = this.#buffer.length;

@@ -106,7 +106,7 @@ function isId(field: DescField): boolean {
   return (idFields as readonly string[]).includes(field.localName);
 }
 
-/** Says whether a pointer field is absent. Other absent proto2 scalars read as zero, which the prototype provides. */
+/** Returns true if a pointer field is absent. Other absent proto2 scalars read as zero, from the prototype. */
 function isAbsent(field: DescField, message: Fields): boolean {
   return isPointer(field) && !Object.hasOwn(message, field.localName);
 }
@@ -115,7 +115,7 @@ function isPointer(field: DescField): boolean {
   return field.localName === "PrevExist" || field.localName === "Refresh";
 }
 
-/** Says whether Go holds a sub-message by value, so that it is always written. */
+/** Returns true if Go holds a sub-message by value, so that it is always written. */
 function isAlwaysPresent(field: DescField): boolean {
   return field.toString().includes("raftpb.Snapshot") && field.localName !== "snapshot";
 }
