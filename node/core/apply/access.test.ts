@@ -16,8 +16,8 @@ import { Applier, type Operations } from "./applier.ts";
 
 const lease = leaseId(7n);
 
-/** A member whose user "one" may write the keys with the prefix "k", and which counts how many records it reads. */
-class Bed {
+/** A member whose user "one" may write the keys with the prefix "k". It counts the records that it reads. */
+class Harness {
   reads = 0;
   readonly lessor: Lessor;
   readonly applier: Applier;
@@ -63,23 +63,23 @@ class Bed {
   }
 }
 
-test("each key of a large lease is checked once for a user who puts more", () => {
-  const bed = new Bed();
+test("checks each key of a large lease only once while a user attaches more keys", () => {
+  const harness = new Harness();
   const count = 3000;
-  for (let i = 0; i < count; i++) assert.ok(bed.applier.apply(bed.put(`k${i}`)).ok);
-  assert.ok(bed.reads < 200 * count, `${bed.reads} reads`);
-  const { reads } = bed;
-  assert.ok(bed.applier.apply(bed.put("k")).ok);
-  assert.ok(bed.reads - reads < 10, `${bed.reads - reads} reads`);
+  for (let i = 0; i < count; i++) assert.ok(harness.applier.apply(harness.put(`k${i}`)).ok);
+  assert.ok(harness.reads < 200 * count, `${harness.reads} reads`);
+  const { reads } = harness;
+  assert.ok(harness.applier.apply(harness.put("k")).ok);
+  assert.ok(harness.reads - reads < 10, `${harness.reads - reads} reads`);
 });
 
-test("a turn checks a few thousand keys of a lease, and goes on in the next", () => {
-  const bed = new Bed();
+test("spreads the permission check of a large lease over several event loop iterations", () => {
+  const harness = new Harness();
   const count = 30_000;
-  for (let i = 0; i < count; i++) assert.ok(bed.applier.apply(bed.put(`k${i}`, "root")).ok);
-  const { budget } = bed.applier;
+  for (let i = 0; i < count; i++) assert.ok(harness.applier.apply(harness.put(`k${i}`, "root")).ok);
+  const { budget } = harness.applier;
   budget.begin();
-  const work = bed.applier.begin(bed.put("k"), 1, () => true);
+  const work = harness.applier.begin(harness.put("k"), 1, () => true);
   assert.ok(!("ok" in work));
   let turns = 1;
   for (;;) {
@@ -95,22 +95,22 @@ test("a turn checks a few thousand keys of a lease, and goes on in the next", ()
   assert.ok(turns >= 3, `${turns} turns`);
 });
 
-test("the first check of a large lease takes several turns, and a key of somebody else is found in any of them", () => {
+test("the sliced check of a large lease finds a forbidden key at any position", () => {
   for (const foreignAt of [undefined, 0, 1500, 2999]) {
-    const bed = new Bed();
+    const harness = new Harness();
     for (let i = 0; i < 3000; i++) {
-      assert.ok(bed.applier.apply(bed.put(i === foreignAt ? "x" : `k${i}`, "root")).ok);
+      assert.ok(harness.applier.apply(harness.put(i === foreignAt ? "x" : `k${i}`, "root")).ok);
     }
-    const begun = bed.applier.begin(bed.put("k"), 1, () => true);
-    const outcome = "ok" in begun ? begun : bed.applier.apply(bed.put("k"));
+    const begun = harness.applier.begin(harness.put("k"), 1, () => true);
+    const outcome = "ok" in begun ? begun : harness.applier.apply(harness.put("k"));
     assert.equal("ok" in begun, foreignAt === 0);
     assert.equal(outcome.ok, foreignAt === undefined);
-    // Without the other's key the lease may be used.
+    // Once the forbidden key is detached, the user may use the lease.
     const put = codecs.PutRequest.create({ key: utf8("x") });
-    assert.ok(bed.applier.apply({ ...bed.put("", "root"), put }).ok);
-    assert.ok(bed.applier.apply(bed.put("k")).ok);
-    // With one behind all others it may not.
-    assert.ok(bed.applier.apply(bed.put("x", "root")).ok);
-    assert.ok(!bed.applier.apply(bed.put("k")).ok);
+    assert.ok(harness.applier.apply({ ...harness.put("", "root"), put }).ok);
+    assert.ok(harness.applier.apply(harness.put("k")).ok);
+    // A forbidden key that is attached after all others is found too.
+    assert.ok(harness.applier.apply(harness.put("x", "root")).ok);
+    assert.ok(!harness.applier.apply(harness.put("k")).ok);
   }
 });

@@ -1,7 +1,7 @@
-// Decides what a user may do. This is the one place that says which keys a request touches and which rights it needs,
-// both for entries as they are applied and for reads that do not go through the log. It only looks at the request
-// itself, in the form in which it will be carried out. api/auth/access-rules.ts has the rules for calls that are not
-// entries. The matrix of all calls there tests both.
+// Authorizes requests. This is the only place that maps a request to the keys it touches and the permissions it needs,
+// both for applied entries and for reads that bypass the Raft log. It looks only at the request itself, in the form in
+// which it will be executed. api/auth/access-rules.ts has the rules for RPCs that are not entries. The matrix of all
+// RPCs there tests both.
 
 import { type LeaseId, noLease } from "../../lib/ids.ts";
 import type {
@@ -19,7 +19,7 @@ import type { Members } from "../membership/members.ts";
 type Operation = Exclude<keyof InternalRaftRequest, "ID" | "header">;
 type Request = Partial<Pick<InternalRaftRequest, Operation>>;
 
-/** Only root may do these. Anybody who can change users and roles could become root, and their names are not public. */
+/** Operations that require root. A user who can change users and roles could become root, and their names are private. */
 const rootOperations: readonly Operation[] = [
   "authEnable",
   "authDisable",
@@ -37,19 +37,19 @@ const rootOperations: readonly Operation[] = [
   "authRoleList",
 ];
 
-/** The most keys of a lease that are checked in one slice. */
+/** The maximum number of a lease's keys that one slice checks. */
 export const sliceKeysMax = 1000;
-/** A lease with fewer keys is checked anew each time. */
-const rememberedKeysMin = 10;
-const rememberedMax = 10_000;
+/** The check of a lease with fewer keys than this is not cached. */
+const cachedKeysMin = 10;
+const cacheSizeMax = 10_000;
 
 export class Access {
   readonly #auth: AuthStore;
   readonly #lessor: Lessor;
   readonly #members: Pick<Members, "isAt37">;
   /**
-   * Up to where a user was found to have the right for the keys of a lease, by user, right, lease and the revision of
-   * users and roles. Later keys are attached behind that, so each key of a large lease is checked once.
+   * The position up to which a user's permission on a lease's keys has been verified, by user, action, lease and auth
+   * revision. New keys are attached after that position, so each key of a large lease is checked only once.
    */
   readonly #checked = new Map<string, Uint8Array>();
 
@@ -60,143 +60,142 @@ export class Access {
   }
 
   /**
-   * Returns why this user may not make the request. Undefined when the user may, or while authentication is off. This
-   * runs for every request.
+   * Returns the reason to deny the request, or undefined if it is permitted or authentication is disabled. This runs
+   * for every request.
    */
-  refusalOf(request: Request, who: Requester): AuthRefusal | undefined {
+  refusalOf(request: Request, requester: Requester): AuthRefusal | undefined {
     if (!this.#auth.isEnabled) return undefined;
-    if (request.put !== undefined) return this.#put(request.put, who);
-    if (request.txn !== undefined) return this.#txn(request.txn, who);
-    if (request.deleteRange !== undefined) return this.#deleteRange(request.deleteRange, who);
+    if (request.put !== undefined) return this.#put(request.put, requester);
+    if (request.txn !== undefined) return this.#txn(request.txn, requester);
+    if (request.deleteRange !== undefined) return this.#deleteRange(request.deleteRange, requester);
     if (request.range !== undefined) {
-      return this.#auth.refusalOf(who, "read", request.range.key, request.range.rangeEnd);
+      return this.#auth.refusalOf(requester, "read", request.range.key, request.range.rangeEnd);
     }
     if (request.leaseRevoke !== undefined) {
-      return this.refusalOfLease(request.leaseRevoke.ID as LeaseId, "write", who);
+      return this.refusalOfLease(request.leaseRevoke.ID as LeaseId, "write", requester);
     }
     if (request.authUserGet !== undefined) {
-      return request.authUserGet.name === who.username ? undefined : this.#auth.refusalOfRoot(who);
+      return request.authUserGet.name === requester.username
+        ? undefined
+        : this.#auth.refusalOfRoot(requester);
     }
     if (request.authRoleGet !== undefined) {
       const { role } = request.authRoleGet;
-      return this.#auth.hasRole(who.username, role) ? undefined : this.#auth.refusalOfRoot(who);
+      return this.#auth.hasRole(requester.username, role) ? undefined : this.#auth.refusalOfRoot(requester);
     }
     if (request.authStatus !== undefined && this.#members.isAt37) return undefined;
     // The other operations were checked before they were proposed, or come from a member.
     return rootOperations.some((name) => request[name] !== undefined)
-      ? this.#auth.refusalOfRoot(who)
+      ? this.#auth.refusalOfRoot(requester)
       : undefined;
   }
 
-  /** Returns why this user may not read or revoke a lease. Both need the right for every key that is attached to it. */
-  refusalOfLease(id: LeaseId, action: Action, who: Requester): AuthRefusal | undefined {
+  /** Returns the reason to deny reading or revoking a lease. Both need permission on every attached key. */
+  refusalOfLease(id: LeaseId, action: Action, requester: Requester): AuthRefusal | undefined {
     for (;;) {
-      const refusal = this.#checkLease(id, action, who);
+      const refusal = this.#checkLease(id, action, requester);
       if (refusal !== "unfinished") return refusal;
     }
   }
 
   /**
-   * Prepares `refusalOfLease`, which takes long the first time that a user needs a lease with very many keys. Returns
-   * true when the rest is quick, and otherwise after one slice of the work.
+   * Does one slice of the work of `refusalOfLease`, which is slow the first time that a user accesses a lease with many
+   * keys. Returns true when the remaining check is cheap.
    */
-  prepareLease(id: LeaseId, action: Action, who: Requester): boolean {
-    return !this.#auth.isEnabled || this.#checkLease(id, action, who) !== "unfinished";
+  prepareLease(id: LeaseId, action: Action, requester: Requester): boolean {
+    return !this.#auth.isEnabled || this.#checkLease(id, action, requester) !== "unfinished";
   }
 
-  /** Prepares `refusalOf` in the same way. */
-  prepare({ put, txn, leaseRevoke }: Request, who: Requester): boolean {
-    if (put !== undefined) return put.lease === noLease || this.prepareLease(put.lease, "write", who);
-    if (leaseRevoke !== undefined) return this.prepareLease(leaseRevoke.ID as LeaseId, "write", who);
+  /** Like `prepareLease`, for all leases that `refusalOf` will check for this request. */
+  prepare({ put, txn, leaseRevoke }: Request, requester: Requester): boolean {
+    if (put !== undefined) return put.lease === noLease || this.prepareLease(put.lease, "write", requester);
+    if (leaseRevoke !== undefined) return this.prepareLease(leaseRevoke.ID as LeaseId, "write", requester);
     if (txn === undefined) return true;
     const leases = new Set<LeaseId>();
     collectLeases(txn, leases);
-    for (const id of leases) if (!this.prepareLease(id, "write", who)) return false;
+    for (const id of leases) if (!this.prepareLease(id, "write", requester)) return false;
     return true;
   }
 
-  #checkLease(id: LeaseId, action: Action, who: Requester): AuthRefusal | "unfinished" | undefined {
-    if (id === noLease || this.#auth.refusalOfRoot(who) === undefined) return undefined;
-    const name = `${this.#auth.revision} ${action} ${id} ${who.username}`;
+  #checkLease(id: LeaseId, action: Action, requester: Requester): AuthRefusal | "unfinished" | undefined {
+    if (id === noLease || this.#auth.refusalOfRoot(requester) === undefined) return undefined;
+    const name = `${this.#auth.revision} ${action} ${id} ${requester.username}`;
     const checked = this.#checked.get(name);
     if (checked !== undefined) {
-      // Whether the user is known as of now is checked with the first key.
+      // Checking the first key again verifies that the user's credentials are still current.
       const [first] = this.#lessor.keysFrom(id, undefined, 1).keys;
-      const refusal = first === undefined ? undefined : this.#auth.refusalOf(who, action, first);
+      const refusal = first === undefined ? undefined : this.#auth.refusalOf(requester, action, first);
       if (first === undefined || refusal !== undefined) return refusal;
     }
     const { keys, next, isLast } = this.#lessor.keysFrom(id, checked, sliceKeysMax);
     for (const key of keys) {
-      const refusal = this.#auth.refusalOf(who, action, key);
+      const refusal = this.#auth.refusalOf(requester, action, key);
       if (refusal !== undefined) return refusal;
     }
-    if (checked !== undefined || keys.length >= rememberedKeysMin) this.#remember(name, next);
+    if (checked !== undefined || keys.length >= cachedKeysMin) this.#cache(name, next);
     return isLast ? undefined : "unfinished";
   }
 
-  #remember(name: string, next: Uint8Array): void {
+  #cache(name: string, next: Uint8Array): void {
     this.#checked.delete(name);
     this.#checked.set(name, next);
-    if (this.#checked.size <= rememberedMax) return;
+    if (this.#checked.size <= cacheSizeMax) return;
     for (const oldest of this.#checked.keys()) {
       this.#checked.delete(oldest);
       return;
     }
   }
 
-  #put({ key, lease, prevKv }: PutRequest, who: Requester): AuthRefusal | undefined {
+  #put({ key, lease, prevKv }: PutRequest, requester: Requester): AuthRefusal | undefined {
     return (
-      this.#auth.refusalOf(who, "write", key) ??
-      // To attach a key to a lease needs the same rights as to revoke that lease.
-      (lease === noLease ? undefined : this.refusalOfLease(lease, "write", who)) ??
-      (prevKv ? this.#auth.refusalOf(who, "read", key) : undefined)
+      this.#auth.refusalOf(requester, "write", key) ??
+      // Attaching a key to a lease needs the same permissions as revoking that lease.
+      (lease === noLease ? undefined : this.refusalOfLease(lease, "write", requester)) ??
+      (prevKv ? this.#auth.refusalOf(requester, "read", key) : undefined)
     );
   }
 
-  #deleteRange({ key, rangeEnd, prevKv }: DeleteRangeRequest, who: Requester): AuthRefusal | undefined {
+  #deleteRange({ key, rangeEnd, prevKv }: DeleteRangeRequest, requester: Requester): AuthRefusal | undefined {
     return (
-      this.#auth.refusalOf(who, "write", key, rangeEnd) ??
-      (prevKv ? this.#auth.refusalOf(who, "read", key, rangeEnd) : undefined)
+      this.#auth.refusalOf(requester, "write", key, rangeEnd) ??
+      (prevKv ? this.#auth.refusalOf(requester, "read", key, rangeEnd) : undefined)
     );
   }
 
-  /**
-   * Checks both branches, whichever will run. If only one were checked, a refusal would tell the result of the
-   * compares.
-   */
-  #txn({ compare, success, failure }: TxnRequest, who: Requester): AuthRefusal | undefined {
+  /** Checks both branches. If only the chosen branch were checked, a denial would leak the result of the compares. */
+  #txn({ compare, success, failure }: TxnRequest, requester: Requester): AuthRefusal | undefined {
     for (const { key, rangeEnd } of compare) {
-      const refusal = this.#auth.refusalOf(who, "read", key, rangeEnd);
+      const refusal = this.#auth.refusalOf(requester, "read", key, rangeEnd);
       if (refusal !== undefined) return refusal;
     }
-    return this.#ops(success, who) ?? this.#ops(failure, who);
+    return this.#ops(success, requester) ?? this.#ops(failure, requester);
   }
 
-  #ops(ops: readonly RequestOp[], who: Requester): AuthRefusal | undefined {
+  #ops(ops: readonly RequestOp[], requester: Requester): AuthRefusal | undefined {
     for (const { request: op } of ops) {
-      const refusal = this.#op(op, who);
+      const refusal = this.#op(op, requester);
       if (refusal !== undefined) return refusal;
     }
     return undefined;
   }
 
-  #op(op: RequestOp["request"], who: Requester): AuthRefusal | undefined {
+  #op(op: RequestOp["request"], requester: Requester): AuthRefusal | undefined {
     switch (op?.case) {
       case "requestRange":
-        return this.#auth.refusalOf(who, "read", op.value.key, op.value.rangeEnd);
+        return this.#auth.refusalOf(requester, "read", op.value.key, op.value.rangeEnd);
       case "requestPut":
-        return this.#put(op.value, who);
+        return this.#put(op.value, requester);
       case "requestDeleteRange":
-        return this.#deleteRange(op.value, who);
+        return this.#deleteRange(op.value, requester);
       case "requestTxn":
-        return this.#txn(op.value, who);
+        return this.#txn(op.value, requester);
       case undefined:
         return undefined;
     }
   }
 }
 
-/** Collects the leases that the puts of a transaction name, in both branches. */
+/** Collects the leases that a transaction's puts refer to, in both branches. */
 function collectLeases({ success, failure }: TxnRequest, leases: Set<LeaseId>): void {
   for (const ops of [success, failure]) {
     for (const { request: op } of ops) {

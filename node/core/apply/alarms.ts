@@ -1,4 +1,4 @@
-// Keeps the alarms that are raised, by member and kind. They are in the store, so that they survive a restart.
+// Tracks the active alarms, by member and type. They are persisted in the store, so they survive a restart.
 
 import type { Backend } from "../../lib/backend.ts";
 import { emptyBytes } from "../../lib/bytes.ts";
@@ -24,7 +24,7 @@ export class Alarms {
     this.#raised = raised;
   }
 
-  /** Returns the alarms of one kind, or all of them for NONE. */
+  /** Returns the active alarms of one type, or all of them for NONE. */
   raised(alarm: number = AlarmType.NONE): readonly AlarmMember[] {
     return alarm === AlarmType.NONE ? this.#raised : this.#raised.filter((one) => one.alarm === alarm);
   }
@@ -37,13 +37,13 @@ export class Alarms {
     return this.#raised.some((one) => one.alarm === alarm);
   }
 
-  /** Carries out a request, and returns the alarms that it raised, lowered or asked for. */
+  /** Applies a request, and returns the alarms that it activated, disarmed or listed. */
   apply({ action, memberID, alarm }: AlarmRequest): readonly AlarmMember[] {
     if (action === AlarmAction.ACTIVATE) {
       if (alarm === AlarmType.NONE) return [];
       return [this.#raise(memberID, alarm)];
     }
-    if (action === AlarmAction.DEACTIVATE) return this.#lower(memberID, alarm);
+    if (action === AlarmAction.DEACTIVATE) return this.#disarm(memberID, alarm);
     return this.raised(alarm);
   }
 
@@ -57,10 +57,10 @@ export class Alarms {
   }
 
   /**
-   * Lowers the alarm of exactly this member and kind. NONE does not mean "any kind" here. Member 0 is an ordinary name,
-   * under which clients raise alarms that belong to no member.
+   * Disarms the alarm with exactly this member ID and type. NONE is not a wildcard here. Member 0 is an ordinary ID,
+   * which clients use for alarms that belong to no member.
    */
-  #lower(memberID: NodeId, alarm: number): readonly AlarmMember[] {
+  #disarm(memberID: NodeId, alarm: number): readonly AlarmMember[] {
     const known = this.#find(memberID, alarm);
     if (known === undefined) return [];
     this.#raised = this.#raised.filter((one) => one !== known);

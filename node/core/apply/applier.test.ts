@@ -23,7 +23,7 @@ import { WatchHub } from "../watch/watch-hub.ts";
 import { Applier } from "./applier.ts";
 import type { Outcome } from "./outcome.ts";
 
-function bed() {
+function setup() {
   const backend = new Overlay(new MemoryEngine());
   const lessor = new Lessor(backend);
   const store = new Store(backend, { leases: lessor });
@@ -58,33 +58,33 @@ const rangeOp = (key: string, revision = 0): RequestOp => ({
 });
 const compare = (key: string, fields: Partial<Compare>): Compare =>
   codecs.Compare.create({ key: utf8(key), ...fields });
-const refusalOf = (outcome: Outcome): string => (outcome.ok ? "none" : outcome.refusal);
+const rejectionOf = (outcome: Outcome): string => (outcome.ok ? "none" : outcome.refusal);
 
-test("a put makes one revision and answers with it", () => {
-  const { apply, read } = bed();
+test("a put creates one revision and returns it", () => {
+  const { apply, read } = setup();
   const outcome = apply({ put: putOf("a", "1") });
   assert.ok(outcome.ok);
   assert.equal(outcome.revision, 2);
   assert.equal(read("a"), "1");
 });
 
-test("a refused put makes no revision", () => {
-  const { apply, store } = bed();
-  assert.equal(refusalOf(apply({ put: putOf("a", "1", { lease: leaseId(7n) }) })), "leaseNotFound");
-  assert.equal(refusalOf(apply({ put: putOf("a", "", { ignoreValue: true }) })), "keyNotFound");
+test("a rejected put creates no revision", () => {
+  const { apply, store } = setup();
+  assert.equal(rejectionOf(apply({ put: putOf("a", "1", { lease: leaseId(7n) }) })), "leaseNotFound");
+  assert.equal(rejectionOf(apply({ put: putOf("a", "", { ignoreValue: true }) })), "keyNotFound");
   assert.equal(store.currentRevision, 1);
 });
 
-test("a put looks for its lease first, in a transaction for its key first", () => {
-  const { apply } = bed();
+test("a plain put checks its lease first, while a put in a transaction checks its key first", () => {
+  const { apply } = setup();
   const wrongTwice = { ignoreValue: true, lease: leaseId(7n) };
-  assert.equal(refusalOf(apply({ put: putOf("a", "", wrongTwice) })), "leaseNotFound");
+  assert.equal(rejectionOf(apply({ put: putOf("a", "", wrongTwice) })), "leaseNotFound");
   const success = [putOp("a", "", wrongTwice)];
-  assert.equal(refusalOf(apply({ txn: codecs.TxnRequest.create({ success }) })), "keyNotFound");
+  assert.equal(rejectionOf(apply({ txn: codecs.TxnRequest.create({ success }) })), "keyNotFound");
 });
 
 test("a transaction that cannot run as a whole changes nothing", () => {
-  const { apply, store, read } = bed();
+  const { apply, store, read } = setup();
   apply({ put: putOf("a", "1") });
   const cases: readonly [RequestOp, string][] = [
     [rangeOp("a", 9), "futureRevision"],
@@ -93,21 +93,21 @@ test("a transaction that cannot run as a whole changes nothing", () => {
   ];
   for (const [op, expected] of cases) {
     const request = codecs.TxnRequest.create({ success: [putOp("a", "2"), op] });
-    assert.equal(refusalOf(apply({ txn: request })), expected);
+    assert.equal(rejectionOf(apply({ txn: request })), expected);
   }
   assert.equal(store.currentRevision, 2);
   assert.equal(read("a"), "1");
 });
 
-test("a put that keeps the value is refused when an operation before it deletes the key", () => {
-  const { apply } = bed();
+test("rejects a put with ignoreValue when an earlier operation deletes the key", () => {
+  const { apply } = setup();
   apply({ put: putOf("a", "1") });
   const success = [deleteOp("\0", utf8("\0")), putOp("a", "", { ignoreValue: true })];
-  assert.equal(refusalOf(apply({ txn: codecs.TxnRequest.create({ success }) })), "keyNotFound");
+  assert.equal(rejectionOf(apply({ txn: codecs.TxnRequest.create({ success }) })), "keyNotFound");
 });
 
-test("every change of a transaction shares its revision, and a range in it sees the changes before", () => {
-  const { apply } = bed();
+test("all changes of a transaction share one revision, and its ranges see its earlier writes", () => {
+  const { apply } = setup();
   const success = [putOp("a", "1"), rangeOp("a"), putOp("b", "2"), rangeOp("b")];
   const outcome = apply({ txn: codecs.TxnRequest.create({ success }) });
   assert.ok(outcome.ok && outcome.applied.case === "txn");
@@ -121,8 +121,8 @@ test("every change of a transaction shares its revision, and a range in it sees 
   assert.equal(outcome.revision, 2);
 });
 
-test("compares of nested transactions look at the state before the whole one", () => {
-  const { apply, read } = bed();
+test("compares of nested transactions see the state before the outer transaction", () => {
+  const { apply, read } = setup();
   const isAbsent = compare("a", {
     result: CompareResult.EQUAL,
     target: CompareTarget.VERSION,
@@ -134,8 +134,8 @@ test("compares of nested transactions look at the state before the whole one", (
   assert.equal(read("n"), "absent");
 });
 
-test("a missing key has no value to compare with, not even an unequal one", () => {
-  const { apply, read } = bed();
+test("a value compare on a missing key fails, even with NOT_EQUAL", () => {
+  const { apply, read } = setup();
   const request = codecs.TxnRequest.create({
     compare: [
       compare("a", {
@@ -151,8 +151,8 @@ test("a missing key has no value to compare with, not even an unequal one", () =
   assert.equal(read("r"), "else");
 });
 
-test("revoking a lease deletes what is attached in one revision, and nothing that moved away", () => {
-  const { apply, store, read } = bed();
+test("revoking a lease deletes its keys in one revision, and spares keys that were detached", () => {
+  const { apply, store, read } = setup();
   for (const ID of [leaseId(1n), leaseId(2n)]) {
     apply({ leaseGrant: codecs.LeaseGrantRequest.create({ ID, TTL: 60 }) });
   }
@@ -169,17 +169,17 @@ test("revoking a lease deletes what is attached in one revision, and nothing tha
     ["a", "b", "moved", "freed"].map((key) => read(key)),
     [undefined, undefined, "2", "2"],
   );
-  assert.equal(refusalOf(apply({ leaseRevoke: { ID: leaseId(1n) } })), "leaseNotFound");
+  assert.equal(rejectionOf(apply({ leaseRevoke: { ID: leaseId(1n) } })), "leaseNotFound");
 });
 
-test("a full store takes no new data until the alarm is lowered by its exact name", () => {
-  const { apply, applier } = bed();
+test("NOSPACE rejects new data until it is disarmed with the exact member ID and type", () => {
+  const { apply, applier } = setup();
   const memberID = nodeId(5n);
   apply({ alarm: { action: AlarmAction.ACTIVATE, memberID, alarm: AlarmType.NOSPACE } });
-  assert.equal(refusalOf(apply({ put: putOf("a", "1") })), "noSpace");
+  assert.equal(rejectionOf(apply({ put: putOf("a", "1") })), "noSpace");
   const nested = codecs.TxnRequest.create({ failure: [putOp("a", "1")] });
   const success: RequestOp[] = [{ request: { case: "requestTxn", value: nested } }];
-  assert.equal(refusalOf(apply({ txn: codecs.TxnRequest.create({ success }) })), "noSpace");
+  assert.equal(rejectionOf(apply({ txn: codecs.TxnRequest.create({ success }) })), "noSpace");
   assert.ok(apply({ deleteRange: codecs.DeleteRangeRequest.create({ key: utf8("a") }) }).ok);
   for (const vague of [
     { memberID: nodeId(0n), alarm: AlarmType.NOSPACE },
@@ -192,19 +192,19 @@ test("a full store takes no new data until the alarm is lowered by its exact nam
   assert.ok(apply({ put: putOf("a", "1") }).ok);
 });
 
-test("an alarm raised for member 0 is lowered under that name", () => {
-  const { apply, applier } = bed();
+test("an alarm raised for member ID 0 is disarmed with member ID 0", () => {
+  const { apply, applier } = setup();
   const named = { memberID: nodeId(0n), alarm: AlarmType.NOSPACE };
   apply({ alarm: { action: AlarmAction.ACTIVATE, ...named } });
-  assert.equal(refusalOf(apply({ put: putOf("a", "1") })), "noSpace");
-  const lowered = apply({ alarm: { action: AlarmAction.DEACTIVATE, ...named } });
-  assert.deepEqual(lowered.ok && lowered.applied, { case: "alarm", alarms: [named] });
+  assert.equal(rejectionOf(apply({ put: putOf("a", "1") })), "noSpace");
+  const disarmed = apply({ alarm: { action: AlarmAction.DEACTIVATE, ...named } });
+  assert.deepEqual(disarmed.ok && disarmed.applied, { case: "alarm", alarms: [named] });
   assert.deepEqual(applier.alarms.raised(), []);
   assert.ok(apply({ put: putOf("a", "1") }).ok);
 });
 
 test("alarms survive a restart", () => {
-  const { apply, backend, ...parts } = bed();
+  const { apply, backend, ...parts } = setup();
   apply({ alarm: { action: AlarmAction.ACTIVATE, memberID: nodeId(5n), alarm: AlarmType.CORRUPT } });
   const again = new Applier({ ...parts, backend });
   assert.deepEqual(
@@ -212,19 +212,19 @@ test("alarms survive a restart", () => {
     [AlarmType.CORRUPT],
   );
   assert.equal(
-    refusalOf(again.apply(codecs.InternalRaftRequest.create({ put: putOf("a", "1") }))),
+    rejectionOf(again.apply(codecs.InternalRaftRequest.create({ put: putOf("a", "1") }))),
     "corrupt",
   );
 });
 
-test("requests are counted by operation, and those of several operations as transactions", () => {
+test("metrics count each operation, and count a request with several operations as a transaction", () => {
   const counts: Record<string, number> = { puts: 0, putBytes: 0, deletes: 0, ranges: 0, txns: 0 };
   const counter = (name: string) => ({
     increment(by = 1): void {
       counts[name] = (counts[name] ?? 0) + by;
     },
   });
-  const { applier: _, ...parts } = bed();
+  const { applier: _, ...parts } = setup();
   const metrics = {
     ...silentMetrics,
     puts: counter("puts"),
@@ -243,8 +243,8 @@ test("requests are counted by operation, and those of several operations as tran
   assert.deepEqual(counts, { puts: 5, putBytes: 13, deletes: 2, ranges: 1, txns: 1 });
 });
 
-test("the version of the store follows the version of the cluster", () => {
-  const { apply, backend, members } = bed();
+test("the storage version follows the cluster version", () => {
+  const { apply, backend, members } = setup();
   const stored = (): string | undefined => {
     const value = backend.get("meta", utf8("storageVersion"));
     return value === undefined ? undefined : textOf(value);
@@ -262,12 +262,12 @@ test("the version of the store follows the version of the cluster", () => {
   assert.equal(members.clusterVersion, "3.6.0");
 });
 
-test("a checkpoint of a lease is stored from cluster version 3.6 on, whatever the flags say", () => {
+test("lease checkpoints are persisted from cluster version 3.6 on, regardless of flags", () => {
   for (const [ver, expected] of [
     ["3.5.0", 0],
     ["3.6.0", 4],
   ] as const) {
-    const { apply, backend, lessor } = bed();
+    const { apply, backend, lessor } = setup();
     apply({ clusterVersionSet: { ver } });
     apply({ leaseGrant: { ID: leaseId(7n), TTL: 100 } });
     apply({ leaseCheckpoint: { checkpoints: [{ ID: leaseId(7n), remainingTTL: 4 }] } });
@@ -279,8 +279,8 @@ test("a checkpoint of a lease is stored from cluster version 3.6 on, whatever th
   }
 });
 
-test("a downgrade is stored in etcd's bytes and known after a restart", () => {
-  const { apply, backend, members } = bed();
+test("a downgrade is stored in etcd's encoding and survives a restart", () => {
+  const { apply, backend, members } = setup();
   const stored = (): string => textOf(backend.get("cluster", utf8("downgrade")) ?? utf8(""));
   apply({ downgradeInfoSet: { enabled: true, ver: "3.5.0" } });
   assert.equal(stored(), '{"target-version":"3.5.0","enabled":true}');
@@ -291,8 +291,8 @@ test("a downgrade is stored in etcd's bytes and known after a restart", () => {
   assert.deepEqual(new Members(backend).downgrade, { isEnabled: false });
 });
 
-test("what only reads, and what etcd's tests inject, changes nothing", () => {
-  const { apply, store } = bed();
+test("read-only entries and etcd's DowngradeVersionTest entry change nothing", () => {
+  const { apply, store } = setup();
   for (const fields of [
     { range: codecs.RangeRequest.create({ key: utf8("a") }) },
     { authStatus: {} },
@@ -305,7 +305,7 @@ test("what only reads, and what etcd's tests inject, changes nothing", () => {
   assert.equal(store.currentRevision, 1);
 });
 
-test("requests that read large values give way after a few of them", () => {
+test("requests that read large values yield after a few values", () => {
   const value = "v".repeat(600_000);
   const all = { key: utf8("k"), rangeEnd: utf8("l") };
   const requests: Partial<InternalRaftRequest>[] = [
@@ -321,7 +321,7 @@ test("requests that read large values give way after a few of them", () => {
     { txn: codecs.TxnRequest.create({ success: [putOp("a", "b"), ...Array(1000).fill(rangeOp("k1"))] }) },
   ];
   for (const request of requests) {
-    const { applier, apply } = bed();
+    const { applier, apply } = setup();
     for (let i = 0; i < 8; i++) apply({ put: putOf(`k${i}`, value) });
     const work = applier.begin(codecs.InternalRaftRequest.create(request), 0, () => true);
     assert.ok(!("ok" in work));
@@ -335,7 +335,7 @@ test("requests that read large values give way after a few of them", () => {
 });
 
 test("only a compare by value reads the value of its key", (t) => {
-  const { apply, backend } = bed();
+  const { apply, backend } = setup();
   apply({ put: putOf("a", "1") });
   const get = t.mock.method(backend, "get");
   const valuesRead = (fields: Partial<Compare>): number => {
@@ -352,8 +352,8 @@ test("only a compare by value reads the value of its key", (t) => {
   );
 });
 
-test("short transactions use up a turn by their operations", () => {
-  const { applier, apply } = bed();
+test("each operation of a short transaction is charged to the apply budget", () => {
+  const { applier, apply } = setup();
   const success = Array.from({ length: 125 }, (_, i) => putOp(`k${i}`, "1"));
   applier.budget.begin();
   for (let i = 0; i < 8; i++) apply({ txn: { compare: [], success, failure: [] } });
@@ -361,7 +361,7 @@ test("short transactions use up a turn by their operations", () => {
 });
 
 test("a transaction with an unknown sort target or order is applied, since etcd 3.5 proposes it unchecked", () => {
-  const { apply } = bed();
+  const { apply } = setup();
   for (const sort of [{ sortTarget: 99 }, { sortTarget: -1, sortOrder: 2 }, { sortOrder: 99 }]) {
     const value = codecs.RangeRequest.create({ key: utf8("a"), rangeEnd: utf8("z"), ...sort });
     const success = [putOp("a", "1"), putOp("b", "2"), { request: { case: "requestRange", value } } as const];

@@ -1,6 +1,6 @@
-// Applies log entries. This is one synchronous function: it takes a decoded request, changes the state machines, and
-// returns an outcome, which is the same on every member. It does not know who proposed the entry or how a client sees
-// the outcome, and it has no clock except the one for leases. It is tested by tables here and as part of every
+// Applies Raft log entries. Applying is synchronous: it takes a decoded request, updates the state machines, and
+// returns an outcome that is the same on every member. The applier does not know which member proposed the entry or how
+// a client sees the outcome, and its only clock is the lease clock. It is covered by table tests here and by every
 // simulation.
 
 import { never } from "../../lib/assert.ts";
@@ -52,14 +52,14 @@ import {
   opsTaken,
   pathOf,
   put,
-  refusalOf,
-  refusalOfPut,
   runReadOnlyTxn,
   runTxn,
   type TxnView,
+  validatePut,
+  validateTxn,
 } from "./txn.ts";
 
-/** The operation of an entry: one of the fields is set. Nothing here depends on the id. */
+/** The operation of an entry: exactly one field is set. The applier does not use the request ID. */
 export type Operations = Partial<EntryHead & Omit<InternalRaftRequest, "header" | "ID">>;
 
 export interface ApplierParts {
@@ -76,15 +76,15 @@ export interface ApplierParts {
   readonly metrics: Metrics;
   /** The number of records that may be touched before control returns to the event loop. */
   readonly turnRecordsMax?: number;
-  /** The memory that one entry may take for its response. It affects no state, so members may differ in it. */
+  /** The memory limit for one entry's response. It affects no state, so it may differ between members. */
   readonly responseBytesMax?: number | undefined;
-  /** The simple tokens of this member. Undefined when clients use tokens of another kind. */
+  /** This member's simple tokens. Undefined when another token type is configured. */
   readonly tokens?: SimpleTokens | undefined;
 }
 
 const storageVersionKey = utf8("storageVersion");
-const unnotedStorageVersion = "3.5.0";
-/** The first release that stores the version of its store's layout, and the checkpoints of leases. */
+const implicitStorageVersion = "3.5.0";
+/** The first etcd release that persists its storage version and lease checkpoints. */
 const firstStorageVersion: ClusterVersion = { major: 3, minor: 6 };
 
 export class Applier {
@@ -92,7 +92,7 @@ export class Applier {
   readonly auth: AuthStore;
   readonly access: Access;
   readonly #parts: ApplierParts;
-  /** The budget of the turn in which entries are applied. */
+  /** Limits how much is applied in one event loop iteration. */
   readonly budget: TurnBudget;
   readonly #view: TxnView;
   readonly #long: LongRequests;
@@ -126,18 +126,18 @@ export class Applier {
     });
   }
 
-  /** The version of the store's layout. A store without a stored version has the layout of 3.5, which stores none. */
+  /** The storage version. A store that records none has the 3.5 layout, because 3.5 does not record it. */
   get storageVersion(): string {
-    const noted = this.#parts.backend.get("meta", storageVersionKey);
-    return noted === undefined ? unnotedStorageVersion : textOf(noted);
+    const stored = this.#parts.backend.get("meta", storageVersionKey);
+    return stored === undefined ? implicitStorageVersion : textOf(stored);
   }
 
-  /** As `dataVersionOf`. */
+  /** The version at which the store is written and served; see `dataVersionOf`. */
   get dataVersion(): DataVersion {
     return dataVersionOf(this.#parts.members.clusterVersion, this.storageVersion);
   }
 
-  /** Carries out the request of the entry at `index` at once, however long it takes. */
+  /** Applies the request of the entry at `index` synchronously, however long it takes. */
   apply(request: Operations, index = 0): Outcome {
     const begun = this.begin(request, index, () => true);
     if ("ok" in begun) return begun;
@@ -149,18 +149,18 @@ export class Applier {
   }
 
   /**
-   * Carries out the request of the entry at `index`. If the request may touch many keys, this returns the work instead,
+   * Applies the request of the entry at `index`. If the request may touch many keys, this returns a generator instead,
    * which the caller must finish before any other request. `isAwaited` says whether a client of this member waits for
-   * the response. `readEntry` has refused requests that this version does not know.
+   * the response. `readEntry` has already rejected requests that this version does not know.
    */
   begin(request: Operations, index: number, isAwaited: () => boolean): Outcome | Work {
-    const gate = this.alarms.isEmpty ? undefined : this.#gate(request);
-    if (gate !== undefined) return refused(gate);
+    const alarm = this.alarms.isEmpty ? undefined : this.#checkAlarms(request);
+    if (alarm !== undefined) return refused(alarm);
     if (this.auth.isEnabled) {
       const { username = "", authRevision = 0 } = request;
-      const who = { username, authRevision };
-      if (!this.access.prepare(request, who)) return this.#whenPrepared(request, index, isAwaited);
-      const refusal = this.access.refusalOf(request, who);
+      const requester = { username, authRevision };
+      if (!this.access.prepare(request, requester)) return this.#checkThenApply(request, index, isAwaited);
+      const refusal = this.access.refusalOf(request, requester);
       if (refusal !== undefined) return refused(refusal);
     }
     if (request.put !== undefined) return this.#put(request.put);
@@ -183,11 +183,11 @@ export class Applier {
     if (request.clusterMemberAttrSet !== undefined) return this.#publish(request.clusterMemberAttrSet);
     if (request.downgradeInfoSet !== undefined) return this.#setDowngrade(request.downgradeInfoSet);
     const done = applyAuthRequest(request, index, { auth: this.auth, tokens: this.#parts.tokens });
-    return "refusal" in done ? refused(done.refusal) : this.#answer(done.applied);
+    return "rejection" in done ? refused(done.rejection) : this.#success(done.applied);
   }
 
-  /** Goes on with the check of permissions, in later turns if it is long, and then with the request. */
-  *#whenPrepared(request: Operations, index: number, isAwaited: () => boolean): Work {
+  /** Finishes the permission check, yielding between its slices, and then applies the request. */
+  *#checkThenApply(request: Operations, index: number, isAwaited: () => boolean): Work {
     const { username = "", authRevision = 0 } = request;
     do {
       this.budget.spend(sliceKeysMax);
@@ -197,30 +197,30 @@ export class Applier {
     return "ok" in begun ? begun : yield* begun;
   }
 
-  /** Runs a read-only transaction on the current state. It does not go through the log. */
+  /** Runs a read-only transaction on the current state, bypassing the Raft log. */
   readTxn(request: TxnRequest): ReadTxnOutcome {
     const path = pathOf(request, this.#view);
-    const refusal = refusalOf(request, path, this.#view);
+    const refusal = validateTxn(request, path, this.#view);
     if (refusal !== undefined) return { ok: false, refusal };
     countOps(this.#parts.metrics, opsTaken(request, path));
     return { ok: true, value: runReadOnlyTxn(request, path, this.#view) };
   }
 
   /**
-   * Returns why a transaction would be rejected if it were applied now. If its checks are long, only alarms and
-   * permissions count. `access.prepare` must have returned true before.
+   * Returns why a transaction would be rejected if it were applied now. If its compares are expensive, only alarms and
+   * permissions are checked. `access.prepare` must have returned true before.
    */
-  refusalOfTxn(txn: TxnRequest, who: Requester): Refusal | undefined {
-    const refusal = this.#gate({ txn }) ?? this.access.refusalOf({ txn }, who);
+  refusalOfTxn(txn: TxnRequest, requester: Requester): Refusal | undefined {
+    const refusal = this.#checkAlarms({ txn }) ?? this.access.refusalOf({ txn }, requester);
     if (refusal !== undefined || hasLongChecks(txn)) return refusal;
-    return refusalOf(txn, pathOf(txn, this.#view), this.#view);
+    return validateTxn(txn, pathOf(txn, this.#view), this.#view);
   }
 
   /**
-   * Refuses requests because of alarms. A corrupt cluster accepts no writes, so that the damage does not spread. A full
-   * one accepts no more data.
+   * Rejects requests because of alarms. CORRUPT rejects all writes, so that the damage does not spread. NOSPACE rejects
+   * requests that add data.
    */
-  #gate(request: Operations): Refusal | undefined {
+  #checkAlarms(request: Operations): Refusal | undefined {
     const isWrite =
       request.put !== undefined ||
       request.txn !== undefined ||
@@ -233,9 +233,9 @@ export class Applier {
   }
 
   #put(request: PutRequest): Outcome {
-    // As in etcd, a put of its own checks its lease first, while a put in a transaction checks its key first.
+    // As in etcd, a plain put checks its lease first, while a put in a transaction checks its key first.
     if (request.lease !== noLease && !this.#parts.lessor.has(request.lease)) return refused("leaseNotFound");
-    const refusal = refusalOfPut(request, this.#view);
+    const refusal = validatePut(request, this.#view);
     if (refusal !== undefined) return refused(refusal);
     const txn = this.#parts.store.beginWrite();
     const value = put(request, txn);
@@ -252,7 +252,7 @@ export class Applier {
 
   #txn(request: TxnRequest): Outcome {
     const path = pathOf(request, this.#view);
-    const refusal = refusalOf(request, path, this.#view);
+    const refusal = validateTxn(request, path, this.#view);
     if (refusal !== undefined) return refused(refusal);
     const txn = this.#parts.store.beginWrite();
     const value = runTxn(request, path, txn);
@@ -276,7 +276,7 @@ export class Applier {
     return { ok: true, revision, applied };
   }
 
-  #answer(applied: Applied): Outcome {
+  #success(applied: Applied): Outcome {
     return { ok: true, revision: this.#parts.store.currentRevision, applied };
   }
 
@@ -286,7 +286,7 @@ export class Applier {
     if (outcome.ok) {
       this.#parts.metrics.leasesGranted.increment();
       this.#parts.metrics.leaseTtlSeconds.observe(outcome.ttlSeconds);
-      return this.#answer({ case: "leaseGrant", id, ttlSeconds: outcome.ttlSeconds });
+      return this.#success({ case: "leaseGrant", id, ttlSeconds: outcome.ttlSeconds });
     }
     switch (outcome.reason) {
       case "no id":
@@ -301,49 +301,49 @@ export class Applier {
   }
 
   #leaseCheckpoint({ checkpoints }: LeaseCheckpointRequest): Outcome {
-    // From cluster version 3.6 on, checkpoints are stored, whatever the flags of this member are.
+    // From cluster version 3.6 on, checkpoints are persisted regardless of this member's flags.
     const { clusterVersion } = this.#parts.members;
     const isPersisted =
       clusterVersion !== undefined && compareVersions(versionOf(clusterVersion), firstStorageVersion) >= 0;
     for (const { ID, remainingTTL } of checkpoints) {
       this.#parts.lessor.applyCheckpoint({ id: leaseId(ID), remainingTtlSeconds: remainingTTL }, isPersisted);
     }
-    return this.#answer({ case: "leaseCheckpoint" });
+    return this.#success({ case: "leaseCheckpoint" });
   }
 
   #compact({ revision }: CompactionRequest): Outcome {
     const outcome = this.#parts.store.compact(revision);
     if (!outcome.ok) return refused(outcome.reason === "compacted" ? "compacted" : "futureRevision");
     this.#parts.hub.compacted();
-    return this.#answer({ case: "compaction", revision });
+    return this.#success({ case: "compaction", revision });
   }
 
   #alarm(request: AlarmRequest): Outcome {
-    return this.#answer({ case: "alarm", alarms: this.alarms.apply(request) });
+    return this.#success({ case: "alarm", alarms: this.alarms.apply(request) });
   }
 
   #setVersion(ver: string): Outcome {
     const { members, backend } = this.#parts;
     const version = versionOf(ver);
     members.setClusterVersion(formatVersion(version));
-    // The layout of the store follows the cluster version, and 3.5 does not store it. etcd writes it a moment later.
+    // The storage version follows the cluster version, and 3.5 does not record it. etcd writes it slightly later.
     if (compareVersions(version, firstStorageVersion) >= 0) {
       backend.put("meta", storageVersionKey, utf8(formatVersion(version)));
     } else if (compareVersions(version, lowestClusterVersion) > 0) {
       backend.delete("meta", storageVersionKey);
     }
-    return this.#answer({ case: "membership" });
+    return this.#success({ case: "membership" });
   }
 
   #publish({ memberID, memberAttributes }: ClusterMemberAttrSetRequest): Outcome {
     const { name = "", clientUrls = [] } = memberAttributes ?? {};
     this.#parts.members.updateAttributes(memberID, { name, clientUrls });
-    return this.#answer({ case: "membership" });
+    return this.#success({ case: "membership" });
   }
 
   #setDowngrade({ enabled, ver }: DowngradeInfoSetRequest): Outcome {
     this.#parts.members.setDowngrade(enabled ? { isEnabled: true, target: ver } : { isEnabled: false });
-    return this.#answer({ case: "membership" });
+    return this.#success({ case: "membership" });
   }
 }
 

@@ -1,5 +1,5 @@
-// Applies entries about authentication: changes of users and roles, and logins. The password of a login was checked
-// before the login was proposed.
+// Applies auth entries: changes to users and roles, and Authenticate requests. The password of an Authenticate request
+// was verified before the request was proposed.
 
 import type { InternalRaftRequest } from "../../wire/rpc.ts";
 import type { AuthRefusal, AuthStore } from "../auth/auth-store.ts";
@@ -24,28 +24,28 @@ const changes: readonly (keyof InternalRaftRequest)[] = [
 
 export interface AuthRequestsParts {
   readonly auth: AuthStore;
-  /** Undefined when clients use tokens of another kind. */
+  /** Undefined when another token type than simple tokens is configured. */
   readonly tokens: SimpleTokens | undefined;
 }
 
-/** Carries out the entry at `index` if it is about authentication. Other entries change nothing here. */
+/** Applies the entry at `index` if it is an auth request. Other entries change nothing here. */
 export function applyAuthRequest(
   request: Request,
   index: number,
   { auth, tokens }: AuthRequestsParts,
-): { readonly refusal: AuthRefusal } | { readonly applied: Applied } {
+): { readonly rejection: AuthRefusal } | { readonly applied: Applied } {
   if (request.authenticate !== undefined) {
     const { name, simpleToken } = request.authenticate;
-    const refusal = auth.refusalOfLogin(name);
-    if (refusal !== undefined) return { refusal };
-    // The number makes the token unique, and tells other members whether they have applied this login yet. It is the
-    // index of the entry before, as in etcd, whose members compute the same token.
+    const rejection = auth.checkLogin(name);
+    if (rejection !== undefined) return { rejection };
+    // The index makes the token unique, and lets other members check whether they have applied this entry yet. It is
+    // the previous entry's index, as in etcd, so that etcd members compute the same token.
     const token = `${simpleToken}.${index - 1}`;
     tokens?.assign(token, name);
     return { applied: { case: "authenticate", token, authRevision: auth.revision } };
   }
-  // These are reads that other members put into the log, and an entry that etcd's tests use.
+  // The remaining entries are reads that other members proposed, and an entry that etcd's tests use.
   if (!changes.some((name) => request[name] !== undefined)) return { applied: { case: "nothing" } };
-  const refusal = auth.change(request);
-  return refusal === undefined ? { applied: { case: "authChange" } } : { refusal };
+  const rejection = auth.change(request);
+  return rejection === undefined ? { applied: { case: "authChange" } } : { rejection };
 }

@@ -12,8 +12,8 @@ const encode = (fields: Partial<InternalRaftRequest>): Uint8Array =>
   codecs.InternalRaftRequest.encode(codecs.InternalRaftRequest.create({ header, ...fields }));
 const read = (data: Uint8Array): ReadEntry => readEntry({ index: 12, data });
 
-/** The text of the fatal end, with the index that it carries. */
-function endOf(data: Uint8Array): string {
+/** Returns the message of the FatalError that decoding throws, after checking its reason and index. */
+function fatalMessageOf(data: Uint8Array): string {
   try {
     read(data);
   } catch (error) {
@@ -38,7 +38,7 @@ test("a put is read with its request id", () => {
   assert.equal(textOf(request.put?.key ?? utf8("")), "k");
 });
 
-test("what members of 3.5 publish in requests of the old store is read, bare and wrapped", () => {
+test("decodes the v2 requests in which 3.5 members publish attributes and version, bare or wrapped", () => {
   for (const data of [codecs.Request.encode(attributes), encode({ v2: attributes })]) {
     const request = read(data);
     assert.deepEqual([request.idLow, request.idHigh], [9, 0]);
@@ -54,7 +54,7 @@ test("what members of 3.5 publish in requests of the old store is read, bare and
   }
 });
 
-test("other v2 requests are read as such, since any client of a 3.5 member can cause them", () => {
+test("accepts other v2 requests, since any client of a 3.5 member can cause them", () => {
   for (const Method of ["PUT", "POST", "DELETE", "QGET", "SYNC"]) {
     const request = v2({ Method, Path: Method === "SYNC" ? "" : "/1/a" });
     for (const data of [codecs.Request.encode(request), encode({ v2: request })]) {
@@ -63,16 +63,16 @@ test("other v2 requests are read as such, since any client of a 3.5 member can c
   }
 });
 
-test("an unknown field stops the member with its number, wherever it stands", () => {
+test("an unknown field at any position is a fatal error that names the field number", () => {
   // Field 1400, a varint.
   const unknown = Uint8Array.of(0xc0, 0x57, 1);
   const known = encode({ compaction: { revision: 3, physical: false } });
   for (const data of [concatBytes([unknown, known]), concatBytes([known, unknown]), unknown]) {
-    assert.match(endOf(data), /entry 12 has field 1400/);
+    assert.match(fatalMessageOf(data), /entry 12 has field 1400/);
   }
 });
 
-test("a field that a client added to its own message is looked past, as real members do", () => {
+test("ignores an unknown field inside a client's message, as etcd does", () => {
   // Field 200 of a put, a varint.
   const put = concatBytes([
     codecs.PutRequest.encode(codecs.PutRequest.create({ key: utf8("k") })),
@@ -82,12 +82,12 @@ test("a field that a client added to its own message is looked past, as real mem
   assert.equal(textOf(read(data).put?.key ?? utf8("")), "k");
 });
 
-test("bytes that are nothing stop the member", () => {
-  assert.match(endOf(Uint8Array.of(0xff, 0xff)), /entry 12 is neither/);
-  assert.match(endOf(encode({})), /entry 12 holds no operation/);
+test("undecodable bytes and an entry without an operation are fatal errors", () => {
+  assert.match(fatalMessageOf(Uint8Array.of(0xff, 0xff)), /entry 12 is neither/);
+  assert.match(fatalMessageOf(encode({})), /entry 12 holds no operation/);
 });
 
-test("who asks is read with the request", () => {
+test("decodes the username and auth revision from the request header", () => {
   const by = { ...header, username: "ada", authRevision: 9 };
   const put = codecs.PutRequest.create({ key: utf8("k") });
   for (const fields of [{ put }, { authStatus: {} }, { compaction: { revision: 3, physical: false } }]) {
@@ -96,32 +96,41 @@ test("who asks is read with the request", () => {
   }
 });
 
-test("a password in clear text stops the member, which would make another hash of it than the others", () => {
+test("a clear-text password is a fatal error, because each member would hash it differently", () => {
   const authUserAdd = codecs.AuthUserAddRequest.create({ name: "u", password: "a" });
-  assert.match(endOf(encode({ authUserAdd })), /a password in clear text/);
-  assert.equal(endOf(encode({ authUserAdd: { ...authUserAdd, hashedPassword: "aGFzaA==" } })), "read");
+  assert.match(fatalMessageOf(encode({ authUserAdd })), /a password in clear text/);
+  assert.equal(
+    fatalMessageOf(encode({ authUserAdd: { ...authUserAdd, hashedPassword: "aGFzaA==" } })),
+    "read",
+  );
 });
 
-test("the password of a user without one is ignored, since etcd proposes it as the client sent it", () => {
+test("ignores the password of a noPassword user, since etcd proposes it as the client sent it", () => {
   const authUserAdd = { name: "u", password: "a", hashedPassword: "", options: { noPassword: true } };
   assert.equal(read(encode({ authUserAdd })).authUserAdd?.name, "u");
 });
 
-test("a cluster version above our own stops the member, one at or below it does not", () => {
-  assert.match(endOf(encode({ clusterVersionSet: { ver: "3.8.0" } })), /to 3\.8\.0, above 3\.7\.0/);
-  assert.match(endOf(encode({ clusterVersionSet: { ver: "4.0.0" } })), /to 4\.0\.0/);
-  assert.match(endOf(encode({ clusterVersionSet: { ver: "x" } })), /to "x", expected/);
+test("only a cluster version above the highest supported one is a fatal error", () => {
+  assert.match(fatalMessageOf(encode({ clusterVersionSet: { ver: "3.8.0" } })), /to 3\.8\.0, above 3\.7\.0/);
+  assert.match(fatalMessageOf(encode({ clusterVersionSet: { ver: "4.0.0" } })), /to 4\.0\.0/);
+  assert.match(fatalMessageOf(encode({ clusterVersionSet: { ver: "x" } })), /to "x", expected/);
   for (const ver of ["3.0.0", "3.5.0", "3.6.0"]) {
     assert.equal(read(encode({ clusterVersionSet: { ver } })).clusterVersionSet?.ver, ver);
   }
 });
 
-test("a downgrade names a version when it is one", () => {
-  assert.match(endOf(encode({ downgradeInfoSet: { enabled: true, ver: "low" } })), /downgrade to "low"/);
-  assert.equal(endOf(encode({ downgradeInfoSet: { enabled: false, ver: "" } })), "read");
-  assert.equal(endOf(encode({ downgradeInfoSet: { enabled: true, ver: "3.5.0" } })), "read");
+test("an enabled downgrade must have a valid target version", () => {
+  assert.match(
+    fatalMessageOf(encode({ downgradeInfoSet: { enabled: true, ver: "low" } })),
+    /downgrade to "low"/,
+  );
+  assert.equal(fatalMessageOf(encode({ downgradeInfoSet: { enabled: false, ver: "" } })), "read");
+  assert.equal(fatalMessageOf(encode({ downgradeInfoSet: { enabled: true, ver: "3.5.0" } })), "read");
 });
 
 test("the entry that etcd's own tests inject is read", () => {
-  assert.equal(endOf(encode({ downgradeVersionTest: codecs.DowngradeVersionTestRequest.create() })), "read");
+  assert.equal(
+    fatalMessageOf(encode({ downgradeVersionTest: codecs.DowngradeVersionTestRequest.create() })),
+    "read",
+  );
 });

@@ -1,8 +1,8 @@
-// Decodes the request in a log entry. If this version does not understand all of an entry, the member stops. If it
+// Decodes the request in a Raft log entry. If this version does not fully understand an entry, the member exits. If it
 // skipped the entry or a part of it, the members would silently diverge.
 //
-// Only unknown fields of the entry itself stop the member. Unknown fields that a client added to its own message are
-// inside of that message. Real etcd members keep and ignore them, too.
+// Only unknown top-level fields of the entry are fatal. Unknown fields that a client added to its request are nested
+// inside that request's message. etcd members also keep and ignore them.
 
 import { FatalError } from "../../lib/fatal.ts";
 import { nodeId } from "../../lib/ids.ts";
@@ -17,7 +17,7 @@ import { decodeAttributes } from "../membership/member.ts";
 
 type Operation = Exclude<keyof InternalRaftRequest, "ID" | "header">;
 
-/** The paths in the old v2 store where members of 3.5 published themselves and the cluster version. */
+/** The v2 store paths under which 3.5 members publish their attributes and the cluster version. */
 const v2AttributesPath = /^\/0\/members\/([0-9a-fA-F]{1,16})\/attributes$/;
 const v2VersionPath = "/0/version";
 
@@ -40,8 +40,8 @@ export function readEntry(entry: Pick<Entry, "index" | "data">): ReadEntry {
     throw unknownEntry(index, `has field ${read.unknownField}, which this version does not know`);
   }
   const request = "v2" in read ? fromV2(read.v2) : read.request;
-  const refusal = refusalOf(request);
-  if (refusal !== undefined) throw unknownEntry(index, refusal);
+  const unsupported = unsupportedPart(request);
+  if (unsupported !== undefined) throw unknownEntry(index, unsupported);
   const { ID, username, authRevision } = request.header ?? noHeader;
   const id = BigInt.asUintN(64, ID);
   return { ...request, idLow: Number(id & 0xffff_ffffn), idHigh: Number(id >> 32n), username, authRevision };
@@ -58,7 +58,7 @@ type Read =
   | { readonly v2: Request }
   | { readonly unknownField: number };
 
-/** Returns undefined when the bytes are neither of the two forms. */
+/** Returns undefined when the bytes are neither an InternalRaftRequest nor a v2 Request. */
 function readRequest(data: Uint8Array): Read | undefined {
   const request = orUndefined(codecs.InternalRaftRequest.decode, data);
   if (request !== undefined) {
@@ -66,7 +66,7 @@ function readRequest(data: Uint8Array): Read | undefined {
     if (unknownField !== undefined) return { unknownField };
     return request.v2 === undefined ? { request } : { v2: request.v2 };
   }
-  // A bare request for the old store cannot be decoded in the new form, because its method is not a message.
+  // A bare v2 Request does not decode as an InternalRaftRequest, because its Method field is not a message.
   const v2 = orUndefined(codecs.Request.decode, data);
   return v2 === undefined ? undefined : { v2 };
 }
@@ -104,15 +104,15 @@ function fromV2(v2: Request): InternalRaftRequest {
   return codecs.InternalRaftRequest.create({ header, v2 });
 }
 
-/** Returns which part of a well-formed request this version cannot do, or undefined when it can do all of it. */
-function refusalOf(request: InternalRaftRequest): string | undefined {
+/** Describes the part of a well-formed request that this version does not support, or returns undefined. */
+function unsupportedPart(request: InternalRaftRequest): string | undefined {
   const { clusterVersionSet, downgradeInfoSet, authUserAdd, authUserChangePassword } = request;
   // Every member would compute a different hash of the password. For a user without a password, none is computed.
   const needsHash = authUserAdd?.options?.noPassword !== true && hasClearPassword(authUserAdd);
   if (needsHash || hasClearPassword(authUserChangePassword)) {
     return "holds a password in clear text, as etcd before 3.5 wrote it";
   }
-  if (clusterVersionSet !== undefined) return refusalOfVersion(clusterVersionSet.ver);
+  if (clusterVersionSet !== undefined) return unsupportedVersion(clusterVersionSet.ver);
   if (downgradeInfoSet?.enabled === true && parseVersion(downgradeInfoSet.ver) === undefined) {
     return `asks for a downgrade to "${downgradeInfoSet.ver}", expected a version like 3.5.0`;
   }
@@ -125,7 +125,7 @@ function hasClearPassword(
   return request !== undefined && request.password !== "" && request.hashedPassword === "";
 }
 
-function refusalOfVersion(text: string): string | undefined {
+function unsupportedVersion(text: string): string | undefined {
   const version = parseVersion(text);
   if (version === undefined) return `sets the cluster version to "${text}", expected one like 3.6.0`;
   if (!isAboveHighest(text)) return undefined;

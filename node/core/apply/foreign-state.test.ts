@@ -6,7 +6,7 @@ import { MemoryEngine } from "../../storage/testing/memory-engine.ts";
 import { Overlay } from "../mvcc/overlay/overlay.ts";
 import { refuseForeignState } from "./foreign-state.ts";
 
-function refusalOf(key: string, value: Uint8Array): string {
+function rejectionOf(key: string, value: Uint8Array): string {
   const backend = new Overlay(new MemoryEngine());
   backend.put("cluster", utf8(key), value);
   try {
@@ -19,9 +19,9 @@ function refusalOf(key: string, value: Uint8Array): string {
   return "served";
 }
 
-test("a store of a newer cluster is refused with what to do about it", () => {
-  assert.match(refusalOf("clusterVersion", utf8("3.8.0")), /3\.8\.0, .*downgrade enable 3\.7/);
-  assert.equal(refusalOf("clusterVersion", utf8("3.7.0")), "served");
-  assert.equal(refusalOf("clusterVersion", utf8("3.6.0")), "served");
-  assert.equal(refusalOf("clusterVersion", utf8("3.5.0")), "served");
+test("rejects the store of a newer cluster version and names the downgrade command", () => {
+  assert.match(rejectionOf("clusterVersion", utf8("3.8.0")), /3\.8\.0, .*downgrade enable 3\.7/);
+  assert.equal(rejectionOf("clusterVersion", utf8("3.7.0")), "served");
+  assert.equal(rejectionOf("clusterVersion", utf8("3.6.0")), "served");
+  assert.equal(rejectionOf("clusterVersion", utf8("3.5.0")), "served");
 });

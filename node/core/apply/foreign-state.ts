@@ -1,5 +1,5 @@
-// Refuses a store that this version cannot serve. Every store that comes from outside is checked: the one that a member
-// finds at its start, and a snapshot from another member.
+// Rejects a store that this version cannot serve. The check covers every store that comes from outside the process: the
+// store found at startup, and a snapshot from another member.
 
 import type { Backend } from "../../lib/backend.ts";
 import { emptyBytes, textOf, utf8 } from "../../lib/bytes.ts";

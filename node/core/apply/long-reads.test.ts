@@ -21,7 +21,7 @@ function filledStore(): Store {
   return store;
 }
 
-test("a long read-only transaction sees one state, whatever is deleted and compacted between its slices", () => {
+test("a long read-only transaction sees a consistent state despite deletes and compactions between its slices", () => {
   const store = filledStore();
   const all = { key: utf8("k"), rangeEnd: utf8("l") };
   const range = (more: object = {}) => ({

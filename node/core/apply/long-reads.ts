@@ -10,30 +10,30 @@ import { comparesOf } from "./long-requests.ts";
 import { countOps } from "./op-counts.ts";
 import { TurnBudget, turnRecordsDefault } from "./turn-budget.ts";
 import {
-  fits,
   holdsForAbsent,
+  matches,
   opsTaken,
   pathOf,
   rangeOp,
-  refusalOf,
-  type TxnRefusal,
+  type TxnRejection,
   type TxnView,
   txnResponse,
+  validateTxn,
 } from "./txn.ts";
 
 export type ReadTxnOutcome =
   | { readonly ok: true; readonly value: OutgoingTxnResponse }
-  | { readonly ok: false; readonly refusal: TxnRefusal };
+  | { readonly ok: false; readonly refusal: TxnRejection };
 
 export interface LongReadParts {
   /** The caller closes it. */
   readonly view: FixedView;
   readonly metrics: Metrics;
-  /** Called with the size of the response so far, in bytes. It may throw to end the read. */
+  /** Called with the size of the response so far, in bytes. It may throw to abort the read. */
   readonly hold: (bytes: number) => void;
 }
 
-/** Runs the transaction, and yields when the turn's budget is spent, or a slice was not the last of its range. */
+/** Runs the transaction. Yields when the budget is spent, and between the slices of a range. */
 export function* readLongTxn(
   request: TxnRequest,
   { view, metrics, hold }: LongReadParts,
@@ -57,13 +57,13 @@ export function* readLongTxn(
   }
   const compared = new Map<Compare, boolean>();
   for (const compare of comparesOf(request)) {
-    const check = view.startCheck(compare, (record) => fits(compare, decodeKeyValue(record)));
+    const check = view.startCheck(compare, (record) => matches(compare, decodeKeyValue(record)));
     yield* inSlices(check, () => ({ records: check.touched, bytes: check.readBytes }));
     const holds = check.result === "empty" ? holdsForAbsent(compare) : check.result === "passed";
     compared.set(compare, holds);
   }
   const { currentRevision, compactRevision } = view;
-  const looking: TxnView = {
+  const txnView: TxnView = {
     currentRevision,
     compactRevision,
     range: (range) => view.range(range),
@@ -71,8 +71,8 @@ export function* readLongTxn(
     hasLease: () => false,
     compared,
   };
-  const path = pathOf(request, looking);
-  const refusal = refusalOf(request, path, looking);
+  const path = pathOf(request, txnView);
+  const refusal = validateTxn(request, path, txnView);
   if (refusal !== undefined) return { ok: false, refusal };
   const responses: OutgoingResponseOp[] = [];
   let heldBytes = 0;

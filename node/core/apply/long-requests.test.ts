@@ -30,8 +30,8 @@ import type { Outcome } from "./outcome.ts";
 const keys = Array.from({ length: 30 }, (_, i) => `k${String(i).padStart(2, "0")}`);
 const lease = leaseId(7n);
 
-/** A member's state machines on an engine that outlives them, with turns of three records. */
-class Life {
+/** A member's state machines between two crashes. The engine outlives them. The budget is 3 records per iteration. */
+class TestMember {
   readonly engine: MemoryEngine;
   readonly overlay: Overlay;
   readonly lessor: Lessor;
@@ -57,7 +57,7 @@ class Life {
     });
   }
 
-  /** Puts every key, with the lease for each third one. */
+  /** Puts every key, and attaches every third key to the lease. */
   fill(): void {
     this.apply({ leaseGrant: codecs.LeaseGrantRequest.create({ ID: lease, TTL: 100 }) });
     // Descending, so that the lease has its keys in another order than the index.
@@ -71,7 +71,7 @@ class Life {
     return this.applier.apply(codecs.InternalRaftRequest.create(operation));
   }
 
-  /** Goes through the turns that the request takes; `between` runs between them, and ends it by returning true. */
+  /** Applies a request slice by slice. `between` runs between slices, and aborts the request by returning true. */
   inTurns(operation: Partial<InternalRaftRequest>, between: (turns: number) => boolean): Outcome | undefined {
     const begun = this.applier.begin(codecs.InternalRaftRequest.create(operation), 0, () => true);
     if ("ok" in begun) return begun;
@@ -83,10 +83,10 @@ class Life {
     }
   }
 
-  /** What a crash leaves when everything was flushed just before. */
-  crash(): Life {
+  /** Flushes everything, and returns the member as it is after a crash and a restart. */
+  crash(): TestMember {
     this.overlay.flush(() => {});
-    return new Life(this.engine);
+    return new TestMember(this.engine);
   }
 
   get all(): string[] {
@@ -107,8 +107,8 @@ class Life {
   }
 }
 
-/** As tools read it that take a store no member has opened. */
-function lastWholeRevision(engine: MemoryEngine): number {
+/** Returns the last complete revision, as offline tools read it from a store that no member has recovered. */
+function lastCompleteRevision(engine: MemoryEngine): number {
   const cursor = engine.cursor("key", { ...wholeRecords(engine), reverse: true });
   assert.ok(cursor.next());
   const revision = mainOf(cursor.key);
@@ -129,8 +129,8 @@ const put = (key: string) => ({
 });
 
 const requests: Readonly<Record<string, Partial<InternalRaftRequest>>> = {
-  "a deletion of a range": { deleteRange: deleteAll },
-  "a revocation of a lease": { leaseRevoke: codecs.LeaseRevokeRequest.create({ ID: lease }) },
+  "a delete of a range": { deleteRange: deleteAll },
+  "a lease revocation": { leaseRevoke: codecs.LeaseRevokeRequest.create({ ID: lease }) },
   "a transaction": {
     txn: codecs.TxnRequest.create({
       compare: [
@@ -180,9 +180,12 @@ for (const [name, request] of Object.entries<Partial<InternalRaftRequest>>({
   "a historical range": betweenPuts(read({ revision: 25 })),
   "many single keys": betweenPuts(...gets),
 })) {
-  test(`${name} beyond the member's limit loses its response, and changes the store as on other members`, () => {
-    const [large, small] = [new Life(new MemoryEngine(), 100_000), new Life(new MemoryEngine(), 1000)];
-    for (const life of [large, small]) life.fill();
+  test(`${name} above the response limit drops its response, but changes the store as on other members`, () => {
+    const [large, small] = [
+      new TestMember(new MemoryEngine(), 100_000),
+      new TestMember(new MemoryEngine(), 1000),
+    ];
+    for (const member of [large, small]) member.fill();
     const whole = large.apply(request);
     assert.ok(whole.ok && whole.applied.case !== "responseDropped");
     assert.deepEqual(small.apply(request), { ...whole, applied: { case: "responseDropped" } });
@@ -190,24 +193,24 @@ for (const [name, request] of Object.entries<Partial<InternalRaftRequest>>({
   });
 }
 
-test("a member whose clients do not wait for a transaction reads none of its many single keys", () => {
-  const life = new Life(new MemoryEngine());
-  life.fill();
-  const work = life.applier.begin(codecs.InternalRaftRequest.create(betweenPuts(...gets)), 0, () => false);
+test("a member skips a transaction's single-key reads when none of its clients waits for the response", () => {
+  const member = new TestMember(new MemoryEngine());
+  member.fill();
+  const work = member.applier.begin(codecs.InternalRaftRequest.create(betweenPuts(...gets)), 0, () => false);
   assert.ok(!("ok" in work));
-  while (work.next().done !== true) life.applier.budget.begin();
-  assert.deepEqual([life.store.currentRevision, life.store.counters.ranges], [32, 0]);
+  while (work.next().done !== true) member.applier.budget.begin();
+  assert.deepEqual([member.store.currentRevision, member.store.counters.ranges], [32, 0]);
 });
 
 for (const [name, request] of Object.entries(requests)) {
-  test(`${name} is seen whole or not at all, and a crash between any two turns changes nothing`, () => {
-    const whole = new Life(new MemoryEngine());
+  test(`${name} is atomic, and a crash between any two slices does not change the result`, () => {
+    const whole = new TestMember(new MemoryEngine());
     whole.fill();
     const expected = whole.apply(request);
     const after = whole.dump();
     assert.ok(expected.ok);
 
-    const sliced = new Life(new MemoryEngine());
+    const sliced = new TestMember(new MemoryEngine());
     sliced.fill();
     let turns = 0;
     const outcome = sliced.inTurns(request, () => {
@@ -221,30 +224,30 @@ for (const [name, request] of Object.entries(requests)) {
     assert.ok(turns >= 3, `${turns} turns`);
 
     for (let cut = 1; cut <= turns; cut++) {
-      let life = new Life(new MemoryEngine());
-      life.fill();
+      let member = new TestMember(new MemoryEngine());
+      member.fill();
       for (const crashAt of [cut, turns - cut]) {
-        if (crashAt > 0 && life.inTurns(request, (now) => now === crashAt) !== undefined) break;
-        life = life.crash();
-        assert.equal(lastWholeRevision(life.engine), 31);
-        assert.deepEqual(life.all, keys);
-        assert.equal(life.store.currentRevision, 31);
+        if (crashAt > 0 && member.inTurns(request, (now) => now === crashAt) !== undefined) break;
+        member = member.crash();
+        assert.equal(lastCompleteRevision(member.engine), 31);
+        assert.deepEqual(member.all, keys);
+        assert.equal(member.store.currentRevision, 31);
       }
-      if (life.store.currentRevision === 31) life.apply(request);
-      assert.deepEqual(life.dump(), after, `crashes after ${cut} and ${turns - cut} turns`);
-      assert.equal(life.crash().store.currentRevision, expected.revision);
+      if (member.store.currentRevision === 31) member.apply(request);
+      assert.deepEqual(member.dump(), after, `crashes after ${cut} and ${turns - cut} turns`);
+      assert.equal(member.crash().store.currentRevision, expected.revision);
     }
   });
 }
 
-test("a long request that is refused or changes nothing leaves no trace", () => {
-  const life = new Life(new MemoryEngine());
-  life.fill();
-  const before = life.dump();
+test("a long request that is rejected or changes nothing leaves the store unchanged", () => {
+  const member = new TestMember(new MemoryEngine());
+  member.fill();
+  const before = member.dump();
   const nothing = codecs.DeleteRangeRequest.create({ key: utf8("x"), rangeEnd: utf8("y") });
-  const outcome = life.apply({ deleteRange: nothing });
+  const outcome = member.apply({ deleteRange: nothing });
   assert.ok(outcome.ok && outcome.revision === 31);
-  const refused = life.apply({
+  const rejectedTxn = member.apply({
     txn: codecs.TxnRequest.create({
       success: [
         { request: { case: "requestDeleteRange", value: deleteAll } },
@@ -257,31 +260,31 @@ test("a long request that is refused or changes nothing leaves no trace", () => 
       ],
     }),
   });
-  assert.deepEqual(refused, { ok: false, refusal: "keyNotFound" });
-  assert.deepEqual(life.dump(), before);
+  assert.deepEqual(rejectedTxn, { ok: false, refusal: "keyNotFound" });
+  assert.deepEqual(member.dump(), before);
 });
 
-test("a lease with more keys than are sorted at once is revoked in key order, also over a crash", () => {
-  // Of the first number all keys are read several times. With the second one, the index is walked.
+test("a lease with more keys than one sort batch is revoked in key order, even across a crash", () => {
+  // With 250 keys the lease's keys are read several times. With 700 keys the key index is walked.
   for (const count of [250, 700]) {
-    let life = new Life(new MemoryEngine());
-    life.apply({ leaseGrant: codecs.LeaseGrantRequest.create({ ID: lease, TTL: 100 }) });
+    let member = new TestMember(new MemoryEngine());
+    member.apply({ leaseGrant: codecs.LeaseGrantRequest.create({ ID: lease, TTL: 100 }) });
     const names = Array.from({ length: count }, (_, i) => `k${String(i).padStart(3, "0")}`);
     for (let i = 0; i < count; i++) {
       const key = utf8(names[(i * 211) % count] ?? "");
-      life.apply({ put: codecs.PutRequest.create({ key, lease }) });
+      member.apply({ put: codecs.PutRequest.create({ key, lease }) });
     }
-    life.apply({ put: codecs.PutRequest.create({ key: utf8("k1") }) });
+    member.apply({ put: codecs.PutRequest.create({ key: utf8("k1") }) });
     const revocation = { leaseRevoke: codecs.LeaseRevokeRequest.create({ ID: lease }) };
     assert.equal(
-      life.inTurns(revocation, (turns) => turns === 240),
+      member.inTurns(revocation, (turns) => turns === 240),
       undefined,
     );
-    life = life.crash();
-    const outcome = life.apply(revocation);
+    member = member.crash();
+    const outcome = member.apply(revocation);
     assert.ok(outcome.ok);
-    assert.deepEqual(life.all, ["k1"]);
-    const { events } = life.store.history.readPart({ revision: outcome.revision, sub: 0 }, unlimited);
+    assert.deepEqual(member.all, ["k1"]);
+    const { events } = member.store.history.readPart({ revision: outcome.revision, sub: 0 }, unlimited);
     assert.deepEqual(
       events.map(({ event }) => textOf(event.key)),
       names,
@@ -289,10 +292,10 @@ test("a lease with more keys than are sorted at once is revoked in key order, al
   }
 });
 
-test("a watcher gets the events of a long request once, in order, whenever it came", () => {
-  const life = new Life(new MemoryEngine());
-  life.fill();
-  const stream = life.hub.openStream(() => {}, 0);
+test("a watcher gets the events of a long request once and in order, even if it is created meanwhile", () => {
+  const member = new TestMember(new MemoryEngine());
+  member.fill();
+  const stream = member.hub.openStream(() => {}, 0);
   const watch = () =>
     stream.create({
       ...{ ...range, startRevision: 0, progressNotify: false, filters: [], prevKv: false },
@@ -300,12 +303,12 @@ test("a watcher gets the events of a long request once, in order, whenever it ca
     });
   watch();
   let turns = 0;
-  life.inTurns({ deleteRange: deleteAll }, () => {
+  member.inTurns({ deleteRange: deleteAll }, () => {
     turns++;
     watch();
     return false;
   });
-  while (life.hub.syncStep());
+  while (member.hub.syncStep());
   const seen = new Map<bigint, string[]>();
   for (let next = stream.next(); next !== undefined; next = stream.next()) {
     const list = seen.get(next.watchId) ?? [];
@@ -316,30 +319,30 @@ test("a watcher gets the events of a long request once, in order, whenever it ca
   for (const list of seen.values()) assert.deepEqual(list, keys);
 });
 
-test("a long request that changed nothing means nothing to later watchers", () => {
-  const life = new Life(new MemoryEngine());
-  life.fill();
+test("a long request that changed nothing does not make later watchers unsynced", () => {
+  const member = new TestMember(new MemoryEngine());
+  member.fill();
   const nothing = codecs.DeleteRangeRequest.create({ key: utf8("x"), rangeEnd: utf8("y") });
   const success = [
     { request: { case: "requestRange" as const, value: codecs.RangeRequest.create(range) } },
     { request: { case: "requestDeleteRange" as const, value: nothing } },
   ];
   const txn = codecs.TxnRequest.create({ success });
-  assert.equal(life.inTurns({ txn }, () => false)?.ok, true);
-  assert.equal(life.store.currentRevision, 31);
-  const stream = life.hub.openStream(() => {}, 0);
+  assert.equal(member.inTurns({ txn }, () => false)?.ok, true);
+  assert.equal(member.store.currentRevision, 31);
+  const stream = member.hub.openStream(() => {}, 0);
   stream.create({
     ...{ key: utf8("other"), rangeEnd: emptyBytes, startRevision: 0, progressNotify: false, filters: [] },
     ...{ prevKv: false, watchId: 0n, fragment: false },
   });
-  life.apply({ deleteRange: deleteAll });
-  assert.equal(life.store.currentRevision, 32);
-  assert.equal(life.hub.laggingCount, 0);
+  member.apply({ deleteRange: deleteAll });
+  assert.equal(member.store.currentRevision, 32);
+  assert.equal(member.hub.laggingCount, 0);
 });
 
-test("a transaction with very many operations or compares runs in turns, however they are nested", () => {
-  const life = new Life(new MemoryEngine());
-  life.fill();
+test("a transaction with many operations or compares runs in slices, however they are nested", () => {
+  const member = new TestMember(new MemoryEngine());
+  member.fill();
   const nested = (value: Parameters<typeof codecs.TxnRequest.create>[0]) => ({
     request: { case: "requestTxn" as const, value: codecs.TxnRequest.create(value) },
   });
@@ -355,7 +358,7 @@ test("a transaction with very many operations or compares runs in turns, however
   for (const shape of shapes) {
     let turns = 0;
     const txn = codecs.TxnRequest.create({ success: Array(10).fill(nested(shape)) });
-    const outcome = life.inTurns({ txn }, () => {
+    const outcome = member.inTurns({ txn }, () => {
       turns++;
       return false;
     });

@@ -1,13 +1,13 @@
-// Carries out requests that may touch very many keys: deletions and reads of ranges, alone and in transactions,
-// compares of ranges, and revocations of leases. They run in slices, each as large as the rest of the turn's budget.
-// Still, each request makes only one revision, which the store shows when it is complete. Its changes are not kept in
+// Applies requests that may touch many keys: range deletes and range reads, alone or in transactions, range compares,
+// and lease revocations. They run in slices, each as large as the remaining budget of the event loop iteration. Each
+// request still creates only one revision, which becomes visible when it is complete. Its changes are not kept in
 // memory until then: the store flushes between slices, and the watchers read the events from history.
 //
-// After a crash between two slices, the same entry is applied again. It skips the steps that are done by their number.
-// A deletion that was done in part goes on with the keys that still exist.
+// After a crash between two slices, the same entry is applied again, and the stored step number lets it skip the
+// completed steps. A partial range delete continues with the keys that still exist.
 //
 // Only the member whose client waits keeps records for the response, and only up to a limit. Beyond it the response is
-// dropped and the writes go on, so the changes are the same on every member, whatever its memory.
+// dropped and the writes continue, so the changes are the same on every member, regardless of its memory.
 
 import { emptyBytes } from "../../lib/bytes.ts";
 import type { LeaseId } from "../../lib/ids.ts";
@@ -36,19 +36,19 @@ import type { TurnBudget } from "./turn-budget.ts";
 import {
   checkOps,
   deleteRangeResponse,
-  fits,
   holds,
   holdsForAbsent,
+  matches,
   opsTaken,
   pathOf,
   rangeOp,
-  type TxnRefusal,
+  type TxnRejection,
   type TxnView,
   txnResponse,
   writeOrRead,
 } from "./txn.ts";
 
-/** A request that is carried out in slices. It yields whenever the turn's budget is spent, and returns the outcome. */
+/** A request that is applied in slices. It yields whenever the TurnBudget is spent, and returns the outcome. */
 export type Work = Generator<undefined, Outcome, undefined>;
 
 export interface LongRequestsParts {
@@ -58,30 +58,28 @@ export interface LongRequestsParts {
   readonly metrics: Metrics;
   readonly budget: TurnBudget;
   readonly view: TxnView;
-  /** As in ApplierParts. */
+  /** The memory limit for one entry's response; see ApplierParts. */
   readonly responseBytesMax?: number | undefined;
   /** Publishes the changes, reports them to the watchers, and returns the outcome with the new revision. */
   readonly commit: (txn: WriteTxn, applied: Applied) => Outcome;
 }
 
+/** A request's events stay in memory for this many event loop iterations. After that, watchers read them from history. */
+const bufferedTurnsMax = 2;
 /**
- * Events are kept in memory for at most this many turns. If the request ends by then, the watchers get them at once.
+ * A lease's keys are deleted in key order but stored in revision order, so they are sorted in batches. A batch is at
+ * most this many iterations' budget of keys, and at most `sortedBytesMax`. Each batch rereads all remaining keys.
  */
-const heldTurnsMax = 2;
-/**
- * The keys of a lease are deleted in key order, but stored in another one. So many of them are sorted in memory at a
- * time: what this many turns touch, with at most so many bytes. For the next ones, all that are left are read again.
- */
-const sortedTurns = 20;
+const sortBatchTurns = 20;
 const sortedBytesMax = 4 * 1024 * 1024;
 /**
  * The keys of a lease are read at most this many times. For a larger lease, the revocation walks the index, which is
  * already in key order, but also has all other keys.
  */
 const leaseReadsMax = 10;
-/** A transaction with more operations and compares than this may take longer than a turn. */
+/** A transaction with more operations and compares than this may take too long for one event loop iteration. */
 const shortOpsMax = 1000;
-/** A short transaction reads its records at once and without a limit, on every member. */
+/** The most records that a short transaction may return. Every member reads them synchronously, with no memory limit. */
 const shortRecordsMax = 8;
 
 /** Says whether a transaction has to be applied in slices. */
@@ -90,19 +88,19 @@ export function isLongTxn(request: TxnRequest): boolean {
 }
 
 /**
- * Says whether a transaction may touch many keys with one operation, or has very many operations together with those of
- * the transactions in it.
+ * Says whether one operation of a transaction may touch many keys, or the transaction has too many operations,
+ * including nested ones.
  */
 export function hasLongOps(request: TxnRequest): boolean {
   return shortOpsLeft(request, shortOpsMax, true) < 0;
 }
 
-/** Says the same of choosing and checking its branches, where only a compare can touch many keys. */
+/** Like `hasLongOps`, but only for choosing and validating the branches, where only a compare can touch many keys. */
 export function hasLongChecks(request: TxnRequest): boolean {
   return shortOpsLeft(request, shortOpsMax, false) < 0;
 }
 
-/** Returns how many further operations a short transaction may have, or a number below zero when it is a long one. */
+/** Returns how many more operations a short transaction may have, or a negative number if the transaction is long. */
 function shortOpsLeft({ compare, success, failure }: TxnRequest, opsMax: number, runsOps: boolean): number {
   let left = opsMax - compare.length - success.length - failure.length;
   if (left < 0 || compare.some(({ rangeEnd }) => rangeEnd.length > 0)) return -1;
@@ -122,12 +120,12 @@ function shortOpsLeft({ compare, success, failure }: TxnRequest, opsMax: number,
 interface Job {
   /** The number of index entries and records that the last slice visited. */
   readonly touched: number;
-  /** The size of the records that it read. */
+  /** The total size of the records that the last slice read. */
   readonly readBytes: number;
   step(limits: TurnBudget["slice"]): boolean;
 }
 
-/** The memory of the records that one request keeps for its response. */
+/** Tracks the memory of the records that one request keeps for its response. */
 class ResponseMeter {
   readonly #isAwaited: () => boolean;
   #bytesLeft: number;
@@ -141,7 +139,7 @@ class ResponseMeter {
     return this.#bytesLeft < 0;
   }
 
-  /** True while records are to be kept. */
+  /** True while a client waits for the response and the response is within the limit. */
   get isWanted(): boolean {
     return !this.isDropped && this.#isAwaited();
   }
@@ -150,7 +148,7 @@ class ResponseMeter {
     this.#bytesLeft -= bytes;
   }
 
-  /** Drops the response if these bytes, which are needed only for a while, exceed the limit. */
+  /** Drops the response if these temporary bytes exceed the remaining limit. */
   check(bytes: number): void {
     if (bytes > this.#bytesLeft) this.add(bytes);
   }
@@ -198,7 +196,7 @@ export class LongRequests {
     const meter = new ResponseMeter(isAwaited, this.#parts.responseBytesMax);
     const responses: OutgoingResponseOp[] = [];
     for (const [step, op] of ops.entries()) {
-      if (step < txn.stepsBefore) responses.push(untold);
+      if (step < txn.stepsBefore) responses.push(emptyResponse);
       else responses.push(yield* this.#run(txn, step, op, meter));
     }
     countOps(metrics, ops);
@@ -218,7 +216,7 @@ export class LongRequests {
     return commit(txn, { case: "leaseRevoke" });
   }
 
-  /** Returns the number of keys. */
+  /** Returns the number of deleted keys. */
   *#deleteKeysOf(txn: WriteTxn, id: LeaseId): Generator<undefined, number, undefined> {
     const { lessor, budget } = this.#parts;
     for (let deleted = 0; ; ) {
@@ -244,7 +242,7 @@ export class LongRequests {
   *#lowestKeysOf(txn: WriteTxn, id: LeaseId): Generator<undefined, LowestKeys, undefined> {
     const { lessor, budget } = this.#parts;
     const lowest = new LowestKeys({
-      countMax: sortedTurns * budget.recordsMax,
+      countMax: sortBatchTurns * budget.recordsMax,
       bytesMax: sortedBytesMax,
     });
     let start: Uint8Array | undefined;
@@ -279,14 +277,14 @@ export class LongRequests {
       return { response: { case: "responseDeleteRange", value } };
     }
     if (request?.case === "requestRange") {
-      if (!meter.isWanted) return untold;
+      if (!meter.isWanted) return emptyResponse;
       if (request.value.rangeEnd.length > 0) return yield* this.#range(txn, step, request.value, meter);
     }
     if (budget.isSpent) yield this.#pause(txn, step);
     const done = writeOrRead(op, txn);
     const bytes = opRecordsBytes(done);
     budget.spend(1, bytes);
-    if (bytes > 0 && !meter.isWanted) return untold;
+    if (bytes > 0 && !meter.isWanted) return emptyResponse;
     meter.add(bytes);
     return done;
   }
@@ -326,8 +324,8 @@ export class LongRequests {
   ): Generator<undefined, OutgoingResponseOp, undefined> {
     const job = txn.startRange(request);
     yield* this.#inSlices(txn, step, {
-      // A range goes on counting after its limit, and it sorts after its walk. So every slice but the last counts as a
-      // whole turn.
+      // A range keeps counting after its limit, and sorts after its scan. So every slice but the last is charged the
+      // whole budget.
       get touched() {
         return job.isDone ? job.answer().kvs.length : Number.POSITIVE_INFINITY;
       },
@@ -341,7 +339,7 @@ export class LongRequests {
       },
     });
     job.close();
-    if (meter.isDropped) return untold;
+    if (meter.isDropped) return emptyResponse;
     meter.add(job.heldBytes);
     return rangeOp(job.answer());
   }
@@ -351,12 +349,15 @@ export class LongRequests {
       yield* this.#spend();
       return holds(compare, this.#parts.view);
     }
-    const check = this.#parts.store.startCheck(compare, (record) => fits(compare, decodeKeyValue(record)));
+    const check = this.#parts.store.startCheck(compare, (record) => matches(compare, decodeKeyValue(record)));
     yield* this.#inSlices(undefined, 0, check);
     return check.result === "empty" ? holdsForAbsent(compare) : check.result === "passed";
   }
 
-  *#check(ops: readonly RequestOp[], view: TxnView): Generator<undefined, TxnRefusal | undefined, undefined> {
+  *#check(
+    ops: readonly RequestOp[],
+    view: TxnView,
+  ): Generator<undefined, TxnRejection | undefined, undefined> {
     const check = checkOps(ops, view);
     for (;;) {
       const { done, value } = check.next();
@@ -382,26 +383,22 @@ export class LongRequests {
     }
   }
 
-  /**
-   * Prepares for other work to run: stores how far the transaction has come, and releases its events if it takes long.
-   */
+  /** Prepares to yield: stores the transaction's progress, and drops its buffered events if it has run for long. */
   #pause(txn: WriteTxn | undefined, steps: number): undefined {
-    // The watchers are only told of a request that makes a revision.
+    // Watchers are only notified of a request that creates a revision.
     if (txn === undefined || txn.changes === 0) return;
     txn.pause(steps);
-    if (++this.#turns > heldTurnsMax || txn.isPartial) this.#parts.hub.touch(txn.takeEvents());
+    if (++this.#turns > bufferedTurnsMax || txn.isPartial) this.#parts.hub.touch(txn.takeEvents());
   }
 }
 
 /** A range end that means all keys from the start on. */
 const allKeys = new Uint8Array(1);
 
-/** Stands for a response that no client of this member waits for. */
-const untold: OutgoingResponseOp = { response: undefined };
+/** A placeholder for a response that no client of this member waits for. */
+const emptyResponse: OutgoingResponseOp = { response: undefined };
 
-/**
- * Yields all compares. Those in branches that will not run are included, because it is not known yet which these are.
- */
+/** Yields the compares of all branches, because it is not known yet which branches will run. */
 export function* comparesOf({ compare, success, failure }: TxnRequest): Generator<Compare> {
   yield* compare;
   for (const ops of [success, failure]) {

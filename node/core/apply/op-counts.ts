@@ -1,5 +1,5 @@
-// Counts requests for the metrics as etcd does, by operation. So the deletion of a range is one delete, however many
-// keys it removes, and a request with several operations is a transaction.
+// Counts requests for the metrics by operation, as etcd does. A range delete counts as one delete, however many keys it
+// removes, and a request with several operations counts as a transaction.
 
 import type { Metrics } from "../../lib/metrics.ts";
 import type { PutRequest, RequestOp } from "../../wire/rpc.ts";
@@ -11,7 +11,7 @@ export function countPut({ puts, putBytes }: OpMetrics, { key, value }: PutReque
   putBytes.increment(key.length + value.length);
 }
 
-/** Counts the deletes of one request. A revoked lease makes several. */
+/** Counts the deletes of one request. A lease revocation has one delete per key. */
 export function countDeletes({ deletes, txns }: OpMetrics, count: number): void {
   deletes.increment(count);
   if (count > 1) txns.increment();

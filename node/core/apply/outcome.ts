@@ -9,13 +9,13 @@ import type {
   OutgoingTxnResponse,
 } from "../../wire/rpc.ts";
 import type { AuthRefusal } from "../auth/auth-store.ts";
-import type { ChangeRefusal } from "../membership/change.ts";
+import type { ChangeRejection } from "../membership/change.ts";
 import type { Member } from "../membership/member.ts";
 
-/** Why a request changed nothing. Each name is that of the error that the client gets. */
+/** Why a request was rejected. Each value is the name of the error that the client gets. */
 export type Refusal =
   | AuthRefusal
-  | ChangeRefusal
+  | ChangeRejection
   | "compacted"
   | "corrupt"
   | "futureRevision"
@@ -48,7 +48,7 @@ export type Applied =
   | { readonly case: "membership" }
   /** A change of users or roles, or authentication was switched on or off. */
   | { readonly case: "authChange" }
-  /** A user signed in. The token is empty when this member does not keep tokens. */
+  /** A user authenticated. The token is empty when this member does not keep tokens. */
   | { readonly case: "authenticate"; readonly token: string; readonly authRevision: number }
   /** The members after the change, sorted by id. */
   | { readonly case: "confChange"; readonly members: readonly Member[] }

@@ -1,4 +1,4 @@
-// Counts the records in the responses to transactions and deletions, which is where their memory goes.
+// Counts the records in Txn and DeleteRange responses. The records account for most of a response's memory.
 
 import type { OutgoingResponseOp, OutgoingTxnResponse, TxnRequest } from "../../wire/rpc.ts";
 import { recordOverheadBytes } from "../mvcc/range/range.ts";

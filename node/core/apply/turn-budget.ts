@@ -1,15 +1,15 @@
-// Limits the work that is applied before control returns to the event loop, so that heartbeats are sent on time and
-// reads go on. One budget covers the entries and the records that they touch, because a thousand entries that touch a
-// thousand records each take as long as one entry that touches a million.
+// Limits how much is applied in one turn (event loop iteration), so that heartbeats are sent on time and reads are
+// served. One budget covers both the entries and the records that they touch, because 1,000 entries that touch 1,000
+// records each take as long as one entry that touches a million.
 
 import type { SliceLimits } from "../mvcc/range/range.ts";
 
-/** This many records take a few milliseconds. */
+/** Applying this many records takes a few milliseconds. */
 export const turnRecordsDefault = 1000;
 const turnBytes = 1024 * 1024;
 
 export class TurnBudget {
-  /** The records of one turn. */
+  /** The maximum number of records per event loop iteration. */
   readonly recordsMax: number;
   #records = 0;
 
@@ -21,7 +21,7 @@ export class TurnBudget {
     this.#records = this.recordsMax;
   }
 
-  /** Large records count as several. */
+  /** Charges the budget. A large record counts as several records. */
   spend(records: number, bytes = 0): void {
     this.#records -= records + Math.floor((bytes * this.recordsMax) / turnBytes);
   }

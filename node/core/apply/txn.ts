@@ -34,7 +34,7 @@ export interface TxnView {
   readonly currentRevision: number;
   readonly compactRevision: number;
   range(request: RangeRequest): RangeOutcome;
-  /** Returns what the index says of a key, or undefined when it does not exist. */
+  /** Returns a key's current version from the key index, or undefined if the key does not exist. */
   versionOf(key: Uint8Array): Version | undefined;
   hasLease(id: LeaseId): boolean;
   /** The results of compares that were computed before, in slices. */
@@ -44,14 +44,14 @@ export interface TxnView {
 /** The branches that were chosen: for the transaction itself, and then for every nested one that runs, depth first. */
 export type TxnPath = readonly boolean[];
 
-export type TxnRefusal = "compacted" | "futureRevision" | "keyNotFound" | "leaseNotFound";
+export type TxnRejection = "compacted" | "futureRevision" | "keyNotFound" | "leaseNotFound";
 
-/** Says whether both branches only hold ranges. Such a transaction does not go through the log. */
+/** Says whether both branches contain only ranges. Such a transaction bypasses the Raft log. */
 export function isReadOnly(request: TxnRequest): boolean {
   return isEveryOp(request, ({ request: op }) => op?.case === "requestRange");
 }
 
-/** Says whether the transaction only holds ranges that may be read from this member's own state. */
+/** Says whether the transaction contains only serializable ranges. */
 export function isSerializable(request: TxnRequest): boolean {
   return isEveryOp(request, ({ request: op }) => op?.case === "requestRange" && op.value.serializable);
 }
@@ -74,7 +74,7 @@ export function pathOf(request: TxnRequest, view: TxnView): TxnPath {
 }
 
 /** Returns why the chosen branches cannot run. Undefined when they can; none of their operations then fails. */
-export function refusalOf(request: TxnRequest, path: TxnPath, view: TxnView): TxnRefusal | undefined {
+export function validateTxn(request: TxnRequest, path: TxnPath, view: TxnView): TxnRejection | undefined {
   const check = checkOps(opsTaken(request, path), view);
   for (;;) {
     const { done, value } = check.next();
@@ -82,26 +82,26 @@ export function refusalOf(request: TxnRequest, path: TxnPath, view: TxnView): Tx
   }
 }
 
-/** Does the same for the operations in slices. It yields after each operation that takes a read. */
+/** Validates the operations incrementally, for `validateTxn`. Yields after each operation that needs a read. */
 export function* checkOps(
   ops: readonly RequestOp[],
   view: TxnView,
-): Generator<undefined, TxnRefusal | undefined, undefined> {
+): Generator<undefined, TxnRejection | undefined, undefined> {
   const deletes: DeleteRangeRequest[] = [];
   /** The keys of the deletes so far. It is built only when a put depends on it. */
   const deleted = new KeyCover();
   let deletesCovered = 0;
   for (const { request: op } of ops) {
-    let refusal: TxnRefusal | undefined;
+    let refusal: TxnRejection | undefined;
     if (op?.case === "requestRange") refusal = refusalOfRange(op.value, view);
     else if (op?.case === "requestDeleteRange") deletes.push(op.value);
     else if (op?.case === "requestPut") {
-      const isKeeping = op.value.ignoreValue || op.value.ignoreLease;
-      if (isKeeping) {
+      const needsExisting = op.value.ignoreValue || op.value.ignoreLease;
+      if (needsExisting) {
         while (deletesCovered < deletes.length) cover(deleted, deletes[deletesCovered++]);
       }
-      refusal = refusalOfPut(op.value, view, isKeeping && deleted.has(sortKeyOf(op.value.key)));
-      if (isKeeping) yield;
+      refusal = validatePut(op.value, view, needsExisting && deleted.has(sortKeyOf(op.value.key)));
+      if (needsExisting) yield;
     }
     if (refusal !== undefined) return refusal;
   }
@@ -116,7 +116,7 @@ function cover(deleted: KeyCover, request: DeleteRangeRequest | undefined): void
   else deleted.add(sortKeyOf(key), end === undefined ? undefined : sortKeyOf(end));
 }
 
-/** Runs the chosen branches. `refusalOf` must have returned undefined before. */
+/** Runs the chosen branches. `validateTxn` must have returned undefined before. */
 export function runTxn(request: TxnRequest, path: TxnPath, target: WriteTxn): OutgoingTxnResponse {
   return run(request, { path, position: 0 }, (op) => writeOrRead(op, target));
 }
@@ -133,7 +133,7 @@ export function txnResponse(
   );
 }
 
-/** Runs a read-only transaction. `refusalOf` must have returned undefined before. */
+/** Runs a read-only transaction. `validateTxn` must have returned undefined before. */
 export function runReadOnlyTxn(request: TxnRequest, path: TxnPath, view: TxnView): OutgoingTxnResponse {
   return run(request, { path, position: 0 }, (op) => {
     if (op.request?.case !== "requestRange")
@@ -151,8 +151,8 @@ export function putResponse(revision: number, previous: Uint8Array | undefined):
   return { header: innerHeader(revision), prevKv: previous };
 }
 
-export function rangeResponse(header: ResponseHeader, answer: RangeAnswer): OutgoingRangeResponse {
-  return { header, kvs: answer.kvs, more: answer.more, count: answer.count };
+export function rangeResponse(header: ResponseHeader, result: RangeAnswer): OutgoingRangeResponse {
+  return { header, kvs: result.kvs, more: result.more, count: result.count };
 }
 
 interface PathWalk {
@@ -193,7 +193,7 @@ export function writeOrRead({ request: op }: RequestOp, target: WriteTxn): Outgo
   }
 }
 
-/** Puts a key. `refusalOfPut` must have returned undefined before. */
+/** Puts a key. `validatePut` must have returned undefined before. */
 export function put(request: PutRequest, target: WriteTxn): OutgoingPutResponse {
   const outcome = target.put(request);
   if (!outcome.ok) throw new Error("a put was refused in a transaction although its check had passed");
@@ -243,21 +243,21 @@ function isNested({ request }: RequestOp): boolean {
 export function refusalOfRange(
   { revision }: RangeRequest,
   view: Pick<TxnView, "currentRevision" | "compactRevision">,
-): TxnRefusal | undefined {
+): TxnRejection | undefined {
   if (revision === 0) return undefined;
   if (revision > view.currentRevision) return "futureRevision";
   return revision < view.compactRevision ? "compacted" : undefined;
 }
 
 /**
- * Returns why a put cannot run. A put that keeps the value or lease of its key is also refused if an earlier delete of
- * the same transaction removes that key, which `isDeleted` says.
+ * Returns why a put cannot run. A put with ignoreValue or ignoreLease is also rejected if an earlier delete in the same
+ * transaction removes its key, which the caller indicates with `isDeleted`.
  */
-export function refusalOfPut(
+export function validatePut(
   { key, lease, ignoreValue, ignoreLease }: PutRequest,
   view: TxnView,
   isDeleted = false,
-): TxnRefusal | undefined {
+): TxnRejection | undefined {
   if ((ignoreValue || ignoreLease) && (isDeleted || view.versionOf(key) === undefined)) return "keyNotFound";
   return lease !== noLease && !view.hasLease(lease) ? "leaseNotFound" : undefined;
 }
@@ -284,20 +284,20 @@ export function holds(compare: Compare, view: TxnView): boolean {
     const found = view.versionOf(key);
     if (found === undefined) return holdsForAbsent(compare);
     const { createRevision, main: modRevision, version, lease } = found;
-    return fits(compare, { key, createRevision, modRevision, version, value: emptyBytes, lease });
+    return matches(compare, { key, createRevision, modRevision, version, value: emptyBytes, lease });
   }
-  const answer = view.range({ ...wholeAnswer, key, rangeEnd });
-  if (!answer.ok) return false;
-  if (answer.kvs.length === 0) return holdsForAbsent(compare);
-  return answer.kvs.every((kv) => fits(compare, decodeKeyValue(kv)));
+  const result = view.range({ ...defaultRange, key, rangeEnd });
+  if (!result.ok) return false;
+  if (result.kvs.length === 0) return holdsForAbsent(compare);
+  return result.kvs.every((kv) => matches(compare, decodeKeyValue(kv)));
 }
 
 export function holdsForAbsent(compare: Compare): boolean {
-  return compare.target !== CompareTarget.VALUE && fits(compare, absent);
+  return compare.target !== CompareTarget.VALUE && matches(compare, absent);
 }
 
 /** Says whether one key passes the compare. */
-export function fits({ result, target, targetUnion }: Compare, kv: KeyValue): boolean {
+export function matches({ result, target, targetUnion }: Compare, kv: KeyValue): boolean {
   const order = orderOf(target, targetUnion, kv);
   switch (result) {
     case CompareResult.EQUAL:
@@ -333,4 +333,4 @@ function orderOf(target: number, operand: Compare["targetUnion"], kv: KeyValue):
   }
 }
 
-const wholeAnswer: RangeRequest = codecs.RangeRequest.create();
+const defaultRange: RangeRequest = codecs.RangeRequest.create();

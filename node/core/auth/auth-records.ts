@@ -1,5 +1,4 @@
-// Reads and writes users, roles and the switch for authentication in etcd's buckets and formats. It has no rules; these
-// are in auth-store.ts.
+// Reads and writes users, roles and the authEnabled flag in etcd's buckets and formats. The rules are in auth-store.ts.
 
 import type { Backend } from "../../lib/backend.ts";
 import { emptyBytes, utf8 } from "../../lib/bytes.ts";
@@ -66,7 +65,7 @@ export class AuthRecords {
     const users: User[] = [];
     const name = sortKeyOf(bytesOfString(role));
     for (const [, value] of this.#records("authUsers")) {
-      // Few of very many users have the role, and only records with its name are worth decoding.
+      // Usually few users have the role, so only records that contain the role's name are decoded.
       if (!sortKeyOf(value).includes(name)) continue;
       const user = codecs.User.decode(value);
       if (user.roles.includes(role)) users.push(user);
@@ -90,7 +89,7 @@ export class AuthRecords {
     setNamed(this.#backend, "authRoles", bytesOfString(name), undefined);
   }
 
-  /** Reads a record. There is none with an empty name. */
+  /** Reads a record by name. No record has an empty name. */
   #record(bucket: NamedBucket, name: string): Uint8Array | undefined {
     return name === "" ? undefined : getNamed(this.#backend, bucket, bytesOfString(name));
   }

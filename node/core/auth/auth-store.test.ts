@@ -20,21 +20,21 @@ const grant = (name: string, permType: number, key: string, rangeEnd = ""): Part
 });
 const enable: Partial<InternalRaftRequest> = { authEnable: {} };
 
-/** A store with root, and with ada, who reads a to c and writes b to d. */
-function bed() {
+/** An auth store with the users root and ada. Ada may read [a, c) and write [b, d). */
+function setup() {
   const backend = new Overlay(new MemoryEngine());
-  const signedOut: (string | undefined)[] = [];
-  const auth = new AuthStore(backend, (name) => signedOut.push(name));
+  const revoked: (string | undefined)[] = [];
+  const auth = new AuthStore(backend, (name) => revoked.push(name));
   const change = (...requests: readonly Partial<InternalRaftRequest>[]): void => {
     for (const request of requests) assert.equal(auth.change(request), undefined, JSON.stringify(request));
   };
   change(addUser("root"), grantRole("root", "root"), addUser("ada"), addRole("r"), grantRole("ada", "r"));
   change(grant("r", PermissionType.READ, "a", "c"), grant("r", PermissionType.WRITE, "b", "d"));
-  return { backend, auth, change, signedOut };
+  return { backend, auth, change, signedOut: revoked };
 }
 
-test("every change raises the revision by one, and what is refused or changes nothing leaves it", () => {
-  const { auth, change } = bed();
+test("every change increments the auth revision, except rejected changes and no-ops", () => {
+  const { auth, change } = setup();
   const before = auth.revision;
   assert.equal(before, 8);
   change(grantRole("ada", "r"), { authDisable: {} }, enable, enable);
@@ -45,8 +45,8 @@ test("every change raises the revision by one, and what is refused or changes no
   assert.equal(auth.revision, before + 1);
 });
 
-test("authentication is enabled for a root that is one, which then stays", () => {
-  const { auth, change } = bed();
+test("enabling auth requires a root user with the root role, and then neither can be removed", () => {
+  const { auth, change } = setup();
   change({ authUserRevokeRole: { name: "root", role: "root" } });
   assert.equal(auth.change(enable), "rootRoleNotExist");
   change({ authUserDelete: { name: "root" } });
@@ -61,10 +61,14 @@ test("authentication is enabled for a root that is one, which then stays", () =>
   }
 });
 
-test("a user may do what all its roles together grant, as of the present revision", () => {
-  const { auth, change } = bed();
-  const who = (username: string, authRevision = auth.revision) => ({ username, authRevision });
-  assert.equal(auth.refusalOf({ username: "", authRevision: 0 }, "write", utf8("x")), undefined, "it is off");
+test("a user has the union of its roles' permissions at the current auth revision", () => {
+  const { auth, change } = setup();
+  const requester = (username: string, authRevision = auth.revision) => ({ username, authRevision });
+  assert.equal(
+    auth.refusalOf({ username: "", authRevision: 0 }, "write", utf8("x")),
+    undefined,
+    "auth is still disabled",
+  );
   change(enable);
   const table: readonly (readonly [string, "read" | "write", string, string, AuthRefusal | undefined])[] = [
     ["ada", "read", "a", "c", undefined],
@@ -76,53 +80,53 @@ test("a user may do what all its roles together grant, as of the present revisio
   ];
   for (const [name, action, key, end, expected] of table) {
     assert.equal(
-      auth.refusalOf(who(name), action, utf8(key), utf8(end)),
+      auth.refusalOf(requester(name), action, utf8(key), utf8(end)),
       expected,
       `${name} ${action} ${key}`,
     );
   }
   assert.equal(auth.refusalOf({ username: "", authRevision: 0 }, "read", utf8("a")), "userEmpty");
-  const before = who("ada");
+  const before = requester("ada");
   change({ authRoleRevokePermission: { role: "r", key: utf8("a"), rangeEnd: utf8("c") } });
   assert.equal(auth.refusalOf(before, "read", utf8("a")), "authOldRevision");
-  assert.equal(auth.refusalOf(who("ada"), "read", utf8("a")), "permissionDenied");
+  assert.equal(auth.refusalOf(requester("ada"), "read", utf8("a")), "permissionDenied");
   assert.deepEqual(
-    ["root", "ada", "eve", ""].map((name) => auth.refusalOfRoot(who(name))),
+    ["root", "ada", "eve", ""].map((name) => auth.refusalOfRoot(requester(name))),
     [undefined, "permissionDenied", "userNotFound", "userEmpty"],
   );
 });
 
-test("a deleted role is gone from its users, and what they could do by it", () => {
-  const { auth, change } = bed();
+test("deleting a role removes the role and its permissions from its users", () => {
+  const { auth, change } = setup();
   change(enable, { authRoleDelete: { role: "r" } });
   assert.deepEqual(auth.records.user("ada")?.roles, []);
-  const who = { username: "ada", authRevision: auth.revision };
-  assert.equal(auth.refusalOf(who, "read", utf8("a")), "permissionDenied");
+  const requester = { username: "ada", authRevision: auth.revision };
+  assert.equal(auth.refusalOf(requester, "read", utf8("a")), "permissionDenied");
 });
 
-test("users are signed out when their password goes, and all of them when authentication does", () => {
-  const { auth, change, signedOut } = bed();
+test("a password change or deletion revokes the user's tokens, and disabling auth revokes all tokens", () => {
+  const { auth, change, signedOut: revoked } = setup();
   const authUserChangePassword = { name: "ada", password: "", hashedPassword: btoa("other") };
   change({ authUserChangePassword }, enable);
   assert.equal(textOf(auth.records.user("ada")?.password ?? utf8("")), "other");
   change({ authUserDelete: { name: "ada" } }, { authDisable: {} });
-  assert.deepEqual(signedOut, ["ada", "ada", undefined]);
+  assert.deepEqual(revoked, ["ada", "ada", undefined]);
 });
 
-test("who has no password gets none, and does not sign in with one", () => {
-  const { auth, change } = bed();
+test("a noPassword user cannot be given a password or authenticate with one", () => {
+  const { auth, change } = setup();
   change(addUser("cn", { options: { noPassword: true } }), enable);
   change({ authUserChangePassword: { name: "cn", password: "", hashedPassword: btoa("other") } });
   assert.equal(auth.records.user("cn")?.password.length, 0);
   assert.deepEqual(
-    ["cn", "eve", "ada"].map((name) => auth.refusalOfLogin(name)),
+    ["cn", "eve", "ada"].map((name) => auth.checkLogin(name)),
     ["authFailed", "authFailed", undefined],
   );
   assert.equal(auth.change(addUser("odd", { hashedPassword: "no base64" })), "noPasswordUser");
 });
 
-test("a store that is opened again, or replaced, says what it said", () => {
-  const { backend, auth, change } = bed();
+test("a reopened or restored store reports the persisted auth state", () => {
+  const { backend, auth, change } = setup();
   change(enable);
   const again = new AuthStore(backend);
   assert.deepEqual([again.isEnabled, again.revision], [true, auth.revision]);
@@ -132,8 +136,8 @@ test("a store that is opened again, or replaced, says what it said", () => {
   assert.deepEqual([again.isEnabled, again.revision], [false, 260]);
 });
 
-test("names that the engine cannot take as keys come and go in order, and one that etcd cannot store is refused", () => {
-  const { auth, backend, change } = bed();
+test("supports names above the engine's key size limit, and rejects names that etcd cannot store", () => {
+  const { auth, backend, change } = setup();
   const names = [4_025, 4_026, 4_027, 32_768].map((bytes) => "x".repeat(bytes));
   for (const name of names.toReversed()) change(addUser(name), addRole(name), grantRole(name, name));
   const cursor = backend.cursor("authUsers", { start: utf8("x") });

@@ -1,7 +1,7 @@
-// Keeps users, roles and permissions. Every member makes the same changes from the same entries, and then knows what
-// each user may do. This file does not know passwords (only their hashes are here), how a client proves to be a user,
-// or which keys a request touches; core/apply/access.ts knows these. It is tested by tables, and against a real etcd by
-// `npm run test:etcd`.
+// Keeps users, roles and permissions. Every member applies the same changes from the same entries, so all agree on each
+// user's permissions. This file does not know passwords (only their hashes), how a client authenticates, or which keys
+// a request touches (see core/apply/access.ts). It is covered by table tests, and compared with a real etcd by `npm run
+// test:etcd`.
 
 import type { Backend } from "../../lib/backend.ts";
 import { compareBytes, emptyBytes, equalBytes } from "../../lib/bytes.ts";
@@ -42,34 +42,34 @@ export type AuthRefusal =
   | "userExists"
   | "userNotFound";
 
-/** The rights that a user has from all its roles. */
-interface Rights {
+/** The merged permissions of all of a user's roles. */
+interface UserPermissions {
   readonly isRoot: boolean;
   readonly read: KeyRanges;
   readonly write: KeyRanges;
 }
 
-/** Very many users with very many permissions each must not fill the memory, so beyond this the rights are dropped. */
-const rightsSizeMax = 500_000;
+/** The permission cache is cleared above this size, so that many users with many permissions cannot fill the memory. */
+const cacheSizeMax = 500_000;
 
 export type Action = "read" | "write";
 
 export class AuthStore {
   readonly records: AuthRecords;
-  readonly #onSignedOut: (username: string | undefined) => void;
+  readonly #revokeTokens: (username: string | undefined) => void;
   #isEnabled = false;
   #revision = 0;
-  /** The rights by user name. They are computed when first needed, and dropped when any user or role changes. */
-  readonly #rights = new Map<string, Rights>();
-  /** The number of permissions that the rights were computed from. */
-  #rightsSize = 0;
+  /** Caches the merged permissions by user name. It is filled on demand, and cleared when any user or role changes. */
+  readonly #cache = new Map<string, UserPermissions>();
+  /** The number of permissions from which the cache was computed. */
+  #cacheSize = 0;
 
   /**
-   * `onSignedOut` is called when the tokens of a user become invalid, or those of all users if the name is undefined.
+   * `revokeTokens` is called when the tokens of a user become invalid, or those of all users if the name is undefined.
    */
-  constructor(backend: Backend, onSignedOut: (username: string | undefined) => void = () => {}) {
+  constructor(backend: Backend, revokeTokens: (username: string | undefined) => void = () => {}) {
     this.records = new AuthRecords(backend);
-    this.#onSignedOut = onSignedOut;
+    this.#revokeTokens = revokeTokens;
     this.restored();
   }
 
@@ -78,20 +78,20 @@ export class AuthStore {
     this.#isEnabled = this.records.isEnabled;
     this.#revision = this.records.revision;
     // The revision is part of the hash over everything, so a store without one starts at 1 as in etcd.
-    if (this.#revision === 0) this.#countChange();
-    this.#rights.clear();
+    if (this.#revision === 0) this.#bumpRevision();
+    this.#cache.clear();
   }
 
   get isEnabled(): boolean {
     return this.#isEnabled;
   }
 
-  /** The revision of the users and roles. It rises with every change of them. */
+  /** The auth revision, which increases with every change to users or roles. */
   get revision(): number {
     return this.#revision;
   }
 
-  /** Carries out a change. Returns undefined when the change was made or nothing had to change. */
+  /** Applies a change. Returns undefined if it succeeded or was a no-op. */
   change(request: Partial<InternalRaftRequest>): AuthRefusal | undefined {
     if (request.authEnable !== undefined) return this.#enable();
     if (request.authDisable !== undefined) return this.#disable();
@@ -119,16 +119,16 @@ export class AuthStore {
     return undefined;
   }
 
-  /** Returns why this user cannot sign in with a password. The caller has checked the password before. */
-  refusalOfLogin(name: string): AuthRefusal | undefined {
+  /** Returns why this user cannot authenticate with a password. The caller has already verified the password. */
+  checkLogin(name: string): AuthRefusal | undefined {
     if (!this.#isEnabled) return "authNotEnabled";
     const user = this.records.user(name);
     return user === undefined || user.options?.noPassword === true ? "authFailed" : undefined;
   }
 
   /**
-   * Returns why this user may not read or write the range. Undefined when the user may, or while authentication is off.
-   * This runs for every request.
+   * Returns the reason to deny reading or writing the range, or undefined if it is permitted or authentication is
+   * disabled. This runs for every request.
    */
   refusalOf(
     { username, authRevision }: Requester,
@@ -139,21 +139,21 @@ export class AuthStore {
     if (!this.#isEnabled) return undefined;
     if (authRevision === 0) return "userEmpty";
     if (authRevision < this.#revision) return "authOldRevision";
-    const rights = this.#rightsOf(username);
-    if (rights === undefined) return "permissionDenied";
-    return rights.isRoot || rights[action].covers(key, rangeEnd) ? undefined : "permissionDenied";
+    const perms = this.#permissionsOf(username);
+    if (perms === undefined) return "permissionDenied";
+    return perms.isRoot || perms[action].covers(key, rangeEnd) ? undefined : "permissionDenied";
   }
 
   /**
-   * Returns why this user may not do what only root may. As in etcd, the revision of the user's token does not matter
+   * Returns the reason to deny a root-only operation. As in etcd, the auth revision of the user's token is ignored
    * here.
    */
   refusalOfRoot({ username }: Requester): AuthRefusal | undefined {
     if (!this.#isEnabled) return undefined;
     if (username === "") return "userEmpty";
-    const rights = this.#rightsOf(username);
-    if (rights === undefined) return "userNotFound";
-    return rights.isRoot ? undefined : "permissionDenied";
+    const perms = this.#permissionsOf(username);
+    if (perms === undefined) return "userNotFound";
+    return perms.isRoot ? undefined : "permissionDenied";
   }
 
   /** Returns the keys that this user may read, or why the user may read none. */
@@ -161,16 +161,16 @@ export class AuthStore {
     if (!this.#isEnabled) return allKeys;
     if (authRevision === 0) return "userEmpty";
     if (authRevision !== this.#revision) return "authOldRevision";
-    const rights = this.#rightsOf(username);
-    if (rights === undefined) return "permissionDenied";
-    return rights.isRoot ? allKeys : rights.read;
+    const perms = this.#permissionsOf(username);
+    if (perms === undefined) return "permissionDenied";
+    return perms.isRoot ? allKeys : perms.read;
   }
 
   hasRole(username: string, role: string): boolean {
     return this.records.user(username)?.roles.includes(role) ?? false;
   }
 
-  /** Says whether duplicates of a granted permission give the role a right that the permission does not. */
+  /** Says whether the role has duplicate permissions for the granted range that allow more than `granted` does. */
   keepsOtherRights(role: string, granted: Permission): boolean {
     if (granted.permType === PermissionType.READWRITE) return false;
     const same = this.records.role(role)?.keyPermission.filter((one) => isSameRange(one, granted)) ?? [];
@@ -191,8 +191,8 @@ export class AuthStore {
     if (!this.#isEnabled) return;
     this.records.isEnabled = false;
     this.#isEnabled = false;
-    this.#countChange();
-    this.#onSignedOut(undefined);
+    this.#bumpRevision();
+    this.#revokeTokens(undefined);
   }
 
   #addUser({ name, hashedPassword, options }: AuthUserAddRequest): AuthRefusal | undefined {
@@ -217,7 +217,7 @@ export class AuthStore {
     if (this.records.user(name) === undefined) return "userNotFound";
     this.records.deleteUser(name);
     this.#changed();
-    this.#onSignedOut(name);
+    this.#revokeTokens(name);
     return undefined;
   }
 
@@ -229,7 +229,7 @@ export class AuthStore {
     if (password === undefined) return "noPasswordUser";
     this.records.putUser({ ...user, password });
     this.#changed();
-    this.#onSignedOut(name);
+    this.#revokeTokens(name);
     return undefined;
   }
 
@@ -248,7 +248,7 @@ export class AuthStore {
     if (this.#isEnabled && name === root && role === root) return "invalidAuthManagement";
     const user = this.records.user(name);
     if (user === undefined) return "userNotFound";
-    if (!this.#takeRole(user, role)) return "roleNotGranted";
+    if (!this.#removeRole(user, role)) return "roleNotGranted";
     this.#changed();
     return undefined;
   }
@@ -266,7 +266,7 @@ export class AuthStore {
     if (this.#isEnabled && name === root) return "invalidAuthManagement";
     if (this.records.role(name) === undefined) return "roleNotFound";
     this.records.deleteRole(name);
-    for (const user of this.records.usersWith(name)) this.#takeRole(user, name);
+    for (const user of this.records.usersWith(name)) this.#removeRole(user, name);
     this.#changed();
     return undefined;
   }
@@ -302,44 +302,44 @@ export class AuthStore {
   }
 
   /** Removes a role from a user. Returns false if the user does not have it. */
-  #takeRole(user: User, role: string): boolean {
+  #removeRole(user: User, role: string): boolean {
     if (!user.roles.includes(role)) return false;
     this.records.putUser({ ...user, roles: user.roles.filter((one) => one !== role) });
     return true;
   }
 
   #changed(): void {
-    this.#countChange();
-    this.#rights.clear();
+    this.#bumpRevision();
+    this.#cache.clear();
   }
 
-  #countChange(): void {
+  #bumpRevision(): void {
     this.#revision++;
     this.records.revision = this.#revision;
   }
 
-  #rightsOf(username: string): Rights | undefined {
-    const known = this.#rights.get(username);
+  #permissionsOf(username: string): UserPermissions | undefined {
+    const known = this.#cache.get(username);
     if (known !== undefined) return known;
     const user = this.records.user(username);
     if (user === undefined) return undefined;
     const granted = user.roles.flatMap((role) => this.records.role(role)?.keyPermission ?? []);
-    this.#rightsSize += 1 + granted.length;
-    if (this.#rightsSize > rightsSizeMax) {
-      this.#rights.clear();
-      this.#rightsSize = 1 + granted.length;
+    this.#cacheSize += 1 + granted.length;
+    if (this.#cacheSize > cacheSizeMax) {
+      this.#cache.clear();
+      this.#cacheSize = 1 + granted.length;
     }
     const rangesOf = (type: number): KeyRanges =>
       new KeyRanges(
         granted.filter(({ permType }) => permType === type || permType === PermissionType.READWRITE),
       );
-    const rights = {
+    const perms = {
       isRoot: user.roles.includes(root),
       read: rangesOf(PermissionType.READ),
       write: rangesOf(PermissionType.WRITE),
     };
-    this.#rights.set(username, rights);
-    return rights;
+    this.#cache.set(username, perms);
+    return perms;
   }
 }
 

@@ -14,7 +14,7 @@ function covers(granted: readonly NamedRange[], key: string, rangeEnd = ""): boo
   return new KeyRanges(granted).covers(utf8(key), utf8(rangeEnd));
 }
 
-test("a grant is for its keys and no byte more", () => {
+test("a grant covers exactly its key range", () => {
   const one = [named("b")];
   assert.ok(covers(one, "b"));
   assert.ok(covers(one, "b", "b\0"));
@@ -46,7 +46,7 @@ test("a range that ends before it starts is covered when its first key is", () =
   }
 });
 
-test("grants that touch cover a request together, and those with a gap do not", () => {
+test("adjacent grants cover a request together, but grants with a gap do not", () => {
   assert.ok(covers([named("c", "e"), named("a", "c")], "a", "e"));
   assert.ok(covers([named("a", "d"), named("b"), named("c", fromKey)], "a", fromKey));
   assert.ok(covers([named("a"), named("a\0")], "a", "a\0\0"));
@@ -63,7 +63,7 @@ test("a range is covered when every key in it is", () => {
     if (kind === 1 && random.below(4) === 0) return named(letters.charAt(start), fromKey);
     return named(letters.charAt(start), String.fromCharCode(97 + start + 1 + random.below(4)));
   };
-  // Between two letters lies one more key each, and one behind the last.
+  // Add one key between each pair of letters, and one after the last letter.
   const keys = [...letters, "i", "j", "k", "l", "m"].flatMap((letter) => [letter, `${letter}m`]);
   const has = ({ key, rangeEnd }: NamedRange, wanted: string): boolean => {
     const [start, end] = [Buffer.from(key).toString(), Buffer.from(rangeEnd).toString()];

@@ -1,9 +1,9 @@
-// The keys that a user may read, or write: the union of all granted ranges. Ranges that touch are merged, so that a
-// request may span several of them. Tested against single keys.
+// The keys that a user may read, or write: the union of all granted ranges. Adjacent and overlapping ranges are merged,
+// so that a request may span several of them. The tests compare it with a key-by-key check.
 
 import { compareBytes, emptyBytes, successor } from "../../lib/bytes.ts";
 
-/** Undefined for every key from the start on. */
+/** The exclusive end of a range. Undefined means that the range has no upper bound. */
 type End = Uint8Array | undefined;
 
 interface Interval {
@@ -21,7 +21,7 @@ export interface NamedRange {
 }
 
 export class KeyRanges {
-  /** The granted ranges in ascending order. No two of them touch. */
+  /** The granted ranges in ascending order. No two of them overlap or are adjacent. */
   readonly #intervals: readonly Interval[];
 
   constructor(granted: readonly NamedRange[]) {

@@ -1,13 +1,13 @@
-// The user that makes a request, as the header of a log entry names it.
+// The user that sent a request, as recorded in the header of a Raft log entry.
 
 export interface Requester {
-  /** Empty for a client that has not signed in, and for members. */
+  /** Empty for an unauthenticated client, and for requests that members propose themselves. */
   readonly username: string;
-  /** The revision of the users and roles at which the client was identified; zero if it has not signed in. */
+  /** The auth revision at which the client authenticated, or zero for an unauthenticated client. */
   readonly authRevision: number;
 }
 
 export const nobody: Requester = { username: "", authRevision: 0 };
 
-/** The user that may do everything, and the role that gives a user this right. */
+/** The name of both the superuser and the role that grants all permissions. */
 export const root = "root";

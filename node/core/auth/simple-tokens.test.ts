@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { SimpleTokens } from "./simple-tokens.ts";
 
-test("a token lives as long as it is used, and is forgotten after that", () => {
+test("a token stays valid while it is used, and expires when it is idle", () => {
   let now = 0;
   const tokens = new SimpleTokens({ ttlMs: 100, nowMs: () => now });
   tokens.assign("a.1", "ada");
@@ -11,11 +11,11 @@ test("a token lives as long as it is used, and is forgotten after that", () => {
   assert.equal(tokens.use("b.2"), undefined);
   now += 101;
   tokens.assign("c.3", "ada");
-  assert.equal(tokens.size, 1, "nothing is kept of those whose time is over");
+  assert.equal(tokens.size, 1, "expired tokens are removed");
   assert.equal(tokens.use("a.1"), undefined);
 });
 
-test("a user is signed out everywhere at once, and others are not", () => {
+test("revoking a user's tokens removes all of them and keeps other users' tokens", () => {
   const tokens = new SimpleTokens({ ttlMs: 100, nowMs: () => 0 });
   for (const [token, name] of [
     ["a.1", "ada"],

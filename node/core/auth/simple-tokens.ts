@@ -1,7 +1,7 @@
-// Keeps simple tokens: random texts that identify a user until they have not been used for a while. Every member learns
-// the tokens from the log and tracks their expiry on its own clock. The tokens are lost when the member stops.
+// Keeps simple tokens: random strings that identify a user and expire when idle. Every member learns the tokens from
+// the Raft log and tracks their expiry on its own clock. The tokens are lost when the member stops.
 
-interface Holder {
+interface Session {
   readonly username: string;
   deadlineMs: number;
 }
@@ -16,65 +16,65 @@ export interface SimpleTokensOptions {
 export class SimpleTokens {
   readonly #options: SimpleTokensOptions;
   /**
-   * The users by token. Each new login removes the expired tokens, so the map does not grow without bound. They are in the
-   * order of their last use, so a login finds the expired ones without looking at the others.
+   * The users by token, in order of last use. Each new token removes the expired tokens from the front, so the map
+   * stays bounded without a full scan.
    */
-  readonly #holders = new Map<string, Holder>();
-  /** The last one in that order. Calls of one client come in a row, and moving a token costs a tenth of a read. */
-  #newest: Holder | undefined;
+  readonly #sessions = new Map<string, Session>();
+  /** The most recently used token, which need not be moved. Clients send bursts, and a move costs 10% of a read. */
+  #newest: Session | undefined;
 
   constructor(options: SimpleTokensOptions) {
     this.#options = options;
   }
 
   get size(): number {
-    return this.#holders.size;
+    return this.#sessions.size;
   }
 
   assign(token: string, username: string): void {
     const { ttlMs, nowMs } = this.#options;
     const now = nowMs();
     this.#dropExpired(now);
-    this.#makeNewest(token, { username, deadlineMs: now + ttlMs });
+    this.#touch(token, { username, deadlineMs: now + ttlMs });
   }
 
   /**
-   * Returns the user of a token, and starts the token's time anew. Undefined if the token is unknown or has expired.
+   * Returns the user of a token, and resets the token's TTL. Returns undefined if the token is unknown or has expired.
    * This runs for every request.
    */
   use(token: string): string | undefined {
-    const holder = this.#holders.get(token);
-    if (holder === undefined) return undefined;
+    const session = this.#sessions.get(token);
+    if (session === undefined) return undefined;
     const now = this.#options.nowMs();
-    if (holder.deadlineMs < now) {
-      this.#holders.delete(token);
+    if (session.deadlineMs < now) {
+      this.#sessions.delete(token);
       return undefined;
     }
-    holder.deadlineMs = now + this.#options.ttlMs;
-    if (holder !== this.#newest) this.#makeNewest(token, holder);
-    return holder.username;
+    session.deadlineMs = now + this.#options.ttlMs;
+    if (session !== this.#newest) this.#touch(token, session);
+    return session.username;
   }
 
   /** Removes all tokens of a user. */
   revoke(username: string): void {
-    for (const [token, holder] of this.#holders)
-      if (holder.username === username) this.#holders.delete(token);
+    for (const [token, session] of this.#sessions)
+      if (session.username === username) this.#sessions.delete(token);
   }
 
   clear(): void {
-    this.#holders.clear();
+    this.#sessions.clear();
   }
 
-  #makeNewest(token: string, holder: Holder): void {
-    this.#holders.delete(token);
-    this.#holders.set(token, holder);
-    this.#newest = holder;
+  #touch(token: string, session: Session): void {
+    this.#sessions.delete(token);
+    this.#sessions.set(token, session);
+    this.#newest = session;
   }
 
   #dropExpired(now: number): void {
-    for (const [token, { deadlineMs }] of this.#holders) {
+    for (const [token, { deadlineMs }] of this.#sessions) {
       if (deadlineMs >= now) return;
-      this.#holders.delete(token);
+      this.#sessions.delete(token);
     }
   }
 }

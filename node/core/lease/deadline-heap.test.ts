@@ -3,7 +3,7 @@ import { test } from "node:test";
 import { SeededRandom } from "../../lib/random.ts";
 import { type Deadline, DeadlineHeap, newDeadline } from "./deadline-heap.ts";
 
-test("deadlines come out by time, and in the order of scheduling at one time", () => {
+test("returns deadlines in time order, and equal deadlines in scheduling order", () => {
   const heap = new DeadlineHeap<string>();
   for (const [name, dueMs] of [
     ["c", 5],
@@ -29,7 +29,7 @@ test("removing a deadline that is not scheduled does nothing", () => {
   assert.equal(heap.first(), undefined);
 });
 
-test("the heap's first is the least of a plain list, whatever is scheduled, moved and removed", () => {
+test("the heap's minimum matches a sorted list under random schedules, moves and removals", () => {
   const random = new SeededRandom(3);
   const heap = new DeadlineHeap<number>();
   const deadlines = Array.from({ length: 60 }, (_, i) => newDeadline(i));
@@ -44,7 +44,7 @@ test("the heap's first is the least of a plain list, whatever is scheduled, move
   }
 });
 
-test("a hundred thousand cycles leave nothing behind", () => {
+test("100,000 schedule and remove cycles leak no entries", () => {
   const heap = new DeadlineHeap<number>();
   const lasting = newDeadline(-1);
   heap.schedule(lasting, 1e9);

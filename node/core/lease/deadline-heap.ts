@@ -10,7 +10,7 @@ export interface Deadline<T> {
   dueMs: number;
   /** The position in the heap, or -1 when the deadline is not scheduled. */
   position: number;
-  /** Counts up with each scheduling, and decides between deadlines at the same time. */
+  /** A sequence number, assigned at each scheduling, that breaks ties between equal deadlines. */
   order: number;
 }
 
@@ -21,7 +21,7 @@ export function newDeadline<T>(item: T): Deadline<T> {
 export class DeadlineHeap<T> {
   /** Invariant: no element is later than its children, and each one knows its position. */
   readonly #heap: Deadline<T>[] = [];
-  #orders = 0;
+  #nextOrder = 0;
 
   get size(): number {
     return this.#heap.length;
@@ -34,12 +34,12 @@ export class DeadlineHeap<T> {
   /** Adds the deadline, or moves it if it is scheduled already. */
   schedule(deadline: Deadline<T>, dueMs: number): void {
     deadline.dueMs = dueMs;
-    deadline.order = this.#orders++;
+    deadline.order = this.#nextOrder++;
     if (deadline.position < 0) {
       deadline.position = this.#heap.length;
       this.#heap.push(deadline);
     }
-    this.#settle(deadline);
+    this.#sift(deadline);
   }
 
   /** Removes the deadline. Does nothing if it is not scheduled. */
@@ -52,7 +52,7 @@ export class DeadlineHeap<T> {
     if (last === deadline) return;
     this.#heap[position] = last;
     last.position = position;
-    this.#settle(last);
+    this.#sift(last);
   }
 
   clear(): void {
@@ -60,7 +60,7 @@ export class DeadlineHeap<T> {
     this.#heap.length = 0;
   }
 
-  #settle(deadline: Deadline<T>): void {
+  #sift(deadline: Deadline<T>): void {
     const heap = this.#heap;
     let at = deadline.position;
     while (at > 0) {

@@ -1,8 +1,8 @@
-// The time on which leases expire. It follows the member's monotonic clock, but stops while the member cannot serve
-// renewals, so that a stall of the member is not charged to its clients. Stopping costs the same for any number of leases.
+// The clock on which leases expire. It follows the member's monotonic clock, but pauses while the member cannot serve
+// renewals, so that a stall of the member is not charged to its clients. Pausing is O(1) in the number of leases.
 
 export class LeaseClock {
-  /** The total time for which this clock has stood still. */
+  /** The total time for which this clock was paused. */
   #stoppedMs = 0;
   /** The member's time at which this clock stops. */
   #untilMs = Number.POSITIVE_INFINITY;

@@ -1,4 +1,4 @@
-// Random histories of a lessor against a model that nobody would ship: lists, searched from end to end.
+// Compares the lessor with a naive list-based model over random histories.
 
 import assert from "node:assert/strict";
 import { test } from "node:test";
@@ -34,7 +34,7 @@ function run(seed: number): void {
   let isPrimary = false;
   let nowMs = 0;
   let revision = 1;
-  /** Which lease and put hold a key. */
+  /** For each attached key, its lease and the revision of the put that attached it. */
   const attached = new Map<string, { readonly id: LeaseId; readonly at: Uint8Array }>();
 
   const detach = (key: string) => {
@@ -156,7 +156,7 @@ function run(seed: number): void {
   }
 }
 
-test("a lessor does what a plain model does, through leader changes and restarts", () => {
+test("the lessor matches a naive model across leader changes and restarts", () => {
   for (let seed = 1; seed <= (isFull ? 60 : 12); seed++) {
     try {
       run(seed);

@@ -8,13 +8,13 @@ import { recordKey } from "../mvcc/revision.ts";
 import { Lessor, type LessorOptions } from "./lessor.ts";
 import { decodeLease, encodeLease, leaseKey } from "./record.ts";
 
-interface Bed {
+interface Harness {
   readonly backend: Overlay;
   readonly lessor: Lessor;
 }
 
-/** A primary at time zero, unless said otherwise. */
-function bed(options: Partial<LessorOptions> & { readonly isPrimary?: boolean } = {}): Bed {
+/** Creates a lessor that is promoted to primary at time zero, unless `isPrimary` is false. */
+function setup(options: Partial<LessorOptions> & { readonly isPrimary?: boolean } = {}): Harness {
   const backend = new Overlay(new MemoryEngine());
   const lessor = new Lessor(backend, options);
   if (options.isPrimary ?? true) lessor.promote(0, 0);
@@ -53,21 +53,21 @@ test("grants are checked and their TTL is raised to the minimum", () => {
     { id: 7n, ttl: 10, outcome: { ok: false, reason: "exists" } },
   ];
   for (const { id, ttl, outcome } of table) {
-    const { lessor } = bed();
+    const { lessor } = setup();
     lessor.grant(leaseId(7), 5, 0);
     assert.deepEqual(lessor.grant(leaseId(id), ttl, 0), outcome, `id ${id}, TTL ${ttl}`);
   }
 });
 
-test("a refused grant leaves nothing behind", () => {
-  const { backend, lessor } = bed();
+test("a rejected grant stores nothing", () => {
+  const { backend, lessor } = setup();
   lessor.grant(one, 9_000_000_001, 0);
   assert.equal(lessor.has(one), false);
   assert.equal(recordsOf(backend, "lease"), 0);
 });
 
-test("leases are stored in etcd's bytes", () => {
-  const { backend, lessor } = bed();
+test("leases are stored in etcd's encoding", () => {
+  const { backend, lessor } = setup();
   lessor.grant(leaseId(300), 600, 0);
   lessor.applyCheckpoint({ id: leaseId(300), remainingTtlSeconds: 5 }, true);
   const stored = backend.get("lease", Uint8Array.of(0, 0, 0, 0, 0, 0, 0x01, 0x2c));
@@ -82,8 +82,8 @@ test("lease records survive the round trip, whatever the id", () => {
   assert.deepEqual([...leaseKey(leaseId(-2))], [255, 255, 255, 255, 255, 255, 255, 254]);
 });
 
-test("the attached keys come in the order of their revisions, and revoking forgets the lease", () => {
-  const { backend, lessor } = bed();
+test("lists attached keys in revision order, and revoking removes the lease", () => {
+  const { backend, lessor } = setup();
   lessor.grant(one, 10, 0);
   for (const [i, key] of ["c", "a", "b"].entries()) lessor.attach(one, utf8(key), recordKey(2 + i, 0, false));
   assert.deepEqual(keysOf(lessor, one), ["c", "a", "b"]);
@@ -94,13 +94,13 @@ test("the attached keys come in the order of their revisions, and revoking forge
 });
 
 test("a lease without keys has none to revoke", () => {
-  const { lessor } = bed();
+  const { lessor } = setup();
   lessor.grant(one, 10, 0);
   assert.deepEqual(lessor.keysOf(one), []);
 });
 
-test("ten thousand keys are detached by their deletions", () => {
-  const { backend, lessor } = bed();
+test("detaching 10,000 keys leaves no attachment records", () => {
+  const { backend, lessor } = setup();
   lessor.grant(one, 10, 0);
   const name = (i: number) => `key/${(i * 7_919) % 10_000}`.padEnd(12, "x");
   for (let i = 0; i < 10_000; i++) lessor.attach(one, utf8(name(i)), recordKey(2 + i, 0, false));
@@ -110,7 +110,7 @@ test("ten thousand keys are detached by their deletions", () => {
 });
 
 test("a key that moved to another lease survives the revocation of the first", () => {
-  const { lessor } = bed();
+  const { lessor } = setup();
   lessor.grant(one, 10, 0);
   lessor.grant(two, 10, 0);
   lessor.attach(one, utf8("k"), recordKey(2, 0, false));
@@ -122,7 +122,7 @@ test("a key that moved to another lease survives the revocation of the first", (
 });
 
 test("a key put again with the same lease is attached once", () => {
-  const { lessor } = bed();
+  const { lessor } = setup();
   lessor.grant(one, 10, 0);
   lessor.attach(one, utf8("k"), recordKey(2, 0, false));
   lessor.detach(one, utf8("k"), recordKey(2, 0, false));
@@ -130,9 +130,9 @@ test("a key put again with the same lease is attached once", () => {
   assert.deepEqual(keysOf(lessor, one), ["k"]);
 });
 
-test("attachments of neighbouring ids stay apart", () => {
+test("leases with adjacent IDs keep separate attachments", () => {
   const ids = [-(2n ** 63n), -2n, -1n, 1n, 2n, 2n ** 63n - 1n].map(leaseId);
-  const { lessor } = bed();
+  const { lessor } = setup();
   for (const id of ids) {
     lessor.grant(id, 10, 0);
     lessor.attach(id, utf8(`k${id}`), recordKey(2, 0, false));
@@ -140,12 +140,12 @@ test("attachments of neighbouring ids stay apart", () => {
   for (const id of ids) assert.deepEqual(keysOf(lessor, id), [`k${id}`]);
 });
 
-test("attaching to a lease that does not exist is a bug", () => {
-  const { lessor } = bed();
+test("attaching to a lease that does not exist fails an assertion", () => {
+  const { lessor } = setup();
   assert.throws(() => lessor.attach(one, utf8("k"), recordKey(2, 0, false)), /lease that does not exist/);
 });
 
-test("restart: what was granted, attached, detached, checkpointed and revoked is as before", () => {
+test("grants, attachments, checkpoints and revocations survive a restart", () => {
   const engine = new MemoryEngine();
   const backend = new Overlay(engine);
   const before = new Lessor(backend);
@@ -170,9 +170,9 @@ test("restart: what was granted, attached, detached, checkpointed and revoked is
   assert.deepEqual(after.status(three, 1_000), { ttlSeconds: 600, remainingSeconds: 100 });
 });
 
-test("no time of day is stored: the bytes do not depend on the clock", () => {
+test("the stored lease does not depend on the clock", () => {
   const stored = [0, 1e12].map((nowMs) => {
-    const { backend, lessor } = bed();
+    const { backend, lessor } = setup();
     lessor.grant(one, 10, nowMs);
     lessor.renew(one, nowMs + 5);
     return backend.get("lease", leaseKey(one));
@@ -180,8 +180,8 @@ test("no time of day is stored: the bytes do not depend on the clock", () => {
   assert.deepEqual(stored[0], stored[1]);
 });
 
-test("a snapshot replaces leases, deadlines and leadership", () => {
-  const { backend, lessor } = bed();
+test("restoring a snapshot reloads the leases, clears the deadlines and demotes the lessor", () => {
+  const { backend, lessor } = setup();
   lessor.grant(one, 10, 0);
   backend.delete("lease", leaseKey(one));
   backend.put("lease", leaseKey(two), encodeLease({ id: two, ttlSeconds: 5, remainingTtlSeconds: 0 }));
@@ -190,8 +190,8 @@ test("a snapshot replaces leases, deadlines and leadership", () => {
   assert.deepEqual(lessor.expired(1e9, 10), []);
 });
 
-test("the time left is in whole seconds, cut", () => {
-  const { lessor } = bed();
+test("the remaining TTL is truncated to whole seconds", () => {
+  const { lessor } = setup();
   lessor.grant(one, 10, 0);
   const left = [0, 1, 999, 1_000, 9_999, 10_000, 10_500].map(
     (nowMs) => lessor.status(one, nowMs)?.remainingSeconds,
@@ -201,7 +201,7 @@ test("the time left is in whole seconds, cut", () => {
 });
 
 test("a lease expires when its TTL has passed since grant or renewal, not before", () => {
-  const { lessor } = bed();
+  const { lessor } = setup();
   lessor.grant(one, 10, 0);
   assert.deepEqual(lessor.expired(9_999, 10), []);
   assert.deepEqual(lessor.renew(one, 9_999), { ok: true, ttlSeconds: 10, hasCheckpoint: false });
@@ -211,20 +211,20 @@ test("a lease expires when its TTL has passed since grant or renewal, not before
   assert.equal(lessor.isExpired(one, 19_999), true);
 });
 
-test("renewals are refused by name", () => {
-  const { lessor } = bed({ isPrimary: false });
+test("a rejected renewal reports its reason", () => {
+  const { lessor } = setup({ isPrimary: false });
   lessor.grant(one, 10, 0);
   assert.deepEqual(lessor.renew(one, 0), { ok: false, reason: "not primary" });
   lessor.promote(0, 0);
   assert.deepEqual(lessor.renew(two, 0), { ok: false, reason: "not found" });
-  // Its revocation may be under way, so a keepalive must not succeed any more.
+  // Its revocation may be in progress, so a keepalive must not succeed any more.
   assert.deepEqual(lessor.renew(one, 10_000), { ok: false, reason: "expired" });
   lessor.revoke(one);
   assert.deepEqual(lessor.renew(one, 10_000), { ok: false, reason: "not found" });
 });
 
-test("an expired lease whose revocation is lost comes up again until it is revoked", () => {
-  const { lessor } = bed({ expiredRetryMs: 3_000 });
+test("an expired lease is reported again until it is revoked", () => {
+  const { lessor } = setup({ expiredRetryMs: 3_000 });
   lessor.grant(one, 10, 0);
   assert.deepEqual(lessor.expired(10_000, 10), [one]);
   assert.deepEqual(lessor.expired(12_999, 10), []);
@@ -234,8 +234,8 @@ test("an expired lease whose revocation is lost comes up again until it is revok
   assert.deepEqual(lessor.expired(100_000, 10), []);
 });
 
-test("expired leases come in order of expiry, and no more than asked for", () => {
-  const { lessor } = bed();
+test("reports expired leases in expiry order, up to the requested count", () => {
+  const { lessor } = setup();
   for (let i = 1; i <= 100; i++) lessor.grant(leaseId(i), 200 - i, 0);
   const first = lessor.expired(1e6, 30);
   const rest = lessor.expired(1e6, 1_000);
@@ -245,8 +245,8 @@ test("expired leases come in order of expiry, and no more than asked for", () =>
   );
 });
 
-test("a lessor that is not primary expires nothing, whatever it reported before", () => {
-  const { lessor } = bed();
+test("a demoted lessor expires nothing, even leases that it reported before", () => {
+  const { lessor } = setup();
   lessor.grant(one, 10, 0);
   assert.deepEqual(lessor.expired(10_000, 10), [one]);
   lessor.demote();
@@ -255,8 +255,8 @@ test("a lessor that is not primary expires nothing, whatever it reported before"
   assert.equal(lessor.status(one, 1e9)?.remainingSeconds, Number.MAX_SAFE_INTEGER);
 });
 
-test("a new leader gives every lease its TTL again and the election's time", () => {
-  const { lessor } = bed();
+test("a new leader resets every lease to its TTL plus the election timeout", () => {
+  const { lessor } = setup();
   lessor.grant(one, 10, 0);
   lessor.demote();
   lessor.promote(9_000, 1_500);
@@ -264,8 +264,8 @@ test("a new leader gives every lease its TTL again and the election's time", () 
   assert.deepEqual(lessor.expired(20_500, 10), [one]);
 });
 
-test("leases granted before a leadership end expire only on the next leader", () => {
-  const { lessor } = bed();
+test("leases granted before or after a demotion expire only after the next promotion", () => {
+  const { lessor } = setup();
   lessor.grant(one, 10, 0);
   lessor.demote();
   lessor.grant(two, 10, 5_000);
@@ -273,8 +273,8 @@ test("leases granted before a leadership end expire only on the next leader", ()
   assert.deepEqual(lessor.expired(16_000, 10), [one, two]);
 });
 
-test("after a leader change no second sees more expiries than allowed, and none comes early", () => {
-  const { lessor } = bed({ isPrimary: false, expiriesPerSecondMax: 500 });
+test("after a leader change, expiries are rate-limited and no lease expires early", () => {
+  const { lessor } = setup({ isPrimary: false, expiriesPerSecondMax: 500 });
   for (let i = 1; i <= 2_600; i++) lessor.grant(leaseId(i), i % 13 === 0 ? 12 : 10, 0);
   lessor.promote(0, 0);
   const at: number[] = [];
@@ -291,15 +291,15 @@ test("after a leader change no second sees more expiries than allowed, and none 
 });
 
 test("leases are listed by expiry, then by id", () => {
-  const { lessor } = bed();
+  const { lessor } = setup();
   lessor.grant(leaseId(3), 10, 0);
   lessor.grant(leaseId(-5), 10, 0);
   lessor.grant(leaseId(4), 5, 0);
   assert.deepEqual(lessor.leases(), [4, -5, 3].map(leaseId));
 });
 
-test("checkpoints note what is left of long leases, every interval", () => {
-  const { lessor } = bed({ checkpointIntervalMs: 300_000 });
+test("checkpoints record the remaining TTL of long leases once per interval", () => {
+  const { lessor } = setup({ checkpointIntervalMs: 300_000 });
   lessor.grant(one, 1_000, 0);
   lessor.grant(two, 300, 0);
   assert.deepEqual(lessor.checkpointsDue(299_999), []);
@@ -310,8 +310,8 @@ test("checkpoints note what is left of long leases, every interval", () => {
   assert.deepEqual(lessor.checkpointsDue(1_300_000), [], "less than an interval is left");
 });
 
-test("a renewal that ends before an extended deadline counts", () => {
-  const { lessor } = bed({ isPrimary: false });
+test("a renewal shortens a deadline that a promotion had extended", () => {
+  const { lessor } = setup({ isPrimary: false });
   lessor.grant(one, 10, 0);
   lessor.promote(0, 5_000);
   lessor.renew(one, 1_000);
@@ -320,7 +320,7 @@ test("a renewal that ends before an extended deadline counts", () => {
 });
 
 test("a renewed lease is checkpointed again, from its new deadline", () => {
-  const { lessor } = bed({ checkpointIntervalMs: 300_000 });
+  const { lessor } = setup({ checkpointIntervalMs: 300_000 });
   lessor.grant(one, 400, 0);
   lessor.renew(one, 100_000);
   assert.deepEqual(lessor.checkpointsDue(300_000), [{ id: one, remainingTtlSeconds: 200 }]);
@@ -328,16 +328,16 @@ test("a renewed lease is checkpointed again, from its new deadline", () => {
   assert.deepEqual(lessor.checkpointsDue(610_000), [{ id: one, remainingTtlSeconds: 100 }]);
 });
 
-test("a lease renewed just now has nothing to note, and its next checkpoint still comes", () => {
-  const { lessor } = bed({ checkpointIntervalMs: 300_000 });
+test("a lease that was just renewed skips one checkpoint but gets the next", () => {
+  const { lessor } = setup({ checkpointIntervalMs: 300_000 });
   lessor.grant(one, 1_000, 0);
   lessor.renew(one, 300_000);
   assert.deepEqual(lessor.checkpointsDue(300_000), []);
   assert.deepEqual(lessor.checkpointsDue(600_000), [{ id: one, remainingTtlSeconds: 700 }]);
 });
 
-test("checkpoints come no more at a time than asked for, and not from a lessor that stepped down", () => {
-  const { lessor } = bed();
+test("returns at most the requested number of checkpoints, and none after a demotion", () => {
+  const { lessor } = setup();
   for (let i = 1; i <= 50; i++) lessor.grant(leaseId(i), 1_000, 0);
   assert.equal(lessor.checkpointsDue(300_000, 20).length, 20);
   assert.equal(lessor.checkpointsDue(300_000, 20).length, 20);
@@ -345,8 +345,8 @@ test("checkpoints come no more at a time than asked for, and not from a lessor t
   assert.deepEqual(lessor.checkpointsDue(300_000), []);
 });
 
-test("a checkpoint shortens the next leader's deadline, until one of zero lifts it after a renewal", () => {
-  const { lessor } = bed();
+test("a checkpoint shortens the next leader's deadline until a zero checkpoint clears it", () => {
+  const { lessor } = setup();
   lessor.grant(one, 1_000, 0);
   assert.equal(lessor.applyCheckpoint({ id: one, remainingTtlSeconds: 700 }, false), true);
   lessor.promote(300_000, 0);
@@ -359,13 +359,13 @@ test("a checkpoint shortens the next leader's deadline, until one of zero lifts 
 });
 
 test("a checkpoint of a lease that is gone does nothing", () => {
-  const { backend, lessor } = bed();
+  const { backend, lessor } = setup();
   assert.equal(lessor.applyCheckpoint({ id: one, remainingTtlSeconds: 7 }, true), false);
   assert.equal(recordsOf(backend, "lease"), 0);
 });
 
-test("leader changes do not let a checkpointed lease live on for ever", () => {
-  const { lessor } = bed({ checkpointIntervalMs: 300_000 });
+test("a checkpointed lease expires despite repeated leader changes", () => {
+  const { lessor } = setup({ checkpointIntervalMs: 300_000 });
   lessor.grant(one, 900, 0);
   let nowMs = 0;
   while (lessor.expired(nowMs, 1).length === 0) {

@@ -1,11 +1,11 @@
-// The lessor keeps the leases and what is attached to them. On the leader, it also says which leases have expired.
+// The lessor keeps the leases and their attached keys. On the leader, it also reports expired leases.
 //
-// Leases and attachments are replicated: they change only when log entries are applied, and are the same on every
-// member. Expiry is not replicated. Only the primary, which is the leader's lessor, has deadlines. It counts them on
-// its own monotonic clock, and the revocations that follow go through the log. The caller passes in all times, and none
-// is ever stored. Deadlines are in lease time (lease-clock.ts), to which the public methods convert.
-// The lessor does not know Raft or who proposes, and of revisions it only knows the bytes. Leases are in memory, their
-// attachments only in the backend. It is tested by tables, and by random histories against a plain model.
+// Leases and attachments are replicated: they change only when entries are applied, and are the same on every member.
+// Expiry is not replicated. Only the primary, which is the leader's lessor, has deadlines. It measures them on its own
+// monotonic clock, and the resulting revocations go through the Raft log. The caller passes in all times, and none is
+// ever stored. Deadlines are in lease time (lease-clock.ts), to which the public methods convert.
+// The lessor does not know Raft or proposals, and treats revisions as opaque bytes. Leases are in memory, their
+// attachments only in the backend. It is covered by table tests, and by random histories against a naive model.
 
 import { assert } from "../../lib/assert.ts";
 import type { Backend, Cursor } from "../../lib/backend.ts";
@@ -15,7 +15,7 @@ import { type Deadline, DeadlineHeap, newDeadline } from "./deadline-heap.ts";
 import { LeaseClock } from "./lease-clock.ts";
 import { attachmentKey, attachmentRange, decodeLease, encodeLease, leaseKey } from "./record.ts";
 
-/** The longest TTL. A grant with a longer one is refused. */
+/** The maximum TTL. A grant with a longer TTL is rejected. */
 const ttlMaxSeconds = 9_000_000_000;
 
 export interface LessorOptions {
@@ -39,12 +39,12 @@ const defaultLessorOptions: LessorOptions = {
 interface Lease {
   readonly id: LeaseId;
   readonly ttlSeconds: number;
-  /** The TTL from the last checkpoint, or zero if the whole TTL counts. */
+  /** The remaining TTL at the last checkpoint, or zero if the full TTL applies. */
   remainingTtlSeconds: number;
   /** Infinite unless this lessor is the primary. */
   expiryMs: number;
   /**
-   * Invariant: on the primary this is scheduled, and at the latest for `expiryMs`, unless the lease was reported as
+   * Invariant: on the primary this deadline is scheduled no later than `expiryMs`, unless the lease was reported as
    * expired.
    */
   readonly expiry: Deadline<Lease>;
@@ -80,7 +80,7 @@ export interface LeaseStatus {
 export interface LeaseKeys {
   readonly keys: readonly Uint8Array[];
   readonly next: Uint8Array;
-  /** True when no more keys are attached now. */
+  /** True if no further keys are currently attached. */
   readonly isLast: boolean;
 }
 
@@ -147,12 +147,12 @@ export class Lessor {
     this.#backend.put("lease_keys", attachmentKey(id, revision), key);
   }
 
-  /** Detaches the version of `key` that a put made at `revision`, because it is no longer the newest one. */
+  /** Detaches the version of `key` that was put at `revision`, because it is no longer the newest version. */
   detach(id: LeaseId, _key: Uint8Array, revision: Uint8Array): void {
     this.#backend.delete("lease_keys", attachmentKey(id, revision));
   }
 
-  /** Says whether the version that a put made at `revision` is attached to the lease. */
+  /** Says whether the version that was put at `revision` is attached to the lease. */
   isAttached(id: LeaseId, revision: Uint8Array): boolean {
     return this.#backend.get("lease_keys", attachmentKey(id, revision)) !== undefined;
   }
@@ -163,8 +163,8 @@ export class Lessor {
   }
 
   /**
-   * Returns up to `countMax` of the keys attached to a lease, in the order of their revisions: the first ones, or those
-   * from `next` of an earlier call on. Keys that are attached later come after all others.
+   * Returns up to `countMax` of a lease's keys in revision order. To continue, pass the previous result's `next` as
+   * `start`. Keys that are attached later come after all others.
    */
   keysFrom(id: LeaseId, start: Uint8Array | undefined, countMax: number): LeaseKeys {
     const range = attachmentRange(id);
@@ -180,17 +180,17 @@ export class Lessor {
     return { keys, next, isLast: keys.length < countMax };
   }
 
-  /** Renews a lease for its full TTL. Only the primary can, and the caller has confirmed before that it still leads. */
+  /** Renews a lease for its full TTL. Only the primary can renew, and the caller must have confirmed its leadership. */
   renew(id: LeaseId, memberNowMs: number): RenewOutcome {
     const nowMs = this.clock.at(memberNowMs);
     if (!this.#isPrimary) return { ok: false, reason: "not primary" };
     const lease = this.#leases.get(id);
     if (lease === undefined) return { ok: false, reason: "not found" };
-    // The lease's revocation may be in the log already, so the client must not be told that the lease lives on.
+    // The revocation may already be in the Raft log, so the renewal must not succeed.
     if (lease.expiryMs <= nowMs) return { ok: false, reason: "expired" };
     lease.expiryMs = nowMs + lease.ttlSeconds * 1000;
-    // The scheduled deadline usually stays, and is moved when its time comes. This makes renewals cheap. But after a
-    // change of leader it may have been put off to a later time than the new expiry.
+    // To keep renewals cheap, the heap entry is usually not moved until it is due. After a leader change, however, it
+    // may be scheduled later than the new expiry.
     if (lease.expiry.dueMs > lease.expiryMs) this.#expiries.schedule(lease.expiry, lease.expiryMs);
     this.#scheduleCheckpoint(lease, nowMs);
     return { ok: true, ttlSeconds: lease.ttlSeconds, hasCheckpoint: lease.remainingTtlSeconds > 0 };
@@ -213,19 +213,19 @@ export class Lessor {
   }
 
   /**
-   * Makes this lessor the primary, because its member leads now. Every lease gets its TTL, or the rest from its
-   * checkpoint, plus `extendMs` for the time in which nobody could renew it. If too many leases would expire within one
-   * second, some get more time.
+   * Makes this lessor the primary, because its member became leader. Every lease gets its TTL, or the remaining TTL
+   * from its checkpoint, plus `extendMs` for the time in which it could not be renewed. If too many leases would expire
+   * within one second, some are extended further.
    */
   promote(memberNowMs: number, extendMs: number): void {
     const nowMs = this.clock.at(memberNowMs);
     this.#isPrimary = true;
     this.#expiries.clear();
     this.#checkpoints.clear();
-    // A new leader must not keep the others waiting for its heartbeats, and many leases have few different TTLs.
+    // Group by TTL instead of sorting all leases: there are few distinct TTLs, and heartbeats must not be delayed.
     const byTtl = new Map<number, Lease[]>();
     for (const lease of this.#leases.values()) {
-      const ttlSeconds = ttlInForce(lease);
+      const ttlSeconds = effectiveTtl(lease);
       lease.expiryMs = nowMs + extendMs + ttlSeconds * 1000;
       const equal = byTtl.get(ttlSeconds);
       if (equal === undefined) byTtl.set(ttlSeconds, [lease]);
@@ -240,7 +240,7 @@ export class Lessor {
     }
   }
 
-  /** Ends the time as primary, because this member no longer leads. No lease expires here from now on. */
+  /** Demotes this lessor, because its member is no longer the leader. It then expires no leases. */
   demote(): void {
     this.#isPrimary = false;
     this.#expiries.clear();
@@ -249,8 +249,8 @@ export class Lessor {
   }
 
   /**
-   * Returns up to `max` leases to revoke, those that expired first at the front. A lease that is not revoked is
-   * returned again after a while. The caller asks `isExpired` again right before it proposes the revocation.
+   * Returns up to `max` leases to revoke, in expiry order. A lease that is not revoked is returned again after
+   * `expiredRetryMs`. The caller checks `isExpired` again right before it proposes the revocation.
    */
   expired(memberNowMs: number, max: number): LeaseId[] {
     const nowMs = this.clock.at(memberNowMs);
@@ -277,9 +277,7 @@ export class Lessor {
     return lease !== undefined && lease.expiryMs <= this.clock.at(memberNowMs);
   }
 
-  /**
-   * Returns up to `max` checkpoints to propose. If checkpoints are switched on, the caller asks about twice a second.
-   */
+  /** Returns up to `max` checkpoints to propose. If checkpoints are enabled, the caller polls about twice a second. */
   checkpointsDue(memberNowMs: number, max = 500): LeaseCheckpoint[] {
     const nowMs = this.clock.at(memberNowMs);
     const due: LeaseCheckpoint[] = [];
@@ -361,7 +359,7 @@ function newLease(id: LeaseId, ttlSeconds: number, remainingTtlSeconds: number):
   });
 }
 
-function ttlInForce(lease: Lease): number {
+function effectiveTtl(lease: Lease): number {
   return lease.remainingTtlSeconds > 0 ? lease.remainingTtlSeconds : lease.ttlSeconds;
 }
 

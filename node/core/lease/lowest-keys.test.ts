@@ -4,7 +4,7 @@ import { textOf, utf8 } from "../../lib/bytes.ts";
 import { SeededRandom } from "../../lib/random.ts";
 import { LowestKeys } from "./lowest-keys.ts";
 
-test("the lowest keys are those of a sort, whatever the order in which they come", () => {
+test("returns the same lowest keys as a full sort, for any insertion order", () => {
   for (let seed = 1; seed <= 50; seed++) {
     const random = new SeededRandom(seed);
     const limits = { countMax: 1 + random.below(20), bytesMax: 1 + random.below(100) };

@@ -4,9 +4,9 @@
 import { bytesOfSortKey, type SortKey, sortKeyOf } from "../../lib/collections/sort-key.ts";
 
 export interface LowestKeysLimits {
-  /** The most keys that are returned. Up to twice as many are in memory. */
+  /** The maximum number of keys returned. Up to twice as many are kept in memory. */
   readonly countMax: number;
-  /** The most bytes of keys that are returned, unless a single key is longer. */
+  /** The maximum total size of the returned keys, unless a single key is longer. */
   readonly bytesMax: number;
 }
 
@@ -14,7 +14,7 @@ export class LowestKeys {
   readonly #limits: LowestKeysLimits;
   #kept: SortKey[] = [];
   #keptBytes = 0;
-  /** Keys from this one on are not among the lowest. */
+  /** Keys at or above this bound cannot be among the lowest. */
   #end: SortKey | undefined;
   #count = 0;
 
@@ -34,16 +34,16 @@ export class LowestKeys {
     this.#kept.push(sortKey);
     this.#keptBytes += sortKey.length;
     const { countMax, bytesMax } = this.#limits;
-    if (this.#kept.length >= 2 * countMax || this.#keptBytes >= 2 * bytesMax) this.#cut();
+    if (this.#kept.length >= 2 * countMax || this.#keptBytes >= 2 * bytesMax) this.#trim();
   }
 
-  /** Returns the lowest keys in order. There are more when these are fewer than `count`. */
+  /** Returns the lowest keys in order. If it returns fewer than `count`, higher keys were dropped. */
   keys(): readonly Uint8Array[] {
-    this.#cut();
+    this.#trim();
     return this.#kept.map(bytesOfSortKey);
   }
 
-  #cut(): void {
+  #trim(): void {
     const { countMax, bytesMax } = this.#limits;
     const sorted = this.#kept.sort((a, b) => (a < b ? -1 : 1));
     let bytes = 0;

@@ -16,8 +16,8 @@ export type MembershipChange =
   | { readonly kind: "remove"; readonly id: NodeId }
   | { readonly kind: "update"; readonly id: NodeId; readonly peerUrls: readonly string[] };
 
-/** Why a change is refused. Each name is that of the error that the client gets. */
-export type ChangeRefusal =
+/** Why a change is rejected. Each value is the name of the error that the client gets. */
+export type ChangeRejection =
   | "memberExists"
   | "memberNotFound"
   | "memberNotLearner"
@@ -29,17 +29,17 @@ export function idOf(change: MembershipChange): NodeId {
 }
 
 /**
- * Returns why a change is refused, or undefined when it is allowed. The rules are checked in etcd's order.
- * `learnersMax` is this member's `--max-learners`. The limit in the change comes first: members whose flags differ must
- * still agree on who is a member.
+ * Returns why a change is rejected, or undefined when it is allowed. The rules are checked in etcd's order.
+ * `learnersMax` is this member's `--max-learners`. The limit in the change takes precedence, because members whose
+ * flags differ must still agree on the membership.
  */
-export function refusalOfChange(
+export function validateChange(
   members: Members,
   change: MembershipChange,
   learnersMax: number,
-): ChangeRefusal | undefined {
+): ChangeRejection | undefined {
   const id = idOf(change);
-  // The id of a removed member is never used again. Clients are told that there is no such member.
+  // The ID of a removed member is never reused. Clients get "member not found".
   if (members.isRemoved(id)) return "memberNotFound";
   const known = members.get(id);
   switch (change.kind) {
@@ -72,7 +72,7 @@ function hasUrlOf(members: Members, id: NodeId, peerUrls: readonly string[]): bo
     .some((member) => member.id !== id && member.peerUrls.some((url) => peerUrls.includes(url)));
 }
 
-/** Returns the change in etcd's bytes, to be proposed. `id` is that of the request. */
+/** Encodes the change as etcd's ConfChange, to be proposed. `id` is the request ID. */
 export function confChangeOf(change: MembershipChange, id: bigint): ConfChange {
   switch (change.kind) {
     case "add": {

@@ -10,7 +10,7 @@ import {
   type VersionDecision,
 } from "./cluster-version.ts";
 
-test("a version is read from any whole release and written with its minor only", () => {
+test("parses any complete release version and formats it as major.minor.0", () => {
   const cases: readonly [string, string | undefined][] = [
     ["3.6.14", "3.6.0"],
     ["3.6.0-rc.1", "3.6.0"],
@@ -38,7 +38,7 @@ test("a downgrade is exactly one minor version", () => {
   }
 });
 
-test("a downgrade is over when every member is known to run the version that was asked for", () => {
+test("a downgrade is finished when every member is known to run the target version", () => {
   const downgrade = { isEnabled: true, target: "3.6.0" } as const;
   assert.ok(isDowngradeOver(downgrade, ["3.6.14", "3.6.2"]));
   assert.ok(!isDowngradeOver(downgrade, ["3.6.14", "3.7.1"]));
@@ -47,21 +47,26 @@ test("a downgrade is over when every member is known to run the version that was
   assert.ok(!isDowngradeOver({ isEnabled: false }, ["3.6.14"]));
 });
 
-test("the leader decides as etcd does", () => {
+test("the leader decides the cluster version as etcd does", () => {
   const off = { isEnabled: false } as const;
   const to35 = { isEnabled: true, target: "3.5.0" } as const;
   const cases: readonly [string, Omit<VersionDecision, "current">, string | undefined, string | undefined][] =
     [
       ["all known", { downgrade: off, releases: ["3.6.14", "3.6.1"] }, undefined, "3.6.0"],
       ["the oldest counts", { downgrade: off, releases: ["3.6.14", "3.5.9"] }, undefined, "3.5.0"],
-      ["one is silent at the start", { downgrade: off, releases: ["3.6.14", undefined] }, undefined, "3.0.0"],
-      ["one is silent later", { downgrade: off, releases: ["3.6.14", undefined] }, "3.0.0", undefined],
-      ["one answers nonsense", { downgrade: off, releases: ["3.6.14", "?"] }, "3.0.0", undefined],
+      [
+        "one is unreachable at bootstrap",
+        { downgrade: off, releases: ["3.6.14", undefined] },
+        undefined,
+        "3.0.0",
+      ],
+      ["one is unreachable later", { downgrade: off, releases: ["3.6.14", undefined] }, "3.0.0", undefined],
+      ["one reports an invalid version", { downgrade: off, releases: ["3.6.14", "?"] }, "3.0.0", undefined],
       ["all came up", { downgrade: off, releases: ["3.6.14", "3.6.14"] }, "3.0.0", "3.6.0"],
       ["nothing changed", { downgrade: off, releases: ["3.6.14", "3.6.14"] }, "3.6.0", undefined],
       ["an older one joined", { downgrade: off, releases: ["3.6.14", "3.5.9"] }, "3.6.0", undefined],
       ["a downgrade begins", { downgrade: to35, releases: ["3.6.14", "3.6.14"] }, "3.6.0", "3.5.0"],
-      ["a downgrade goes on", { downgrade: to35, releases: ["3.6.14", "3.5.9"] }, "3.5.0", undefined],
+      ["a downgrade continues", { downgrade: to35, releases: ["3.6.14", "3.5.9"] }, "3.5.0", undefined],
       ["a downgrade of two", { downgrade: to35, releases: ["3.7.0", "3.7.0"] }, "3.7.0", undefined],
     ];
   for (const [name, decision, current, expected] of cases) {
@@ -71,7 +76,7 @@ test("the leader decides as etcd does", () => {
   }
 });
 
-test("data follow the cluster's version, and the snapshot's until a restored cluster has decided", () => {
+test("the data version follows the cluster version, or the snapshot's until a restored cluster has one", () => {
   for (const [cluster, storage, expected] of [
     [undefined, undefined, "3.6.0"],
     [undefined, "3.7.0", "3.7.0"],

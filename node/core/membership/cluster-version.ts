@@ -42,8 +42,8 @@ export function hasStorageVersion(clusterVersion: string | undefined): boolean {
 }
 
 /**
- * Returns the version that a store is written and served at: the cluster's, but at least 3.6. Until a restored cluster has decided
- * on one, it is the storage version of the snapshot.
+ * Returns the version at which a store is written and served: the cluster version, but at least 3.6. Until a restored
+ * cluster has decided its version, the snapshot's storage version is used instead.
  */
 export function dataVersionOf(
   clusterVersion: string | undefined,

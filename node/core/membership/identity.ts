@@ -4,7 +4,7 @@
 import { concatBytes, utf8 } from "../../lib/bytes.ts";
 import { type NodeId, nodeId } from "../../lib/ids.ts";
 
-/** Computes the SHA-1 of the bytes, which has 20 bytes. This is a port. */
+/** Computes a 20-byte SHA-1 digest. It is injected, so that the core does not import node:crypto. */
 export type Sha1 = (bytes: Uint8Array) => Uint8Array;
 
 /** Returns the id of a member that bootstraps with these peer URLs under this `--initial-cluster-token`. */

@@ -7,22 +7,20 @@ import { escapedByte } from "../../lib/text/go-string.ts";
 
 export interface Member {
   readonly id: NodeId;
-  /** Empty until the member has started and published itself. */
+  /** Empty until the member has started and published its attributes. */
   readonly name: string;
   readonly peerUrls: readonly string[];
   readonly clientUrls: readonly string[];
   readonly isLearner: boolean;
 }
 
-/** The attributes that a running member publishes through the log. */
+/** The attributes that a running member publishes through the Raft log. */
 export interface MemberAttributes {
   readonly name: string;
   readonly clientUrls: readonly string[];
 }
 
-/**
- * Returns etcd's bytes for a member: the id is an integer, empty fields are absent, and the escapes are safe in HTML.
- */
+/** Encodes a member exactly as etcd does: the ID is an integer, empty fields are omitted, and escapes are HTML-safe. */
 export function encodeMember(member: Member): string {
   const fields = [`"id":${member.id}`, `"peerURLs":${jsonStrings(member.peerUrls)}`];
   if (member.isLearner) fields.push(`"isLearner":true`);
@@ -31,13 +29,13 @@ export function encodeMember(member: Member): string {
   return `{${fields.join(",")}}`;
 }
 
-/** Returns etcd's bytes for the part of a member that membership changes set. */
+/** Encodes a member's RaftAttributes (peer URLs and learner flag) exactly as etcd does. */
 export function encodeRaftAttributes(member: Member): string {
   const learner = member.isLearner ? `,"isLearner":true` : "";
   return `{"peerURLs":${jsonStrings(member.peerUrls)}${learner}}`;
 }
 
-/** Returns etcd's bytes for the attributes that a member published. */
+/** Encodes a member's published attributes exactly as etcd does. */
 export function encodeAttributes(attributes: MemberAttributes): string {
   const fields: string[] = [];
   if (attributes.name !== "") fields.push(`"name":${jsonString(attributes.name)}`);
@@ -66,7 +64,7 @@ export function decodeMember(text: string): MemberChange {
   return memberOf(parseLossless(text), text);
 }
 
-/** Returns etcd's bytes for all members, as on the peer endpoint `/members`. */
+/** Encodes the member list exactly as etcd's peer endpoint `/members` does. */
 export function encodeMembers(members: readonly Member[]): string {
   return `[${members.map(encodeMember).join(",")}]`;
 }

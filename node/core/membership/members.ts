@@ -19,7 +19,7 @@ export class Members {
   readonly #members = new Map<NodeId, Member>();
   readonly #removed = new Set<NodeId>();
   #clusterVersion: string | undefined;
-  #lowerings = 0;
+  #downgradeCount = 0;
   #downgrade: Downgrade = { isEnabled: false };
 
   /** Loads the membership from the store. An empty store has no members. */
@@ -115,13 +115,13 @@ export class Members {
   }
 
   /** How often the cluster version was lowered since this member started. */
-  get lowerings(): number {
-    return this.#lowerings;
+  get downgradeCount(): number {
+    return this.#downgradeCount;
   }
 
   setClusterVersion(version: string): void {
     const before = parseVersion(this.#clusterVersion ?? "");
-    if (before !== undefined && isDowngrade(before, versionOf(version))) this.#lowerings++;
+    if (before !== undefined && isDowngrade(before, versionOf(version))) this.#downgradeCount++;
     this.#clusterVersion = version;
     this.#backend.put("cluster", clusterVersionKey, utf8(version));
   }

@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { createHash } from "node:crypto";
 import { test } from "node:test";
 import { hexId, nodeId } from "../../lib/ids.ts";
-import { changeOf, confChangeOf, refusalOfChange } from "./change.ts";
+import { changeOf, confChangeOf, validateChange } from "./change.ts";
 import { bootstrapClusterId, bootstrapMemberId } from "./identity.ts";
 import { decodeMember, encodeMember, type Member } from "./member.ts";
 import type { Members } from "./members.ts";
@@ -31,7 +31,7 @@ test("the order in which peer URLs and members are given changes no id", () => {
   assert.equal(bootstrapClusterId(ids, sha1), bootstrapClusterId([...ids].reverse(), sha1));
 });
 
-test("a member's document has etcd's bytes", () => {
+test("encodes a member as the same JSON bytes as etcd", () => {
   assert.equal(
     encodeMember(member),
     '{"id":13668033151171901709,"peerURLs":["http://127.0.0.1:23801"],"name":"default","clientURLs":["http://127.0.0.1:23791"]}',
@@ -49,7 +49,7 @@ test("an id above 2^53 survives reading and writing", () => {
   assert.deepEqual({ ...read }, { ...member, isPromote: false });
 });
 
-test("text that is no member is refused with the text in the error", () => {
+test("rejects an invalid member document and quotes it in the error", () => {
   assert.throws(() => decodeMember('{"id":"x"}'), /expected an integer id: \{"id":"x"\}/);
   assert.throws(() => decodeMember("[1]"), /expected an integer id/);
   assert.throws(() => decodeMember('{"id":1,"peerURLs":[3]}'), /expected a string/);
@@ -73,7 +73,7 @@ test("the v2 document holds every member's attributes and the version", () => {
   assert.equal(document.WatcherHub.EventHistory.Queue.Events.length, 1000);
 });
 
-test("the proposer's limit on learners decides on every member, whatever its own flag says", () => {
+test("every member enforces the proposer's learner limit instead of its own flag", () => {
   const learner = (id: bigint): Member => {
     return { id: nodeId(id), name: "", peerUrls: [`http://m${id}:2380`], clientUrls: [], isLearner: true };
   };
@@ -82,13 +82,17 @@ test("the proposer's limit on learners decides on every member, whatever its own
     get: () => undefined,
     list: () => [learner(1n)],
   } as unknown as Members;
-  const refusalOf = (proposed: object, own: number) =>
-    refusalOfChange(
+  const rejectionOf = (proposed: object, own: number) =>
+    validateChange(
       members,
       changeOf(confChangeOf({ kind: "add", member: learner(2n), ...proposed }, 1n)),
       own,
     );
-  assert.equal(refusalOf({ learnersMax: 2 }, 1), undefined);
-  assert.equal(refusalOf({ learnersMax: 1 }, 2), "tooManyLearners");
-  assert.deepEqual([refusalOf({}, 1), refusalOf({}, 2)], ["tooManyLearners", undefined], "entries of etcd");
+  assert.equal(rejectionOf({ learnersMax: 2 }, 1), undefined);
+  assert.equal(rejectionOf({ learnersMax: 1 }, 2), "tooManyLearners");
+  assert.deepEqual(
+    [rejectionOf({}, 1), rejectionOf({}, 2)],
+    ["tooManyLearners", undefined],
+    "entries of etcd",
+  );
 });

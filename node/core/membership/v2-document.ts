@@ -1,5 +1,5 @@
-// Builds the content of a `.snap` file: the membership as a tree of etcd's old v2 store, in JSON. etcd 3.6 reads the
-// members and learners of a snapshot from this tree and refuses an empty one. So it is written, although our own code
+// Builds the content of a `.snap` file: the membership as a tree of etcd's old v2 store, in JSON. etcd 3.6 reads a
+// snapshot's members and learners from this tree and rejects an empty tree. So it is written, although our own code
 // never reads it.
 
 import { hexId } from "../../lib/ids.ts";
@@ -7,8 +7,8 @@ import { encodeAttributes, encodeRaftAttributes, jsonString, type Member } from 
 
 const noExpiry = "0001-01-01T00:00:00Z";
 
-/** etcd's event queue has room for this many events, and all places are written even if they are empty. */
-const eventPlaces = 1000;
+/** The capacity of etcd's event queue. All slots are written, even empty ones. */
+const eventCapacity = 1000;
 
 /** Returns the document for these members and this cluster version ("3.6.0", or undefined before it is decided). */
 export function encodeV2Document(members: readonly Member[], clusterVersion: string | undefined): string {
@@ -24,16 +24,16 @@ export function encodeV2Document(members: readonly Member[], clusterVersion: str
       children.push(["attributes", leaf(`${path}/attributes`, index, encodeAttributes(member))]);
     }
     children.push(["raftAttributes", leaf(`${path}/raftAttributes`, created, encodeRaftAttributes(member))]);
-    memberNodes.push([hexId(member.id), folder(path, created, children)]);
+    memberNodes.push([hexId(member.id), directory(path, created, children)]);
   }
-  const cluster: [string, string][] = [["members", folder("/0/members", 1, memberNodes)]];
+  const cluster: [string, string][] = [["members", directory("/0/members", 1, memberNodes)]];
   if (clusterVersion !== undefined) {
     index++;
     cluster.push(["version", leaf("/0/version", index, clusterVersion)]);
   }
-  const root = folder("/", 0, [
-    ["0", folder("/0", 0, cluster)],
-    ["1", folder("/1", 0, [])],
+  const root = directory("/", 0, [
+    ["0", directory("/0", 0, cluster)],
+    ["1", directory("/1", 0, [])],
   ]);
   return `{"Root":${root},"WatcherHub":${watcherHub()},"CurrentIndex":${index},"Stats":{},"CurrentVersion":2}`;
 }
@@ -49,7 +49,7 @@ function leaf(path: string, index: number, value: string): string {
   return node(path, index, value, "null");
 }
 
-function folder(path: string, index: number, children: readonly [string, string][]): string {
+function directory(path: string, index: number, children: readonly [string, string][]): string {
   const sorted = [...children].sort(([a], [b]) => (a < b ? -1 : a > b ? 1 : 0));
   return node(
     path,
@@ -60,7 +60,7 @@ function folder(path: string, index: number, children: readonly [string, string]
 }
 
 function watcherHub(): string {
-  const places = new Array<string>(eventPlaces).fill("null").join(",");
-  const queue = `{"Events":[${places}],"Size":0,"Front":0,"Back":0,"Capacity":${eventPlaces}}`;
+  const slots = new Array<string>(eventCapacity).fill("null").join(",");
+  const queue = `{"Events":[${slots}],"Size":0,"Front":0,"Back":0,"Capacity":${eventCapacity}}`;
   return `{"EventHistory":{"Queue":${queue},"StartIndex":0,"LastIndex":0}}`;
 }

@@ -1,17 +1,17 @@
 // Removes old versions. For each key, only the newest version at or below the compact revision stays. A tombstone stays
 // only if it is exactly at that revision, so that a watch from there still sees the delete.
 //
-// The decision is stored at once, and the records are removed in slices afterwards. After a restart, an unfinished
-// removal starts over. Earlier compactions have left one version of each key, so only the records since then are
-// visited. This way the cost depends on the number of changes, and not on the number of keys.
+// The compact revision is stored immediately, and the records are removed in slices afterwards. After a restart, an
+// unfinished removal starts over. Earlier compactions have left one version of each key, so only the records since then
+// are visited. The cost thus depends on the number of changes, and not on the number of keys.
 
 import { assert, must } from "../../lib/assert.ts";
 import type { Backend } from "../../lib/backend.ts";
 import { utf8 } from "../../lib/bytes.ts";
 import { type HashKv, HashKvJob } from "./hash-kv.ts";
-import type { KeyPlace } from "./index/index-key.ts";
+import type { KeyLocation } from "./index/index-key.ts";
 import {
-  findPlace,
+  findLocation,
   hasOlderVersions,
   headOf,
   type KeyIndex,
@@ -41,7 +41,7 @@ const neverCompacted: Revision = -1;
 /** The number of hashes that are kept, which is the same as in etcd. */
 const hashesMax = 10;
 /**
- * The number of older versions that are read at once below one that stays. There is usually at most one; only an
+ * The number of older versions read per batch below a version that is kept. There is usually at most one; only an
  * interrupted compaction leaves more.
  */
 const olderMax = 16;
@@ -54,15 +54,15 @@ export type CompactionProgress =
   | "removing"
   | "waiting for readers";
 
-interface Scrub {
+interface CompactionRun {
   readonly target: Revision;
   readonly from: Revision;
   /** Computes the hash before anything is removed. Undefined when it is finished or not wanted. */
   hash: HashKvJob | undefined;
-  /** The finished hash. It is published after all removals. From then on, the next compaction computes a hash, too. */
-  taken: HashKv | undefined;
+  /** The finished hash. It is published after all removals, and only then does the next compaction compute a hash. */
+  finishedHash: HashKv | undefined;
   next: Uint8Array;
-  /** True once a hold has paused the removals. */
+  /** True once `hold` has paused the removals. */
   wasHeld: boolean;
 }
 
@@ -75,11 +75,11 @@ export class Compaction {
   readonly #backend: Backend;
   readonly #index: KeyIndex;
   readonly #pins: Pins;
-  readonly #takesHashes: boolean;
+  readonly #computesHashes: boolean;
   #scheduled: Revision;
   #finished: Revision;
-  #running: Scrub | undefined;
-  /** The next compaction. A later one replaces it, because it removes everything that this one would. */
+  #running: CompactionRun | undefined;
+  /** The next compaction. A later compaction replaces it, because the later one removes a superset of its records. */
   #pending: { readonly target: Revision; readonly hashFrom: Revision | undefined } | undefined;
   #hashes: HashKv[] = [];
   #waiters: Waiter[] = [];
@@ -88,18 +88,18 @@ export class Compaction {
 
   constructor(
     backend: Backend,
-    { index, pins, takesHashes }: { index: KeyIndex; pins: Pins; takesHashes: boolean },
+    { index, pins, computesHashes }: { index: KeyIndex; pins: Pins; computesHashes: boolean },
   ) {
     this.#backend = backend;
     this.#index = index;
     this.#pins = pins;
-    this.#takesHashes = takesHashes;
+    this.#computesHashes = computesHashes;
     this.#finished = readRevision(backend, finishedKey);
     this.#scheduled = Math.max(readRevision(backend, scheduledKey), this.#finished);
     if (this.#scheduled > this.#finished) this.#pending = { target: this.#scheduled, hashFrom: undefined };
   }
 
-  /** Starts anew after the store was replaced. Any running compaction belonged to the store before. */
+  /** Resets the state after the store was replaced, and abandons any compaction of the previous store. */
   restored(): void {
     this.#running?.hash?.close();
     this.#running = undefined;
@@ -113,7 +113,7 @@ export class Compaction {
     for (const { done } of due) done();
   }
 
-  /** The revision of the last compaction that was decided. Older revisions cannot be read. */
+  /** The revision of the last scheduled compaction. Older revisions cannot be read. */
   get revision(): Revision {
     return this.#scheduled;
   }
@@ -133,17 +133,17 @@ export class Compaction {
     return this.#hashes;
   }
 
-  /** The number of holds that were not released yet. */
+  /** The number of `hold` calls that have not been released yet. */
   get holdCount(): number {
     return this.#holdCount;
   }
 
-  /** The revision of the running compaction, if a hold has paused it. Further holds should wait until it has finished. */
+  /** The running compaction's revision, if `hold` has paused it. Callers should let it finish before holding again. */
   get heldRevision(): Revision | undefined {
     return this.#running?.wasHeld === true ? this.#running.target : undefined;
   }
 
-  /** Pauses all removals until the returned function is called. Further calls do nothing. */
+  /** Pauses all removals until the returned function is called. That function is idempotent. */
   hold(): () => void {
     this.#holdCount++;
     let isHeld = true;
@@ -158,20 +158,20 @@ export class Compaction {
     return this.#hashes.find(({ hashRevision }) => hashRevision === revision);
   }
 
-  /** Decides a compaction. The revision must be above that of the last one and not above the current one. */
+  /** Schedules a compaction. The revision must be above the last compact revision and at most the current revision. */
   schedule(revision: Revision): void {
     assert(revision > this.#scheduled, "a compaction was scheduled at or below the last one", {
       revision,
       scheduled: this.#scheduled,
     });
     // A hash is only kept when all removals before it were complete.
-    const hashFrom = this.#takesHashes && this.#finished === this.#scheduled ? this.#scheduled : undefined;
+    const hashFrom = this.#computesHashes && this.#finished === this.#scheduled ? this.#scheduled : undefined;
     this.#scheduled = revision;
     this.#backend.put("meta", scheduledKey, revisionValue(revision));
     this.#pending = { target: revision, hashFrom };
   }
 
-  /** Calls `done` when all removals up to the revision are written, or at once if they already are. */
+  /** Calls `done` when all removals up to the revision are written, or immediately if they already are. */
   whenFinished(revision: Revision, done: () => void): void {
     if (this.#finished >= revision) done();
     else this.#waiters.push({ revision, done });
@@ -180,22 +180,22 @@ export class Compaction {
   /** Does one slice of the work. */
   step(limits: SliceLimits): CompactionProgress {
     this.#running ??= this.#begin();
-    const scrub = this.#running;
-    if (scrub === undefined) return "idle";
-    if (scrub.hash !== undefined) {
-      if (scrub.hash.step(limits)) {
-        scrub.taken = scrub.hash.result();
-        scrub.hash = undefined;
+    const run = this.#running;
+    if (run === undefined) return "idle";
+    if (run.hash !== undefined) {
+      if (run.hash.step(limits)) {
+        run.finishedHash = run.hash.result();
+        run.hash = undefined;
       }
       return "hashing";
     }
-    if (this.#holdCount > 0) scrub.wasHeld = true;
-    if (this.#holdCount > 0 || this.#pins.lowest() < scrub.target) return "waiting for readers";
-    if (this.#scrub(scrub, limits)) this.#finish(scrub);
+    if (this.#holdCount > 0) run.wasHeld = true;
+    if (this.#holdCount > 0 || this.#pins.lowest() < run.target) return "waiting for readers";
+    if (this.#sweep(run, limits)) this.#finish(run);
     return "removing";
   }
 
-  #begin(): Scrub | undefined {
+  #begin(): CompactionRun | undefined {
     const pending = this.#pending;
     if (pending === undefined) return undefined;
     this.#pending = undefined;
@@ -206,14 +206,14 @@ export class Compaction {
         : new HashKvJob(this.#backend, { compactRevision: hashFrom, revision: target, isOfCompaction: true });
     // Tombstones at exactly the revision of the last compaction still exist, so this one starts at that revision.
     const from = Math.max(this.#finished, 0);
-    return { target, from, hash, taken: undefined, next: recordKey(from, 0, false), wasHeld: false };
+    return { target, from, hash, finishedHash: undefined, next: recordKey(from, 0, false), wasHeld: false };
   }
 
   /** Visits the next records. Returns true when all records up to the target were visited. */
-  #scrub(scrub: Scrub, { recordsMax, bytesMax }: SliceLimits): boolean {
+  #sweep(run: CompactionRun, { recordsMax, bytesMax }: SliceLimits): boolean {
     const cursor = this.#backend.cursor("key", {
-      start: scrub.next,
-      end: recordKey(scrub.target + 1, 0, false),
+      start: run.next,
+      end: recordKey(run.target + 1, 0, false),
     });
     // The records are collected first, because nothing may be written while a cursor is open.
     const visited: { readonly recordKey: Uint8Array; readonly key: Uint8Array }[] = [];
@@ -228,45 +228,45 @@ export class Compaction {
       visited.push({ recordKey: key, key: keyOfRecord(value) });
     }
     cursor.close();
-    for (const record of visited) this.#visit(record.recordKey, record.key, scrub.target);
+    for (const record of visited) this.#visit(record.recordKey, record.key, run.target);
     const last = visited.at(-1)?.recordKey;
-    if (last !== undefined) scrub.next = recordKey(mainOf(last), subOf(last) + 1, false);
+    if (last !== undefined) run.next = recordKey(mainOf(last), subOf(last) + 1, false);
     return isLast;
   }
 
   #visit(recordKey: Uint8Array, key: Uint8Array, target: Revision): void {
     const main = mainOf(recordKey);
     const sub = subOf(recordKey);
-    const place = must(findPlace(this.#backend, key), "a stored record is missing from the key index", {
+    const location = must(findLocation(this.#backend, key), "a stored record is missing from the key index", {
       main,
       sub,
     });
-    if (!isTombstoneKey(recordKey) && !hasOlderVersions(this.#backend, place)) return;
-    const head = must(headOf(this.#backend, place), "a stored record is missing from the key index", {
+    if (!isTombstoneKey(recordKey) && !hasOlderVersions(this.#backend, location)) return;
+    const head = must(headOf(this.#backend, location), "a stored record is missing from the key index", {
       main,
       sub,
     });
-    const kept = head.main <= target ? head : olderVersionAt(this.#backend, place, target);
+    const kept = head.main <= target ? head : olderVersionAt(this.#backend, location, target);
     if (kept === undefined || kept.main !== main || kept.sub !== sub) {
-      this.#removeOlder(place, { main, sub, isTombstone: isTombstoneKey(recordKey) });
+      this.#removeOlder(location, { main, sub, isTombstone: isTombstoneKey(recordKey) });
       return;
     }
     for (;;) {
-      const older = versionsBelow(this.#backend, place, kept, olderMax);
-      for (const version of older) this.#removeOlder(place, version);
+      const older = versionsBelow(this.#backend, location, kept, olderMax);
+      for (const version of older) this.#removeOlder(location, version);
       if (older.length < olderMax) break;
     }
     if (!kept.isTombstone || main === target) return;
     if (kept !== head) {
-      this.#removeOlder(place, kept);
+      this.#removeOlder(location, kept);
       return;
     }
-    this.#index.removeLast(key, place, head);
+    this.#index.removeLast(key, location, head);
     this.#removeRecord(head);
   }
 
-  #removeOlder(place: KeyPlace, version: RecordId): void {
-    this.#index.removeOlder(place, version);
+  #removeOlder(location: KeyLocation, version: RecordId): void {
+    this.#index.removeOlder(location, version);
     this.#removeRecord(version);
   }
 
@@ -282,13 +282,13 @@ export class Compaction {
     if (this.#hashes.length > hashesMax) this.#hashes.shift();
   }
 
-  #finish(scrub: Scrub): void {
-    this.#backend.put("meta", finishedKey, revisionValue(scrub.target));
-    this.#finished = scrub.target;
+  #finish(run: CompactionRun): void {
+    this.#backend.put("meta", finishedKey, revisionValue(run.target));
+    this.#finished = run.target;
     this.#running = undefined;
-    if (scrub.taken !== undefined) this.#keepHash(scrub.taken);
-    const due = this.#waiters.filter(({ revision }) => revision <= scrub.target);
-    this.#waiters = this.#waiters.filter(({ revision }) => revision > scrub.target);
+    if (run.finishedHash !== undefined) this.#keepHash(run.finishedHash);
+    const due = this.#waiters.filter(({ revision }) => revision <= run.target);
+    this.#waiters = this.#waiters.filter(({ revision }) => revision > run.target);
     for (const { done } of due) done();
   }
 }

@@ -1,8 +1,8 @@
-// Computes the checksum for the Hash call: CRC-32C over all of etcd's buckets in the order of their names, each as its
-// name followed by its keys and values. Three keys of `meta` are left out, because they differ between equal members.
+// Computes the checksum for the Hash RPC: CRC-32C over all of etcd's buckets in name order, each as its name followed
+// by its keys and values. Three keys of `meta` are left out, because they differ between members with equal data.
 //
-// All buckets are read in slices. The small ones come first, since what changes in them meanwhile is kept in memory. So
-// every bucket has a checksum of its own, and these are joined at the end.
+// All buckets are read in slices. The buckets other than `key` come first, because their frozen reader buffers
+// concurrent changes in memory. Each bucket therefore has a separate checksum, and these are combined at the end.
 
 import { assert, must } from "../../lib/assert.ts";
 import { type Backend, type Bucket, etcdBucketsByName } from "../../lib/backend.ts";
@@ -45,10 +45,7 @@ export class HashAllJob {
   #next: Uint8Array = emptyBytes;
   #isDone = false;
 
-  /**
-   * `revision` is the current one. Records that are written later do not count. `release` removes the pin of the
-   * records.
-   */
+  /** `revision` is the current revision; later records are not hashed. `release` lets compaction remove records again. */
   constructor(backend: Backend, revision: Revision, release: () => void) {
     this.#backend = backend;
     this.#release = release;
@@ -70,7 +67,7 @@ export class HashAllJob {
     return crc;
   }
 
-  /** Does one slice. Returns true when it was the last one. */
+  /** Runs one slice. Returns true when the job is finished. */
   step(limits: SliceLimits): boolean {
     assert(!this.#isDone, "a slice ran after the hash was finished");
     if (!this.#small.isDone) this.#small.step(limits);
@@ -79,7 +76,7 @@ export class HashAllJob {
     return this.#isDone;
   }
 
-  /** Lets compactions remove records again. The caller must call this for a job that it drops before the end. */
+  /** Lets compactions remove records again. The caller must call this if it abandons the job. */
   close(): void {
     this.#small.close();
     this.#release();

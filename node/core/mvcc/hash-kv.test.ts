@@ -11,7 +11,7 @@ import type { WriteTxn } from "./write-txn.ts";
 
 const limits = { recordsMax: 2, bytesMax: 1000 };
 
-class Rig {
+class Harness {
   readonly overlay = new Overlay(new MemoryEngine());
   readonly store = new Store(this.overlay);
 
@@ -40,107 +40,107 @@ const put = (key: string, value: string) => (txn: WriteTxn) =>
 const del = (key: string) => (txn: WriteTxn) =>
   void txn.deleteRange({ key: utf8(key), rangeEnd: emptyBytes });
 
-/** The compact revisions of the history. */
+/** The compact revisions used in the test history. */
 const none = -1;
 const first = 5;
 const second = 10;
 const third = 11;
 const fourth = 12;
 
-test("hashes are those that etcd 3.6.14 gave for the same history", () => {
-  const rig = new Rig();
+test("HashKV matches the values that etcd 3.6.14 returned for the same history", () => {
+  const harness = new Harness();
   const expect = (asked: number, hash: number, compactRevision: number, hashRevision: number) =>
-    assert.deepEqual(rig.hash(asked), { hash, compactRevision, hashRevision }, `asked for ${asked}`);
+    assert.deepEqual(harness.hash(asked), { hash, compactRevision, hashRevision }, `asked for ${asked}`);
 
   expect(0, 1084519789, none, 1);
   for (const change of [put("a", "1"), put("b", "2"), put("a", "3"), del("a"), put("c", "4")])
-    rig.txn(change);
+    harness.txn(change);
   expect(0, 2637962732, none, 6);
   expect(3, 1827592406, none, 3);
   expect(5, 1346927904, none, 5);
-  rig.txn(del("b"));
-  rig.txn(put("d", "5"), put("e", "6"), del("c"));
+  harness.txn(del("b"));
+  harness.txn(put("d", "5"), put("e", "6"), del("c"));
   expect(0, 3640230184, none, 8);
 
-  rig.compact(first);
+  harness.compact(first);
   expect(0, 3510977461, first, 8);
   expect(5, 1346927904, none, 5);
   expect(6, 622319796, first, 6);
-  assert.deepEqual(rig.store.startHashKv(4), { ok: false, reason: "compacted", compactRevision: first });
-  rig.txn(put("a", "7"));
-  rig.txn(del("d"));
+  assert.deepEqual(harness.store.startHashKv(4), { ok: false, reason: "compacted", compactRevision: first });
+  harness.txn(put("a", "7"));
+  harness.txn(del("d"));
 
-  rig.compact(second);
+  harness.compact(second);
   expect(0, 3467843057, second, 10);
   expect(10, 3635729191, first, 10);
-  assert.deepEqual(rig.store.startHashKv(9), { ok: false, reason: "compacted", compactRevision: second });
-  rig.txn(del("a"));
-  rig.txn(del("e"));
+  assert.deepEqual(harness.store.startHashKv(9), { ok: false, reason: "compacted", compactRevision: second });
+  harness.txn(del("a"));
+  harness.txn(del("e"));
   // No key is live any more.
   expect(0, 508309160, second, 12);
   expect(12, 508309160, second, 12);
   expect(11, 3713265034, second, 11);
 
-  rig.compact(third);
+  harness.compact(third);
   expect(0, 3006375606, third, 12);
   expect(11, 3713265034, second, 11);
   expect(12, 3006375606, third, 12);
 
-  rig.compact(fourth);
+  harness.compact(fourth);
   expect(0, 1084519789, fourth, 12);
   expect(12, 518831425, third, 12);
-  rig.txn(put("z", "1"));
+  harness.txn(put("z", "1"));
   expect(0, 765405192, fourth, 13);
 });
 
-test("a hash does not depend on how far the removals of the last compaction have come", () => {
-  const rig = new Rig();
-  for (let i = 0; i < 40; i++) rig.txn(i % 5 === 4 ? del(`k${i % 3}`) : put(`k${i % 7}`, `${i}`));
-  rig.store.compact(30);
+test("HashKV does not depend on the progress of the running compaction", () => {
+  const harness = new Harness();
+  for (let i = 0; i < 40; i++) harness.txn(i % 5 === 4 ? del(`k${i % 3}`) : put(`k${i % 7}`, `${i}`));
+  harness.store.compact(30);
   // The compaction's own hash comes first.
-  while (rig.store.compaction.removed === 0) rig.store.compaction.step(limits);
-  const early = rig.hash(35);
-  while (rig.store.compaction.step(limits) !== "idle");
-  assert.deepEqual(rig.hash(35), early);
+  while (harness.store.compaction.removed === 0) harness.store.compaction.step(limits);
+  const early = harness.hash(35);
+  while (harness.store.compaction.step(limits) !== "idle");
+  assert.deepEqual(harness.hash(35), early);
 });
 
-test("a compaction leaves a hash only when the one before was complete", () => {
-  const rig = new Rig();
-  for (let i = 0; i < 9; i++) rig.txn(put("a", `${i}`));
-  rig.store.compact(3);
-  rig.compact(5);
-  assert.equal(rig.store.compaction.hashAt(5), undefined);
-  assert.equal(rig.hash(5).compactRevision, 5);
-  rig.compact(7);
-  assert.equal(rig.store.compaction.hashAt(7)?.compactRevision, 5);
+test("a compaction stores a hash only if the previous compaction had finished", () => {
+  const harness = new Harness();
+  for (let i = 0; i < 9; i++) harness.txn(put("a", `${i}`));
+  harness.store.compact(3);
+  harness.compact(5);
+  assert.equal(harness.store.compaction.hashAt(5), undefined);
+  assert.equal(harness.hash(5).compactRevision, 5);
+  harness.compact(7);
+  assert.equal(harness.store.compaction.hashAt(7)?.compactRevision, 5);
 });
 
-test("a compaction of revision 0 leaves no hash that a request for the current revision would find", () => {
-  const rig = new Rig();
-  rig.compact(0);
-  rig.txn(put("a", "1"));
-  assert.equal(rig.hash(0).hashRevision, 2);
+test("a compaction at revision 0 stores no hash that HashKV(0) could return", () => {
+  const harness = new Harness();
+  harness.compact(0);
+  harness.txn(put("a", "1"));
+  assert.equal(harness.hash(0).hashRevision, 2);
 });
 
-test("a negative revision lies before all records", () => {
-  const rig = new Rig();
-  rig.txn(put("a", "1"));
-  assert.deepEqual(rig.hash(-5), { hash: 1084519789, compactRevision: -1, hashRevision: -5 });
+test("HashKV at a negative revision hashes no records", () => {
+  const harness = new Harness();
+  harness.txn(put("a", "1"));
+  assert.deepEqual(harness.hash(-5), { hash: 1084519789, compactRevision: -1, hashRevision: -5 });
 });
 
-test("the hash of everything is that of all buckets in name order without what differs between equal members", () => {
-  const rig = new Rig();
-  rig.txn(put("a", "1"));
-  rig.overlay.put("meta", utf8("consistent_index"), utf8("12345678"));
-  rig.overlay.put("meta", utf8("confState"), utf8("{}"));
-  rig.overlay.put("alarm", utf8("x"), emptyBytes);
-  rig.overlay.put("index", utf8("x"), utf8("own"));
-  const job = rig.store.startHashAll();
-  rig.txn(put("b", "written later"));
-  rig.overlay.delete("alarm", utf8("x"));
-  rig.overlay.put("lease", utf8("granted"), utf8("later"));
+test("Hash covers etcd's buckets in name order, except for the member-specific meta keys", () => {
+  const harness = new Harness();
+  harness.txn(put("a", "1"));
+  harness.overlay.put("meta", utf8("consistent_index"), utf8("12345678"));
+  harness.overlay.put("meta", utf8("confState"), utf8("{}"));
+  harness.overlay.put("alarm", utf8("x"), emptyBytes);
+  harness.overlay.put("index", utf8("x"), utf8("own"));
+  const job = harness.store.startHashAll();
+  harness.txn(put("b", "written later"));
+  harness.overlay.delete("alarm", utf8("x"));
+  harness.overlay.put("lease", utf8("granted"), utf8("later"));
   while (!job.step(limits));
-  const cursor = rig.overlay.cursor("key", { start: emptyBytes });
+  const cursor = harness.overlay.cursor("key", { start: emptyBytes });
   assert.ok(cursor.next());
   const names = ["alarm", "x", "auth", "authRoles", "authUsers", "cluster", "key", cursor.key, cursor.value];
   names.push("lease", "members", "members_removed", "meta", "confState", "{}");
@@ -149,5 +149,5 @@ test("the hash of everything is that of all buckets in name order without what d
     job.result(),
     parts.reduce((crc, part) => updateCrc32c(crc, part), 0),
   );
-  assert.equal(rig.store.pinCount, 0);
+  assert.equal(harness.store.pinCount, 0);
 });

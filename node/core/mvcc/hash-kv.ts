@@ -1,17 +1,17 @@
 // Computes the checksum for HashKV over the records up to a revision. It is equal on all members with the same history
 // and the same last compaction, real etcd members included.
 //
-// The checksum is CRC-32C over the bucket's name, followed by key and value of every record up to the revision. Of the
-// records at or below the last compaction, only those count that are the newest version of a live key at the hashed
-// revision. If no key is live at that revision, the records that the compaction keeps count instead. A tombstone at
-// exactly the compact revision never counts. So the result does not depend on how many records the compaction has
-// removed so far.
+// The checksum is CRC-32C over the bucket's name, followed by the key and value of every record up to the revision. A
+// record at or below the compact revision is included only if it is the newest version of a live key at the hashed
+// revision. If no key is live at that revision, the records that the compaction keeps are included instead. A tombstone
+// at exactly the compact revision is never included. So the result does not depend on how many records the compaction
+// has removed so far.
 
 import { assert, must } from "../../lib/assert.ts";
 import type { BackendReader } from "../../lib/backend.ts";
 import { emptyBytes, successor, utf8 } from "../../lib/bytes.ts";
 import { updateCrc32c, updateCrc32cWith } from "../../lib/crc32c.ts";
-import { findPlace, isSuperseded, versionAt } from "./index/key-index.ts";
+import { findLocation, isSuperseded, versionAt } from "./index/key-index.ts";
 import { VersionWalk } from "./index/version-walk.ts";
 import type { SliceLimits } from "./range/range.ts";
 import { keyOfRecord } from "./records.ts";
@@ -42,7 +42,7 @@ export class HashKvJob {
   readonly #reader: BackendReader;
   readonly #span: HashKvSpan;
   readonly #release: (() => void) | undefined;
-  /** Searches for one live key. Undefined when it is known whether there is one. */
+  /** Searches for any live key. Undefined once the search has finished, or if none is needed. */
   #search: VersionWalk | undefined;
   #hasKept = false;
   #crc = bucketCrc;
@@ -57,7 +57,7 @@ export class HashKvJob {
     this.#reader = reader;
     this.#span = span;
     this.#release = release;
-    // Without a compaction, all records count.
+    // If the store was never compacted, all records are hashed.
     const needsSearch = span.compactRevision >= 0;
     if (needsSearch && span.isOfCompaction && this.#hasRecordAt(span.revision)) this.#hasKept = true;
     else if (needsSearch) {
@@ -75,7 +75,7 @@ export class HashKvJob {
     return { hash: this.#crc, compactRevision, hashRevision: revision };
   }
 
-  /** Does one slice. Returns true when it was the last one. */
+  /** Runs one slice. Returns true when the job is finished. */
   step(limits: SliceLimits): boolean {
     assert(!this.#isDone, "a slice ran after the hash was finished");
     if (this.#search !== undefined) this.#stepSearch(this.#search, limits);
@@ -84,7 +84,7 @@ export class HashKvJob {
     return this.#isDone;
   }
 
-  /** Releases the revision. The caller must call this for a job that it drops before the end. */
+  /** Unpins the revision. The caller must call this if it abandons the job. */
   close(): void {
     this.#search?.finish();
     this.#release?.();
@@ -113,7 +113,7 @@ export class HashKvJob {
       assertRecordKey(key);
       recordsLeft--;
       bytesLeft -= key.length + value.length;
-      if (!this.#counts(key, value)) continue;
+      if (!this.#isHashed(key, value)) continue;
       add(key);
       add(value);
     }
@@ -121,20 +121,20 @@ export class HashKvJob {
     cursor.close();
   }
 
-  #counts(key: Uint8Array, value: Uint8Array): boolean {
+  #isHashed(key: Uint8Array, value: Uint8Array): boolean {
     const { compactRevision, revision } = this.#span;
     const main = mainOf(key);
     if (main > compactRevision) return true;
     if (isTombstoneKey(key)) return false;
-    // The record counts if it is the key's newest version at the hashed revision, or at the compact revision where
-    // `#hasKept` is false.
-    const place = must(
-      findPlace(this.#reader, keyOfRecord(value)),
+    // The record is hashed if it is the key's newest version at the hashed revision or, when `#hasKept` is false, at
+    // the compact revision.
+    const location = must(
+      findLocation(this.#reader, keyOfRecord(value)),
       "a stored record is missing from the key index",
       { main },
     );
-    if (!isSuperseded(this.#reader, place, main, subOf(key))) return true;
-    const newest = versionAt(this.#reader, place, this.#hasKept ? revision : compactRevision);
+    if (!isSuperseded(this.#reader, location, main, subOf(key))) return true;
+    const newest = versionAt(this.#reader, location, this.#hasKept ? revision : compactRevision);
     return newest !== undefined && newest.main === main && newest.sub === subOf(key);
   }
 

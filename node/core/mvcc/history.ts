@@ -1,4 +1,4 @@
-// Reads past changes for the watch hub: the events of whole revisions from the bucket `key`, and a key as it was.
+// Reads past changes for the watch hub: the events of whole revisions from the bucket `key`, and a key's past values.
 
 import type { BackendReader } from "../../lib/backend.ts";
 import type { NumberedEvent, RevisionEvents, WatchEvent, WatchHistory } from "../watch/watch-event.ts";
@@ -18,7 +18,7 @@ export class StoreHistory implements WatchHistory {
   readonly #state: HistoryState;
   /** The pins of the whole store, which compaction waits for. */
   readonly #pins: Pins;
-  /** Those of them that the hub has asked for. */
+  /** The subset of those pins that the watch hub requested. */
   readonly #held = new Pins();
 
   constructor(reader: BackendReader, state: HistoryState, pins: Pins) {
@@ -47,13 +47,13 @@ export class StoreHistory implements WatchHistory {
     readonly nextRevision: Revision;
     readonly largeRevision?: Revision;
   } {
-    const behindLast = this.#state.currentRevision + 1;
+    const endRevision = this.#state.currentRevision + 1;
     const revisions: { readonly revision: Revision; readonly events: WatchEvent[] }[] = [];
-    let nextRevision = behindLast;
+    let nextRevision = endRevision;
     let [bytes, events] = [0, 0];
     const cursor = this.#reader.cursor("key", {
       start: recordKey(fromRevision, 0, false),
-      end: recordKey(behindLast, 0, false),
+      end: recordKey(endRevision, 0, false),
     });
     while (cursor.next()) {
       const { key, value } = cursor;

@@ -1,5 +1,5 @@
-// Tracks the revisions that are still being read. A compaction can be decided at any time, but it removes records only
-// when no pinned revision is below its own.
+// Tracks the revisions that are still being read. A compaction can be scheduled at any time, but it removes records
+// only when no pinned revision is below its compact revision.
 
 import { assert } from "../../lib/assert.ts";
 import type { Revision } from "./revision.ts";
@@ -7,9 +7,7 @@ import type { Revision } from "./revision.ts";
 export class Pins {
   readonly #counts = new Map<Revision, number>();
 
-  /**
-   * Keeps everything readable at `revision` and above, until the returned function is called. Further calls do nothing.
-   */
+  /** Keeps everything readable at `revision` and above, until the returned idempotent function is called. */
   pin(revision: Revision): () => void {
     this.#counts.set(revision, (this.#counts.get(revision) ?? 0) + 1);
     let isPinned = true;

@@ -67,7 +67,7 @@ function randomHistory({ store, lessor }: Parts): void {
   }
 }
 
-test("imported records make the same store, index and attachments included", () => {
+test("importing a store's records rebuilds the same index and lease attachments", () => {
   const original = newParts();
   randomHistory(original);
   const copy = newParts();
@@ -78,11 +78,11 @@ test("imported records make the same store, index and attachments included", () 
   const records = new RecordImport(copy.backend, lessor);
   for (const [key, value] of recordsOf(original.backend, "key")) records.add(key, value);
   assert.equal(records.revision, original.store.currentRevision);
-  // Numbers of tables for long keys are each store's own, and there is one long key.
+  // Table IDs for long keys may differ between stores, but they match here because there is only one long key.
   assert.deepEqual(dump(copy.backend), dump(original.backend));
 });
 
-test("a bump moves the revision on, and everything before is compacted", () => {
+test("bumping the revision raises it and marks all earlier revisions as compacted", () => {
   const { backend, lessor } = newParts();
   const original = newParts();
   randomHistory(original);
@@ -103,21 +103,21 @@ test("a bump moves the revision on, and everything before is compacted", () => {
   assert.throws(() => records.bump(Number.MAX_SAFE_INTEGER), /is above 2\^53/);
 });
 
-test("what is no record is refused by its content", () => {
+test("rejects a record with a malformed key or value", () => {
   const { backend, lessor } = newParts();
   const records = new RecordImport(backend, lessor);
-  const sound = recordKey(5, 0, false);
-  const huge = sound.slice();
+  const valid = recordKey(5, 0, false);
+  const huge = valid.slice();
   huge[0] = 0xff;
-  const unmarked = sound.slice();
+  const unmarked = valid.slice();
   unmarked[8] = 0;
-  for (const key of [emptyBytes, sound.subarray(1), huge, unmarked]) {
+  for (const key of [emptyBytes, valid.subarray(1), huge, unmarked]) {
     assert.throws(() => records.add(key, emptyBytes), /which is not a revision/);
   }
-  assert.throws(() => records.add(sound, utf8("no message")), { name: "WireError" });
+  assert.throws(() => records.add(valid, utf8("no message")), { name: "WireError" });
 });
 
-test("a key whose lease is gone is kept without it", () => {
+test("a key whose lease no longer exists is imported without an attachment", () => {
   const original = newParts();
   original.lessor.grant(lease, 100, 0);
   const txn = original.store.beginWrite();

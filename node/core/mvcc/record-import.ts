@@ -63,9 +63,9 @@ export class RecordImport {
     const kv = new KeyValueScan(value);
     const next = versionOfRecord(idKey, kv);
     const key = kv.key.slice();
-    const place = this.#index.makePlace(key);
-    const head = headOf(this.#backend, place);
-    this.#index.push(place, head, next);
+    const location = this.#index.ensureLocation(key);
+    const head = headOf(this.#backend, location);
+    this.#index.push(location, head, next);
     if (head !== undefined && head.lease !== noLease) {
       this.#leases.detach(head.lease, key, recordKey(head.main, head.sub, false));
     }
@@ -75,9 +75,9 @@ export class RecordImport {
   }
 
   /**
-   * Raises the store's revision without a change of any key, and marks all revisions up to there as compacted. So
-   * clients that watched the cluster before notice that the history is another one. As in etcd, the record for it has
-   * an empty value.
+   * Raises the store's revision without changing any key, and marks all revisions up to it as compacted. Clients that
+   * watched the old cluster thus notice that the history has changed. As in etcd, the record for the bump has an empty
+   * value.
    */
   bump(amount: number): Revision {
     const revision = this.#revision + amount;
@@ -103,11 +103,11 @@ export function versionOfRecord(key: Uint8Array, kv: KeyValueScan): Version {
 
 /** Throws an Error unless the key of a record in the bucket `key` is a revision. */
 export function checkRecordKey(key: Uint8Array): void {
-  const isSound =
+  const isValid =
     (key.length === recordKeyBytes || isTombstoneKey(key)) &&
     key[separatorAt] === separator &&
     mainOf(key) < revisionMax &&
     subOf(key) <= subMax;
-  if (!isSound)
+  if (!isValid)
     throw new Error(`a record of the bucket "key" has the key [${key.join(" ")}], which is not a revision`);
 }

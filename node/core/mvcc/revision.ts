@@ -13,8 +13,8 @@ const tombstoneMark = 0x74;
 export const recordKeyBytes = 17;
 
 /**
- * The highest revision. It is below the largest exact integer, so a number from a client that was cut to that integer
- * is always above every revision.
+ * The highest revision. It is below MAX_SAFE_INTEGER, so a client's value that was clamped to MAX_SAFE_INTEGER is
+ * always above every revision.
  */
 export const revisionMax: Revision = Number.MAX_SAFE_INTEGER - 1;
 
@@ -31,7 +31,7 @@ export function recordKey(main: Revision, sub: number, isTombstone: boolean): Ui
   );
 }
 
-/** Returns the same key in a buffer that the next call overwrites. */
+/** Like `recordKey`, but returns a buffer that the next call overwrites. */
 export function scratchRecordKey(main: Revision, sub: number, isTombstone: boolean): Uint8Array {
   return writeRecordKey(
     scratch.take(isTombstone ? recordKeyBytes + 1 : recordKeyBytes),
@@ -70,10 +70,10 @@ export function isTombstoneKey(key: Uint8Array): boolean {
 
 /** Asserts that a record key from disk has the format that etcd writes. */
 export function assertRecordKey(key: Uint8Array): void {
-  const isSound =
+  const isValid =
     key.length === recordKeyBytes ||
     (key.length === recordKeyBytes + 1 && key[recordKeyBytes] === tombstoneMark);
-  assert(isSound && key[8] === separator, "the key of a record is not a revision", { length: key.length });
+  assert(isValid && key[8] === separator, "the key of a record is not a revision", { length: key.length });
 }
 
 export function writeUint64(target: Uint8Array, offset: number, value: number): void {

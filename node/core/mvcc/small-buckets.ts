@@ -1,5 +1,5 @@
-// Visits all records of etcd's small buckets in slices, as they were when the walk began. There may be very many leases
-// and users, and entries go on changing them between two slices.
+// Visits all records of etcd's buckets other than `key` in slices, as they were when the walk began. There may be many
+// leases and users, and applied entries keep changing them between slices.
 
 import { type Backend, type Bucket, type FrozenReader, smallBucketsByName } from "../../lib/backend.ts";
 import { emptyBytes, successor } from "../../lib/bytes.ts";
@@ -12,7 +12,7 @@ export type RecordVisitor = (bucket: Bucket, key: Uint8Array, value: Uint8Array)
 export class SmallBuckets {
   readonly #reader: FrozenReader;
   readonly #visit: RecordVisitor;
-  /** The bucket that is visited, as a position in `smallBucketsByName`, and the key to go on from. */
+  /** The current bucket, as a position in `smallBucketsByName`, and the key at which to resume. */
   #position = 0;
   #next: Uint8Array = emptyBytes;
 
@@ -25,7 +25,7 @@ export class SmallBuckets {
     return this.#position === smallBucketsByName.length;
   }
 
-  /** Does one slice. Returns true when it was the last one. */
+  /** Runs one slice. Returns true when the walk is finished. */
   step({ recordsMax, bytesMax }: SliceLimits): boolean {
     let [recordsLeft, bytesLeft] = [recordsMax, bytesMax];
     for (const bucket of smallBucketsByName.slice(this.#position)) {
@@ -50,7 +50,7 @@ export class SmallBuckets {
     return true;
   }
 
-  /** The caller must call this for a walk that it drops before the end. */
+  /** The caller must call this if it abandons the walk. */
   close(): void {
     this.#reader.close();
   }

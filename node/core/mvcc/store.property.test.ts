@@ -28,7 +28,7 @@ class Attachments {
   }
 }
 
-class Rig {
+class Harness {
   readonly random: SeededRandom;
   readonly model = new StoreModel();
   readonly attachments = new Attachments();
@@ -57,7 +57,7 @@ class Rig {
     return this.keys[this.random.below(this.keys.length)] as Uint8Array;
   }
 
-  /** Empty mostly, a real end, or everything. */
+  /** Returns a random range end: empty (a single key), a key, or a zero byte (no upper bound). */
   rangeEnd(): Uint8Array {
     const kind = this.random.below(4);
     if (kind === 0) return new Uint8Array(0);
@@ -82,7 +82,7 @@ class Rig {
   }
 }
 
-/** Short and long keys with common prefixes, rich in the bytes that escaping is about. */
+/** Returns short and long keys with common prefixes, and with many bytes that stress the escaping. */
 function someKeys(random: SeededRandom): Uint8Array[] {
   const keys: Uint8Array[] = [];
   const byte = () => [0, 0, 1, 2, 0xfe, 0xff, 0x61][random.below(7)] as number;
@@ -99,18 +99,18 @@ function someKeys(random: SeededRandom): Uint8Array[] {
   return keys;
 }
 
-function someRequest(rig: Rig, newest: number): RangeRequest {
-  const { random } = rig;
-  const bound = () => (rig.chance(4) ? random.below(newest + 2) : 0);
+function someRequest(harness: Harness, newest: number): RangeRequest {
+  const { random } = harness;
+  const bound = () => (harness.chance(4) ? random.below(newest + 2) : 0);
   return {
-    key: rig.chance(6) ? new Uint8Array(1) : rig.key(),
-    rangeEnd: rig.rangeEnd(),
-    limit: rig.chance(2) ? 0 : random.below(8) - 1,
-    revision: rig.chance(2) ? 0 : random.below(newest + 2),
+    key: harness.chance(6) ? new Uint8Array(1) : harness.key(),
+    rangeEnd: harness.rangeEnd(),
+    limit: harness.chance(2) ? 0 : random.below(8) - 1,
+    revision: harness.chance(2) ? 0 : random.below(newest + 2),
     sortOrder: random.below(3),
-    sortTarget: rig.chance(2) ? 0 : random.below(5),
-    keysOnly: rig.chance(5),
-    countOnly: rig.chance(8),
+    sortTarget: harness.chance(2) ? 0 : random.below(5),
+    keysOnly: harness.chance(5),
+    countOnly: harness.chance(8),
     minModRevision: bound(),
     maxModRevision: bound(),
     minCreateRevision: bound(),
@@ -118,51 +118,51 @@ function someRequest(rig: Rig, newest: number): RangeRequest {
   };
 }
 
-function checkRange(rig: Rig, answer: RangeOutcome, request: RangeRequest, newest: number): void {
-  const expected = rig.model.range(request, endOf(request.key, request.rangeEnd), newest);
-  assert.deepEqual(answer, expected);
-  rig.note(answer.ok ? (answer.more ? "more" : "range") : answer.reason);
+function checkRange(harness: Harness, result: RangeOutcome, request: RangeRequest, newest: number): void {
+  const expected = harness.model.range(request, endOf(request.key, request.rangeEnd), newest);
+  assert.deepEqual(result, expected);
+  harness.note(result.ok ? (result.more ? "more" : "range") : result.reason);
 }
 
-function transact(rig: Rig): void {
-  const { model, store, random } = rig;
+function transact(harness: Harness): void {
+  const { model, store, random } = harness;
   const txn = store.beginWrite();
   model.beginWrite();
   const from = model.versions.length;
-  const ops = rig.chance(3) ? random.below(6) : 1;
+  const ops = harness.chance(3) ? random.below(6) : 1;
   for (let i = 0; i < ops; i++) {
     const kind = random.below(8);
     if (kind < 2) {
-      const request = someRequest(rig, model.openRevision);
-      checkRange(rig, txn.range(request), request, model.openRevision);
-    } else if (kind < 4) deleteRange(rig, txn);
-    else put(rig, txn);
+      const request = someRequest(harness, model.openRevision);
+      checkRange(harness, txn.range(request), request, model.openRevision);
+    } else if (kind < 4) deleteRange(harness, txn);
+    else put(harness, txn);
     assert.equal(txn.revision, model.openRevision);
   }
   const { revision, events } = txn.end();
   model.endWrite();
   assert.equal(revision, model.currentRevision);
-  assert.deepEqual(events, expectedEvents(rig, from));
+  assert.deepEqual(events, expectedEvents(harness, from));
   assert.equal(store.currentRevision, model.currentRevision);
 }
 
-function put(rig: Rig, txn: WriteTxn): void {
-  const { model } = rig;
-  const key = rig.key();
-  const lease = rig.chance(3) ? leaseId(-1 - rig.random.below(3)) : noLease;
+function put(harness: Harness, txn: WriteTxn): void {
+  const { model } = harness;
+  const key = harness.key();
+  const lease = harness.chance(3) ? leaseId(-1 - harness.random.below(3)) : noLease;
   const before = model.at(key, model.openRevision);
   const request = {
     key,
-    value: rig.value(),
+    value: harness.value(),
     lease,
-    prevKv: rig.chance(3),
-    ignoreValue: rig.chance(8),
-    ignoreLease: rig.chance(8),
+    prevKv: harness.chance(3),
+    ignoreValue: harness.chance(8),
+    ignoreLease: harness.chance(8),
   };
   const outcome = txn.put(request);
   if (before === undefined && (request.ignoreValue || request.ignoreLease)) {
     assert.deepEqual(outcome, { ok: false, reason: "key-not-found" });
-    rig.note("key-not-found");
+    harness.note("key-not-found");
     return;
   }
   const previous = request.prevKv && before !== undefined ? encoded(before) : undefined;
@@ -172,22 +172,22 @@ function put(rig: Rig, txn: WriteTxn): void {
     request.ignoreValue && before !== undefined ? before.value : request.value,
     request.ignoreLease && before !== undefined ? before.lease : lease,
   );
-  rig.note("put");
+  harness.note("put");
 }
 
-function deleteRange(rig: Rig, txn: WriteTxn): void {
-  const key = rig.key();
+function deleteRange(harness: Harness, txn: WriteTxn): void {
+  const key = harness.key();
   // Wide deletes are rare, so that there is something to delete.
-  const rangeEnd = rig.chance(3) ? rig.rangeEnd() : new Uint8Array(0);
-  const prevKv = rig.chance(2);
+  const rangeEnd = harness.chance(3) ? harness.rangeEnd() : new Uint8Array(0);
+  const prevKv = harness.chance(2);
   const outcome = txn.deleteRange({ key, rangeEnd, prevKv });
-  const deleted = rig.model.deleteRange(key, endOf(key, rangeEnd));
+  const deleted = harness.model.deleteRange(key, endOf(key, rangeEnd));
   assert.deepEqual(outcome, { deleted: deleted.length, previous: prevKv ? deleted.map(encoded) : [] });
-  rig.note(deleted.length > 0 ? "delete" : "delete of nothing");
+  harness.note(deleted.length > 0 ? "delete" : "delete of nothing");
 }
 
-function expectedEvents(rig: Rig, from: number): WatchEvent[] {
-  return rig.model.versions.slice(from).map((v) => ({
+function expectedEvents(harness: Harness, from: number): WatchEvent[] {
+  return harness.model.versions.slice(from).map((v) => ({
     type: v.isTombstone ? "delete" : "put",
     key: v.key,
     modRevision: v.main,
@@ -195,24 +195,26 @@ function expectedEvents(rig: Rig, from: number): WatchEvent[] {
   }));
 }
 
-function rangeInSlices(rig: Rig): void {
-  const request = someRequest(rig, rig.model.currentRevision);
-  const newest = rig.model.currentRevision;
-  const started = rig.store.startRange(request);
+function rangeInSlices(harness: Harness): void {
+  const request = someRequest(harness, harness.model.currentRevision);
+  const newest = harness.model.currentRevision;
+  const started = harness.store.startRange(request);
   if (!started.ok) {
-    checkRange(rig, started, request, newest);
+    checkRange(harness, started, request, newest);
     return;
   }
-  const expected = rig.model.range(request, endOf(request.key, request.rangeEnd), newest);
-  while (!started.job.step({ recordsMax: 1 + rig.random.below(4), bytesMax: 1 + rig.random.below(4000) })) {
-    interfere(rig);
+  const expected = harness.model.range(request, endOf(request.key, request.rangeEnd), newest);
+  while (
+    !started.job.step({ recordsMax: 1 + harness.random.below(4), bytesMax: 1 + harness.random.below(4000) })
+  ) {
+    interfere(harness);
   }
   assert.deepEqual(started.job.answer(), expected);
-  rig.note("range in slices");
+  harness.note("range in slices");
 }
 
-function streamInChunks(rig: Rig): void {
-  const options = someRequest(rig, rig.model.currentRevision);
+function streamInChunks(harness: Harness): void {
+  const options = someRequest(harness, harness.model.currentRevision);
   const request = {
     ...options,
     sortOrder: 0,
@@ -222,18 +224,18 @@ function streamInChunks(rig: Rig): void {
     minCreateRevision: 0,
     maxCreateRevision: 0,
   };
-  const newest = rig.model.currentRevision;
-  const started = rig.store.startRangeStream(request, 1 + rig.random.below(4000));
+  const newest = harness.model.currentRevision;
+  const started = harness.store.startRangeStream(request, 1 + harness.random.below(4000));
   if (!started.ok) {
-    checkRange(rig, started, request, newest);
+    checkRange(harness, started, request, newest);
     return;
   }
-  const expected = rig.model.range(request, endOf(request.key, request.rangeEnd), newest);
+  const expected = harness.model.range(request, endOf(request.key, request.rangeEnd), newest);
   const kvs: Uint8Array[] = [];
   while (!started.job.isDone) {
     const progress = started.job.step({
-      recordsMax: 1 + rig.random.below(9),
-      bytesMax: 1 + rig.random.below(4000),
+      recordsMax: 1 + harness.random.below(9),
+      bytesMax: 1 + harness.random.below(4000),
     });
     if (progress.kind === "chunk") {
       assert.ok(
@@ -243,88 +245,89 @@ function streamInChunks(rig: Rig): void {
       kvs.push(...progress.chunk.kvs);
       if (progress.chunk.end !== undefined) {
         assert.deepEqual({ ok: true, kvs, ...progress.chunk.end }, expected);
-        rig.note("stream");
+        harness.note("stream");
       }
     }
-    interfere(rig);
+    interfere(harness);
   }
 }
 
-/** What happens between two slices of a reader. */
-function interfere(rig: Rig): void {
-  if (rig.chance(4)) transact(rig);
-  if (rig.chance(8)) compact(rig);
-  if (rig.chance(3)) scrub(rig);
-  if (rig.chance(16)) rig.flush();
+/** Randomly writes, compacts and flushes between two slices of a reader. */
+function interfere(harness: Harness): void {
+  if (harness.chance(4)) transact(harness);
+  if (harness.chance(8)) compact(harness);
+  if (harness.chance(3)) stepCompaction(harness);
+  if (harness.chance(16)) harness.flush();
 }
 
-function compact(rig: Rig): void {
-  const { store, model } = rig;
-  // Half of the time close to the end, where tombstones are.
-  const back = rig.chance(2) ? 3 : 40;
-  const revision = Math.max(0, model.currentRevision + 1 - rig.random.below(back));
+function compact(harness: Harness): void {
+  const { store, model } = harness;
+  // Half of the time, compact close to the current revision, where there are tombstones.
+  const back = harness.chance(2) ? 3 : 40;
+  const revision = Math.max(0, model.currentRevision + 1 - harness.random.below(back));
   const outcome = store.compact(revision);
   if (revision <= model.compactRevision) {
     assert.deepEqual(outcome, { ok: false, reason: "compacted", compactRevision: model.compactRevision });
-    rig.note("compact below");
+    harness.note("compact below");
   } else if (revision > model.currentRevision) {
     assert.deepEqual(outcome, { ok: false, reason: "future", currentRevision: model.currentRevision });
-    rig.note("compact above");
+    harness.note("compact above");
   } else {
     assert.deepEqual(outcome, { ok: true });
     model.compactRevision = revision;
-    rig.note("compact");
+    harness.note("compact");
   }
 }
 
-function scrub(rig: Rig): void {
-  const recordsMax = rig.chance(2) ? 1000 : 1 + rig.random.below(8);
-  const progress = rig.store.compaction.step({ recordsMax, bytesMax: 100 * recordsMax });
-  rig.note(`scrub ${progress}`);
+function stepCompaction(harness: Harness): void {
+  const recordsMax = harness.chance(2) ? 1000 : 1 + harness.random.below(8);
+  const progress = harness.store.compaction.step({ recordsMax, bytesMax: 100 * recordsMax });
+  harness.note(`scrub ${progress}`);
 }
 
-/** Runs all removals to their end and compares what is stored, record by record. */
-function checkStored(rig: Rig): void {
+/** Finishes the compaction and compares the stored records with the model. */
+function checkStored(harness: Harness): void {
   const whole = { recordsMax: 100, bytesMax: 100_000 };
   let finished = 0;
-  rig.store.compaction.whenFinished(rig.model.compactRevision, () => finished++);
-  while (rig.store.compaction.step(whole) !== "idle");
+  harness.store.compaction.whenFinished(harness.model.compactRevision, () => finished++);
+  while (harness.store.compaction.step(whole) !== "idle");
   assert.equal(finished, 1);
-  assert.equal(rig.store.pinCount, 0);
+  assert.equal(harness.store.pinCount, 0);
   const stored: [Uint8Array, Uint8Array][] = [];
-  const cursor = rig.overlay.cursor("key", { start: new Uint8Array(0) });
+  const cursor = harness.overlay.cursor("key", { start: new Uint8Array(0) });
   while (cursor.next()) stored.push([cursor.key, cursor.value]);
-  const expected = rig.model.stored();
+  const expected = harness.model.stored();
   assert.deepEqual(
     stored,
     expected.map((v) => [recordKey(v.main, v.sub, v.isTombstone), encoded(v)]),
   );
-  const entries = countOf(rig, "index") + countOf(rig, "index_chunks") + countOf(rig, "index_history");
-  const longest = Math.max(...rig.keys.map(({ length }) => length));
+  const entries =
+    countOf(harness, "index") + countOf(harness, "index_chunks") + countOf(harness, "index_history");
+  const longest = Math.max(...harness.keys.map(({ length }) => length));
   const linksMax = expected.reduce((sum, v) => sum + Math.floor(v.key.length / chunkBytesMax), 1);
   assert.ok(
     entries >= expected.length && entries <= expected.length + linksMax,
     `${entries} entries, ${longest}`,
   );
-  rig.note("stored");
+  harness.note("stored");
 }
 
-function countOf(rig: Rig, bucket: "index" | "index_chunks" | "index_history"): number {
+function countOf(harness: Harness, bucket: "index" | "index_chunks" | "index_history"): number {
   let count = 0;
-  const cursor = rig.overlay.cursor(bucket, { start: new Uint8Array(0) });
+  const cursor = harness.overlay.cursor(bucket, { start: new Uint8Array(0) });
   while (cursor.next()) count++;
   return count;
 }
 
-function checkHash(rig: Rig): void {
-  const { model } = rig;
-  const revision = rig.random.below(model.currentRevision + 2);
+function checkHash(harness: Harness): void {
+  const { model } = harness;
+  const revision = harness.random.below(model.currentRevision + 2);
   const asked = revision === 0 ? model.currentRevision : revision;
-  const known = rig.store.compaction.hashAt(revision);
-  const started = rig.store.startHashKv(revision);
+  const known = harness.store.compaction.hashAt(revision);
+  const started = harness.store.startHashKv(revision);
   if (known !== undefined) {
     assert.deepEqual(started, { ok: true, known });
-    rig.note("hash known");
+    harness.note("hash known");
   } else if (revision > model.currentRevision) {
     assert.deepEqual(started, { ok: false, reason: "future", currentRevision: model.currentRevision });
   } else if (revision > 0 && revision < model.compactRevision) {
@@ -336,20 +339,20 @@ function checkHash(rig: Rig): void {
       compactRevision: model.compactRevision,
       hashRevision: asked,
     };
-    while (!started.job.step({ recordsMax: 7, bytesMax: 5000 })) interfere(rig);
+    while (!started.job.step({ recordsMax: 7, bytesMax: 5000 })) interfere(harness);
     assert.deepEqual(started.job.result(), expected);
-    rig.note("hash");
+    harness.note("hash");
   }
 }
 
-function checkHistory(rig: Rig): void {
-  const { model, store } = rig;
+function checkHistory(harness: Harness): void {
+  const { model, store } = harness;
   const first = Math.max(model.compactRevision, 1);
-  const from = first + rig.random.below(model.currentRevision - first + 1);
+  const from = first + harness.random.below(model.currentRevision - first + 1);
   const events: WatchEvent[] = [];
   for (let next = from; next <= model.currentRevision; ) {
     const read = store.history.readEvents(next, {
-      revisionsMax: 1 + rig.random.below(3),
+      revisionsMax: 1 + harness.random.below(3),
       bytesMax: 3000,
       eventsMax: 1000,
     });
@@ -360,8 +363,8 @@ function checkHistory(rig: Rig): void {
     }
     next = read.nextRevision;
   }
-  const expected = expectedEvents(rig, 0).filter(({ modRevision }) => modRevision >= from);
-  // Right at the compaction only the newest version of each key is sure to be there.
+  const expected = expectedEvents(harness, 0).filter(({ modRevision }) => modRevision >= from);
+  // At the compact revision itself, only the newest version of each key is guaranteed to exist.
   const isSure = (event: WatchEvent) => event.modRevision > model.compactRevision;
   assert.deepEqual(events.filter(isSure), expected.filter(isSure));
   const kept = model
@@ -372,26 +375,26 @@ function checkHistory(rig: Rig): void {
       events.some(({ key, modRevision }) => modRevision === version.main && equalBytes(key, version.key)),
     );
   }
-  const revision = rig.random.below(model.currentRevision + 1);
-  const key = rig.key();
+  const revision = harness.random.below(model.currentRevision + 1);
+  const key = harness.key();
   const before = revision < model.compactRevision ? undefined : model.at(key, revision);
   assert.deepEqual(
     store.history.keyValueAt(key, revision),
     before === undefined ? undefined : encoded(before),
   );
-  rig.note("history");
+  harness.note("history");
 }
 
-function checkAttachments(rig: Rig): void {
-  const expected = rig.model
-    .live(new Uint8Array(0), undefined, rig.model.currentRevision)
+function checkAttachments(harness: Harness): void {
+  const expected = harness.model
+    .live(new Uint8Array(0), undefined, harness.model.currentRevision)
     .filter(({ lease }) => lease !== noLease)
     .map((v) => [recordKey(v.main, v.sub, false).join(), `${v.lease} ${v.key.join()}`]);
-  assert.deepEqual([...rig.attachments.held].sort(), expected.sort());
-  rig.note("attachments");
+  assert.deepEqual([...harness.attachments.held].sort(), expected.sort());
+  harness.note("attachments");
 }
 
-const actions: readonly ((rig: Rig) => void)[] = [
+const actions: readonly ((harness: Harness) => void)[] = [
   transact,
   transact,
   transact,
@@ -402,39 +405,39 @@ const actions: readonly ((rig: Rig) => void)[] = [
   streamInChunks,
   checkHash,
   checkHistory,
-  (rig) => {
-    const request = someRequest(rig, rig.model.currentRevision);
-    checkRange(rig, rig.store.range(request), request, rig.model.currentRevision);
+  (harness) => {
+    const request = someRequest(harness, harness.model.currentRevision);
+    checkRange(harness, harness.store.range(request), request, harness.model.currentRevision);
   },
-  (rig) => {
-    if (rig.chance(6)) compact(rig);
-    scrub(rig);
+  (harness) => {
+    if (harness.chance(6)) compact(harness);
+    stepCompaction(harness);
   },
-  (rig) => {
-    if (rig.chance(8)) rig.restart();
-    else if (rig.chance(3)) rig.flush();
+  (harness) => {
+    if (harness.chance(8)) harness.restart();
+    else if (harness.chance(3)) harness.flush();
   },
-  (rig) => {
-    if (rig.chance(5)) checkAttachments(rig);
-    else if (rig.chance(3)) checkStored(rig);
+  (harness) => {
+    if (harness.chance(5)) checkAttachments(harness);
+    else if (harness.chance(3)) checkStored(harness);
   },
 ];
 
-test("random histories with restarts answer as an array of versions does", () => {
+test("the store matches an array-based model over random histories with restarts", () => {
   const seen: Record<string, number> = {};
   for (let seed = 1; seed <= (isFull ? 6 : 2); seed++) {
-    const rig = new Rig(seed);
+    const harness = new Harness(seed);
     for (let i = 0; i < 500; i++) {
-      const action = actions[rig.random.below(actions.length)] as (rig: Rig) => void;
+      const action = actions[harness.random.below(actions.length)] as (harness: Harness) => void;
       try {
-        action(rig);
+        action(harness);
       } catch (error) {
         throw new Error(`seed ${seed}, action ${i}`, { cause: error });
       }
     }
-    checkStored(rig);
-    checkAttachments(rig);
-    for (const [name, count] of Object.entries(rig.seen)) seen[name] = (seen[name] ?? 0) + count;
+    checkStored(harness);
+    checkAttachments(harness);
+    for (const [name, count] of Object.entries(harness.seen)) seen[name] = (seen[name] ?? 0) + count;
   }
   const names = [
     "put",

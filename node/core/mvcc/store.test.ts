@@ -13,7 +13,7 @@ import type { WriteTxn } from "./write-txn.ts";
 
 const limits = { recordsMax: 10, bytesMax: 10_000 };
 
-/** Counts what a slice touches. */
+/** Counts the backend reads that a slice makes. */
 class CountingBackend implements Backend {
   readonly #backend: Backend;
   touched = 0;
@@ -75,7 +75,7 @@ class CountingBackend implements Backend {
   }
 }
 
-class Rig {
+class Harness {
   readonly overlay = new Overlay(new MemoryEngine());
   readonly backend = new CountingBackend(this.overlay);
   store = new Store(this.backend);
@@ -92,10 +92,10 @@ class Rig {
 
   compact(revision: number): void {
     assert.deepEqual(this.store.compact(revision), { ok: true });
-    this.scrub();
+    this.finishCompaction();
   }
 
-  scrub(): void {
+  finishCompaction(): void {
     const { compaction } = this.store;
     for (let at = compaction.step(limits); at === "hashing" || at === "removing"; )
       at = compaction.step(limits);
@@ -113,9 +113,9 @@ class Rig {
   }
 
   range(request: Partial<RangeRequest>) {
-    const answer = this.store.range({ ...allKeys, ...request });
-    assert.ok(answer.ok);
-    return { ...answer, keys: answer.kvs.map((kv) => textOf(decodeKeyValue(kv).key)) };
+    const result = this.store.range({ ...allKeys, ...request });
+    assert.ok(result.ok);
+    return { ...result, keys: result.kvs.map((kv) => textOf(decodeKeyValue(kv).key)) };
   }
 }
 
@@ -144,7 +144,7 @@ const allKeys: RangeRequest = {
 };
 
 test("a fresh store is at revision 1, was never compacted, and can be compacted at 0 once", () => {
-  const { store } = new Rig();
+  const { store } = new Harness();
   assert.equal(store.currentRevision, 1);
   assert.equal(store.compactRevision, -1);
   assert.deepEqual(store.compact(2), { ok: false, reason: "future", currentRevision: 1 });
@@ -152,79 +152,79 @@ test("a fresh store is at revision 1, was never compacted, and can be compacted 
   assert.deepEqual(store.compact(0), { ok: false, reason: "compacted", compactRevision: 0 });
 });
 
-test("a transaction that changes nothing makes no revision", () => {
-  const rig = new Rig();
-  assert.equal(rig.txn(del("a")), 1);
-  assert.equal(rig.txn(put("a")), 2);
-  assert.equal(rig.store.currentRevision, 2);
+test("a transaction that changes nothing creates no revision", () => {
+  const harness = new Harness();
+  assert.equal(harness.txn(del("a")), 1);
+  assert.equal(harness.txn(put("a")), 2);
+  assert.equal(harness.store.currentRevision, 2);
 });
 
 test("a key put and deleted in one transaction shows both events under one revision", () => {
-  const rig = new Rig();
-  rig.txn(put("a"), del("a"), put("b"));
-  assert.deepEqual(rig.events(2), ["put a 2", "delete a 2", "put b 2"]);
-  assert.deepEqual(rig.range({}).keys, ["b"]);
-  rig.txn(put("a"));
-  assert.deepEqual(rig.events(2), ["put a 2", "delete a 2", "put b 2", "put a 3"]);
+  const harness = new Harness();
+  harness.txn(put("a"), del("a"), put("b"));
+  assert.deepEqual(harness.events(2), ["put a 2", "delete a 2", "put b 2"]);
+  assert.deepEqual(harness.range({}).keys, ["b"]);
+  harness.txn(put("a"));
+  assert.deepEqual(harness.events(2), ["put a 2", "delete a 2", "put b 2", "put a 3"]);
 });
 
-test("a sort target without an order sorts what the limit has already cut", () => {
-  const rig = new Rig();
-  for (const key of ["c", "b", "d", "a"]) rig.txn(put(key));
-  const first = rig.range({ sortTarget: sortTargets.mod, limit: 2 });
+test("with a sort target but no sort order, the limit is applied before the sort", () => {
+  const harness = new Harness();
+  for (const key of ["c", "b", "d", "a"]) harness.txn(put(key));
+  const first = harness.range({ sortTarget: sortTargets.mod, limit: 2 });
   assert.deepEqual(first.keys, ["c", "b"]);
   assert.equal(first.more, true);
-  const last = rig.range({ sortTarget: sortTargets.mod, sortOrder: sortOrders.descend, limit: 2 });
+  const last = harness.range({ sortTarget: sortTargets.mod, sortOrder: sortOrders.descend, limit: 2 });
   assert.deepEqual(last.keys, ["a", "d"]);
   assert.equal(last.count, 4);
 });
 
-test("page after page of a range at one revision has the count of that revision", () => {
-  const rig = new Rig();
-  for (let i = 1000; i < 2000; i++) rig.txn(put(`k${i}`));
-  const revision = rig.store.currentRevision;
+test("every page of a paginated range reports the count at the requested revision", () => {
+  const harness = new Harness();
+  for (let i = 1000; i < 2000; i++) harness.txn(put(`k${i}`));
+  const revision = harness.store.currentRevision;
   let key: Uint8Array = utf8("k");
   for (let left = 1000; left > 0; left -= 50) {
-    const page = rig.range({ key, limit: 50, revision });
+    const page = harness.range({ key, limit: 50, revision });
     assert.equal(page.count, left);
     assert.equal(page.more, left > 50);
     assert.equal(page.keys.length, 50);
     key = utf8(`${page.keys.at(-1)}\0`);
     // Later changes show neither in the keys nor in the count.
-    rig.txn(put(`k${left}x`), del(`k${2000 - left}`));
+    harness.txn(put(`k${left}x`), del(`k${2000 - left}`));
   }
 });
 
-test("a count is that of its own revision, also of one that is still being written", () => {
-  const rig = new Rig();
-  rig.txn(put("a"), put("b"), put("c"));
+test("a count matches the revision it is read at, including a revision that is still being written", () => {
+  const harness = new Harness();
+  harness.txn(put("a"), put("b"), put("c"));
   const page = { limit: 1, key: utf8("a") };
-  assert.equal(rig.range({ ...page, revision: 2 }).count, 3);
-  rig.txn(put("d"));
+  assert.equal(harness.range({ ...page, revision: 2 }).count, 3);
+  harness.txn(put("d"));
   const rest = { key: utf8("a\0") };
-  assert.equal(rig.range({ ...page, revision: 3 }).count, 4);
-  assert.equal(rig.range({ ...rest, limit: 1, revision: 2 }).count, 2);
-  assert.equal(rig.range({ ...rest, limit: 1, revision: 3 }).count, 3);
+  assert.equal(harness.range({ ...page, revision: 3 }).count, 4);
+  assert.equal(harness.range({ ...rest, limit: 1, revision: 2 }).count, 2);
+  assert.equal(harness.range({ ...rest, limit: 1, revision: 3 }).count, 3);
 
-  const txn = rig.store.beginWrite();
+  const txn = harness.store.beginWrite();
   const countInside = () => {
-    const answer = txn.range({ ...allKeys, ...page });
-    return answer.ok ? answer.count : undefined;
+    const result = txn.range({ ...allKeys, ...page });
+    return result.ok ? result.count : undefined;
   };
   put("e")(txn);
   assert.equal(countInside(), 5);
   put("f")(txn);
   assert.equal(countInside(), 6);
   txn.end();
-  assert.equal(rig.range(page).count, 6);
+  assert.equal(harness.range(page).count, 6);
 });
 
-test("history is read in whole revisions up to a number of them or of bytes", () => {
-  const rig = new Rig();
-  rig.txn(put("a", "x".repeat(100)), put("b", "x".repeat(100)));
-  for (let i = 0; i < 5; i++) rig.txn(put("a", "x".repeat(100)));
+test("history is read in whole revisions, up to a revision limit or a byte limit", () => {
+  const harness = new Harness();
+  harness.txn(put("a", "x".repeat(100)), put("b", "x".repeat(100)));
+  for (let i = 0; i < 5; i++) harness.txn(put("a", "x".repeat(100)));
   const read = (revisionsMax: number, bytesMax: number) => {
-    const { revisions, nextRevision } = rig.store.history.readEvents(2, {
+    const { revisions, nextRevision } = harness.store.history.readEvents(2, {
       revisionsMax,
       bytesMax,
       eventsMax: 1000,
@@ -237,10 +237,10 @@ test("history is read in whole revisions up to a number of them or of bytes", ()
   assert.deepEqual(read(100, 1e6), { counts: [2, 1, 1, 1, 1, 1], nextRevision: 8 });
 });
 
-test("the last keys of a range are found without holding or sorting the others", () => {
-  const rig = new Rig();
-  for (let i = 0; i < 300; i++) rig.txn(put(`k${String(i).padStart(3, "0")}`, "value"));
-  const started = rig.store.startRange({ ...allKeys, sortOrder: sortOrders.descend, limit: 2 });
+test("a descending range with a limit neither buffers nor sorts the other keys", () => {
+  const harness = new Harness();
+  for (let i = 0; i < 300; i++) harness.txn(put(`k${String(i).padStart(3, "0")}`, "value"));
+  const started = harness.store.startRange({ ...allKeys, sortOrder: sortOrders.descend, limit: 2 });
   assert.ok(started.ok);
   let [slices, bytesMax] = [1, 0];
   while (!started.job.step(limits)) {
@@ -257,16 +257,16 @@ test("the last keys of a range are found without holding or sorting the others",
   assert.ok(slices < 35, `${slices} slices`);
 });
 
-test("slices of long work touch no more than they may", () => {
-  const rig = new Rig();
-  for (let i = 0; i < 300; i++) rig.txn(put(`k${i % 150}`, "value"));
-  for (let i = 0; i < 100; i++) rig.backend.put("lease", utf8(`lease${i}`), utf8("value"));
-  const started = rig.store.startRange({ ...allKeys, sortTarget: sortTargets.value, limit: 20 });
-  const stream = rig.store.startRangeStream(allKeys, 1000);
-  const hash = rig.store.startHashKv(0);
+test("each slice of a long job stays within its record limit", () => {
+  const harness = new Harness();
+  for (let i = 0; i < 300; i++) harness.txn(put(`k${i % 150}`, "value"));
+  for (let i = 0; i < 100; i++) harness.backend.put("lease", utf8(`lease${i}`), utf8("value"));
+  const started = harness.store.startRange({ ...allKeys, sortTarget: sortTargets.value, limit: 20 });
+  const stream = harness.store.startRangeStream(allKeys, 1000);
+  const hash = harness.store.startHashKv(0);
   assert.ok(started.ok && stream.ok && hash.ok && "job" in hash);
-  const everything = rig.store.startHashAll();
-  rig.store.compact(300);
+  const everything = harness.store.startHashAll();
+  harness.store.compact(300);
   const jobs = [
     () => started.job.isDone || started.job.step(limits),
     () => {
@@ -275,120 +275,120 @@ test("slices of long work touch no more than they may", () => {
     },
     () => hash.job.isDone || hash.job.step(limits),
     () => everything.isDone || everything.step(limits),
-    () => rig.store.compaction.step(limits) === "idle",
+    () => harness.store.compaction.step(limits) === "idle",
   ];
   for (let open = jobs; open.length > 0; ) {
     open = open.filter((step) => {
-      rig.backend.take();
+      harness.backend.take();
       const isDone = step();
-      // For each record of the slice: the record, its place in the index, and what is older.
-      assert.ok(rig.backend.take() <= 5 * limits.recordsMax + 5);
+      // Each record of the slice costs reads of the record, its index entry and its older versions.
+      assert.ok(harness.backend.take() <= 5 * limits.recordsMax + 5);
       return !isDone;
     });
   }
   assert.equal(started.job.answer().kvs.length, 20);
-  assert.equal(rig.store.compaction.finishedRevision, 300);
+  assert.equal(harness.store.compaction.finishedRevision, 300);
 });
 
 test("nothing is removed below a revision that is still being read", () => {
-  const rig = new Rig();
-  for (const value of ["1", "2", "3"]) rig.txn(put("a", value));
-  const started = rig.store.startRange({ ...allKeys, revision: 3 });
+  const harness = new Harness();
+  for (const value of ["1", "2", "3"]) harness.txn(put("a", value));
+  const started = harness.store.startRange({ ...allKeys, revision: 3 });
   assert.ok(started.ok);
-  assert.deepEqual(rig.store.compact(3), { ok: true });
-  rig.scrub();
-  assert.equal(rig.store.compaction.finishedRevision, 3);
-  assert.deepEqual(rig.store.compact(4), { ok: true });
-  rig.scrub();
-  assert.equal(rig.store.compaction.step(limits), "waiting for readers");
-  assert.deepEqual(rig.store.range({ ...allKeys, revision: 3 }), {
+  assert.deepEqual(harness.store.compact(3), { ok: true });
+  harness.finishCompaction();
+  assert.equal(harness.store.compaction.finishedRevision, 3);
+  assert.deepEqual(harness.store.compact(4), { ok: true });
+  harness.finishCompaction();
+  assert.equal(harness.store.compaction.step(limits), "waiting for readers");
+  assert.deepEqual(harness.store.range({ ...allKeys, revision: 3 }), {
     ok: false,
     reason: "compacted",
     compactRevision: 4,
   });
   started.job.close();
   started.job.close();
-  rig.scrub();
-  assert.equal(rig.store.compaction.finishedRevision, 4);
-  assert.equal(rig.store.pinCount, 0);
+  harness.finishCompaction();
+  assert.equal(harness.store.compaction.finishedRevision, 4);
+  assert.equal(harness.store.pinCount, 0);
 });
 
-test("a tombstone right at the compaction stays for watches from there, until the next one", () => {
-  const rig = new Rig();
-  rig.txn(put("a"));
-  rig.txn(del("a"));
-  rig.txn(put("b"));
-  rig.compact(3);
-  assert.deepEqual(rig.events(3), ["delete a 3", "put b 4"]);
-  rig.compact(4);
-  assert.equal(rig.overlay.get("key", recordKey(3, 0, true)), undefined);
-  assert.deepEqual(rig.events(4), ["put b 4"]);
+test("a tombstone at the compact revision stays visible to watches until the next compaction", () => {
+  const harness = new Harness();
+  harness.txn(put("a"));
+  harness.txn(del("a"));
+  harness.txn(put("b"));
+  harness.compact(3);
+  assert.deepEqual(harness.events(3), ["delete a 3", "put b 4"]);
+  harness.compact(4);
+  assert.equal(harness.overlay.get("key", recordKey(3, 0, true)), undefined);
+  assert.deepEqual(harness.events(4), ["put b 4"]);
 });
 
-test("what was before a revision is not told once that is compacted", () => {
-  const rig = new Rig();
-  for (const value of ["1", "2", "3"]) rig.txn(put("a", value));
-  const before = rig.store.history.keyValueAt(utf8("a"), 2);
+test("a key's value at a compacted revision is no longer returned", () => {
+  const harness = new Harness();
+  for (const value of ["1", "2", "3"]) harness.txn(put("a", value));
+  const before = harness.store.history.keyValueAt(utf8("a"), 2);
   assert.ok(before !== undefined);
   assert.deepEqual(decodeKeyValue(before).value, utf8("1"));
-  rig.compact(3);
-  assert.equal(rig.store.history.keyValueAt(utf8("a"), 2), undefined);
+  harness.compact(3);
+  assert.equal(harness.store.history.keyValueAt(utf8("a"), 2), undefined);
 });
 
-test("a compaction that a restart interrupted is taken up again", () => {
-  const rig = new Rig();
-  for (let i = 0; i < 50; i++) rig.txn(put(`k${i % 5}`));
-  rig.store.compact(40);
-  while (rig.store.compaction.removed === 0) rig.store.compaction.step(limits);
-  rig.reopen();
-  assert.equal(rig.store.compactRevision, 40);
-  assert.equal(rig.store.compaction.finishedRevision, -1);
+test("a compaction that a restart interrupted is resumed", () => {
+  const harness = new Harness();
+  for (let i = 0; i < 50; i++) harness.txn(put(`k${i % 5}`));
+  harness.store.compact(40);
+  while (harness.store.compaction.removed === 0) harness.store.compaction.step(limits);
+  harness.reopen();
+  assert.equal(harness.store.compactRevision, 40);
+  assert.equal(harness.store.compaction.finishedRevision, -1);
   let finished = false;
-  rig.store.compaction.whenFinished(40, () => {
+  harness.store.compaction.whenFinished(40, () => {
     finished = true;
   });
-  rig.scrub();
+  harness.finishCompaction();
   assert.equal(finished, true);
-  assert.equal(rig.range({ revision: 40 }).count, 5);
-  assert.equal(rig.overlay.get("key", recordKey(30, 0, false)), undefined);
+  assert.equal(harness.range({ revision: 40 }).count, 5);
+  assert.equal(harness.overlay.get("key", recordKey(30, 0, false)), undefined);
 });
 
-test("versions that an earlier compaction left behind go with the next one", () => {
-  const rig = new Rig();
-  for (let i = 0; i < 40; i++) rig.txn(put("a"));
-  // Says that revisions up to 30 are compacted, which they are not.
-  rig.overlay.put("meta", utf8("finishedCompactRev"), recordKey(30, 0, false));
-  rig.reopen();
-  rig.compact(41);
-  assert.equal(rig.store.compaction.removed, 39);
-  assert.equal(rig.overlay.get("key", recordKey(2, 0, false)), undefined);
+test("a compaction removes versions that an earlier compaction left behind", () => {
+  const harness = new Harness();
+  for (let i = 0; i < 40; i++) harness.txn(put("a"));
+  // Claim that the compaction at revision 30 has finished, although nothing was removed.
+  harness.overlay.put("meta", utf8("finishedCompactRev"), recordKey(30, 0, false));
+  harness.reopen();
+  harness.compact(41);
+  assert.equal(harness.store.compaction.removed, 39);
+  assert.equal(harness.overlay.get("key", recordKey(2, 0, false)), undefined);
 });
 
-test("a later compaction takes the place of one that waits, and finishes for both", () => {
-  const rig = new Rig();
-  for (let i = 0; i < 9; i++) rig.txn(put("a"));
-  const release = rig.store.holdRemovals();
+test("a later compaction replaces a pending one, and notifies the waiters of both", () => {
+  const harness = new Harness();
+  for (let i = 0; i < 9; i++) harness.txn(put("a"));
+  const release = harness.store.holdRemovals();
   const finished: number[] = [];
   for (const revision of [3, 5, 7]) {
-    rig.store.compact(revision);
-    rig.store.compaction.whenFinished(revision, () => finished.push(revision));
-    rig.scrub();
+    harness.store.compact(revision);
+    harness.store.compaction.whenFinished(revision, () => finished.push(revision));
+    harness.finishCompaction();
   }
   assert.deepEqual(finished, []);
   release();
-  rig.scrub();
+  harness.finishCompaction();
   assert.deepEqual(finished, [3, 5, 7]);
-  assert.equal(rig.store.compaction.finishedRevision, 7);
+  assert.equal(harness.store.compaction.finishedRevision, 7);
 });
 
-test("the revision never goes back, even when the newest record is gone after a restart", () => {
-  const rig = new Rig();
-  rig.txn(put("a"));
-  rig.txn(del("a"));
-  rig.compact(3);
+test("the revision never decreases after a restart, even if the newest record was compacted away", () => {
+  const harness = new Harness();
+  harness.txn(put("a"));
+  harness.txn(del("a"));
+  harness.compact(3);
   // Members before 3.5.16 removed the tombstone at the compaction, too.
-  rig.overlay.delete("key", recordKey(3, 0, true));
-  rig.reopen();
-  assert.equal(rig.store.currentRevision, 3);
-  assert.equal(rig.txn(put("b")), 4);
+  harness.overlay.delete("key", recordKey(3, 0, true));
+  harness.reopen();
+  assert.equal(harness.store.currentRevision, 3);
+  assert.equal(harness.txn(put("b")), 4);
 });

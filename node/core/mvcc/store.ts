@@ -57,13 +57,13 @@ export interface StoreCounters {
   puts: number;
   /** The number of deleted keys. */
   deletes: number;
-  /** The number of transactions that made a revision. */
+  /** The number of transactions that created a revision. */
   txns: number;
 }
 
 /** The revision of a store that was never written to. */
 const firstRevision: Revision = 1;
-/** So many keys are counted one by one within a millisecond. A store with more keeps counts. */
+/** This many keys can be counted one by one within a millisecond. A store with more maintains KeyCounts. */
 const visitedKeysMax = 2_000;
 
 export class Store {
@@ -75,7 +75,7 @@ export class Store {
   // Invariant: compaction.revision <= currentRevision.
   #currentRevision: Revision;
   #isWriting = false;
-  #isCutShort = false;
+  #isInterrupted = false;
   #replacements = 0;
 
   readonly compaction: Compaction;
@@ -101,23 +101,23 @@ export class Store {
       startRangeAt: (request, revision) => new RangeJob(this.#viewOf(request, revision, undefined), request),
       end: (revision, counts) => this.#endWrite(revision, counts),
     };
-    this.compaction = new Compaction(backend, { index, pins: this.#pins, takesHashes: hashesCompactions });
+    this.compaction = new Compaction(backend, { index, pins: this.#pins, computesHashes: hashesCompactions });
     this.#currentRevision = this.#storedRevision();
-    this.#total.open(this.#currentRevision, this.#isCutShort);
+    this.#total.open(this.#currentRevision, this.#isInterrupted);
     this.history = new StoreHistory(backend, this, this.#pins);
   }
 
   /**
-   * Starts anew after the backend's content was replaced by another history of the same cluster. Jobs that were started
-   * before would read records of the wrong history, so their owners compare `replacements`. A paused transaction is
-   * dropped.
+   * Resets the state after a snapshot of the same cluster replaced the backend's content. Jobs that were started before
+   * would read records of the wrong history, so their owners check whether `replacements` has changed. A paused
+   * transaction is dropped.
    */
   restored(): void {
     this.#isWriting = false;
     this.compaction.restored();
     this.#counts.reset();
     this.#currentRevision = this.#storedRevision();
-    this.#total.open(this.#currentRevision, this.#isCutShort);
+    this.#total.open(this.#currentRevision, this.#isInterrupted);
     this.#replacements++;
   }
 
@@ -141,9 +141,9 @@ export class Store {
     return this.#total.count;
   }
 
-  /** Notes what the next flush has to hold beside the changes. */
+  /** Saves the key count, so that the next flush stores it together with the changes. */
   beforeFlush(): void {
-    if (!this.#isWriting && !this.#isCutShort) this.#total.save(this.#currentRevision);
+    if (!this.#isWriting && !this.#isInterrupted) this.#total.save(this.#currentRevision);
   }
 
   /** The number of jobs and other pins that keep compactions from removing records. */
@@ -153,26 +153,26 @@ export class Store {
 
   /** True when a crash interrupted a transaction, which the first `beginWrite` continues. */
   get isCutShort(): boolean {
-    return this.#isCutShort;
+    return this.#isInterrupted;
   }
 
   /**
    * Starts a transaction. There is only one at a time, and the caller ends or pauses it before it returns to the event
-   * loop. After a crash in the middle of a transaction, the first call continues that transaction. The caller then
-   * carries out the same requests without the steps that are done.
+   * loop. After a crash in the middle of a transaction, the first call resumes that transaction. The caller then runs
+   * the same requests again, skipping the completed steps.
    */
   beginWrite(): WriteTxn {
     assert(!this.#isWriting, "a write transaction began before the last one ended");
     this.#isWriting = true;
-    return new WriteTxn(this.#host, this.#currentRevision, this.#cutShort());
+    return new WriteTxn(this.#host, this.#currentRevision, this.#resumePoint());
   }
 
-  /** Reads a whole range at once. This is for single keys, small ranges, and reads while an entry is applied. */
+  /** Reads a whole range synchronously. This is for single keys, small ranges, and reads while an entry is applied. */
   range(request: RangeRequest): RangeOutcome {
     return this.#rangeAt(request, this.#currentRevision);
   }
 
-  /** Returns what the index says of a key, or undefined when it does not exist. */
+  /** Returns a key's current version from the key index, or undefined if the key does not exist. */
   versionOf(key: Uint8Array): Version | undefined {
     return liveVersionAt(this.#backend, key, this.#currentRevision);
   }
@@ -184,9 +184,7 @@ export class Store {
     return { ok: true, job: new RangeJob(view.view, request) };
   }
 
-  /**
-   * Starts to read a range in chunks that grow up to `chunkBytes`. The API has refused sort orders and filters before.
-   */
+  /** Starts to read a range in chunks that grow up to `chunkBytes`. The API has already rejected sorting and filters. */
   startRangeStream(
     request: RangeRequest,
     chunkBytes: number,
@@ -201,10 +199,10 @@ export class Store {
    * nothing more to do now.
    */
   stepCounts(): boolean {
-    if (this.#isWriting || this.#isCutShort) return false;
+    if (this.#isWriting || this.#isInterrupted) return false;
     const job = [this.#total, this.#counts].find(({ hasWork }) => hasWork);
     job?.step(this.#currentRevision);
-    if ((this.#total.count ?? 0) > visitedKeysMax) this.#counts.want();
+    if ((this.#total.count ?? 0) > visitedKeysMax) this.#counts.enable();
     return this.#counts.hasWork || this.#total.hasWork;
   }
 
@@ -222,7 +220,7 @@ export class Store {
 
   /**
    * Opens a view of the store as it is now. The caller must close it, because later compactions remove no records until
-   * then. A compaction that was already decided goes on, since the view reads nothing below its revision.
+   * then. An already scheduled compaction continues, since the view reads nothing below its revision.
    */
   openView(): FixedView {
     return new FixedView({
@@ -235,14 +233,14 @@ export class Store {
   }
 
   /**
-   * Keeps every record that exists now until the returned function is called. Removals that were already decided or
-   * started wait, too. Otherwise a reader of the raw records could see a put without the deletion that follows it.
+   * Keeps every existing record until the returned function is called. Compactions that are already scheduled or
+   * running pause too. Otherwise a reader of the raw records could see a put without the deletion that follows it.
    */
   holdRemovals(): () => void {
     return this.compaction.hold();
   }
 
-  /** Decides a compaction. `compaction.step` then removes the records. */
+  /** Schedules a compaction. `compaction.step` then removes the records. */
   compact(revision: Revision): { readonly ok: true } | RevisionFailure {
     if (revision <= this.compactRevision) return this.#compacted();
     if (revision > this.#currentRevision) return this.#future();
@@ -251,8 +249,8 @@ export class Store {
   }
 
   /**
-   * Starts a checksum of the history up to a revision, where 0 means the current one. Returns the result at once if a
-   * compaction has computed it.
+   * Starts a checksum of the history up to a revision, where 0 means the current revision. Returns the result
+   * immediately if a compaction has computed it.
    */
   startHashKv(
     revision: Revision,
@@ -294,9 +292,9 @@ export class Store {
     this.counters.deletes += deletes;
   }
 
-  #cutShort(): TxnStart | undefined {
-    if (!this.#isCutShort) return undefined;
-    this.#isCutShort = false;
+  #resumePoint(): TxnStart | undefined {
+    if (!this.#isInterrupted) return undefined;
+    this.#isInterrupted = false;
     const { revision, steps } = must(
       readUnfinished(this.#backend),
       "the store has no note of its interrupted transaction",
@@ -314,7 +312,7 @@ export class Store {
    */
   #storedRevision(): Revision {
     const unfinished = readUnfinished(this.#backend);
-    this.#isCutShort = unfinished !== undefined;
+    this.#isInterrupted = unfinished !== undefined;
     const last = unfinished === undefined ? lastRecordRevision(this.#backend) : unfinished.revision - 1;
     return Math.max(firstRevision, last, this.compaction.revision);
   }

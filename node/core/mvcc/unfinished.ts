@@ -1,7 +1,7 @@
-// Stores a note about a revision that is written in parts. When a transaction changes very many keys, its first changes
-// are flushed before the last ones are made. Until it ends, its revision is above the current one, so no read sees it.
-// After a crash, this note tells the store that the transaction is unfinished. The member then applies the same log
-// entry again, and goes on where the note was written. The note is in the same flush as the changes that it describes.
+// Stores a marker for a partly written revision. When a transaction changes many keys, its first changes are flushed
+// before the last ones are made. Until it ends, its revision is above the current one, so no read sees it. After a
+// crash, the marker tells the store that the transaction is unfinished. The member then applies the same Raft entry
+// again, and resumes at the recorded step. The marker is in the same flush as the changes that it describes.
 
 import type { Backend, BackendReader, KeyRange } from "../../lib/backend.ts";
 import { emptyBytes } from "../../lib/bytes.ts";
@@ -14,17 +14,17 @@ export interface Unfinished {
   readonly steps: number;
 }
 
-/** The key of the note in `index_chunks`. It is before all tables and after the id of the next table. */
-const noteKey = new Uint8Array([0, 0, 0, 0, 0, 0, 0, 0, 1]);
+/** The key of the marker in `index_chunks`. It sorts before all tables and after the ID of the next table. */
+const markerKey = new Uint8Array([0, 0, 0, 0, 0, 0, 0, 0, 1]);
 
 export function readUnfinished(reader: BackendReader): Unfinished | undefined {
-  const note = reader.get("index_chunks", noteKey);
-  return note === undefined ? undefined : { revision: readUint64(note, 0), steps: readUint64(note, 8) };
+  const marker = reader.get("index_chunks", markerKey);
+  return marker === undefined ? undefined : { revision: readUint64(marker, 0), steps: readUint64(marker, 8) };
 }
 
 /**
- * Returns the range of records in the bucket `key` that belong to whole revisions. Tools that read a store without a
- * member use this. The changes of an unfinished revision are left out, because the log has the entry that makes them.
+ * Returns the range of the bucket `key` that holds complete revisions, for tools that read a store offline. The changes
+ * of an unfinished revision are left out, because the WAL has the entry that creates them.
  */
 export function wholeRecords(reader: BackendReader): KeyRange {
   const unfinished = readUnfinished(reader);
@@ -32,13 +32,13 @@ export function wholeRecords(reader: BackendReader): KeyRange {
   return { start: emptyBytes, end: recordKey(unfinished.revision, 0, false) };
 }
 
-export function noteUnfinished(backend: Backend, { revision, steps }: Unfinished): void {
-  const note = new Uint8Array(16);
-  writeUint64(note, 0, revision);
-  writeUint64(note, 8, steps);
-  backend.put("index_chunks", noteKey, note);
+export function markUnfinished(backend: Backend, { revision, steps }: Unfinished): void {
+  const marker = new Uint8Array(16);
+  writeUint64(marker, 0, revision);
+  writeUint64(marker, 8, steps);
+  backend.put("index_chunks", markerKey, marker);
 }
 
-export function forgetUnfinished(backend: Backend): void {
-  backend.delete("index_chunks", noteKey);
+export function clearUnfinished(backend: Backend): void {
+  backend.delete("index_chunks", markerKey);
 }

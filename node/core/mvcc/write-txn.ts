@@ -1,5 +1,5 @@
-// Makes puts and deletes under one new revision. Other reads see them only when the transaction ends, because until
-// then they read at the revision before it. So other work may run while the transaction is paused, flushes included.
+// Writes puts and deletes under one new revision. Other reads see them only when the transaction ends, because until
+// then they read at the previous revision. So other work, including flushes, may run while the transaction is paused.
 // Everything here is deterministic: the same requests on the same state write the same bytes on every member.
 
 import { assert, must } from "../../lib/assert.ts";
@@ -9,18 +9,18 @@ import { type LeaseId, noLease } from "../../lib/ids.ts";
 import { decodeKeyValue, keyValueSize, writeKeyValue } from "../../wire/hot-kv.ts";
 import type { KeyValue } from "../../wire/rpc.ts";
 import type { WatchEvent } from "../watch/watch-event.ts";
-import type { KeyPlace } from "./index/index-key.ts";
-import { findPlace, headOf, type KeyIndex, liveVersionAt } from "./index/key-index.ts";
+import type { KeyLocation } from "./index/index-key.ts";
+import { findLocation, headOf, type KeyIndex, liveVersionAt } from "./index/key-index.ts";
 import type { Version } from "./index/version.ts";
 import { endOf, type RangeJob, type RangeOutcome, type RangeRequest, unlimited } from "./range/range.ts";
 import { RangeDeletion } from "./range/range-deletion.ts";
 import { deleteEventKv, keyOfRecord, recordAt } from "./records.ts";
 import { type Revision, recordKey, revisionMax, scratchRecordKey } from "./revision.ts";
-import { forgetUnfinished, noteUnfinished } from "./unfinished.ts";
+import { clearUnfinished, markUnfinished } from "./unfinished.ts";
 
 /**
- * Receives which version of which key is attached to which lease. `recordKey` is the version's key in the bucket `key`.
- * The receiver may keep the bytes but must not change them.
+ * Is notified when a key's version is attached to or detached from a lease. `recordKey` is the version's key in the
+ * bucket `key`. The receiver may keep the bytes but must not change them.
  */
 export interface LeaseAttachments {
   /** A put created this version with the lease. */
@@ -29,12 +29,12 @@ export interface LeaseAttachments {
   detach(lease: LeaseId, key: Uint8Array, recordKey: Uint8Array): void;
 }
 
-/** Receives every put, and every deleted key with 0 for the value. It must not keep the key. */
+/** Is notified of every put, and of every deleted key with a `valueBytes` of 0. It must not keep the key. */
 export interface WriteListener {
   noteWrite(key: Uint8Array, valueBytes: number): void;
 }
 
-/** The fields of a put; a decoded PutRequest has them. The store keeps none of its arrays. */
+/** The subset of a decoded PutRequest that the store uses. The store retains none of its arrays. */
 export interface PutRequest {
   readonly key: Uint8Array;
   readonly value: Uint8Array;
@@ -47,12 +47,12 @@ export interface PutRequest {
 export type PutOutcome =
   /** `previous` is the record before the put, if it was asked for and existed. */
   | { readonly ok: true; readonly previous: Uint8Array | undefined }
-  /** The request keeps the value or the lease of a key that does not exist. Nothing was written. */
+  /** The request has ignoreValue or ignoreLease, but the key does not exist. Nothing was written. */
   | { readonly ok: false; readonly reason: "key-not-found" };
 
 /**
- * The fields of a deletion; a decoded DeleteRangeRequest has them. `rangeEnd` has the same meaning as in RangeRequest.
- * The store keeps none of the arrays.
+ * The subset of a decoded DeleteRangeRequest that the store uses. `rangeEnd` has the same meaning as in RangeRequest.
+ * The store retains none of the arrays.
  */
 export interface DeleteRangeRequest {
   readonly key: Uint8Array;
@@ -67,11 +67,11 @@ export interface DeleteRangeOutcome {
 }
 
 export interface TxnResult {
-  /** The revision that the transaction made, or the current one when it changed nothing. */
+  /** The revision that the transaction created, or the current revision if it changed nothing. */
   readonly revision: Revision;
   /**
-   * The events in the order of the changes. The list is empty when some were taken out before the end, or were made
-   * before a crash. All of them are then read from history.
+   * The events in the order of the changes. The list is empty if `takeEvents` was called or the transaction was resumed
+   * after a crash. Watchers then read all of its events from history.
    */
   readonly events: readonly WatchEvent[];
 }
@@ -82,7 +82,7 @@ export interface TxnCounts {
   readonly deletes: number;
 }
 
-/** The point from which an interrupted transaction goes on. */
+/** The point at which an interrupted transaction resumes. */
 export interface TxnStart {
   readonly changes: number;
   readonly steps: number;
@@ -116,7 +116,7 @@ export class WriteTxn {
   #events: WatchEvent[] = [];
   /** True when some events are no longer in `#events`. */
   #isPartial: boolean;
-  #isNoted: boolean;
+  #hasMarker: boolean;
   #isEnded = false;
 
   constructor(host: TxnHost, begin: Revision, start: TxnStart | undefined) {
@@ -127,7 +127,7 @@ export class WriteTxn {
     this.#changes = start?.changes ?? 0;
     this.stepsBefore = start?.steps ?? 0;
     this.#isPartial = start !== undefined;
-    this.#isNoted = start !== undefined;
+    this.#hasMarker = start !== undefined;
   }
 
   /**
@@ -142,7 +142,7 @@ export class WriteTxn {
     return this.#changes;
   }
 
-  /** True when some events were taken out, or were made before a crash. */
+  /** True if `takeEvents` was called, or the transaction was resumed after a crash. */
   get isPartial(): boolean {
     return this.#isPartial;
   }
@@ -161,14 +161,14 @@ export class WriteTxn {
   }
 
   /**
-   * Stores how far the transaction has come. Afterwards other work may run and changes may be flushed. After a crash,
-   * the same requests go on after the first `steps` steps.
+   * Stores the transaction's progress. Afterwards other work may run and changes may be flushed. After a crash, the
+   * same requests resume after the first `steps` steps.
    */
   pause(steps: number): void {
     assert(!this.#isEnded, "a transaction was paused after it had ended");
     if (this.#changes === 0) return;
-    noteUnfinished(this.#host.backend, { revision: this.#main, steps });
-    this.#isNoted = true;
+    markUnfinished(this.#host.backend, { revision: this.#main, steps });
+    this.#hasMarker = true;
   }
 
   /** Puts a key. This runs for every put; test/bench measures it. */
@@ -178,8 +178,8 @@ export class WriteTxn {
     if ((request.ignoreValue || request.ignoreLease) && !this.#exists(key)) {
       return { ok: false, reason: "key-not-found" };
     }
-    const place = this.#host.index.makePlace(key);
-    const head = headOf(this.#host.backend, place);
+    const location = this.#host.index.ensureLocation(key);
+    const head = headOf(this.#host.backend, location);
     const before = head === undefined || head.isTombstone ? undefined : head;
     const previous =
       before !== undefined && (request.prevKv || request.ignoreValue)
@@ -187,7 +187,7 @@ export class WriteTxn {
         : undefined;
     const value =
       request.ignoreValue && previous !== undefined ? decodeKeyValue(previous).value : request.value;
-    this.#write(place, head, {
+    this.#write(location, head, {
       key,
       createRevision: before?.createRevision ?? this.#main,
       modRevision: this.#main,
@@ -202,10 +202,10 @@ export class WriteTxn {
     const previous: Uint8Array[] = [];
     if (request.rangeEnd.length === 0) {
       assert(!this.#isEnded, "a transaction wrote after it had ended");
-      const place = findPlace(this.#host.backend, request.key);
-      const head = place === undefined ? undefined : headOf(this.#host.backend, place);
-      if (place === undefined || head === undefined || head.isTombstone) return { deleted: 0, previous };
-      this.#delete(request, request.key, { place, head }, previous);
+      const location = findLocation(this.#host.backend, request.key);
+      const head = location === undefined ? undefined : headOf(this.#host.backend, location);
+      if (location === undefined || head === undefined || head.isTombstone) return { deleted: 0, previous };
+      this.#delete(request, request.key, { location, head }, previous);
       return { deleted: 1, previous };
     }
     const deletion = this.startDeleteRange(request, previous);
@@ -214,14 +214,14 @@ export class WriteTxn {
   }
 
   /**
-   * Starts a deletion in slices. It deletes the keys for whose version `isMeant` returns true, by default all.
+   * Starts a deletion in slices. It deletes the keys for whose version `filter` returns true, by default all.
    * `previous` receives the deleted records, if they were asked for. The caller writes nothing else until the deletion
    * is done.
    */
   startDeleteRange(
     request: DeleteRangeRequest,
     previous: Uint8Array[],
-    isMeant?: (version: Version) => boolean,
+    filter?: (version: Version) => boolean,
   ): RangeDeletion {
     assert(!this.#isEnded, "a transaction wrote after it had ended");
     const { backend } = this.#host;
@@ -229,10 +229,13 @@ export class WriteTxn {
     return new RangeDeletion({
       reader: backend,
       range: { start, end: endOf(start, rangeEnd), revision: this.#main },
-      isMeant,
+      filter,
       deleteKey: (key, head) => {
-        const place = must(findPlace(backend, key), "a key that was just read is missing from the key index");
-        this.#delete(request, key, { place, head }, previous);
+        const location = must(
+          findLocation(backend, key),
+          "a key that was just read is missing from the key index",
+        );
+        this.#delete(request, key, { location, head }, previous);
         return request.prevKv === true ? (previous.at(-1)?.length ?? 0) : 0;
       },
     });
@@ -251,11 +254,11 @@ export class WriteTxn {
     return this.#host.startRangeAt(request, this.revision);
   }
 
-  /** Publishes the changes as one revision. A transaction without changes makes no revision. */
+  /** Publishes the changes as one revision. A transaction without changes creates no revision. */
   end(): TxnResult {
     assert(!this.#isEnded, "a transaction was ended twice");
     this.#isEnded = true;
-    if (this.#isNoted) forgetUnfinished(this.#host.backend);
+    if (this.#hasMarker) clearUnfinished(this.#host.backend);
     const events = this.#isPartial ? [] : this.#events;
     this.#host.end(this.revision, { puts: this.#puts, deletes: this.#deletes });
     return { revision: this.revision, events };
@@ -269,25 +272,25 @@ export class WriteTxn {
   #delete(
     request: DeleteRangeRequest,
     key: Uint8Array,
-    { place, head }: { readonly place: KeyPlace; readonly head: Version },
+    { location, head }: { readonly location: KeyLocation; readonly head: Version },
     previous: Uint8Array[],
   ): void {
     if (request.prevKv) previous.push(recordAt(this.#host.backend, head));
-    this.#write(place, head, tombstoneOf(key));
+    this.#write(location, head, tombstoneOf(key));
   }
 
   /**
    * Writes the record and its index entry, updates the attachment to a lease, and adds the event. `head` is the version
    * that is replaced.
    */
-  #write(place: KeyPlace, head: Version | undefined, kv: KeyValue): void {
+  #write(location: KeyLocation, head: Version | undefined, kv: KeyValue): void {
     const main = this.#main;
     const sub = this.#changes++;
     const isTombstone = kv.version === 0;
     const revision = scratchRecordKey(main, sub, isTombstone);
     const record = this.#host.backend.reserve("key", revision, keyValueSize(kv));
     writeKeyValue(record, 0, kv);
-    this.#host.index.push(place, head, {
+    this.#host.index.push(location, head, {
       main,
       sub,
       isTombstone,

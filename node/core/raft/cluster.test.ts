@@ -1,6 +1,6 @@
-// A small cluster with a network that loses, doubles and reorders messages, disks that lose unsynced writes with a
-// crash, and clients that propose and change the membership, all drawn from one seed. After every step Raft's
-// promises are checked over what was ever elected, committed and applied.
+// A small randomized cluster, driven by one seed: the network loses, duplicates and reorders messages, disks lose
+// unsynced writes in a crash, and clients propose entries and membership changes. After every step, Raft's safety
+// properties are checked against all leaders and all committed and applied entries so far.
 
 import assert from "node:assert/strict";
 import { test } from "node:test";
@@ -27,12 +27,12 @@ interface Options {
 interface Member {
   readonly id: NodeId;
   node: RawNode;
-  /** The disk: what survives a crash. */
+  /** The durable state, which survives a crash. */
   storage: MemoryStorage;
   /** Work of the storage threads that is not done yet, and is lost with a crash. */
   appendWork: Message[];
   applyWork: Message[];
-  /** The state machine, which keeps its own data over crashes: index, configuration, and what was applied. */
+  /** The state machine's applied index, term and configuration, which survive a crash. */
   applied: { index: number; term: number; confState: ConfState };
 }
 
@@ -43,12 +43,12 @@ class Cluster {
   readonly #options: Options;
   readonly #members: Member[] = [];
   #network: Message[] = [];
-  /** The leader of each term, every entry ever committed, and every proposal ever accepted. */
+  /** The leader of each term, every entry ever committed, and the number of proposals. */
   readonly #leaders = new Map<number, NodeId>();
   readonly #committed = new Map<number, Entry>();
   #proposals = 0;
   counts = { elections: 0, commits: 0, crashes: 0, confChanges: 0, snapshots: 0, reads: 0 };
-  /** The commit index of the whole cluster when a read was asked, by context. */
+  /** The highest commit index in the cluster at the time each read was requested, by context. */
   readonly #reads = new Map<string, number>();
 
   constructor(seed: number, options: Options) {
@@ -90,32 +90,32 @@ class Cluster {
       preVote: this.#options.preVote,
       checkQuorum: this.#options.checkQuorum,
       stepDownOnRemoval: this.#options.stepDownOnRemoval,
-      // Members set both of these options.
+      // Production members set both of these options.
       repeatsProbesEmpty: this.#options.async,
     });
   }
 
   step(lossPercent: number): void {
     const member = must(this.#members[this.#random.below(memberCount)], "a member");
-    const dice = this.#random.below(1000);
-    if (dice < 120) member.node.tick();
-    else if (dice < 520) this.#deliver(lossPercent);
-    else if (dice < 700) this.#work(member);
-    else if (dice < 800) this.#appendThread(member);
-    else if (dice < 880) this.#applyThread(member);
-    else if (dice < 940) this.#propose(member);
-    else if (dice < 950) this.#proposeConfChange(member);
-    else if (dice < 955) member.node.transferLeader(nodeId(1 + this.#random.below(memberCount)));
-    else if (dice < 960) this.#compact(member);
-    else if (dice < 965) member.node.reportUnreachable(nodeId(1 + this.#random.below(memberCount)));
-    else if (dice < 967) this.#crash(member);
-    else if (dice < 970) member.node.forgetLeader();
-    else if (dice < 985) this.#read(member);
+    const roll = this.#random.below(1000);
+    if (roll < 120) member.node.tick();
+    else if (roll < 520) this.#deliver(lossPercent);
+    else if (roll < 700) this.#work(member);
+    else if (roll < 800) this.#appendThread(member);
+    else if (roll < 880) this.#applyThread(member);
+    else if (roll < 940) this.#propose(member);
+    else if (roll < 950) this.#proposeConfChange(member);
+    else if (roll < 955) member.node.transferLeader(nodeId(1 + this.#random.below(memberCount)));
+    else if (roll < 960) this.#compact(member);
+    else if (roll < 965) member.node.reportUnreachable(nodeId(1 + this.#random.below(memberCount)));
+    else if (roll < 967) this.#crash(member);
+    else if (roll < 970) member.node.forgetLeader();
+    else if (roll < 985) this.#read(member);
     else member.node.campaign();
     this.#checkMember(member);
   }
 
-  /** Lets everything through until a proposal is applied everywhere. */
+  /** Runs without faults until new entries are committed. */
   heal(): void {
     const target = this.#committed.size;
     for (let round = 0; round < 4000; round++) {
@@ -178,14 +178,14 @@ class Cluster {
     this.counts.crashes++;
     member.appendWork = [];
     member.applyWork = [];
-    // What was applied may be ahead of the commit index on disk, which need not be synced.
+    // The applied index may be ahead of the commit index on disk, which need not be synced.
     const { index } = member.applied;
     const hardState = member.storage.initialState().hardState;
     if (hardState !== undefined && hardState.commit < index)
       member.storage.setHardState({ ...hardState, commit: index });
     const base = member.storage.snapshot().metadata;
     member.node = this.#open(member.id, member.storage, Math.max(index, base.index));
-    // Configurations between the snapshot and the applied index are in force again at once.
+    // Reapply the conf changes between the snapshot and the applied index.
     const start = Math.max(base.index, member.storage.firstIndex() - 1) + 1;
     for (const entry of member.storage.entries(start, index + 1, Number.MAX_SAFE_INTEGER) ?? []) {
       if (entry.type !== "EntryNormal") this.#applyConfChange(member, entry);
@@ -275,7 +275,7 @@ class Cluster {
 
   #apply(member: Member, entries: readonly Entry[]): void {
     for (const entry of entries) {
-      // Handed out before a snapshot that was installed meanwhile.
+      // Skip entries that were queued before a snapshot that has since been installed.
       if (entry.index <= member.applied.index) continue;
       assert.equal(entry.index, member.applied.index + 1, "applied in order");
       const known = this.#committed.get(entry.index);
@@ -295,7 +295,8 @@ class Cluster {
     const change = must(confChangeOf(entry), "a well-formed change");
     const { config } = member.node.status();
     this.counts.confChanges++;
-    // Several changes without a joint configuration are refused when applied; the state machine vetoes them.
+    // A change that leaves a joint configuration fails if the configuration is not joint, so the state machine skips
+    // it.
     const isLeaving = change.changes.length === 0 && config.votersOutgoing.length === 0;
     if (isLeaving) return;
     member.applied = { ...member.applied, confState: member.node.applyConfChange(change) };
@@ -315,7 +316,7 @@ class Cluster {
     for (const progress of member.node.status().progress) assert.ok(progress.match < progress.next);
   }
 
-  /** A new leader has every entry that was committed before. */
+  /** Leader Completeness: a new leader has every entry that was committed before. */
   #checkLeaderIsComplete(member: Member): void {
     const last = Math.max(0, ...this.#committed.keys());
     const stable = Math.min(last, member.storage.lastIndex());
@@ -330,7 +331,7 @@ class Cluster {
       assert.ok(member.storage.lastIndex() >= last, "the leader lacks committed entries");
   }
 
-  /** Logs with the same entry at an index are the same up to it. */
+  /** Log Matching: two logs with the same entry at an index are identical up to that index. */
   checkLogsMatch(): void {
     for (const a of this.#members) {
       for (const b of this.#members) {
@@ -353,8 +354,8 @@ class Cluster {
     return `${JSON.stringify(this.counts)}\n${messages.join("\n")}`;
   }
 
-  /** Work of the storage threads never leaves the member. */
-  assertNetworkIsOfMembers(): void {
+  /** Checks that no storage thread message is sent over the network. */
+  assertNoLocalMessagesSent(): void {
     for (const message of this.#network)
       assert.ok(!isStorageThread(message.to) && !isStorageThread(message.from));
   }
@@ -368,7 +369,7 @@ function totalOf(seeds: number, options: Options): Cluster["counts"] {
       cluster.step(i % 2_000 < 500 ? 60 : 5);
       if (i % 500 === 0) cluster.checkLogsMatch();
     }
-    cluster.assertNetworkIsOfMembers();
+    cluster.assertNoLocalMessagesSent();
     cluster.heal();
     cluster.checkLogsMatch();
     for (const key of Object.keys(total) as (keyof typeof total)[]) total[key] += cluster.counts[key];
@@ -387,14 +388,14 @@ for (const options of variants) {
   const names = Object.entries(options)
     .filter(([, isOn]) => isOn)
     .map(([name]) => name);
-  test(`a random cluster keeps Raft's promises and recovers (${names.join(", ") || "plain"})`, () => {
+  test(`a random cluster keeps Raft's safety properties and recovers (${names.join(", ") || "plain"})`, () => {
     const total = totalOf(isFull ? 15 : 6, options);
     // A run in which something never happened would prove nothing about it.
     for (const [what, count] of Object.entries(total)) assert.ok(count > 0, `no ${what}`);
   });
 }
 
-test("the same calls give the same messages", () => {
+test("the same seed produces the same messages", () => {
   const transcript = (): string => {
     const cluster = new Cluster(42, {
       async: true,

@@ -12,7 +12,7 @@ import {
   encodeConfChangeV2,
 } from "./conf-change.ts";
 
-test("a change in the old form survives encoding", () => {
+test("a ConfChange survives an encoding round trip", () => {
   for (const type of confChangeTypes) {
     const change: ConfChange = {
       id: 0xfedc_ba98_7654_3210n,
@@ -24,7 +24,7 @@ test("a change in the old form survives encoding", () => {
   }
 });
 
-test("a change in the general form survives encoding", () => {
+test("a ConfChangeV2 survives an encoding round trip", () => {
   const change: ConfChangeV2 = {
     transition: "ConfChangeTransitionJointExplicit",
     changes: confChangeTypes.map((type, at) => ({ type, nodeId: nodeId(at * 1000) })),
@@ -33,14 +33,14 @@ test("a change in the general form survives encoding", () => {
   assert.deepEqual(decodeConfChangeV2(encodeConfChangeV2(change)), change);
 });
 
-test("the encodings are those of the protocol", () => {
+test("conf changes encode to the same bytes as etcd's protobuf messages", () => {
   const add: ConfChange = { id: 0n, type: "ConfChangeAddNode", nodeId: nodeId(300), context: utf8("") };
   assert.deepEqual([...encodeConfChange(add)], [0x10, 0, 0x18, 0xac, 2]);
   const leave: ConfChangeV2 = { transition: "ConfChangeTransitionAuto", changes: [], context: utf8("") };
   assert.deepEqual([...encodeConfChangeV2(leave)], [8, 0]);
 });
 
-test("no data is the empty change, and an absent field is its default", () => {
+test("empty entry data decodes as the empty change, and absent fields get their defaults", () => {
   const entry = { term: 1, index: 1, data: new Uint8Array(0) } as const;
   assert.deepEqual(confChangeOf({ ...entry, type: "EntryConfChangeV2" })?.changes, []);
   assert.deepEqual(confChangeOf({ ...entry, type: "EntryConfChange" })?.changes, [
@@ -48,7 +48,7 @@ test("no data is the empty change, and an absent field is its default", () => {
   ]);
 });
 
-test("broken bytes are refused and never thrown over", () => {
+test("decoding malformed bytes returns undefined and never throws", () => {
   assert.equal(decodeConfChange(Uint8Array.from([0x10])), undefined);
   assert.equal(decodeConfChange(Uint8Array.from([0x10, 9])), undefined);
   assert.equal(decodeConfChange(Uint8Array.from([0x22, 5, 1])), undefined);

@@ -21,10 +21,10 @@ const transitions: readonly ConfChangeTransition[] = [
   "ConfChangeTransitionJointExplicit",
 ];
 
-/** A conf change in either form: the old form has the field `type`, the new one has `changes`. */
+/** A conf change in either form: ConfChange has the field `type`, and ConfChangeV2 has `changes`. */
 export type AnyConfChange = ConfChange | ConfChangeV2;
 
-/** Converts a change from the old form, with a single change, to the new one. */
+/** Converts a single-change ConfChange to a ConfChangeV2. */
 export function asV2(change: AnyConfChange): ConfChangeV2 {
   if ("changes" in change) return change;
   return {

@@ -6,7 +6,7 @@ import { type Random, SeededRandom } from "../../lib/random.ts";
 import { type ConfChangeSingle, type ConfState, confChangeTypes } from "../../wire/raft.ts";
 import { changeConfig, changeSimply, enterJoint, leaveJoint } from "./conf-changer.ts";
 import {
-  assertSound,
+  assertValid,
   canonicalConfState,
   emptyConfState,
   isJoint,
@@ -30,7 +30,7 @@ function haveCommonVoterInEveryMajority(a: readonly NodeId[], b: readonly NodeId
   return needed(a) + needed(b) > all || common >= Math.max(a.length, b.length);
 }
 
-test("any sequence of changes keeps the configuration sound, and neighbours share a voter in every majority", () => {
+test("any sequence of changes keeps the configuration valid, and the majorities of consecutive configurations overlap", () => {
   const random = new SeededRandom(6);
   for (let round = 0; round < 300; round++) {
     let config: ConfState = emptyConfState;
@@ -47,7 +47,7 @@ test("any sequence of changes keeps the configuration sound, and neighbours shar
             ? enterJoint(config, { autoLeave: random.below(2) === 0, changes })
             : leaveJoint(config);
       if (!outcome.ok) continue;
-      assertSound(outcome.config);
+      assertValid(outcome.config);
       assert.ok(outcome.config.voters.length > 0);
       assert.deepEqual(canonicalConfState(outcome.config), outcome.config);
       if (kind === 0) assert.ok(haveCommonVoterInEveryMajority(config.voters, outcome.config.voters));
@@ -59,7 +59,7 @@ test("any sequence of changes keeps the configuration sound, and neighbours shar
   }
 });
 
-test("the transition and the number of changes say what kind of change it is", () => {
+test("the transition and the number of changes determine whether a change is simple or joint", () => {
   const single = [{ type: "ConfChangeAddNode", nodeId: nodeId(2) }] as const;
   const config: ConfState = { ...emptyConfState, voters: [nodeId(1)] };
   const context = new Uint8Array(0);
@@ -92,7 +92,7 @@ test("members and voters of a joint configuration are those of both halves", () 
   assert.deepEqual(membersOf(config), ids(1, 2, 3, 4, 5));
 });
 
-test("a stored configuration that contradicts itself is refused", () => {
+test("rejects an inconsistent stored configuration", () => {
   const ids = (...list: number[]): NodeId[] => list.map(nodeId);
   const broken: Partial<ConfState>[] = [
     { learners: ids(1) },

@@ -1,22 +1,22 @@
 // Computes membership changes with pure functions: they take a configuration and changes, and return the new
-// configuration or the reason for a refusal. A simple change touches at most one voter, so the old and the new majority
-// overlap. A larger change goes through a joint configuration, which needs both majorities until it is left.
+// configuration or the reason for rejecting it. A simple change touches at most one voter, so the old and the new
+// majority overlap. A larger change goes through a joint configuration, which needs both majorities until it is left.
 
 import { type NodeId, noNode } from "../../lib/ids.ts";
 import type { ConfChangeSingle, ConfChangeV2, ConfState } from "../../wire/raft.ts";
-import { assertSound, isJoint } from "./conf-state.ts";
+import { assertValid, isJoint } from "./conf-state.ts";
 import { sortedIds } from "./quorum.ts";
 
 export type ConfChangeOutcome =
   | {
       readonly ok: true;
       readonly config: ConfState;
-      /** Members whose replication progress starts anew, even if they were members before. */
+      /** Members whose replication progress is reset, even if they were members before. */
       readonly fresh: ReadonlySet<NodeId>;
     }
   | { readonly ok: false; readonly reason: string };
 
-/** Carries out whichever of the three kinds of change `change` asks for. */
+/** Applies `change` as a simple change, or by entering or leaving a joint configuration. */
 export function changeConfig(config: ConfState, change: ConfChangeV2): ConfChangeOutcome {
   switch (kindOf(change)) {
     case "leaveJoint":
@@ -45,12 +45,12 @@ function kindOf(change: ConfChangeV2): ConfChangeKind {
 }
 
 export function changeSimply(config: ConfState, changes: readonly ConfChangeSingle[]): ConfChangeOutcome {
-  if (isJoint(config)) return refused("can't apply simple config change in joint config");
+  if (isJoint(config)) return rejected("can't apply simple config change in joint config");
   const draft = new Draft(config);
   draft.applyAll(changes);
-  if (draft.incoming.size === 0) return refused("removed all voters");
+  if (draft.incoming.size === 0) return rejected("removed all voters");
   if (votersChanged(config.voters, draft.incoming) > 1) {
-    return refused("more than one voter changed without entering joint config");
+    return rejected("more than one voter changed without entering joint config");
   }
   return draft.finish();
 }
@@ -59,17 +59,17 @@ export function enterJoint(
   config: ConfState,
   options: { readonly autoLeave: boolean; readonly changes: readonly ConfChangeSingle[] },
 ): ConfChangeOutcome {
-  if (isJoint(config)) return refused("config is already joint");
-  if (config.voters.length === 0) return refused("can't make a zero-voter config joint");
+  if (isJoint(config)) return rejected("config is already joint");
+  if (config.voters.length === 0) return rejected("can't make a zero-voter config joint");
   const draft = new Draft({ ...config, votersOutgoing: config.voters });
   draft.applyAll(options.changes);
-  if (draft.incoming.size === 0) return refused("removed all voters");
+  if (draft.incoming.size === 0) return rejected("removed all voters");
   draft.autoLeave = options.autoLeave;
   return draft.finish();
 }
 
 export function leaveJoint(config: ConfState): ConfChangeOutcome {
-  if (!isJoint(config)) return refused("can't leave a non-joint config");
+  if (!isJoint(config)) return rejected("can't leave a non-joint config");
   const next: ConfState = {
     voters: config.voters,
     learners: sortedIds([...config.learners, ...config.learnersNext]),
@@ -77,11 +77,11 @@ export function leaveJoint(config: ConfState): ConfChangeOutcome {
     learnersNext: [],
     autoLeave: false,
   };
-  assertSound(next);
+  assertValid(next);
   return { ok: true, config: next, fresh: new Set() };
 }
 
-function refused(reason: string): ConfChangeOutcome {
+function rejected(reason: string): ConfChangeOutcome {
   return { ok: false, reason };
 }
 
@@ -136,7 +136,7 @@ class Draft {
       learnersNext: sortedIds(this.learnersNext),
       autoLeave: this.autoLeave,
     };
-    assertSound(config);
+    assertValid(config);
     return { ok: true, config, fresh: this.fresh };
   }
 
@@ -152,7 +152,7 @@ class Draft {
   }
 
   /**
-   * Makes a member a learner. A voter of the outgoing half cannot become a learner at once, because the two halves
+   * Makes a member a learner. A voter of the outgoing half cannot become a learner immediately, because the two halves
    * would disagree on its role. It is put into `learnersNext`, and becomes a learner when the joint configuration is
    * left.
    */

@@ -1,5 +1,5 @@
-// The membership that Raft counts votes and acknowledgements with. A ConfState whose lists are sorted and valid serves
-// as the configuration itself. It is immutable: a change makes a new one, and a refused change leaves nothing behind.
+// The membership against which Raft counts votes and acknowledgements. A ConfState with sorted, valid lists serves as
+// the configuration itself. It is immutable: a change creates a new ConfState, so a rejected change has no effect.
 
 import { assert } from "../../lib/assert.ts";
 import type { NodeId } from "../../lib/ids.ts";
@@ -41,7 +41,7 @@ export function canonicalConfState(state: ConfState): ConfState {
     learnersNext: sortedIds(state.learnersNext),
     autoLeave: state.autoLeave,
   };
-  assertSound(config);
+  assertValid(config);
   const sizes = (of: ConfState): number =>
     of.voters.length + of.learners.length + of.votersOutgoing.length + of.learnersNext.length;
   assert(sizes(config) === sizes(state), "a member is listed twice in one list of a ConfState", {
@@ -50,8 +50,8 @@ export function canonicalConfState(state: ConfState): ConfState {
   return config;
 }
 
-/** Asserts the relations between the lists that hold in every configuration in force. */
-export function assertSound(config: ConfState): void {
+/** Asserts the invariants between the voter and learner lists that hold in every active configuration. */
+export function assertValid(config: ConfState): void {
   const details = { config: describeConfig(config) };
   assert(config.voters.length > 0 || membersOf(config).length === 0, "members but no voters", details);
   for (const id of config.learners) {

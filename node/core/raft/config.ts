@@ -26,17 +26,17 @@ export interface RaftConfig {
   readonly logger?: RaftLogger;
   /** The highest index that the state machine had applied before this start; zero when it starts from the snapshot. */
   readonly applied?: number;
-  /** Raft hands out storage work as messages, and does not expect calls of `advance`. See Ready. */
+  /** Raft emits storage work as messages, and does not expect calls of `advance`. See Ready. */
   readonly asyncStorageWrites?: boolean;
   /**
-   * With async storage writes, committed entries are handed out before this member's own log has them on disk. A quorum
+   * With async storage writes, committed entries may be applied before this member has them on its own disk. A quorum
    * has them, but the state machine must not persist their effects ahead of the local log.
    */
   readonly appliesUnstable?: boolean;
   /** The largest total of encoded entries in one append message, in bytes. Zero means one entry per message. */
   readonly messageBytesMax: number;
   /**
-   * The largest total of committed entries that are handed out and not applied yet, in encoded bytes. Default:
+   * The maximum encoded size of committed entries that were passed to the driver and are not applied yet. Default:
    * `messageBytesMax`.
    */
   readonly applyingBytesMax?: number;
@@ -50,8 +50,8 @@ export interface RaftConfig {
    */
   readonly inflightBytesMax?: number;
   /**
-   * A leader that repeats a probe leaves its entries out. etcd sends them again after every heartbeat, so a line that
-   * takes seconds for one message is filled with copies of it for minutes.
+   * When the leader repeats a probe, it omits the entries. etcd resends them after every heartbeat, so a slow link that
+   * takes seconds per message is clogged with copies for minutes.
    */
   readonly repeatsProbesEmpty?: boolean;
   /**
@@ -66,11 +66,11 @@ export interface RaftConfig {
   /** Followers drop proposals instead of sending them to the leader. */
   readonly disableProposalForwarding?: boolean;
   /**
-   * The leader accepts conf changes that do not fit the configuration in force. Set this only if the application checks
-   * them.
+   * The leader accepts conf changes that are invalid for the active configuration. Set this only if the application
+   * validates them.
    */
   readonly disableConfChangeValidation?: boolean;
-  /** A leader that is removed or made a learner steps down at once. */
+  /** A leader that is removed or demoted to a learner steps down immediately. */
   readonly stepDownOnRemoval?: boolean;
 }
 

@@ -1,4 +1,4 @@
-// Runs elections on the side of the candidate.
+// The candidate's side of an election.
 
 import { assert } from "../../lib/assert.ts";
 import { equalBytes, utf8 } from "../../lib/bytes.ts";
@@ -10,8 +10,8 @@ import type { VoteResult } from "./quorum.ts";
 import type { Raft } from "./raft.ts";
 
 /**
- * A preElection asks for votes without changing any state. An election raises the term. A transfer is an election that
- * voters also answer while they still hear from the old leader.
+ * A preElection asks for votes without changing any state. An election raises the term. A transfer is an election to
+ * which voters respond even while they still hear from the old leader.
  */
 export type CampaignType = "preElection" | "election" | "transfer";
 
@@ -80,13 +80,13 @@ export function campaign(raft: Raft, type: CampaignType): void {
 }
 
 /** Records one response to a vote request, and returns the result of the election so far. */
-export function poll(raft: Raft, answer: Message): VoteResult {
+export function poll(raft: Raft, response: Message): VoteResult {
   const { name, logger, term } = raft;
-  const rejection = answer.reject ? " rejection" : "";
-  logger.info(`${name} received ${answer.type}${rejection} from ${hexId(answer.from)} at term ${term}`);
-  raft.tracker.recordVote(answer.from, !answer.reject);
+  const rejection = response.reject ? " rejection" : "";
+  logger.info(`${name} received ${response.type}${rejection} from ${hexId(response.from)} at term ${term}`);
+  raft.tracker.recordVote(response.from, !response.reject);
   const { granted, rejected, result } = raft.tracker.tally();
-  logger.info(`${name} has received ${granted} ${answer.type} votes and ${rejected} vote rejections`);
+  logger.info(`${name} has received ${granted} ${response.type} votes and ${rejected} vote rejections`);
   return result;
 }
 

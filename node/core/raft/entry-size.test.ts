@@ -23,7 +23,7 @@ test("a varint takes a byte per seven bits", () => {
   assert.equal(varintBytes(Number.MAX_SAFE_INTEGER), 8);
 });
 
-test("an entry is counted as its protobuf encoding", () => {
+test("an entry's size is that of its protobuf encoding", () => {
   // Tags 10, 18 and 22 with a value each; the type has tag 08 and is left out for a normal entry.
   assert.equal(encodedBytes(entry(1, 1, 0)), 4);
   assert.equal(encodedBytes(entry(1, 200, 0)), 5);
@@ -34,7 +34,7 @@ test("an entry is counted as its protobuf encoding", () => {
   assert.equal(payloadBytesOf([entry(1, 1, 0), entry(1, 200, 10)]), 10);
 });
 
-test("a page holds what fits and at least one entry", () => {
+test("countWithin returns the entries that fit the byte limit, but at least one", () => {
   const entries = [entry(1, 1, 10), entry(1, 2, 10), entry(1, 3, 10)];
   const counts = (bytesMax: number): number => countWithin(entries, 0, 3, bytesMax);
   assert.deepEqual([0, 16, 31, 32, 47, 48, noLimit].map(counts), [1, 1, 1, 2, 2, 3, 3]);

@@ -39,9 +39,7 @@ export function handleAppendEntries(raft: Raft, message: Message): void {
   });
 }
 
-/**
- * Says whether the entries follow `index` one by one, with terms that never fall. Other entries would corrupt the log.
- */
+/** Says whether the entries follow `index` without gaps and with non-decreasing terms. Others would corrupt the log. */
 function isConsecutive(message: Message): boolean {
   let { index, logTerm } = message;
   for (const entry of message.entries) {
@@ -79,7 +77,7 @@ function restore(raft: Raft, snapshot: Snapshot): boolean {
   const { index, term, confState } = snapshot.metadata;
   if (index <= log.committed) return false;
   if (raft.state !== "StateFollower") {
-    // A leader never restores a snapshot. This protects against a caller that steps one without the change of role.
+    // A leader never restores a snapshot. This guards against a caller that steps a MsgSnap without a role change.
     logger.warning(`${name} attempted to restore snapshot as leader; should never happen`);
     raft.becomeFollower(raft.term + 1, noNode);
     return false;

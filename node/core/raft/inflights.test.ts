@@ -4,7 +4,7 @@ import { AssertionFailure } from "../../lib/assert.ts";
 import { SeededRandom } from "../../lib/random.ts";
 import { Inflights } from "./inflights.ts";
 
-test("the ring behaves as a list of messages", () => {
+test("the inflights ring buffer behaves like a plain list of messages", () => {
   const random = new SeededRandom(3);
   for (let round = 0; round < 300; round++) {
     const countMax = 1 + random.below(6);
@@ -33,13 +33,13 @@ test("the ring behaves as a list of messages", () => {
   }
 });
 
-test("a full window takes no message", () => {
+test("adding a message to a full window fails an assertion", () => {
   const ring = new Inflights({ countMax: 1, bytesMax: 1000 });
   ring.add(1, 10);
   assert.throws(() => ring.add(2, 10), AssertionFailure);
 });
 
-test("a message larger than the byte limit goes out alone", () => {
+test("a message larger than the byte limit is accepted and fills the window", () => {
   const ring = new Inflights({ countMax: 10, bytesMax: 100 });
   assert.equal(ring.isFull, false);
   ring.add(1, 5000);

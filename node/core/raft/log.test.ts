@@ -22,7 +22,7 @@ function newLog(storage = new MemoryStorage(), applyingBytesMax = noLimit): Raft
   return new RaftLog(storage, { logger: silentLogger, applyingBytesMax });
 }
 
-/** Cuts a list as the log does, the dumb way. */
+/** A naive reference implementation of the log's size-limited slicing. */
 function firstPage(list: readonly Entry[], bytesMax: number): Entry[] {
   const page: Entry[] = [];
   let bytes = 0;
@@ -50,7 +50,7 @@ function someWrites(random: Random, log: RaftLog, storage: MemoryStorage, model:
   if (random.below(3) > 0) log.stableTo(last.index, last.term);
 }
 
-test("R11: pages across storage and the unstable tail equal pages of one list", () => {
+test("size-limited slices across storage and the unstable tail match slices of a single list", () => {
   const random = new SeededRandom(7);
   for (let round = 0; round < 200; round++) {
     const storage = new MemoryStorage();
@@ -69,7 +69,7 @@ test("R11: pages across storage and the unstable tail equal pages of one list", 
   }
 });
 
-test("entries of a leader replace what contradicts them and nothing else", () => {
+test("a leader's entries replace conflicting entries and nothing else", () => {
   const log = newLog();
   log.append([...entries(1, 1, 4), ...entries(2, 4, 6)]);
   assert.equal(log.appendFromLeader({ index: 3, logTerm: 1, entries: entries(2, 4, 5), commit: 0 }), 4);
@@ -80,7 +80,7 @@ test("entries of a leader replace what contradicts them and nothing else", () =>
   assert.equal(log.appendFromLeader({ index: 4, logTerm: 2, entries: [], commit: 0 }), undefined);
 });
 
-test("a leader that contradicts a committed entry ends the member", () => {
+test("a leader's entry that conflicts with a committed entry fails an assertion", () => {
   const log = newLog();
   log.append(entries(1, 1, 4));
   log.commitTo(2);
@@ -100,7 +100,7 @@ test("a conflict hint skips the terms that the other side cannot have", () => {
   assert.deepEqual(log.findConflictByTerm(6, 0), { index: 0, term: 0 });
 });
 
-test("R10: an answer about an overwritten entry does not make its successor stable", () => {
+test("a storage response for an overwritten entry does not make its replacement stable", () => {
   const log = newLog();
   log.append(entries(1, 1, 4));
   log.acceptUnstable();
@@ -114,7 +114,7 @@ test("R10: an answer about an overwritten entry does not make its successor stab
   assert.equal(log.hasUnstable(), false);
 });
 
-test("an overwritten entry that was being written is handed out again", () => {
+test("an entry that replaces an in-progress entry is returned for writing", () => {
   const log = newLog();
   log.append(entries(1, 1, 6));
   log.acceptUnstable();
@@ -123,7 +123,7 @@ test("an overwritten entry that was being written is handed out again", () => {
   assert.deepEqual(log.nextUnstable(), entries(2, 4, 5));
 });
 
-test("committed entries are applied only once they are stable, when they must be", () => {
+test("unstable committed entries are returned for applying only when allowUnstable is set", () => {
   const log = newLog();
   log.append(entries(1, 1, 4));
   log.commitTo(3);
@@ -131,7 +131,7 @@ test("committed entries are applied only once they are stable, when they must be
   assert.deepEqual(log.nextCommitted(true), entries(1, 1, 4));
 });
 
-test("no page is handed out to apply before room was made for it", () => {
+test("no more entries are returned for applying while applyingBytesMax is used up", () => {
   const storage = new MemoryStorage();
   const log = newLog(storage, 10);
   log.append(entries(1, 1, 6));
@@ -144,7 +144,7 @@ test("no page is handed out to apply before room was made for it", () => {
   assert.deepEqual(log.nextCommitted(true), entries(1, 3, 5));
 });
 
-test("a snapshot replaces the log and holds applying back until it is installed", () => {
+test("a snapshot replaces the log and blocks applying until it is installed", () => {
   const storage = new MemoryStorage();
   const log = newLog(storage);
   log.append(entries(1, 1, 4));

@@ -1,5 +1,5 @@
-// Joins storage and the unstable entries into one log, and keeps track of which entries are committed, handed out to be
-// applied, and applied.
+// Joins storage and the unstable entries into one Raft log, and tracks which entries are committed, being applied, and
+// applied.
 
 import { assert } from "../../lib/assert.ts";
 import { noEntries } from "../../wire/new-message.ts";
@@ -15,13 +15,13 @@ export class RaftLog {
   readonly #unstable: Unstable;
   // Invariant: #applied <= #applying <= #committed.
   #committed: number;
-  /** The last entry that was handed out to be applied. */
+  /** The index of the last entry that was passed to the driver to be applied. */
   #applying: number;
   /** The last entry that was applied. */
   #applied: number;
   readonly #applyingBytesMax: number;
   #applyingBytes = 0;
-  /** True while no more entries are handed out, until some of those handed out were applied. */
+  /** True while no more entries are passed to the driver, until it has applied some of the outstanding entries. */
   #applyingPaused = false;
 
   constructor(storage: Storage, options: { readonly logger: RaftLogger; readonly applyingBytesMax: number }) {
@@ -76,8 +76,8 @@ export class RaftLog {
   }
 
   /**
-   * Appends entries in place of any that have the same or a higher index. They must not be committed. Returns the last
-   * index.
+   * Appends entries, replacing any existing entries with the same or a higher index, which must not be committed.
+   * Returns the last index.
    */
   append(entries: readonly Entry[]): number {
     const first = entries[0];
@@ -180,7 +180,7 @@ export class RaftLog {
     this.#applyingPaused = this.#applyingBytes >= this.#applyingBytesMax;
   }
 
-  /** Records that entries up to `index`, with `bytes` in total, were handed out to be applied. */
+  /** Records that entries up to `index`, with `bytes` in total, were passed to the driver to be applied. */
   acceptApplying(index: number, bytes: number, allowUnstable: boolean): void {
     assert(index <= this.#committed, "applying beyond the commit index", {
       index,
@@ -188,7 +188,7 @@ export class RaftLog {
     });
     this.#applying = index;
     this.#applyingBytes += bytes;
-    // A page that the limit cut short also pauses, because the next entry alone may be larger than the rest of the
+    // A batch that the limit cut short also pauses applying, because the next entry alone may exceed the rest of the
     // limit.
     this.#applyingPaused =
       this.#applyingBytes >= this.#applyingBytesMax || index < this.#appliableIndex(allowUnstable);
@@ -264,7 +264,7 @@ export class RaftLog {
     this.#unstable.restore(snapshot);
   }
 
-  /** Restores the commit index of the last run. */
+  /** Restores the persisted commit index after a restart. */
   loadCommitted(index: number): void {
     assert(index >= this.#committed, "the stored commit index is before the log", {
       index,
@@ -303,11 +303,11 @@ export class RaftLog {
     if (stable === undefined || end <= offset || stable.length < stableEnd - start) return stable;
     if (bytesMax >= noLimit) return stable.concat(this.#unstable.slice(offset, end, bytesMax));
 
-    const room = bytesMax - encodedBytesOf(stable);
-    if (room <= 0) return stable;
-    const tail = this.#unstable.slice(offset, end, room);
+    const bytesLeft = bytesMax - encodedBytesOf(stable);
+    if (bytesLeft <= 0) return stable;
+    const tail = this.#unstable.slice(offset, end, bytesLeft);
     // `slice` returns at least one entry of any size. Here others come before it, so one that is too large is left out.
-    if (tail.length === 1 && encodedBytesOf(tail) > room) return stable;
+    if (tail.length === 1 && encodedBytesOf(tail) > bytesLeft) return stable;
     return stable.concat(tail);
   }
 

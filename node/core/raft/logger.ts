@@ -1,5 +1,5 @@
-// The port that Raft writes its log lines to. Transcripts compare the lines exactly, so a logger may add level, time
-// and fields of its own but must not change the line.
+// The interface through which Raft logs. Transcript tests compare the lines exactly, so a logger may add a level, a
+// timestamp and fields but must not change the text.
 
 export interface RaftLogger {
   debug(line: string): void;

@@ -1,4 +1,4 @@
-// Puts a committed membership change into force.
+// Applies a committed membership change.
 
 import { assert } from "../../lib/assert.ts";
 import { noNode } from "../../lib/ids.ts";
@@ -26,8 +26,8 @@ function leadNewConfig(raft: Raft): void {
   const { config } = raft.tracker;
   const own = raft.tracker.progress(raft.id);
   if (own === undefined || own.isLearner) {
-    // This leader is no longer a voter. It either steps down at once or leads on until another member takes over. It
-    // sends nothing now, because it must not count or replicate for a configuration that it is not part of.
+    // This leader is no longer a voter. It either steps down immediately or stays leader until another member takes
+    // over. It sends nothing now, because it must not count or replicate for a configuration that it is not part of.
     if (raft.config.stepDownOnRemoval) raft.becomeFollower(raft.term, noNode);
     return;
   }

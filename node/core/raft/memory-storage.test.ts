@@ -14,7 +14,7 @@ function entries(term: number, start: number, end: number): Entry[] {
   });
 }
 
-test("an append replaces the tail from its first entry on", () => {
+test("an append replaces the existing entries from its first index on", () => {
   const storage = new MemoryStorage();
   storage.append(entries(1, 1, 6));
   storage.append(entries(2, 4, 5));
@@ -23,7 +23,7 @@ test("an append replaces the tail from its first entry on", () => {
   assert.throws(() => storage.append(entries(2, 6, 7)), AssertionFailure);
 });
 
-test("a compaction keeps the term of the entry before the log", () => {
+test("a compaction keeps the term of the last compacted entry", () => {
   const storage = new MemoryStorage();
   storage.append([...entries(1, 1, 4), ...entries(2, 4, 6)]);
   assert.equal(storage.compact(3), "ok");
@@ -37,7 +37,7 @@ test("a compaction keeps the term of the entry before the log", () => {
   assert.throws(() => storage.compact(6), AssertionFailure);
 });
 
-test("an append that was compacted meanwhile changes nothing", () => {
+test("an append ignores entries that are already compacted", () => {
   const storage = new MemoryStorage();
   storage.append(entries(1, 1, 6));
   storage.compact(4);
@@ -47,7 +47,7 @@ test("an append that was compacted meanwhile changes nothing", () => {
   assert.deepEqual(storage.entries(5, 8, noLimit), entries(1, 5, 8));
 });
 
-test("a snapshot is made of a known entry and replaces an older one only", () => {
+test("a snapshot is created at a known entry and replaces only an older snapshot", () => {
   const storage = new MemoryStorage();
   storage.append(entries(1, 1, 6));
   assert.deepEqual(storage.createSnapshot(4, { data: utf8("state") }), {
@@ -64,7 +64,7 @@ test("a snapshot is made of a known entry and replaces an older one only", () =>
   assert.equal(storage.term(9), 3);
 });
 
-test("the bytes of the entries kept are known through appends, overwrites and compactions", () => {
+test("tracks the size of the retained entries across appends, overwrites and compactions", () => {
   const storage = new MemoryStorage();
   const sized = (index: number, bytes: number): Entry => {
     return { type: "EntryNormal", term: 1, index, data: new Uint8Array(bytes) };
@@ -87,7 +87,7 @@ test("the bytes of the entries kept are known through appends, overwrites and co
   assert.equal(storage.indexBeforeLast(0), 9);
 });
 
-test("a storage that packs its entries answers as one that does not, also after its blocks were used again", () => {
+test("packed entries read the same as unpacked entries, even after their blocks are reused", () => {
   for (let seed = 1; seed <= 6; seed++) {
     const random = new SeededRandom(seed);
     const [packing, plain] = [new MemoryStorage(), new MemoryStorage()];

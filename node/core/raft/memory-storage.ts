@@ -1,5 +1,5 @@
-// Keeps a stable log in memory. The driver keeps here the entries that a leader may still have to send, after the
-// write-ahead log has made them durable. Tests and transcripts use it in place of a disk.
+// Keeps the stable Raft log in memory. After the WAL has made entries durable, the driver keeps here those that a
+// leader may still have to send. Tests and transcripts use it in place of a disk.
 
 import { assert } from "../../lib/assert.ts";
 import { emptyBytes } from "../../lib/bytes.ts";
@@ -17,14 +17,14 @@ const noSnapshot: Snapshot = {
 export class MemoryStorage implements Storage {
   #hardState: HardState | undefined;
   #snapshot = noSnapshot;
-  /** Index and term of the entry just before the first one kept. */
+  /** The index and term of the last compacted entry. */
   #compactedIndex = 0;
   #compactedTerm = 0;
-  /** The oldest entries. Those of `#entries` follow them. */
+  /** The oldest entries, packed into byte blocks. The entries in `#entries` follow them. */
   #packed = new PackedEntries();
   // Invariant: #entries[i].index === #packedIndex + 1 + i.
   #entries: Entry[] = [];
-  /** The size of the data of all entries kept. */
+  /** The total data size of all retained entries. */
   #bytes = 0;
 
   initialState(): { hardState: HardState | undefined; confState: ConfState } {
@@ -58,7 +58,7 @@ export class MemoryStorage implements Storage {
     return this.#snapshot;
   }
 
-  /** The size of the data of all entries kept, in bytes. */
+  /** The total data size of all retained entries, in bytes. */
   get bytes(): number {
     return this.#bytes;
   }
@@ -116,8 +116,8 @@ export class MemoryStorage implements Storage {
   }
 
   /**
-   * Keeps the entries up to and including `index` as bytes from now on. They must be committed, since no append replaces
-   * them any more. Reading them costs a copy.
+   * Packs the entries up to and including `index` into byte blocks. They must be committed, since an append cannot
+   * replace packed entries. Reading them costs a copy.
    */
   pack(index: number): void {
     this.#packed.push(this.#entries.splice(0, Math.max(0, index - this.#packedIndex)));
@@ -153,7 +153,7 @@ export class MemoryStorage implements Storage {
     return "ok";
   }
 
-  /** The last entry that is packed or compacted. */
+  /** The index of the last entry that is packed or compacted. */
   get #packedIndex(): number {
     return this.#compactedIndex + this.#packed.length;
   }
@@ -163,7 +163,7 @@ export class MemoryStorage implements Storage {
     return (this.#entries[index - this.#packedIndex - 1] as Entry).data.length;
   }
 
-  /** Does what `entries` does for a range that begins with a packed entry. */
+  /** Implements `entries` for a range that begins with a packed entry. */
   #unpack(start: number, end: number, bytesMax: number): readonly Entry[] {
     const entries: Entry[] = [];
     for (let index = start, bytes = 0; index < end; index++) {

@@ -1,12 +1,12 @@
-// Tells which messages never cross the network, and which promise that something is on disk.
+// Classifies messages: which are local only, which are responses, and which must wait for a disk write.
 
 import { type NodeId, nodeId } from "../../lib/ids.ts";
 import type { MessageType } from "../../wire/raft.ts";
 
-/** MsgStorageAppend is addressed to this id. It stands for the thread that writes the log. */
+/** The pseudo ID of the thread that writes the log. MsgStorageAppend is addressed to it. */
 export const appendThread: NodeId = nodeId(0xffff_ffff_ffff_ffffn);
 
-/** MsgStorageApply is addressed to this id. It stands for the thread that applies committed entries. */
+/** The pseudo ID of the thread that applies committed entries. MsgStorageApply is addressed to it. */
 export const applyThread: NodeId = nodeId(0xffff_ffff_ffff_fffen);
 
 export function isStorageThread(id: NodeId): boolean {

@@ -1,22 +1,22 @@
-// Holds applied entries as bytes, in blocks that are used again. Such entries stay for seconds, in case a follower lacks
-// them. As objects they would outlive V8's young generation, and only a collection of the whole heap would free them.
-// Tested with the storage that uses it.
+// Holds applied entries as bytes, in reusable blocks. Such entries are retained for seconds, in case a follower needs
+// them. As objects they would outlive V8's young generation, and only a major GC would free them. It is tested through
+// MemoryStorage.
 
 import { Slab } from "../../lib/collections/slab.ts";
 import type { Entry } from "../../wire/raft.ts";
 
 const blockBytes = 64 * 1024;
-/** So many unused blocks are kept, since two flushes seldom have the same size. */
+/** This many unused blocks are kept for reuse, since flushes vary in size. */
 const spareBlocksMax = 8;
-/** A longer entry stays as it is: a copy would hold up the thread, and double its memory for a moment. */
+/** A larger entry is not packed: copying it would stall the thread, and briefly double its memory. */
 const packedBytesMax = 256 * 1024;
 
 const copies = new Slab(128 * 1024);
 
-/** A queue of entries. Each is named by its place, from 0 for the oldest. */
+/** A queue of entries, addressed by position. The oldest entry is at position 0. */
 export class PackedEntries {
   readonly #terms: number[] = [];
-  /** The entries that are not packed: long ones and changes of the configuration. */
+  /** The entries that are not packed: large entries and conf changes. */
   readonly #unpacked: (Entry | undefined)[] = [];
   /** Entry i has the bytes from `#offsets[i]` to `#offsets[i + 1]`, counted from the first byte that was ever added. */
   readonly #offsets: number[] = [0];
@@ -66,7 +66,7 @@ export class PackedEntries {
     this.#spare.splice(spareBlocksMax);
   }
 
-  /** Removes the oldest entries. The next `push` takes their blocks. */
+  /** Removes the oldest entries. The next `push` reuses their blocks. */
   drop(count: number): void {
     this.#terms.splice(0, count);
     this.#unpacked.splice(0, count);

@@ -38,7 +38,7 @@ test("match stays below next through any sequence of events", () => {
           progress.acknowledge(random.below(40));
           break;
         case 5:
-          progress.refused(random.below(40), random.below(40));
+          progress.handleRejection(random.below(40), random.below(40));
           break;
         case 6:
           progress.freeInflights(random.below(40));
@@ -52,7 +52,7 @@ test("match stays below next through any sequence of events", () => {
   }
 });
 
-test("a probe pauses after one message, replication after a full window", () => {
+test("StateProbe pauses after one message, and StateReplicate after a full window", () => {
   const progress = newProgress();
   progress.sentEntries(1, 10);
   assert.equal(progress.isPaused, true);
@@ -67,16 +67,16 @@ test("a probe pauses after one message, replication after a full window", () => 
   assert.equal(progress.next, 4);
 });
 
-test("a refusal that is older than what was acknowledged changes nothing", () => {
+test("ignores a stale rejection at or below the match index", () => {
   const progress = newProgress();
   progress.acknowledge(5);
   progress.becomeReplicate();
-  assert.equal(progress.refused(5, 3), false);
-  assert.equal(progress.refused(6, 3), true);
+  assert.equal(progress.handleRejection(5, 3), false);
+  assert.equal(progress.handleRejection(6, 3), true);
   assert.equal(progress.next, 6);
 });
 
-test("after a snapshot a probe starts behind it, and after a failed one behind the last match", () => {
+test("probing resumes after the snapshot index, or after the match index if the snapshot failed", () => {
   const progress = newProgress();
   progress.acknowledge(3);
   progress.becomeSnapshot(10);
@@ -90,7 +90,7 @@ test("after a snapshot a probe starts behind it, and after a failed one behind t
   assert.equal(progress.next, 4);
 });
 
-test("a commit index is news only if it moves what the member can commit", () => {
+test("canBumpCommit is true only if the follower's commit index would advance", () => {
   const progress = newProgress();
   progress.acknowledge(5);
   progress.becomeReplicate();

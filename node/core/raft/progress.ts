@@ -77,7 +77,7 @@ export class Progress {
     return this.#inflights.isFull;
   }
 
-  /** True when the entries from `next` on were sent as a probe, which has no answer yet. */
+  /** True when the entries from `next` on were sent as a probe that has had no response yet. */
   get hasProbedWithEntries(): boolean {
     return this.#hasProbedWithEntries;
   }
@@ -139,7 +139,7 @@ export class Progress {
     return commit > this.#sentCommit && this.#sentCommit < this.#next - 1;
   }
 
-  /** Records that the member has all entries up to `index`. Returns false when that was known. */
+  /** Records that the member has all entries up to `index`. Returns false if that was already known. */
   acknowledge(index: number): boolean {
     if (index <= this.#match) return false;
     this.#match = index;
@@ -149,10 +149,10 @@ export class Progress {
   }
 
   /**
-   * Handles the refusal of an append that follows entry `rejected`. The member suggests to try again after `hint`.
-   * Returns false when the refusal is outdated by what the leader has learned since.
+   * Handles the rejection of an append that follows entry `rejected`. The member suggests retrying after index `hint`.
+   * Returns false if the rejection is stale.
    */
-  refused(rejected: number, hint: number): boolean {
+  handleRejection(rejected: number, hint: number): boolean {
     if (this.state === "StateReplicate") {
       if (rejected <= this.#match) return false;
       this.#moveNext(this.#match + 1);

@@ -2,18 +2,11 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { type NodeId, nodeId } from "../../lib/ids.ts";
 import { type Random, SeededRandom } from "../../lib/random.ts";
-import {
-  everything,
-  jointCommitted,
-  jointVote,
-  majorityCommitted,
-  majorityVote,
-  sortedIds,
-} from "./quorum.ts";
+import { jointCommitted, jointVote, majorityCommitted, majorityVote, maxIndex, sortedIds } from "./quorum.ts";
 
-/** The dumb version: the highest index for which more than half of the voters can be counted. */
+/** The naive reference: the highest index that more than half of the voters have, found by counting. */
 function committedByCounting(voters: readonly NodeId[], indexes: ReadonlyMap<NodeId, number>): number {
-  if (voters.length === 0) return everything;
+  if (voters.length === 0) return maxIndex;
   let best = 0;
   for (const candidate of indexes.values()) {
     const count = voters.filter((id) => (indexes.get(id) ?? 0) >= candidate).length;
@@ -32,7 +25,7 @@ function someIndexes(random: Random): Map<NodeId, number> {
   );
 }
 
-test("the committed index by sorting equals the one by counting", () => {
+test("the commit index computed by sorting equals the index computed by counting", () => {
   const random = new SeededRandom(1);
   for (let i = 0; i < 20_000; i++) {
     const voters = someVoters(random);
@@ -46,7 +39,7 @@ test("the committed index by sorting equals the one by counting", () => {
   }
 });
 
-test("a vote is won with a majority, lost when none is possible, and joint only with both halves", () => {
+test("a vote is won with a majority and lost when a majority is impossible, and a joint vote needs both halves", () => {
   const random = new SeededRandom(2);
   for (let i = 0; i < 20_000; i++) {
     const halves = [someVoters(random), someVoters(random)] as const;
@@ -68,7 +61,7 @@ test("a vote is won with a majority, lost when none is possible, and joint only 
   }
 });
 
-test("the empty majority commits everything and wins", () => {
-  assert.equal(majorityCommitted([], { ackedIndex: () => undefined }), everything);
+test("an empty voter set commits every index and wins every vote", () => {
+  assert.equal(majorityCommitted([], { ackedIndex: () => undefined }), maxIndex);
   assert.equal(majorityVote([], new Map()), "VoteWon");
 });

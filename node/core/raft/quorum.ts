@@ -13,12 +13,12 @@ export interface AckedIndexer {
 }
 
 /** The commit index of an empty majority. It is higher than every real index. */
-export const everything = Number.MAX_SAFE_INTEGER;
+export const maxIndex = Number.MAX_SAFE_INTEGER;
 
 /** Returns the highest index that more than half of the voters have acknowledged. */
 export function majorityCommitted(voters: readonly NodeId[], acked: AckedIndexer): number {
   const count = voters.length;
-  if (count === 0) return everything;
+  if (count === 0) return maxIndex;
   // This runs for every acknowledgement and clusters have few voters, so it uses an insertion sort, in descending
   // order.
   const indexes = new Array<number>(count);

@@ -1,5 +1,5 @@
-// Holds the state of one member, and the transitions between its roles. The step-*.ts files work on this class and say
-// what each message does in each role. Code outside of this folder does not use it.
+// Holds the state of one member, and the transitions between its roles. The step-*.ts files work on this class and
+// define what each message does in each role. Code outside this directory does not use it.
 
 import { assert } from "../../lib/assert.ts";
 import { hexId, type NodeId, noNode } from "../../lib/ids.ts";
@@ -54,7 +54,7 @@ export class Raft {
   /** Random in [electionTicks, 2 * electionTicks), chosen anew for every term so that candidates rarely collide. */
   randomizedElectionTicks = 0;
 
-  /** Messages that may be sent at once. */
+  /** Messages that may be sent immediately. */
   messages: Message[] = [];
   /** Messages that acknowledge something that is not on disk yet. They are sent after the write. */
   messagesAfterAppend: Message[] = [];
@@ -197,7 +197,7 @@ export class Raft {
    */
   appendOwn(proposals: readonly Entry[]): boolean {
     const bytes = payloadBytesOf(proposals);
-    // An empty entry always passes, and so does any entry while nothing is uncommitted. Otherwise a leader could be
+    // An empty entry is always accepted, and so is any entry while nothing is uncommitted. Otherwise a leader could get
     // stuck.
     const isOver = this.uncommittedBytes + bytes > this.config.uncommittedBytesMax;
     if (this.uncommittedBytes > 0 && bytes > 0 && isOver) {

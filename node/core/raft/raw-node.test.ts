@@ -1,5 +1,5 @@
-// What RawNode promises its driver, one promise a test.
-// Long: a table of promises that are looked up together.
+// RawNode's guarantees to its driver, one per test.
+// Long: a table of guarantees that are looked up together.
 
 import assert from "node:assert/strict";
 import { test } from "node:test";
@@ -22,18 +22,18 @@ const one = nodeId(1);
 const two = nodeId(2);
 const three = nodeId(3);
 
-interface Driven {
+interface TestNode {
   readonly node: RawNode;
   readonly storage: MemoryStorage;
   /** Everything applied so far. */
   readonly applied: Entry[];
-  /** Everything sent so far, by the disk or not. */
+  /** All messages sent so far, including those that waited for the disk. */
   readonly sent: Message[];
   readonly readies: Ready[];
 }
 
 /** A member that starts from an empty state machine at index 1 of term 1. */
-function start(voters: readonly NodeId[], options: Partial<RaftConfig> = {}): Driven {
+function start(voters: readonly NodeId[], options: Partial<RaftConfig> = {}): TestNode {
   const storage = new MemoryStorage();
   storage.applySnapshot({
     data: utf8(""),
@@ -52,8 +52,8 @@ function start(voters: readonly NodeId[], options: Partial<RaftConfig> = {}): Dr
   return { node: new RawNode(config), storage, applied: [], sent: [], readies: [] };
 }
 
-/** Does all the work that is there, with an instant disk. */
-function run(member: Driven): void {
+/** Processes every pending Ready, with storage that completes immediately. */
+function run(member: TestNode): void {
   while (member.node.hasReady()) {
     const ready = member.node.ready();
     if (ready.hardState !== undefined) member.storage.setHardState(ready.hardState);
@@ -72,7 +72,7 @@ function run(member: Driven): void {
   }
 }
 
-function lead(voters: readonly NodeId[], options: Partial<RaftConfig> = {}): Driven {
+function lead(voters: readonly NodeId[], options: Partial<RaftConfig> = {}): TestNode {
   const member = start(voters, options);
   member.node.campaign();
   run(member);
@@ -85,14 +85,14 @@ function lead(voters: readonly NodeId[], options: Partial<RaftConfig> = {}): Dri
   return member;
 }
 
-function follow(voters: readonly NodeId[], leader: NodeId, options: Partial<RaftConfig> = {}): Driven {
+function follow(voters: readonly NodeId[], leader: NodeId, options: Partial<RaftConfig> = {}): TestNode {
   const member = start(voters, options);
   member.node.step(newMessage({ type: "MsgHeartbeat", to: one, from: leader, term: 2 }));
   run(member);
   return member;
 }
 
-function acknowledge(member: Driven, from: NodeId, index: number): void {
+function acknowledge(member: TestNode, from: NodeId, index: number): void {
   const { term } = member.node.basicStatus().hardState;
   member.node.step(newMessage({ type: "MsgAppResp", to: one, from, term, index }));
   run(member);
@@ -102,7 +102,7 @@ function texts(entries: readonly Entry[]): string[] {
   return entries.map((entry) => textOf(entry.data)).filter((text) => text !== "");
 }
 
-test("what is said of entries beyond the log is refused, and changes nothing", () => {
+test("rejects a message that refers to entries beyond the log, and changes no state", () => {
   const follower = start([one, two, three]);
   const before = follower.node.status();
   const heartbeat = newMessage({ type: "MsgHeartbeat", to: one, from: two, term: 9, commit: 2 });
@@ -112,7 +112,7 @@ test("what is said of entries beyond the log is refused, and changes nothing", (
   assert.equal(
     follower.node.step({ ...heartbeat, term: 8 }),
     "accepted",
-    "it is answered with the newer term",
+    "a stale heartbeat is not checked against the log",
   );
 
   const leader = lead([one, two, three]);
@@ -126,7 +126,7 @@ test("what is said of entries beyond the log is refused, and changes nothing", (
   assert.equal(leader.node.status().progress[1]?.match, last);
 });
 
-test("an only voter commits and applies what it proposes", () => {
+test("a sole voter commits and applies its own proposals", () => {
   const member = lead([one]);
   assert.equal(member.node.propose(utf8("a")), "accepted");
   assert.equal(member.node.proposeAll([utf8("b"), utf8("c")]), "accepted");
@@ -152,7 +152,7 @@ test("a leader commits only entries of its own term", () => {
   assert.deepEqual(texts(reopened.applied), ["old"]);
 });
 
-function configOf(member: Driven): RaftConfig {
+function configOf(member: TestNode): RaftConfig {
   return {
     id: one,
     electionTicks: 10,
@@ -164,7 +164,7 @@ function configOf(member: Driven): RaftConfig {
   };
 }
 
-test("answers that promise durability wait for the disk and requests do not", () => {
+test("a vote response is held back until the vote is on disk", () => {
   const member = start([one, two, three]);
   member.node.step(newMessage({ type: "MsgVote", to: one, from: two, term: 2, logTerm: 1, index: 1 }));
   const ready = member.node.ready();
@@ -179,7 +179,7 @@ test("answers that promise durability wait for the disk and requests do not", ()
   member.node.advance();
 });
 
-test("with async writes promises are responses of the append message", () => {
+test("with async storage writes, a vote response is attached to MsgStorageAppend", () => {
   const member = start([one, two, three], { asyncStorageWrites: true });
   member.node.step(newMessage({ type: "MsgVote", to: one, from: two, term: 2, logTerm: 1, index: 1 }));
   const ready = member.node.ready();
@@ -195,7 +195,7 @@ test("with async writes promises are responses of the append message", () => {
   assert.equal(member.node.hasReady(), false);
 });
 
-test("a member votes once a term, and for no candidate whose log is behind", () => {
+test("a member votes once per term, and never for a candidate whose log is behind", () => {
   const member = start([one, two, three]);
   const request = (from: NodeId, term: number, index: number): Message =>
     newMessage({ type: "MsgVote", to: one, from, term, logTerm: 1, index });
@@ -213,7 +213,7 @@ test("a member votes once a term, and for no candidate whose log is behind", () 
   assert.deepEqual(grants(), [true]);
 });
 
-test("a candidate of an older term is told the newer one, and asks again in the next", () => {
+test("a candidate with a stale term learns the newer term from the rejection, and campaigns above it", () => {
   const voters = [one, two, three];
   const candidate = start(voters, { checkQuorum: true });
   const ahead = start(voters, { id: three, checkQuorum: true });
@@ -226,14 +226,14 @@ test("a candidate of an older term is told the newer one, and asks again in the 
     run(candidate);
     return must(
       candidate.sent.splice(0).find(({ to }) => to === three),
-      "it asks every other voter",
+      "the candidate sends a request to every other voter",
     );
   };
   ahead.node.step(requestOf());
   run(ahead);
-  const answer = must(ahead.sent.shift(), "a request is answered");
-  assert.deepEqual([answer.type, answer.reject, answer.term], ["MsgVoteResp", true, 7]);
-  candidate.node.step(answer);
+  const response = must(ahead.sent.shift(), "a request gets a response");
+  assert.deepEqual([response.type, response.reject, response.term], ["MsgVoteResp", true, 7]);
+  candidate.node.step(response);
   run(candidate);
   assert.equal(requestOf().term, 8);
 });
@@ -265,7 +265,7 @@ test("a follower whose leader is silent campaigns between one and two election t
   assert.equal(Math.max(...timeouts), 19);
 });
 
-test("a pre-vote that nobody grants leaves term and vote alone", () => {
+test("a rejected pre-vote leaves the term and the vote unchanged", () => {
   const member = start([one, two, three], { preVote: true });
   member.node.campaign();
   run(member);
@@ -285,7 +285,7 @@ test("a pre-vote that nobody grants leaves term and vote alone", () => {
   assert.equal(member.node.basicStatus().hardState.term, 0);
 });
 
-test("a follower that hears of its leader ignores candidates, unless the leader sent them", () => {
+test("a follower with an active leader ignores vote requests, except for a leader transfer", () => {
   const member = follow([one, two, three], two, { checkQuorum: true });
   const request = newMessage({ type: "MsgVote", to: one, from: three, term: 5, logTerm: 1, index: 1 });
   member.node.step(request);
@@ -294,7 +294,7 @@ test("a follower that hears of its leader ignores candidates, unless the leader 
   assert.equal(member.node.basicStatus().hardState.term, 5);
 });
 
-test("a leader that hears of no quorum for an election timeout steps down", () => {
+test("a leader steps down after an election timeout without contact with a quorum", () => {
   const member = lead([one, two, three], { checkQuorum: true });
   acknowledge(member, two, 2);
   for (let i = 0; i < 10; i++) member.node.tick();
@@ -341,7 +341,7 @@ test("append messages are cut to the size limit and the window", () => {
   run(member);
   const counts = (): number[] =>
     member.sent.filter(({ type }) => type === "MsgApp").map(({ entries }) => entries.length);
-  // An entry is 16 bytes: two fit into a message. The second message goes out with the answer to the first.
+  // An entry is 16 bytes, so two fit into a message. The second message is sent after the response to the first.
   assert.deepEqual(counts(), [2]);
   acknowledge(member, two, 4);
   assert.deepEqual(
@@ -351,7 +351,7 @@ test("append messages are cut to the size limit and the window", () => {
   assert.equal(member.node.status().progress[1]?.inflightIsFull, true);
 });
 
-test("a probe is repeated without its entries, which follow once the probe is answered", () => {
+test("a repeated probe omits its entries, which are sent once the follower responds", () => {
   const member = lead([one, two], { repeatsProbesEmpty: true });
   const { term } = member.node.basicStatus().hardState;
   for (let beat = 0; beat < 2; beat++) {
@@ -362,12 +362,12 @@ test("a probe is repeated without its entries, which follow once the probe is an
   const counts = (): number[] =>
     member.sent.filter(({ type }) => type === "MsgApp").map(({ entries }) => entries.length);
   assert.deepEqual(counts(), [1, 0, 0]);
-  // The first probe was lost, and the member answers a repeated one.
+  // The first probe was lost, and the member responds to a repeated probe.
   acknowledge(member, two, 1);
   assert.deepEqual(counts(), [1, 0, 0, 3]);
 });
 
-test("a peer that got a later store than it was promised is sent nothing that the store holds", () => {
+test("a follower that received a newer snapshot than the MsgSnap named is not sent entries that it covers", () => {
   const member = lead([one, two, three]);
   member.node.proposeAll(["a", "b", "c", "d"].map(utf8));
   run(member);
@@ -388,7 +388,7 @@ test("a peer that got a later store than it was promised is sent nothing that th
   member.node.reportSnapshot(two, true, last);
   run(member);
   member.sent.length = 0;
-  // It installs the store, and has not acknowledged it yet.
+  // The follower is installing the snapshot, and has not acknowledged it yet.
   hear();
   assert.deepEqual(
     member.sent.filter(({ type }) => type === "MsgApp").map(({ index, entries }) => [index, entries.length]),
@@ -396,7 +396,7 @@ test("a peer that got a later store than it was promised is sent nothing that th
   );
 });
 
-test("a leader refuses a second conf change before the first is applied, and a broken one altogether", () => {
+test("a leader ignores a second conf change until the first is applied, and drops a malformed conf change", () => {
   const member = lead([one, two, three]);
   acknowledge(member, two, 2);
   const add = (id: number): string =>
@@ -418,17 +418,17 @@ test("a leader refuses a second conf change before the first is applied, and a b
   assert.equal(member.node.step(proposal), "proposalDropped");
 });
 
-test("a read is answered after a quorum has answered a heartbeat that was sent after it", () => {
+test("a read is confirmed only when a quorum responds to a heartbeat that was sent after the read", () => {
   const member = lead([one, two, three]);
   acknowledge(member, two, 2);
   const heartbeats = (): Message[] =>
     member.sent.splice(0).filter((message) => message.type === "MsgHeartbeat" && message.to === two);
-  const answer = (to: Message): void => {
+  const response = (to: Message): void => {
     const { term, context } = to;
     member.node.step(newMessage({ type: "MsgHeartbeatResp", to: one, from: two, term, context }));
     run(member);
   };
-  const answered = (): string[] =>
+  const confirmed = (): string[] =>
     member.readies.splice(0).flatMap((ready) => ready.readStates.map(({ context }) => textOf(context)));
 
   member.sent.length = 0;
@@ -440,16 +440,16 @@ test("a read is answered after a quorum has answered a heartbeat that was sent a
   run(member);
   const [secondRound] = heartbeats();
   assert.ok(secondRound !== undefined);
-  answer(firstRound);
-  assert.deepEqual(answered(), ["first"]);
-  // A repeated answer to the first round says nothing about the second.
-  answer(firstRound);
-  assert.deepEqual(answered(), []);
-  answer(secondRound);
-  assert.deepEqual(answered(), ["second"]);
+  response(firstRound);
+  assert.deepEqual(confirmed(), ["first"]);
+  // A duplicate response to the first round does not confirm the second.
+  response(firstRound);
+  assert.deepEqual(confirmed(), []);
+  response(secondRound);
+  assert.deepEqual(confirmed(), ["second"]);
 });
 
-test("a leader that was removed and left one voter behind asks it before a read is answered", () => {
+test("a removed leader confirms a read with the one remaining voter", () => {
   const member = lead([one, two]);
   acknowledge(member, two, 2);
   const removal = { id: 0n, type: "ConfChangeRemoveNode", nodeId: one, context: new Uint8Array(0) } as const;
@@ -459,17 +459,17 @@ test("a leader that was removed and left one voter behind asks it before a read 
   member.sent.length = 0;
   member.node.readIndex(utf8("read"));
   run(member);
-  const answered = (): number => member.readies.splice(0).flatMap(({ readStates }) => readStates).length;
-  assert.equal(answered(), 0);
+  const confirmed = (): number => member.readies.splice(0).flatMap(({ readStates }) => readStates).length;
+  assert.equal(confirmed(), 0);
   const heartbeat = member.sent.find(({ type, to }) => type === "MsgHeartbeat" && to === two);
   assert.ok(heartbeat !== undefined);
   const { term, context } = heartbeat;
   member.node.step(newMessage({ type: "MsgHeartbeatResp", to: one, from: two, term, context }));
   run(member);
-  assert.equal(answered(), 1);
+  assert.equal(confirmed(), 1);
 });
 
-test("a forged heartbeat context confirms no read that has not been asked", () => {
+test("a forged heartbeat context does not confirm future reads", () => {
   const member = lead([one, two, three]);
   acknowledge(member, two, 2);
   const { term } = member.node.basicStatus().hardState;
@@ -483,7 +483,7 @@ test("a forged heartbeat context confirms no read that has not been asked", () =
   );
 });
 
-test("reads that waited in an earlier leadership are not answered in a later one", () => {
+test("reads left pending from an earlier term as leader are not served in a later term", () => {
   const member = lead([one, two, three]);
   member.node.readIndex(utf8("old"));
   member.node.step(newMessage({ type: "MsgHeartbeat", to: one, from: two, term: 9 }));
@@ -500,7 +500,7 @@ test("reads that waited in an earlier leadership are not answered in a later one
   );
 });
 
-test("a transfer to a member that lags waits for it, and is given up after an election timeout", () => {
+test("a leader transfer waits for a lagging follower, and is aborted after an election timeout", () => {
   const member = lead([one, two, three]);
   member.sent.length = 0;
   member.node.transferLeader(two);
@@ -522,7 +522,7 @@ test("a transfer to a member that lags waits for it, and is given up after an el
   );
 });
 
-test("a transfer request of another member is forwarded in the own term", () => {
+test("a follower forwards another member's transfer request to the leader with the current term", () => {
   const member = follow([one, two, three], two);
   member.sent.length = 0;
   member.node.step(newMessage({ type: "MsgTransferLeader", to: one, from: three, term: 2 }));
@@ -533,7 +533,7 @@ test("a transfer request of another member is forwarded in the own term", () => 
   );
 });
 
-test("what a peer must not send is refused by name", () => {
+test("rejects local message types from peers, and responses from unknown peers", () => {
   const member = lead([one, two, three]);
   for (const type of [
     "MsgHup",
@@ -544,14 +544,14 @@ test("what a peer must not send is refused by name", () => {
   ] as const) {
     assert.equal(member.node.step(newMessage({ type, to: one, from: two })), "localMessage");
   }
-  const stranger = nodeId(99);
+  const unknownPeer = nodeId(99);
   assert.equal(
-    member.node.step(newMessage({ type: "MsgAppResp", to: one, from: stranger, term: 1, index: 1 })),
+    member.node.step(newMessage({ type: "MsgAppResp", to: one, from: unknownPeer, term: 1, index: 1 })),
     "unknownPeer",
   );
 });
 
-test("entries that do not follow each other are ignored", () => {
+test("ignores a MsgApp whose entries are not consecutive", () => {
   const member = follow([one, two, three], two);
   member.sent.length = 0;
   const entry = (term: number, index: number): Entry => ({
@@ -575,7 +575,7 @@ test("entries that do not follow each other are ignored", () => {
   assert.deepEqual(member.sent, []);
 });
 
-test("a member restarts where it was", () => {
+test("a restarted member recovers its hard state and applied index", () => {
   const member = lead([one]);
   member.node.propose(utf8("a"));
   run(member);
@@ -598,7 +598,7 @@ test("a new cluster starts with its members as committed conf changes of term 1"
     { id: one, context: utf8("first") },
     { id: two, context: utf8("second") },
   ]);
-  const member: Driven = { node, storage, applied: [], sent: [], readies: [] };
+  const member: TestNode = { node, storage, applied: [], sent: [], readies: [] };
   run(member);
   assert.deepEqual(
     member.applied.map(({ type, term, index }) => ({ type, term, index })),
@@ -612,7 +612,7 @@ test("a new cluster starts with its members as committed conf changes of term 1"
   assert.throws(() => node.bootstrap([{ id: one, context: utf8("") }]), AssertionFailure);
 });
 
-test("R10: an answer of the append thread counts only in the term of the write", () => {
+test("a MsgStorageAppendResp from an earlier term does not make entries stable", () => {
   const member = start([one, two, three], { asyncStorageWrites: true });
   const { node } = member;
   const entry: Entry = { type: "EntryNormal", term: 2, index: 2, data: utf8("") };
@@ -629,13 +629,13 @@ test("R10: an answer of the append thread counts only in the term of the write",
     }),
   );
   const [append] = node.ready().storageMessages;
-  const answer = append?.responses.find(({ type }) => type === "MsgStorageAppendResp");
-  assert.ok(append !== undefined && answer !== undefined);
-  assert.equal(answer.from, appendThread);
+  const response = append?.responses.find(({ type }) => type === "MsgStorageAppendResp");
+  assert.ok(append !== undefined && response !== undefined);
+  assert.equal(response.from, appendThread);
   member.storage.append(append.entries);
   node.step(newMessage({ type: "MsgHeartbeat", to: one, from: three, term: 3, commit: 2 }));
-  node.step(answer);
-  // Committed, but not known to be written: it must not be applied yet. The next write asks again.
+  node.step(response);
+  // The entry is committed but not known to be on disk, so it must not be applied yet. The next write confirms it.
   const next = node.ready();
   assert.deepEqual(next.committedEntries, []);
   const again = next.storageMessages[0]?.responses.find(({ type }) => type === "MsgStorageAppendResp");
@@ -644,7 +644,7 @@ test("R10: an answer of the append thread counts only in the term of the write",
   assert.deepEqual(node.ready().committedEntries, [entry]);
 });
 
-test("options that contradict each other are refused", () => {
+test("rejects invalid and contradictory options", () => {
   const config = configOf(start([one]));
   for (const part of [
     { id: noNode },

@@ -1,6 +1,6 @@
-// Raft lets a group of members agree on one log. This folder is the pure core: it takes messages, ticks and proposals,
-// and returns the work to do as a Ready. It follows the protocol of etcd-io/raft with its terms and its log lines. So
-// it can share a cluster with real etcd members, and replay the same transcripts.
+// Raft lets a group of members agree on one log. This directory is the pure core: it takes messages, ticks and
+// proposals, and returns the work to do as a Ready. It follows the protocol of etcd-io/raft, including its names and
+// log lines, so it can share a cluster with real etcd members and replay the same transcripts.
 //
 // The core does not know what an entry means (except for conf changes), how anything is stored or sent, what time it
 // is, or whether other members are in the same process. It gets randomness and storage through ports. It is synchronous
@@ -56,10 +56,10 @@ const noReadStates: readonly ReadState[] = [];
 export class RawNode {
   readonly #raft: Raft;
   readonly #asyncStorageWrites: boolean;
-  /** The states that the driver was last told of. */
+  /** The states that were last reported to the driver. */
   #softState: SoftState;
   #hardState: HardState;
-  /** Messages of this member to itself. `advance` steps them after the driver has carried out the round. */
+  /** Messages from this member to itself. `advance` steps them after the driver has processed the Ready. */
   #stepsOnAdvance: Message[] = [];
   #awaitsAdvance = false;
 
@@ -91,7 +91,7 @@ export class RawNode {
       }),
     );
     raft.log.commitTo(members.length);
-    // The changes are in force before they are applied, so that the member can campaign. To apply them again changes
+    // The changes take effect before they are applied, so that the member can campaign. Applying them again changes
     // nothing.
     for (const change of changes) applyConfChange(raft, asV2(change));
   }
@@ -111,10 +111,7 @@ export class RawNode {
     return this.#propose([{ type: "EntryNormal", term: 0, index: 0, data }]);
   }
 
-  /**
-   * Proposes several entries at once, in this order. Either all are accepted or none, and each follower gets one
-   * message.
-   */
+  /** Proposes a batch of entries, in this order. Either all are accepted or none, and each follower gets one message. */
   proposeAll(data: readonly Uint8Array[]): StepOutcome {
     const entries = new Array<Entry>(data.length);
     for (let i = 0; i < data.length; i++) {
@@ -125,7 +122,7 @@ export class RawNode {
 
   /**
    * Proposes a membership change in the form in which it is given. "accepted" does not mean that the change was
-   * appended: a leader replaces a change that does not fit the configuration in force by an empty entry.
+   * appended: a leader replaces a change that is invalid for the active configuration with an empty entry.
    */
   proposeConfChange(change: AnyConfChange): StepOutcome {
     const isV2 = "changes" in change;
@@ -144,8 +141,8 @@ export class RawNode {
   }
 
   /**
-   * Puts a conf change into force. The application calls this for every committed conf change entry, in order. For a
-   * change that it rejects, it sets `nodeId` to zero. It stores the result together with the applied index.
+   * Applies a conf change. The application calls this for every committed conf change entry, in order. For a change
+   * that it rejects, it sets `nodeId` to zero. It stores the result together with the applied index.
    */
   applyConfChange(change: AnyConfChange): ConfState {
     return applyConfChange(this.#raft, asV2(change));
@@ -162,9 +159,9 @@ export class RawNode {
   }
 
   /**
-   * Asks which index must be applied before a read is linearizable. The result is a ReadState with the same context. It
-   * can get lost when there is no leader, a message is lost, or the term changes. The caller then asks again, with a
-   * new context.
+   * Requests the index that must be applied before a read is linearizable. The result is a ReadState with the same
+   * context. It never arrives if there is no leader, a message is lost, or the term changes. The caller then retries
+   * with a new context.
    */
   readIndex(context: Uint8Array): void {
     const entries: readonly Entry[] = [{ type: "EntryNormal", term: 0, index: 0, data: context }];
@@ -187,17 +184,17 @@ export class RawNode {
   }
 
   /**
-   * Reports whether a MsgSnap was delivered. The driver must call this for each one, or the peer receives nothing more.
-   * `index` is that of the snapshot which was sent, if it was a later one than the message named. Without it, the peer
-   * would be sent entries that it has, again with every heartbeat until its acknowledgement arrives.
+   * Reports whether a MsgSnap was delivered. The driver must call this for each MsgSnap, or replication to the peer
+   * stops. `index` is that of the snapshot actually sent, if it was newer than the message named. Without it, the peer
+   * would be sent entries that it already has, with every heartbeat until its acknowledgement arrives.
    */
   reportSnapshot(peer: NodeId, ok: boolean, index = 0): void {
     step(this.#raft, newMessage({ type: "MsgSnapStatus", to: noNode, from: peer, reject: !ok, index }));
   }
 
   /**
-   * Says whether each entry that this member appends is committed as soon as it is on disk. This is so while it leads as
-   * the only voter, and the log holds no change of that which is not applied yet.
+   * Says whether each entry that this member appends is committed as soon as it is on disk. That is true while it leads
+   * as the only voter, and the log holds no unapplied conf change.
    */
   get commitsAlone(): boolean {
     const { id, state, tracker, log, pendingConfIndex } = this.#raft;
@@ -219,7 +216,7 @@ export class RawNode {
     );
   }
 
-  /** Returns the work that is due. It then counts as handed out, and is not returned again. */
+  /** Returns the pending work. The work is then in progress, and is not returned again. */
   ready(): Ready {
     assert(!this.#awaitsAdvance, "ready again before advance");
     const raft = this.#raft;
@@ -285,7 +282,7 @@ export class RawNode {
     return !this.#asyncStorageWrites || this.#raft.config.appliesUnstable;
   }
 
-  /** Reports that the last round of `ready` was written and applied. Used only without async storage writes. */
+  /** Reports that the last Ready was written and applied. Used only without async storage writes. */
   advance(): void {
     assert(!this.#asyncStorageWrites, "advance is not used with async storage writes");
     const steps = this.#stepsOnAdvance;
@@ -336,8 +333,8 @@ export class RawNode {
 
   #hardStateChanged(): boolean {
     const { term, vote, log } = this.#raft;
-    const told = this.#hardState;
-    return term !== told.term || vote !== told.vote || log.committed !== told.commit;
+    const reported = this.#hardState;
+    return term !== reported.term || vote !== reported.vote || log.committed !== reported.commit;
   }
 
   /**

@@ -16,7 +16,7 @@ export interface ReadRequest {
   readonly index: number;
 }
 
-/** At most this many requests wait for a round of heartbeats. Further ones are dropped, and their readers ask again. */
+/** At most this many requests wait for a round of heartbeats. Further requests are dropped, and their callers retry. */
 const pendingReadsMax = 65_536;
 
 export class ReadOnly implements AckedIndexer {

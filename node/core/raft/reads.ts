@@ -6,15 +6,13 @@ import type { Message } from "../../wire/raft.ts";
 import type { Raft } from "./raft.ts";
 import { broadcastHeartbeat } from "./replication.ts";
 
-/**
- * At most this many reads wait for the leader's first commit. Further reads are dropped, and their readers ask again.
- */
+/** At most this many reads wait for the leader's first commit. Further reads are dropped, and their callers retry. */
 const waitingReadsMax = 65_536;
 
 export function requestRead(raft: Raft, request: Message): void {
   if (request.entries.length === 0) return;
-  // A leader that is the only voter waits, too: after a crash or a removal, its commit index may be lower than what
-  // clients were already told.
+  // A leader that is the only voter waits too: after a crash or a removal, its commit index may be lower than writes
+  // that were already acknowledged to clients.
   if (!raft.hasCommittedInTerm()) {
     if (raft.pendingReads.length < waitingReadsMax) raft.pendingReads.push(request);
     return;
@@ -32,7 +30,7 @@ export function releasePendingReads(raft: Raft): void {
 
 function startRead(raft: Raft, request: Message): void {
   if (raft.config.readOnlyOption === "ReadOnlyLeaseBased" || raft.tracker.isAlone(raft.id)) {
-    answerRead(raft, request, raft.log.committed);
+    respondToRead(raft, request, raft.log.committed);
     return;
   }
   if (!raft.readOnly.add(request, raft.log.committed)) return;
@@ -40,8 +38,8 @@ function startRead(raft: Raft, request: Message): void {
   broadcastHeartbeat(raft);
 }
 
-/** Tells the member that asked, this one or a follower, which index must be applied before it serves the read. */
-export function answerRead(raft: Raft, request: Message, index: number): void {
+/** Sends the read index to the requesting member, which is this member or a follower. */
+export function respondToRead(raft: Raft, request: Message, index: number): void {
   const { from, entries } = request;
   if (from === noNode || from === raft.id) {
     const { data } = must(entries[0], "a read request without its context");

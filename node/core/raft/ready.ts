@@ -25,11 +25,11 @@ export interface ReadState {
  * `mustSync` is true. It may send `messages` at any time, but `messagesAfterAppend` only after the write. Then it
  * applies `committedEntries` and calls `advance`.
  *
- * With async storage writes: the driver sends `messages` at once and hands `storageMessages` to the two storage
- * threads. Each thread carries out its messages in order, and delivers the `responses` of a message after the work is
+ * With async storage writes: the driver sends `messages` right away and hands `storageMessages` to the two storage
+ * threads. Each thread processes its messages in order, and delivers the `responses` of a message after the work is
  * done: to this member through `step`, to others over the network. The other fields only repeat what those messages
  * hold. There is no `advance`, and `messagesAfterAppend` is empty because these messages are responses of the append
- * message. The append thread installs snapshots, so apply work that was handed out earlier may arrive after a snapshot.
+ * message. The append thread installs snapshots, so apply work that was queued earlier may arrive after a snapshot.
  * The driver then skips the entries at or below the index of the state machine, conf changes included.
  */
 export interface Ready {
@@ -48,14 +48,14 @@ export interface Ready {
    */
   readonly snapshot: Snapshot | undefined;
   readonly committedEntries: readonly Entry[];
-  /** The driver may send these at once. */
+  /** The driver may send these messages immediately. */
   readonly messages: readonly Message[];
   /** These messages acknowledge what this round writes, so the driver sends them after the write. */
   readonly messagesAfterAppend: readonly Message[];
   /** With async storage writes, this holds at most one MsgStorageAppend, followed by at most one MsgStorageApply. */
   readonly storageMessages: readonly Message[];
   /**
-   * True when the write must be durable before the driver goes on. A changed commit index alone may reach the disk
+   * True when the write must be durable before the driver continues. A changed commit index alone may reach the disk
    * later.
    */
   readonly mustSync: boolean;

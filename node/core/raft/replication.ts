@@ -1,4 +1,4 @@
-// Sends what brings the logs of the other members in line with the leader's log.
+// Replicates the leader's log: sends appends, snapshots and heartbeats to the other members.
 
 import { assert } from "../../lib/assert.ts";
 import { emptyBytes } from "../../lib/bytes.ts";
@@ -25,11 +25,11 @@ export function maybeSendAppend(raft: Raft, to: Progress, sendIfEmpty: boolean):
   const previousTerm = log.term(previous);
   if (previousTerm === undefined) return sendSnapshot(raft, to);
 
-  const hasRoom =
+  const canSendEntries =
     to.state === "StateReplicate"
       ? !to.windowIsFull
       : !(to.hasProbedWithEntries && raft.config.repeatsProbesEmpty);
-  const entries = hasRoom ? log.entriesFrom(to.next, raft.config.messageBytesMax) : noEntries;
+  const entries = canSendEntries ? log.entriesFrom(to.next, raft.config.messageBytesMax) : noEntries;
   if (entries === undefined) return sendIfEmpty ? sendSnapshot(raft, to) : false;
   if (entries.length === 0 && !sendIfEmpty) return false;
   raft.send({

@@ -43,8 +43,8 @@ export function stepCandidate(raft: Raft, message: Message): StepOutcome {
   }
 }
 
-function onVote(raft: Raft, answer: Message): void {
-  switch (poll(raft, answer)) {
+function onVote(raft: Raft, response: Message): void {
+  switch (poll(raft, response)) {
     case "VoteWon":
       if (raft.state === "StatePreCandidate") {
         campaign(raft, "election");

@@ -9,7 +9,7 @@ import { describeConfig, isJoint } from "./conf-state.ts";
 import { describeConfChange } from "./describe.ts";
 import { describeProgress, type Progress } from "./progress.ts";
 import type { Raft } from "./raft.ts";
-import { answerRead, releasePendingReads, requestRead } from "./reads.ts";
+import { releasePendingReads, requestRead, respondToRead } from "./reads.ts";
 import {
   broadcastAppend,
   broadcastHeartbeat,
@@ -68,7 +68,7 @@ function stepFromMember(raft: Raft, message: Message, from: Progress): void {
       onSnapshotStatus(raft, message, from);
       break;
     case "MsgUnreachable":
-      // Messages on the way are probably lost. To go on streaming would only cause refusals.
+      // In-flight messages were probably lost, so further streaming would only cause rejections.
       if (from.state === "StateReplicate") from.becomeProbe();
       raft.logger.debug(
         `${raft.name} failed to send message to ${hexId(from.id)} because it is unreachable [${describeProgress(from.status())}]`,
@@ -119,10 +119,10 @@ function checkConfChanges(raft: Raft, proposals: readonly Entry[]): readonly Ent
       raft.logger.warning(`${raft.name} dropping a proposal with a malformed conf change`);
       return undefined;
     }
-    const objection = objectionTo(raft, change.changes.length === 0);
-    if (objection !== undefined && !raft.config.disableConfChangeValidation) {
+    const problem = confChangeProblem(raft, change.changes.length === 0);
+    if (problem !== undefined && !raft.config.disableConfChangeValidation) {
       raft.logger.info(
-        `${raft.name} ignoring conf change ${describeConfChange(change)} at config ${describeConfig(raft.tracker.config)}: ${objection}`,
+        `${raft.name} ignoring conf change ${describeConfChange(change)} at config ${describeConfig(raft.tracker.config)}: ${problem}`,
       );
       checked = checked.with(i, { type: "EntryNormal", term: 0, index: 0, data: emptyBytes });
     } else {
@@ -132,7 +132,7 @@ function checkConfChanges(raft: Raft, proposals: readonly Entry[]): readonly Ent
   return checked;
 }
 
-function objectionTo(raft: Raft, wantsLeaveJoint: boolean): string | undefined {
+function confChangeProblem(raft: Raft, wantsLeaveJoint: boolean): string | undefined {
   const { pendingConfIndex, log, tracker } = raft;
   if (pendingConfIndex > log.applied) {
     return `possible unapplied conf change at index ${pendingConfIndex} (applied to ${log.applied})`;
@@ -155,7 +155,7 @@ function onAppendRejected(raft: Raft, message: Message, from: Progress): void {
     message.logTerm > 0
       ? raft.log.findConflictByTerm(message.rejectHint, message.logTerm).index
       : message.rejectHint;
-  if (!from.refused(message.index, hint)) return;
+  if (!from.handleRejection(message.index, hint)) return;
   logger.debug(`${name} decreased progress of ${sender} to [${describeProgress(from.status())}]`);
   if (from.state === "StateReplicate") from.becomeProbe();
   sendAppend(raft, from);
@@ -163,15 +163,15 @@ function onAppendRejected(raft: Raft, message: Message, from: Progress): void {
 
 /** Handles an acknowledgement, including the leader's own. This runs for every batch. */
 function onAppendAccepted(raft: Raft, message: Message, from: Progress): void {
-  const isNews = from.acknowledge(message.index);
-  // For a member that is being probed, even a known index is news: it tells where the logs are equal.
-  if (!isNews && !(from.match === message.index && from.state === "StateProbe")) return;
+  const hasAdvanced = from.acknowledge(message.index);
+  // For a member that is being probed, even an already known index is useful: it shows where the logs match.
+  if (!hasAdvanced && !(from.match === message.index && from.state === "StateProbe")) return;
   switch (from.state) {
     case "StateProbe":
       from.becomeReplicate();
       break;
     case "StateSnapshot":
-      // The member can go on from the leader's log again, whether or not the snapshot was installed.
+      // The member can catch up from the leader's log again, whether or not the snapshot was installed.
       if (from.match + 1 >= raft.log.firstIndex()) {
         raft.logger.debug(
           `${raft.name} recovered from needing snapshot, resumed sending replication messages to ` +
@@ -204,14 +204,14 @@ function onAppendAccepted(raft: Raft, message: Message, from: Progress): void {
 
 function onHeartbeatResponse(raft: Raft, message: Message, from: Progress): void {
   from.recentActive = true;
-  // The member responds again, so lost messages can be repeated. This revives a member for which a full window was
-  // lost.
+  // The member is responding again, so lost messages can be resent. This unblocks a member whose whole inflight window
+  // was lost.
   from.resumeAppends();
   if (from.match < raft.log.lastIndex() || from.state === "StateProbe") sendAppend(raft, from);
   if (raft.config.readOnlyOption !== "ReadOnlySafe" || message.context.length === 0) return;
   raft.readOnly.acknowledge(message.from, message.context);
   for (const read of raft.readOnly.takeConfirmed(raft.tracker.config))
-    answerRead(raft, read.message, read.index);
+    respondToRead(raft, read.message, read.index);
 }
 
 function onSnapshotStatus(raft: Raft, message: Message, from: Progress): void {

@@ -37,7 +37,7 @@ export function step(raft: Raft, message: Message): StepOutcome {
       return "accepted";
     case "MsgVote":
     case "MsgPreVote":
-      answerVoteRequest(raft, message);
+      handleVoteRequest(raft, message);
       return "accepted";
     default:
       return stepRole(raft, message);
@@ -80,8 +80,8 @@ function enterTerm(raft: Raft, message: Message): boolean {
     const { checkQuorum, electionTicks } = raft.config;
     const isInLease = checkQuorum && raft.lead !== noNode && raft.electionElapsed < electionTicks;
     if (isInLease && !isTransferRequest(message)) {
-      // This member still hears from a leader. A candidate that does not has a problem of its own, and an election
-      // would only disrupt the cluster.
+      // This member still hears from a leader. The problem is therefore on the candidate's side, and an election would
+      // only disrupt the cluster.
       raft.logger.info(
         `${describeVoter(raft)} ignored ${describeRequest(message)} at term ${raft.term}: ` +
           `lease is not expired (remaining ticks: ${electionTicks - raft.electionElapsed})`,
@@ -89,7 +89,7 @@ function enterTerm(raft: Raft, message: Message): boolean {
       return false;
     }
   }
-  // Pre-votes and their grants name a future term that no member has entered. Only a refusal names the voter's own
+  // Pre-votes and their grants carry a future term that no member has entered. Only a rejection carries the voter's own
   // term.
   if (type === "MsgPreVote" || (type === "MsgPreVoteResp" && !message.reject)) return true;
   raft.logger.info(
@@ -109,8 +109,8 @@ function stepOldTerm(raft: Raft, message: Message): void {
     // could be stuck forever.
     raft.send({ type: "MsgAppResp", to: from });
   } else if (type === "MsgPreVote" || type === "MsgVote") {
-    // The request is answered for the same reason: if it were dropped, members with different terms could block each
-    // other. Without pre-votes, a voter that campaigned alone for long may stay ahead of the member that needs its
+    // The request gets a response for the same reason: if it were dropped, members with different terms could block
+    // each other. Without pre-votes, a voter that campaigned alone for long may stay ahead of the member that needs its
     // vote.
     raft.logger.info(`${describeVoter(raft)} rejected ${describeRequest(message)} at term ${raft.term}`);
     raft.send({ type: responseTo(type), to: from, term: raft.term, reject: true });
@@ -131,7 +131,7 @@ function stepOldTerm(raft: Raft, message: Message): void {
   }
 }
 
-function answerVoteRequest(raft: Raft, message: Message): void {
+function handleVoteRequest(raft: Raft, message: Message): void {
   const { type, from } = message;
   const canVote =
     raft.vote === from ||
@@ -176,8 +176,8 @@ function appliedSnapshot(raft: Raft, snapshot: Snapshot): void {
 }
 
 /**
- * Records that entries up to `index` are applied. In a joint configuration that is left automatically, a leader
- * proposes to leave it once it is in force.
+ * Records that entries up to `index` are applied. If a joint configuration has auto-leave set, the leader proposes to
+ * leave it once it is applied.
  */
 function appliedTo(raft: Raft, index: number, bytes: number): void {
   const applied = Math.max(index, raft.log.applied);
@@ -195,8 +195,8 @@ function appliedTo(raft: Raft, index: number, bytes: number): void {
 }
 
 /**
- * An entry without data is the empty conf change, which leaves the joint configuration. It is never refused for its
- * size.
+ * An entry without data is the empty conf change, which leaves the joint configuration. The uncommitted size limit
+ * never drops it.
  */
 const leaveJointProposal = newMessage({
   type: "MsgProp",

@@ -1,10 +1,10 @@
-// The port through which Raft reads the stable part of the log: what the member has on disk, or, in the driver, a copy
-// in memory of what is on disk. Raft never writes it. The code that carries out a Ready or a MsgStorageAppend does.
+// The interface through which Raft reads the stable part of the log: the entries on disk, or the driver's in-memory
+// copy of them. Raft never writes to it. The code that processes a Ready or a MsgStorageAppend does.
 
 import type { ConfState, Entry, HardState, Snapshot } from "../../wire/raft.ts";
 
 export interface Storage {
-  /** Returns the state that the last run left. `hardState` is undefined on a new member. */
+  /** Returns the state persisted before this start. `hardState` is undefined on a new member. */
   initialState(): { readonly hardState: HardState | undefined; readonly confState: ConfState };
 
   /**

@@ -1,4 +1,4 @@
-// Keeps the configuration in force, the replication progress of each member, and the votes of the current election.
+// Keeps the active configuration, the replication progress of each member, and the votes of the current election.
 
 import { must } from "../../lib/assert.ts";
 import type { NodeId } from "../../lib/ids.ts";

@@ -1,8 +1,8 @@
 // Holds the end of the log until it is known to be on disk, and a received snapshot until it is installed.
 //
-// An entry is first appended here, then handed out to be written ("in progress"), and finally reported stable. A new
-// leader may overwrite it at any of these steps. A late report about an overwritten entry names a term that is no
-// longer in this log, so it is ignored.
+// An entry is first appended here, then passed to the driver to be written ("in progress"), and finally reported
+// stable. A new leader may overwrite it at any of these steps. A late report about an overwritten entry names a term
+// that is no longer in this log, so it is ignored.
 
 import { assert } from "../../lib/assert.ts";
 import { noEntries } from "../../wire/new-message.ts";
@@ -57,7 +57,7 @@ export class Unstable {
     return this.#snapshot?.metadata.index === index ? this.#snapshot.metadata.term : undefined;
   }
 
-  /** Returns the entries that were not handed out yet. */
+  /** Returns the entries that are not in progress yet. */
   nextEntries(): readonly Entry[] {
     return this.hasNextEntries() ? this.#entries.slice(this.#offsetInProgress - this.#offset) : noEntries;
   }
@@ -66,12 +66,12 @@ export class Unstable {
     return this.#offset + this.#entries.length > this.#offsetInProgress;
   }
 
-  /** Returns the snapshot, or undefined if it was handed out already. */
+  /** Returns the snapshot, or undefined if it is already in progress. */
   nextSnapshot(): Snapshot | undefined {
     return this.#snapshotInProgress ? undefined : this.#snapshot;
   }
 
-  /** Marks all entries and the snapshot as handed out. */
+  /** Marks all entries and the snapshot as in progress. */
   acceptInProgress(): void {
     this.#offsetInProgress = this.#offset + this.#entries.length;
     if (this.#snapshot !== undefined) this.#snapshotInProgress = true;

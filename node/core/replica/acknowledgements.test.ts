@@ -1,4 +1,4 @@
-// What a follower syncs and answers when its leader sends entries, and then the commit index alone.
+// Tests when a follower syncs its WAL and responds, as its leader sends entries and then only the commit index.
 
 import assert from "node:assert/strict";
 import { test } from "node:test";
@@ -6,7 +6,7 @@ import { emptyBytes } from "../../lib/bytes.ts";
 import { nodeId } from "../../lib/ids.ts";
 import { newMessage } from "../../wire/new-message.ts";
 import type { Entry } from "../../wire/raft.ts";
-import { HeldLog, self, startedAmong } from "./testing/held-replica.ts";
+import { ManualWal, self, startReplica } from "./testing/held-replica.ts";
 import { TurnClock } from "./testing/turn-clock.ts";
 
 const leader = nodeId(2n);
@@ -15,10 +15,10 @@ const other = nodeId(3n);
 /** A follower whose log ends at index 3, which is committed. */
 function follower() {
   const clock = new TurnClock();
-  const log = new HeldLog();
-  /** The indexes that it has acknowledged. */
+  const log = new ManualWal();
+  /** The indexes that the follower has acknowledged. */
   const acknowledged: number[] = [];
-  const replica = startedAmong([self, leader, other], clock, log, {
+  const replica = startReplica([self, leader, other], clock, log, {
     network: {
       send(messages) {
         for (const { type, index } of messages) if (type === "MsgAppResp") acknowledged.push(index);
@@ -53,7 +53,7 @@ test("an entry and its commit cost a follower one sync and one message", () => {
   assert.equal(replica.appliedIndex, 4);
 });
 
-test("a leader that asks again gets its answer, without a sync", () => {
+test("a follower responds to a repeated empty MsgApp without syncing", () => {
   const { log, acknowledged, receive } = follower();
   receive({ after: 3, count: 1, commit: 3 });
   log.sync();
@@ -62,7 +62,7 @@ test("a leader that asks again gets its answer, without a sync", () => {
   assert.deepEqual([log.waitingCount, acknowledged], [0, [4, 4]]);
 });
 
-test("the answer to a message without entries waits for all entries before it", () => {
+test("the response to an empty MsgApp waits until all earlier entries are synced", () => {
   const { log, acknowledged, receive } = follower();
   receive({ after: 3, count: 1, commit: 3 });
   receive({ after: 4, count: 1, commit: 3 });
@@ -74,7 +74,7 @@ test("the answer to a message without entries waits for all entries before it", 
   assert.deepEqual(acknowledged, [4, 5, 5]);
 });
 
-test("a new leader is answered once its term is durable, whatever the one before was told", () => {
+test("a follower responds to a new leader only after the new term is durable", () => {
   const { log, acknowledged, receive } = follower();
   receive({ after: 3, count: 2, commit: 3 });
   log.sync();

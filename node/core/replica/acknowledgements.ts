@@ -1,6 +1,6 @@
-// Keeps the responses to Raft's appends until the log has synced what they speak of, and sends no more of them than the
-// leader needs. A leader follows every batch of entries with a message that has only the commit index. A sync for its
-// acknowledgement would stand before the next entries, so a client that waits for each write would wait for two syncs.
+// Holds the responses to Raft appends until the WAL has synced the entries that they acknowledge, and drops redundant
+// responses. A leader follows every batch of entries with a message that has only the commit index. Syncing before
+// acknowledging that message would delay the next entries, so a sequential writer would wait for two syncs per write.
 
 import type { Message } from "../../wire/raft.ts";
 
@@ -8,21 +8,21 @@ export class Acknowledgements {
   readonly #deliver: (responses: readonly Message[]) => void;
   #submittedCount = 0;
   #syncedCount = 0;
-  /** What is delivered after the last append that was submitted. */
+  /** The responses to deliver when the most recently submitted append is synced. */
   #afterLast: { responses: readonly Message[] } = { responses: [] };
-  /** The last index that the leader of this term is told of, now or after a sync. */
-  readonly #told = { term: 0, index: 0 };
+  /** The highest index acknowledged to this term's leader, including acknowledgements that still wait for a sync. */
+  readonly #acknowledged = { term: 0, index: 0 };
 
   constructor(deliver: (responses: readonly Message[]) => void) {
     this.#deliver = deliver;
   }
 
-  /** Counts an append that the log is to sync. The caller calls the result when it has, in the order of the appends. */
+  /** Registers an append that needs a sync. The caller calls the result after the sync, in the order of the appends. */
   afterSync(responses: readonly Message[]): () => void {
     const waiting = { responses };
     this.#afterLast = waiting;
     this.#submittedCount++;
-    for (const response of responses) this.#isNews(response);
+    for (const response of responses) this.#recordIfNew(response);
     return () => {
       this.#syncedCount++;
       this.#deliver(waiting.responses);
@@ -30,14 +30,14 @@ export class Acknowledgements {
   }
 
   /**
-   * Takes the responses of a round that brought nothing to sync. They speak of earlier appends, and wait for those alone.
-   * Where the commit index has moved, an acknowledgement that repeats the last one is left out. If that one was lost, the
-   * leader asks again after its next heartbeat, with the same commit index.
+   * Handles the responses of a Ready that needs no sync. They refer to earlier appends, and wait only for those. If the
+   * commit index has advanced, a duplicate acknowledgement is dropped. If the original was lost, the leader resends its
+   * message after the next heartbeat, with the same commit index.
    */
   withoutSync(responses: readonly Message[], hasCommitMoved: boolean): void {
-    // Entries under way are reported to Raft by the append that carries them, in this term.
+    // MsgStorageAppendResp is dropped: the append that carries the in-flight entries reports them, in this term.
     const due = responses.filter(
-      (one) => one.type === "MsgAppResp" && (this.#isNews(one) || !hasCommitMoved),
+      (one) => one.type === "MsgAppResp" && (this.#recordIfNew(one) || !hasCommitMoved),
     );
     if (due.length === 0) return;
     if (this.#syncedCount === this.#submittedCount) this.#deliver(due);
@@ -50,18 +50,18 @@ export class Acknowledgements {
     return () => this.#syncedCount >= count;
   }
 
-  /** Notes a response. Returns false for an acknowledgement that tells the leader nothing new. */
-  #isNews({ type, reject, term, index }: Message): boolean {
+  /** Records a response. Returns false for an acknowledgement that tells the leader nothing new. */
+  #recordIfNew({ type, reject, term, index }: Message): boolean {
     if (type !== "MsgAppResp" || reject) return true;
-    const told = this.#told;
-    if (term === told.term && index <= told.index) return false;
-    told.term = term;
-    told.index = index;
+    const acknowledged = this.#acknowledged;
+    if (term === acknowledged.term && index <= acknowledged.index) return false;
+    acknowledged.term = term;
+    acknowledged.index = index;
     return true;
   }
 }
 
-/** Says whether the responses need no sync of their own: votes wait for one, so that a hanging disk casts none. */
+/** Says whether the responses can be sent without their own sync. Votes cannot, so a hung disk prevents voting. */
 export function areAcknowledgements(responses: readonly Message[]): boolean {
   return responses.every(({ type }) => type === "MsgAppResp" || type === "MsgStorageAppendResp");
 }

@@ -1,5 +1,5 @@
-// Applies committed entries in order, each once, in slices; one that touches very many keys takes several. It knows where
-// the member stands: applied index, term and configuration, which go into every flush together with what the entries did.
+// Applies committed entries in order and exactly once, in slices; an entry that touches many keys takes several slices.
+// It tracks the applied index, term and configuration, which go into every flush together with the entries' changes.
 
 import { assert, never } from "../../lib/assert.ts";
 import type { Clock } from "../../lib/clock.ts";
@@ -22,24 +22,24 @@ export interface ApplyLoopOptions {
   readonly logger: Logger;
   readonly metrics: Metrics;
   readonly slowApplyMs: number;
-  /** True while nothing may be written to the store. The end of a flush calls `run` again. */
+  /** True while the write buffer is full. `run` is called again when a flush finishes. */
   readonly isStoreFull: () => boolean;
   readonly interference: Interference | undefined;
-  /** Whether somebody on this member waits for the request. */
+  /** Says whether a caller on this member waits for the request. */
   readonly isAwaited: (idLow: number, idHigh: number) => boolean;
-  /** A request was applied; whoever waits for it on this member is answered. The id comes as its two halves. */
+  /** Called when a request was applied, to complete its waiting caller. The ID is passed as two 32-bit halves. */
   readonly onApplied: (idLow: number, idHigh: number, outcome: Outcome) => void;
-  /** A membership change is due. */
+  /** Applies a committed membership change. */
   readonly applyConfChange: (change: ConfChange) => AppliedConfChange;
-  /** Reports the outcome of a membership change. Its proposer is answered after `onMessageDone`. */
+  /** Reports the outcome of a membership change. Its proposer gets the response after `onMessageDone`. */
   readonly onConfChanged: (changeId: bigint, outcome: Outcome) => void;
-  /** The empty entry with which a leader's term begins. */
+  /** Called for the empty entry with which a leader's term begins. */
   readonly onTermBegins: () => void;
-  /** After every entry, and after every slice of a long one. */
+  /** Called after every entry, and after every slice of a long entry. */
   readonly afterEntry: () => void;
-  /** All entries of the message were applied. */
+  /** Called when all entries of a MsgStorageApply were applied. */
   readonly onMessageDone: (message: Message) => void;
-  /** A slice is over; everything up to the index is applied. */
+  /** Called after each slice, with the applied index. */
   readonly onSliceDone: (index: number) => void;
 }
 
@@ -48,27 +48,27 @@ interface LongEntry {
   readonly entry: Entry;
   readonly request: ReadEntry;
   readonly work: Work;
-  /** Time spent on it so far. */
+  /** The time spent applying the entry so far. */
   tookMs: number;
 }
 
 export class ApplyLoop {
   readonly #options: ApplyLoopOptions;
-  // Where the member stands.
+  // The applied index, term and configuration.
   #index: number;
   #term: number;
   #confState: ConfState;
   #queue: Message[] = [];
-  /** Entries of the first message in the queue that are applied. */
+  /** The number of applied entries in the first message of the queue. */
   #offset = 0;
   #long: LongEntry | undefined;
-  /** They wait for the end of a long entry. */
-  #whenWhole: (() => void)[] = [];
+  /** Callbacks that wait for the current long entry to finish. */
+  #waiters: (() => void)[] = [];
   #isRunning = false;
   #isDeferred = false;
   #isStopped = false;
   #isHeld = false;
-  /** The last entry before which applying was asked to pause. */
+  /** The index of the last entry for which the `pauseBefore` failpoint was called. */
   #pausedIndex = 0;
 
   constructor(options: ApplyLoopOptions, state: DurableState) {
@@ -83,23 +83,23 @@ export class ApplyLoop {
     return { index: this.#index, term: this.#term, confState: this.#confState };
   }
 
-  /** Everything up to here is applied. */
+  /** The applied index. */
   get index(): number {
     return this.#index;
   }
 
-  /** The last entry of which the store may hold something. */
+  /** The index of the last entry that is at least partly applied. */
   get touchedIndex(): number {
     return this.#long === undefined ? this.#index : this.#long.entry.index;
   }
 
-  /** Runs `fn` between two entries: at once, or when the one that is applied in slices is done. */
+  /** Runs `fn` between two entries: immediately, or when the current long entry has finished. */
   whenWhole(fn: () => void): void {
     if (this.#long === undefined) fn();
-    else this.#whenWhole.push(fn);
+    else this.#waiters.push(fn);
   }
 
-  /** Queues the committed entries of a MsgStorageApply. Raft bounds what it hands out. */
+  /** Queues the committed entries of a MsgStorageApply. Raft's flow control bounds the queue. */
   push(message: Message): void {
     this.#queue.push(message);
   }
@@ -108,12 +108,12 @@ export class ApplyLoop {
     this.#isStopped = true;
   }
 
-  /** Nothing more is applied until `restart`. */
+  /** Suspends applying until `restart`. */
   hold(): void {
     this.#isHeld = true;
   }
 
-  /** A snapshot took the place of everything up to `state`. Answers with what was queued and is part of it. */
+  /** Resumes at `state` after a snapshot was installed. Returns the queued messages, which the snapshot supersedes. */
   restart(state: DurableState): readonly Message[] {
     const replaced = this.#queue;
     this.#queue = [];
@@ -123,11 +123,11 @@ export class ApplyLoop {
     this.#term = state.term;
     this.#confState = state.confState;
     this.#isHeld = false;
-    this.#tellWhole();
+    this.#notifyWaiters();
     return replaced;
   }
 
-  /** Applies what it may now; the rest follows by itself. */
+  /** Applies one slice of entries now, and schedules the rest. */
   run(): void {
     if (this.#isRunning || this.#isDeferred || this.#isStopped || this.#isHeld) return;
     this.#isRunning = true;
@@ -146,7 +146,7 @@ export class ApplyLoop {
           this.#runLater();
           return;
         }
-        this.#goOn(this.#long);
+        this.#resume(this.#long);
         continue;
       }
       const message = this.#queue[0];
@@ -170,7 +170,7 @@ export class ApplyLoop {
     }
   }
 
-  /** Asks once an entry. True: applying goes on later. */
+  /** Calls the `pauseBefore` failpoint once per entry. Returns true if applying is paused and resumes later. */
   #pauses({ index, type }: Entry, { pauseBefore }: Interference): boolean {
     if (index === this.#pausedIndex) return false;
     this.#pausedIndex = index;
@@ -234,12 +234,12 @@ export class ApplyLoop {
     if ("ok" in begun) this.#finish(entry, request, begun, clock.nowMs() - startedMs);
     else {
       this.#long = { entry, request, work: begun, tookMs: 0 };
-      this.#goOn(this.#long);
+      this.#resume(this.#long);
     }
   }
 
-  /** One slice of a long entry, which may be its only one. */
-  #goOn(long: LongEntry): void {
+  /** Runs one slice of a long entry, which may be its only slice. */
+  #resume(long: LongEntry): void {
     const { clock, afterEntry } = this.#options;
     const startedMs = clock.nowMs();
     const { done, value } = long.work.next();
@@ -250,7 +250,7 @@ export class ApplyLoop {
     }
     this.#long = undefined;
     this.#finish(long.entry, long.request, value, long.tookMs);
-    this.#tellWhole();
+    this.#notifyWaiters();
   }
 
   #finish({ index, term, data }: Entry, request: ReadEntry, outcome: Outcome, tookMs: number): void {
@@ -262,7 +262,7 @@ export class ApplyLoop {
     }
     this.#index = index;
     this.#term = term;
-    // A login changes nothing that could be seen.
+    // An Authenticate entry changes no visible state, so it skips the failpoints.
     const interference = request.authenticate === undefined ? this.#options.interference : undefined;
     interference?.beforeShown();
     onApplied(request.idLow, request.idHigh, outcome);
@@ -270,15 +270,15 @@ export class ApplyLoop {
     interference?.afterShown();
   }
 
-  #tellWhole(): void {
-    const waiting = this.#whenWhole;
+  #notifyWaiters(): void {
+    const waiting = this.#waiters;
     if (waiting.length === 0) return;
-    this.#whenWhole = [];
+    this.#waiters = [];
     for (const fn of waiting) fn();
   }
 }
 
-/** The name that etcd's metric has for the operation: that of its field, with a capital. Hot for the first two. */
+/** Returns the operation's label in etcd's metric: its capitalized field name. Put and Txn are the hot path. */
 function operationOf(request: ReadEntry): string {
   if (request.put !== undefined) return "Put";
   if (request.txn !== undefined) return "Txn";

@@ -14,8 +14,8 @@ import { Background } from "./background.ts";
 const pauseMs = 10;
 const batchRecords = 10;
 
-/** Returns the pauses of a compaction whose slices take 3 ms, after those that only read and those that remove. */
-function pausesOf(compactionPauseMs: number | undefined, { isWritten }: { readonly isWritten: boolean }) {
+/** Returns the pauses of a compaction whose slices take 3 ms: those after hashing slices, and after removing slices. */
+function pausesOf(compactionPauseMs: number | undefined, { hasWrites }: { readonly hasWrites: boolean }) {
   const store = new Store(new Overlay(new MemoryEngine()));
   const write = () => {
     const txn = store.beginWrite();
@@ -30,7 +30,7 @@ function pausesOf(compactionPauseMs: number | undefined, { isWritten }: { readon
   let due: (() => void) | undefined;
   let nowMs = 0;
   const clock: Clock = {
-    // Every look at the clock takes 3 ms.
+    // Every reading of the clock advances it by 3 ms.
     nowMs: () => {
       nowMs += 3;
       return nowMs;
@@ -44,7 +44,7 @@ function pausesOf(compactionPauseMs: number | undefined, { isWritten }: { readon
       due = fn;
     },
   };
-  const told: unknown[] = [];
+  const logged: unknown[] = [];
   const background = new Background({
     usage: new RecentUsage(0),
     clock,
@@ -56,35 +56,36 @@ function pausesOf(compactionPauseMs: number | undefined, { isWritten }: { readon
     sizes: () => ({ sizeBytes: 2, sizeInUseBytes: 1 }),
     logger: {
       ...silentLogger,
-      info: (message, fields) => told.push([message, fields?.["compact-revision"], typeof fields?.["hash"]]),
+      info: (message, fields) =>
+        logged.push([message, fields?.["compact-revision"], typeof fields?.["hash"]]),
     },
-    metrics: { ...silentMetrics, compactionTotalMs: { observe: () => void told.push("duration") } },
+    metrics: { ...silentMetrics, compactionTotalMs: { observe: () => void logged.push("duration") } },
   });
-  background.scrub();
+  background.runCompaction();
   while (due !== undefined) {
     const fn = due;
     due = undefined;
-    if (isWritten) write();
+    if (hasWrites) write();
     fn();
   }
   assert.equal(store.compaction.removed, 49);
-  assert.deepEqual(told, ["duration", ["finished scheduled compaction", revision, "number"]]);
+  assert.deepEqual(logged, ["duration", ["finished scheduled compaction", revision, "number"]]);
   const reading = pauses.filter(({ removed }) => removed === 0);
   const removing = pauses.filter(({ removed }) => removed > 0);
   assert.ok(reading.length >= 5 && removing.length >= 5);
   return [reading, removing].map((some) => [...new Set(some.map(({ ms }) => ms))]);
 }
 
-test("a compaction pauses as it is told after what it removes, and no longer than it took after what it only reads", () => {
-  assert.deepEqual(pausesOf(pauseMs, { isWritten: true }), [[3], [pauseMs]]);
+test("a compaction uses the configured pause after removing, and pauses no longer than the slice took after hashing", () => {
+  assert.deepEqual(pausesOf(pauseMs, { hasWrites: true }), [[3], [pauseMs]]);
 });
 
-test("by default a compaction leaves half of the time to writers, and pauses less without them", () => {
-  assert.deepEqual(pausesOf(undefined, { isWritten: true }), [[3], [3]]);
-  assert.deepEqual(pausesOf(undefined, { isWritten: false }), [[3, 0.75], [0.75]]);
+test("by default a compaction leaves half of the time to writers, and pauses less when there are none", () => {
+  assert.deepEqual(pausesOf(undefined, { hasWrites: true }), [[3], [3]]);
+  assert.deepEqual(pausesOf(undefined, { hasWrites: false }), [[3, 0.75], [0.75]]);
 });
 
-test("watchers that lag for long are served by one step a turn, however often they ask", () => {
+test("unsynced watchers get one sync step per event loop iteration, however often a sync is requested", () => {
   let timers: (() => void)[] = [];
   let deferred: (() => void)[] = [];
   const clock: Clock = {

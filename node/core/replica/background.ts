@@ -1,5 +1,5 @@
-// Work that nobody waits for, in slices with pauses: scrubbing what a compaction freed, feeding watchers that lag,
-// periodic progress of watches.
+// Background work, in slices with pauses: removing compacted records, catching up unsynced watchers, and periodic watch
+// progress notifications.
 
 import type { EngineSize } from "../../lib/backend.ts";
 import type { Clock } from "../../lib/clock.ts";
@@ -17,22 +17,22 @@ export interface BackgroundOptions {
   readonly store: Store;
   readonly hub: WatchHub;
   readonly usage: RecentUsage;
-  /** `--compaction-batch-limit` and `--compaction-sleep-interval`; without the latter, pauses follow the work. */
+  /** `--compaction-batch-limit` and `--compaction-sleep-interval`. Without the latter, pauses scale with slice time. */
   readonly compactionBatchRecords: number;
   readonly compactionPauseMs: number | undefined;
-  /** True while nothing may be written to the store. */
+  /** True while the write buffer is full. */
   readonly isStoreFull: () => boolean;
   readonly sizes: () => EngineSize;
   readonly logger: Logger;
   readonly metrics: Metrics;
-  /** A failpoint. */
+  /** A failpoint that runs before each slice of a compaction. */
   readonly beforeCompactionSlice?: (() => void) | undefined;
 }
 
 const compactionBatchBytesMax = 4 * 1024 * 1024;
 /** etcd's default pause. */
 const compactionPauseMsMax = 10;
-/** While nobody writes, a pause takes this part of the time of the slice before it. */
+/** While there are no writes, a pause lasts this fraction of the preceding slice's time. */
 const quietPauseShare = 1 / 4;
 const hubIntervalMs = 100;
 /** How long a lagging watcher waits for the next round of catching up. */
@@ -41,13 +41,13 @@ const watchSyncDelayMs = 10;
 export class Background {
   readonly #options: BackgroundOptions;
   #isStopped = false;
-  #isScrubbing = false;
+  #isCompacting = false;
   #isCounting = false;
   #isSyncing = false;
-  #scrubStartedMs = 0;
+  #compactionStartMs = 0;
   /** The revision of the store at the last slice of a compaction. */
   #revisionAtSlice = 0;
-  /** The longest slice of the compaction under way. */
+  /** The longest slice of the running compaction. */
   #longestSliceMs = 0;
   /** The hub's count of events when the metrics were last updated. */
   #eventsReported = 0;
@@ -58,53 +58,53 @@ export class Background {
 
   start(): void {
     this.#tickLater();
-    this.scrub();
+    this.runCompaction();
   }
 
   stop(): void {
     this.#isStopped = true;
   }
 
-  /** Lagging watchers wait; called by the hub, at any time. */
+  /** Schedules a catch-up round for unsynced watchers. The watch hub may call this at any time. */
   onSyncWanted(): void {
     this.#options.clock.after(watchSyncDelayMs, () => this.#syncWatchers());
   }
 
-  /** Removes what compactions have freed, also what an earlier run of the member left over. */
-  scrub(): void {
+  /** Starts removing compacted records, including any left over from before a restart. */
+  runCompaction(): void {
     const { clock, store } = this.#options;
-    if (this.#isScrubbing || store.compaction.finishedRevision >= store.compaction.revision) return;
-    this.#isScrubbing = true;
-    this.#scrubStartedMs = clock.nowMs();
-    clock.defer(() => this.#scrubSlice());
+    if (this.#isCompacting || store.compaction.finishedRevision >= store.compaction.revision) return;
+    this.#isCompacting = true;
+    this.#compactionStartMs = clock.nowMs();
+    clock.defer(() => this.#compactSlice());
   }
 
-  #scrubSlice(): void {
+  #compactSlice(): void {
     if (this.#isStopped) return;
     const { clock, store, compactionBatchRecords, isStoreFull, metrics } = this.#options;
     const limits = { recordsMax: compactionBatchRecords, bytesMax: compactionBatchBytesMax };
     const { removed: removedBefore, finishedRevision: finishedBefore } = store.compaction;
     const startedMs = clock.nowMs();
     this.#options.beforeCompactionSlice?.();
-    const progress = isStoreFull() ? "waiting for room" : store.compaction.step(limits);
+    const progress = isStoreFull() ? "store full" : store.compaction.step(limits);
     const tookMs = clock.nowMs() - startedMs;
     metrics.compactedKeys.increment(store.compaction.removed - removedBefore);
     if (progress === "hashing" || progress === "removing") metrics.compactionPauseMs.observe(tookMs);
     this.#longestSliceMs = Math.max(this.#longestSliceMs, tookMs);
-    if (store.compaction.finishedRevision > finishedBefore) this.#tellFinished();
+    if (store.compaction.finishedRevision > finishedBefore) this.#reportFinished();
     if (progress === "idle") {
-      this.#isScrubbing = false;
+      this.#isCompacting = false;
       return;
     }
-    clock.after(this.#pauseAfter(progress, tookMs), () => this.#scrubSlice());
+    clock.after(this.#pauseAfter(progress, tookMs), () => this.#compactSlice());
     this.#revisionAtSlice = store.currentRevision;
   }
 
   /**
-   * A compaction leaves half of the time to clients that write. A pause that the user has set is kept after removals,
-   * because it is meant to spare the disk.
+   * Returns the pause after a slice. A compaction leaves half of the time to clients that write. A user-configured
+   * pause always applies after removals, because it is meant to spare the disk.
    */
-  #pauseAfter(progress: CompactionProgress | "waiting for room", tookMs: number): number {
+  #pauseAfter(progress: CompactionProgress | "store full", tookMs: number): number {
     const { store, compactionPauseMs } = this.#options;
     const longestMs = compactionPauseMs ?? compactionPauseMsMax;
     const followsWork =
@@ -114,13 +114,13 @@ export class Background {
     return Math.min(isQuiet ? tookMs * quietPauseShare : tookMs, longestMs);
   }
 
-  #tellFinished(): void {
+  #reportFinished(): void {
     const { clock, store, logger, sizes, metrics } = this.#options;
     const { finishedRevision } = store.compaction;
     const nowMs = clock.nowMs();
-    const tookMs = nowMs - this.#scrubStartedMs;
-    // Another compaction may follow at once.
-    this.#scrubStartedMs = nowMs;
+    const tookMs = nowMs - this.#compactionStartMs;
+    // Another compaction may follow immediately.
+    this.#compactionStartMs = nowMs;
     metrics.compactionEnded();
     metrics.compactionTotalMs.observe(tookMs);
     metrics.indexCompactionPauseMs.observe(this.#longestSliceMs);
@@ -147,7 +147,7 @@ export class Background {
     });
   }
 
-  /** One chain at a time: what is left when a transaction comes in between waits for the next tick. */
+  /** Runs at most one counting loop. If a transaction interrupts the loop, the next tick restarts it. */
   #countKeys(): void {
     if (this.#isStopped || this.#isCounting || !this.#options.store.stepCounts()) return;
     this.#isCounting = true;
@@ -157,7 +157,7 @@ export class Background {
     });
   }
 
-  /** One chain at a time: it may last for minutes, and every tick would begin a further one, until they fill each turn. */
+  /** Runs at most one sync loop. A loop may last for minutes, so starting one per tick would flood the event loop. */
   #syncWatchers(): void {
     if (this.#isStopped || this.#isSyncing || !this.#options.hub.syncStep()) return;
     this.#isSyncing = true;

@@ -1,4 +1,4 @@
-// A leader and a learner that lacks its whole log.
+// Tests a leader that replicates its whole Raft log to a new learner.
 
 import assert from "node:assert/strict";
 import { test } from "node:test";
@@ -6,17 +6,17 @@ import { utf8 } from "../../lib/bytes.ts";
 import { nodeId, noLease } from "../../lib/ids.ts";
 import { newMessage } from "../../wire/new-message.ts";
 import type { Message } from "../../wire/raft.ts";
-import { HeldLog, leaderOfItself } from "./testing/held-replica.ts";
+import { ManualWal, startSoleLeader } from "./testing/held-replica.ts";
 import { TurnClock } from "./testing/turn-clock.ts";
 
 const mib = 1024 * 1024;
 const learner = nodeId(2);
 
-test("a leader sends a part of what a member lacks, and the next as the member confirms it", () => {
+test("a leader limits the bytes in flight to a lagging member, and sends more as the member acknowledges them", () => {
   const clock = new TurnClock();
-  const log = new HeldLog();
+  const log = new ManualWal();
   const appends: Message[] = [];
-  const replica = leaderOfItself(clock, log, {
+  const replica = startSoleLeader(clock, log, {
     network: {
       send: (messages) => appends.push(...messages.filter(({ type }) => type === "MsgApp")),
       addPeer() {},
@@ -54,11 +54,13 @@ test("a leader sends a part of what a member lacks, and the next as the member c
     for (const { index, entries } of arrived) {
       const isGap = index > confirmed;
       if (!isGap) confirmed = Math.max(confirmed, index + entries.length);
-      const answer = isGap ? { index, reject: true, rejectHint: confirmed } : { index: confirmed };
-      replica.receive(newMessage({ type: "MsgAppResp", from: learner, to: replica.nodeId, term, ...answer }));
+      const response = isGap ? { index, reject: true, rejectHint: confirmed } : { index: confirmed };
+      replica.receive(
+        newMessage({ type: "MsgAppResp", from: learner, to: replica.nodeId, term, ...response }),
+      );
     }
     settle();
   }
-  assert.ok(bytesMax > 8 * mib, `only ${bytesMax} bytes were on their way at a time`);
-  assert.ok(bytesMax <= 33 * mib, `${bytesMax} bytes were on their way at a time`);
+  assert.ok(bytesMax > 8 * mib, `only ${bytesMax} bytes were in flight at a time`);
+  assert.ok(bytesMax <= 33 * mib, `${bytesMax} bytes were in flight at a time`);
 });

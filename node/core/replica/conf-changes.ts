@@ -1,13 +1,13 @@
-// Membership changes that the log has committed. The stored members decide whether one is made; Raft's configuration
-// and the network follow them, so that the three never disagree. One that is refused changes nothing, on every
-// member alike.
+// Applies committed membership changes. A change is validated against the stored members; Raft's configuration and the
+// network's peers follow those members, so that the three never disagree. A rejected change has no effect on any
+// member.
 
 import { never } from "../../lib/assert.ts";
 import { hexId, type NodeId, noNode } from "../../lib/ids.ts";
 import type { Logger } from "../../lib/log.ts";
 import type { ConfChange, ConfState } from "../../wire/raft.ts";
 import { type Outcome, refused } from "../apply/outcome.ts";
-import { changeOf, type MembershipChange, refusalOfChange } from "../membership/change.ts";
+import { changeOf, type MembershipChange, validateChange } from "../membership/change.ts";
 import type { Members } from "../membership/members.ts";
 import type { Network } from "./options.ts";
 
@@ -18,10 +18,10 @@ export interface ConfChangesOptions {
   readonly network: Network;
   readonly logger: Logger;
   readonly learnersMax: number;
-  /** Raft's configuration after the change; with no node's id it stays as it is. */
+  /** Applies the change to Raft and returns the new configuration. A change with the ID `noNode` is a no-op. */
   readonly applyToRaft: (change: ConfChange) => ConfState;
   readonly currentRevision: () => number;
-  /** This member is none any more. */
+  /** Called when this member was removed from the cluster. */
   readonly onRemoved: () => void;
 }
 
@@ -41,7 +41,7 @@ export class ConfChanges {
   apply(confChange: ConfChange): AppliedConfChange {
     const { members, learnersMax, logger, applyToRaft } = this.#options;
     const change = changeOf(confChange);
-    const refusal = refusalOfChange(members, change, learnersMax);
+    const refusal = validateChange(members, change, learnersMax);
     if (refusal !== undefined) {
       logger.error("Validation on configuration change failed", {
         "conf-change-type": confChange.type,
@@ -51,7 +51,7 @@ export class ConfChanges {
       return { confState: applyToRaft({ ...confChange, nodeId: noNode }), outcome: refused(refusal) };
     }
     const confState = applyToRaft(confChange);
-    this.#carryOut(change);
+    this.#applyChange(change);
     return {
       confState,
       outcome: {
@@ -62,7 +62,7 @@ export class ConfChanges {
     };
   }
 
-  #carryOut(change: MembershipChange): void {
+  #applyChange(change: MembershipChange): void {
     const { nodeId, members, network, onRemoved } = this.#options;
     switch (change.kind) {
       case "add": {

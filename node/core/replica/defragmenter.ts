@@ -1,4 +1,4 @@
-// Gives the free space in the store's file back to the disk, and tells log and metrics how it went.
+// Defragments the store, which returns the free space in its file to the file system, and logs and measures the result.
 
 import type { DefragmentOutcome } from "../../lib/backend.ts";
 import { formatDuration } from "../../lib/text/duration.ts";
@@ -7,25 +7,25 @@ import { sizeFields } from "./size-fields.ts";
 
 export class Defragmenter {
   readonly #options: ReplicaOptions;
-  #underWay = 0;
+  #runningCount = 0;
 
   constructor(options: ReplicaOptions) {
     this.#options = options;
   }
 
-  get isUnderWay(): boolean {
-    return this.#underWay > 0;
+  get isInProgress(): boolean {
+    return this.#runningCount > 0;
   }
 
-  /** Begins a defragmentation. The member goes on meanwhile. `done` runs once. */
+  /** Starts a defragmentation. The member keeps serving meanwhile. `done` runs once. */
   run(done: (outcome: DefragmentOutcome) => void): void {
     const { engine, logger, clock, metrics } = this.#options;
     const before = engine.size();
     const startedMs = clock.nowMs();
-    this.#underWay++;
+    this.#runningCount++;
     logger.info("defragmenting", sizeFields(before));
     engine.defragment((outcome) => {
-      this.#underWay--;
+      this.#runningCount--;
       const tookMs = clock.nowMs() - startedMs;
       if (outcome.ok) {
         metrics.backendDefragSeconds.observe(tookMs / 1000);

@@ -1,6 +1,6 @@
-// The replication state inside the store: which entry was applied last, its term, and the configuration in force
-// then. It is part of every flush, so that the store and its position in the log can never disagree.
-// Keys and encodings of the bucket `meta` are etcd's.
+// The replication state inside the store: the applied index, its term, and the configuration at that index. It is part
+// of every flush, so that the store and its position in the Raft log can never disagree.
+// The keys and encodings in the bucket `meta` are etcd's.
 
 import type { Backend } from "../../lib/backend.ts";
 import { textOf, utf8 } from "../../lib/bytes.ts";
@@ -18,7 +18,7 @@ export interface DurableState {
   readonly confState: ConfState;
 }
 
-/** Undefined for a store that nothing was applied to. */
+/** Returns undefined for a store to which no entry was ever applied. */
 export function readDurableState(backend: Pick<Backend, "get">): DurableState | undefined {
   const index = backend.get("meta", appliedIndexKey);
   const term = backend.get("meta", termKey);
@@ -33,7 +33,7 @@ export function writeDurableState(backend: Pick<Backend, "put">, state: DurableS
   writeConfState(backend, state.confState);
 }
 
-/** Stores the configuration at once instead of with the next flush, because hashes include it. */
+/** Writes the configuration immediately instead of with the next flush, because hashes include it. */
 export function writeConfState(backend: Pick<Backend, "put">, confState: ConfState): void {
   backend.put("meta", confStateKey, utf8(encodeConfState(confState)));
 }
@@ -44,7 +44,7 @@ function eightBytes(value: number): Uint8Array {
   return bytes;
 }
 
-/** Reads what `eightBytes` writes. Throws an Error for what is no counter. */
+/** Decodes what `eightBytes` writes. Throws an Error for a wrong length or a value above 2^53. */
 export function counterOf(bytes: Uint8Array): number {
   if (bytes.length !== 8) throw new Error(`stored counter of ${bytes.length} bytes, expected 8`);
   const value = new DataView(bytes.buffer, bytes.byteOffset, bytes.length).getBigUint64(0);
@@ -65,7 +65,7 @@ function encodeConfState(state: ConfState): string {
   return `{${fields.join(",")}}`;
 }
 
-/** Throws an Error that carries the text. */
+/** Decodes a stored ConfState. Throws an Error that quotes the text if it is invalid. */
 export function decodeConfState(text: string): ConfState {
   const fields = parseLossless(text) as Readonly<Record<string, unknown>>;
   const ids = (name: string): readonly NodeId[] => {

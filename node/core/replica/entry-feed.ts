@@ -1,15 +1,15 @@
-// Reads the applied entries in order from some index on, for an archive: from the Raft log in memory, and older ones from the
-// WAL. A feed keeps nothing from being compacted, so a slow reader cannot fill the member's memory or disk. It loses its
-// place instead. The cluster simulator reads feeds under all of its faults.
+// Reads the applied entries in order from a given index, for the archive: from the Raft log in memory, and older
+// entries from the WAL. A feed does not block log compaction, so a slow reader cannot fill the member's memory or disk.
+// The reader loses its position instead. The cluster simulator reads feeds under all of its faults.
 
 import type { Entry } from "../../wire/raft.ts";
 import type { WalEntries, WalSpan } from "./log-store.ts";
 
 export interface AppliedLog {
   readonly appliedIndex: number;
-  /** The first entry in memory. The WAL has synced all entries before it. */
+  /** The index of the first entry in memory. The WAL has synced all entries before it. */
   readonly firstIndex: number;
-  /** Known from `firstIndex - 1` on. */
+  /** Returns an entry's term. Terms are known from `firstIndex - 1` on. */
   term(index: number): number | undefined;
   /** Returns entries of `[start, end)`, at least one. Returns undefined if `start` is below `firstIndex`. */
   slice(start: number, end: number, bytesMax: number): readonly Entry[] | undefined;

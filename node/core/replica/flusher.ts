@@ -1,7 +1,7 @@
-// When the overlay goes to the engine. A flush is cut between two entries at applied index i and handed to the
-// engine only after the log has synced every entry up to i and a HardState with commit >= i: after a power cut
-// the log is never behind the store. The cut itself waits for nothing, so applying goes on meanwhile. In the middle of an
-// entry that is applied in slices the flush names the index before it, and a note of the store how far the entry is.
+// Decides when the overlay (the write buffer) is flushed to the engine. A flush is cut at applied index i, and passed
+// to the engine only after the WAL has synced every entry up to i and a HardState with commit >= i, so after a power
+// loss the WAL is never behind the store. The cut itself does not wait, so applying continues meanwhile. A flush in the
+// middle of a long entry records the index before that entry, plus the store's marker of the entry's progress.
 
 import { assert } from "../../lib/assert.ts";
 import type { Clock, Timer } from "../../lib/clock.ts";
@@ -14,17 +14,17 @@ export interface FlusherOptions {
   readonly clock: Clock;
   /** etcd's `--backend-batch-interval`. */
   readonly intervalMs: number;
-  /** The active layer is flushed before its time above this, and applying pauses while two such layers exist. */
+  /** Above this size the active layer is flushed early. Applying pauses if it gets this large during a flush. */
   readonly layerBytesMax: number;
-  /** The state of what has been applied as a whole. */
+  /** Returns the state after the last fully applied entry. */
   readonly appliedState: () => AppliedState;
-  /** The last entry of which something is applied: one behind it while a long entry is applied in slices. */
+  /** Returns the last index that is at least partly applied: one above the applied index during a long entry. */
   readonly touchedIndex: () => number;
-  /** Calls back when the log holds everything up to `index`, and a commit of it, durably. */
-  readonly whenLogged: (index: number, done: () => void) => void;
-  /** A flush is durable. */
+  /** Calls back when the WAL has synced all entries up to `index`, and a commit index that covers them. */
+  readonly whenSynced: (index: number, done: () => void) => void;
+  /** Called when a flush is durable. */
   readonly onFlushed: (state: AppliedState) => void;
-  /** Called before the overlay is cut: the flush holds what it writes. */
+  /** Called before the overlay is cut, so the flush includes what this callback writes. */
   readonly beforeCut?: () => void;
   readonly observeSeconds?: (seconds: number) => void;
 }
@@ -32,7 +32,7 @@ export interface FlusherOptions {
 export class Flusher {
   readonly #options: FlusherOptions;
   #durableIndex: number;
-  #wholeState: AppliedState | undefined;
+  #flushedState: AppliedState | undefined;
   #isIdle = true;
   #isStopped = false;
   #isHeld = false;
@@ -57,9 +57,9 @@ export class Flusher {
     return this.#durableIndex;
   }
 
-  /** The state that the last flush has written. Undefined before the first one, and when it holds part of an entry. */
-  get wholeState(): AppliedState | undefined {
-    return this.#wholeState;
+  /** The state that the last flush wrote. Undefined before the first flush, and if it included part of an entry. */
+  get flushedState(): AppliedState | undefined {
+    return this.#flushedState;
   }
 
   /** True while both layers are full: no entry may be applied until a flush has finished. */
@@ -74,45 +74,45 @@ export class Flusher {
   }
 
   /**
-   * Calls back once the store's file holds everything that this member had changed before the call: what was applied, and
-   * what a compaction removed meanwhile. Whoever reads the file in parts would otherwise see a removal between two of them.
+   * Calls back once the store's file holds every change made before this call: applied entries, and records that a
+   * compaction removed. Otherwise a caller that reads the file in parts could see a removal between two parts.
    */
   flushAll(done: () => void): void {
     if (!this.#isIdle) {
       this.#whenIdle.push(() => this.flushAll(done));
       return;
     }
-    // What is held back is about to be replaced.
+    // While flushing is suspended, the unflushed changes are about to be replaced by a snapshot.
     const { overlay, appliedState } = this.#options;
-    const isWhole =
-      appliedState().index <= this.#durableIndex && overlay.activeBytes === 0 && !overlay.hasMoreToMove;
-    if (this.#isHeld || isWhole) {
+    const isFlushed =
+      appliedState().index <= this.#durableIndex && overlay.activeBytes === 0 && !overlay.hasMoreToMerge;
+    if (this.#isHeld || isFlushed) {
       done();
       return;
     }
     this.#whenIdle.push(() => {
-      if (overlay.hasMoreToMove) this.flushAll(done);
+      if (overlay.hasMoreToMerge) this.flushAll(done);
       else done();
     });
     this.#flushIfIdle();
   }
 
-  /** No flush begins until `restart`; calls back when none is under way any more. */
+  /** Suspends flushing until `restart`, and calls back when no flush is in progress. */
   hold(done: () => void): void {
     this.#isHeld = true;
     if (this.#isIdle) done();
     else this.#whenIdle.push(done);
   }
 
-  /** The store was replaced by one that has durably applied everything up to `durableIndex`. */
+  /** Resumes flushing after the store was replaced by a snapshot whose applied index is `durableIndex`. */
   restart(durableIndex: number): void {
     assert(this.#isIdle, "no flush is under way");
     this.#durableIndex = durableIndex;
-    this.#wholeState = undefined;
+    this.#flushedState = undefined;
     this.#isHeld = false;
   }
 
-  /** No flush begins after this; one under way finishes. */
+  /** Starts no further flush. A flush in progress still finishes. */
   stop(): void {
     this.#isStopped = true;
     this.#timer?.cancel();
@@ -128,13 +128,13 @@ export class Flusher {
     this.#options.beforeCut?.();
     overlay.cut();
     const touchedIndex = this.#options.touchedIndex();
-    this.#options.whenLogged(touchedIndex, () => {
+    this.#options.whenSynced(touchedIndex, () => {
       const startedMs = clock.nowMs();
       overlay.flush(() => {
         assert(state.index >= this.#durableIndex, "a flush never goes back", { index: state.index });
         this.#options.observeSeconds?.((clock.nowMs() - startedMs) / 1000);
         this.#durableIndex = state.index;
-        this.#wholeState = touchedIndex === state.index ? state : undefined;
+        this.#flushedState = touchedIndex === state.index ? state : undefined;
         this.#isIdle = true;
         this.#options.onFlushed(state);
         const waiting = this.#whenIdle;

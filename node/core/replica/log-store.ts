@@ -1,11 +1,11 @@
-// The replica's port to its write-ahead log: submit and completion calls, no promises.
+// The replica's interface to its WAL. It uses completion callbacks instead of promises.
 
 import type { NodeId } from "../../lib/ids.ts";
 import type { ConfState, Entry, HardState } from "../../wire/raft.ts";
 
 export interface LogAppend {
   readonly hardState: HardState | undefined;
-  /** Consecutive; may overwrite a suffix that was appended before. */
+  /** Consecutive entries, which may overwrite a suffix that was appended before. */
   readonly entries: readonly Entry[];
 }
 
@@ -19,26 +19,26 @@ export interface LogSnapshot {
 
 export interface LogStore {
   /**
-   * Appends. With `done` it asks for a sync, and `done` runs when this append and all before it are durable;
-   * completions run in the order of submission. Without `done` the bytes are written within
-   * milliseconds, and durable with a later sync.
+   * Appends to the WAL. With `done` it requests a sync, and `done` runs when this append and all earlier appends are
+   * durable; completions run in submission order. Without `done` the bytes are written within milliseconds, and become
+   * durable with a later sync.
    */
   append(append: LogAppend, done?: () => void): void;
   /**
-   * Writes the `.snap` file, then a snapshot record and the newest HardState, synced, then releases segments
-   * that lie wholly below `releaseIndex`. `done` runs after the release.
+   * Writes and syncs the `.snap` file, then a snapshot record and the newest HardState. Then it releases the segments
+   * that lie entirely below `releaseIndex`, and calls `done`.
    */
   saveSnapshot(snapshot: LogSnapshot, releaseIndex: number, done: () => void): void;
   /**
-   * A snapshot received from a leader takes the place of the whole log: writes the `.snap` file, a snapshot record and
-   * the HardState, which commits it, synced, then releases all segments below. `done` runs after that.
+   * Replaces the whole WAL with a snapshot from the leader: writes and syncs the `.snap` file, a snapshot record and
+   * the HardState that commits it. Then it releases all earlier segments, and calls `done`.
    */
   installSnapshot(snapshot: LogSnapshot, hardState: HardState, done: () => void): void;
-  /** Finishes what was submitted, syncs, closes. */
+  /** Finishes the submitted writes, syncs them, and closes the WAL. */
   close(done: () => void): void;
 }
 
-/** The contents of a log when it was opened. */
+/** The contents of the WAL when it was opened. */
 export interface LogContents {
   readonly clusterId: bigint;
   readonly nodeId: NodeId;
@@ -46,15 +46,15 @@ export interface LogContents {
   /** The newest snapshot at or below the committed index; index 0 when there is none. */
   readonly snapshot: LogSnapshot;
   /**
-   * Entries after the snapshot's index, consecutive. The replica takes them out when it starts: the rest is kept as long
-   * as the member lives, and the log is cut meanwhile.
+   * The consecutive entries after the snapshot's index. The replica empties this array when it starts, because this
+   * object lives as long as the member and would keep compacted entries in memory.
    */
   readonly entries: Entry[];
   /** Entries up to this index have only their term and index, because the store holds them and they are large. */
   readonly omittedIndex?: number;
 }
 
-/** The entries from `start` up to a committed one, which the WAL has synced. */
+/** The entries from `start` up to a committed entry that the WAL has synced. */
 export interface WalSpan {
   readonly start: number;
   readonly lastIndex: number;

@@ -1,4 +1,4 @@
-// The state machines of one member over one backend, in the order in which they depend on each other.
+// Creates a member's state machines over one backend, in dependency order.
 
 import type { Backend } from "../../lib/backend.ts";
 import { Applier } from "../apply/applier.ts";
@@ -22,7 +22,7 @@ export interface Machines {
 /** etcd allows a message this much above the request limit. */
 const grpcOverheadBytes = 512 * 1024;
 
-/** Reads what the backend holds. `onSyncWanted` as in WatchHubPorts. Throws FatalError for what cannot be served. */
+/** Loads the state from the backend; see WatchHubPorts for `onSyncWanted`. Throws FatalError for an unsupported store. */
 export function createMachines(
   backend: Backend,
   options: ReplicaOptions,

@@ -1,7 +1,6 @@
-// R20: membership lives in one place. Random changes, possible and impossible ones, run through a replica that is
-// cut off and started again between them, with its store flushed or not, and with its log or a snapshot in its place.
-// After every step Raft's configuration, the members in the store and the members that clients see are the same, and
-// are those of a plain model.
+// Checks that membership has a single source of truth. Random valid and invalid changes run through a replica that
+// crashes and restarts between them, with its store flushed or not, and from its WAL or from a snapshot. After every
+// step, Raft's configuration, the members in the store and the members that clients see must all match a plain model.
 
 import assert from "node:assert/strict";
 import { test } from "node:test";
@@ -26,14 +25,14 @@ const seedCount = isFull ? 60 : 15;
 const changesPerSeed = 40;
 const learnersMax = 2;
 const self = nodeId(1n);
-/** Never removed: so the replica, which nobody answers, never wins an election. */
+/** A voter that is never removed and never responds, so the replica never wins an election. */
 const partner = nodeId(2n);
 
 class Model {
   readonly members = new Map<NodeId, Member>();
   readonly removed = new Set<NodeId>();
 
-  /** True when the change is made. */
+  /** Returns true if the change is accepted. */
   apply(change: MembershipChange): boolean {
     const id = idOf(change);
     const known = this.members.get(id);
@@ -85,7 +84,7 @@ function added(id: NodeId, url: number, isLearner: boolean): MembershipChange {
   return { kind: "add", member };
 }
 
-/** Ids and URLs come from small sets, so that most kinds of refusal happen. */
+/** IDs and URLs come from small sets, so that most kinds of rejection occur. */
 function randomChange(random: SeededRandom): MembershipChange {
   const id = nodeId(BigInt(3 + random.below(9)));
   const url = 1 + random.below(14);
@@ -108,14 +107,14 @@ function entryOf(change: MembershipChange, index: number): Entry {
   return { type: "EntryConfChange", term: 1, index, data };
 }
 
-const promptLog: LogStore = {
+const instantLog: LogStore = {
   append: (_append, done) => done?.(),
   saveSnapshot: (_snapshot, _releaseIndex, done) => done(),
   installSnapshot: (_snapshot, _hardState, done) => done(),
   close: (done) => done(),
 };
 
-/** The peers that the network was told of. */
+/** The peers that were registered with the network. */
 interface Peers {
   readonly urls: Map<NodeId, readonly string[]>;
 }
@@ -125,7 +124,7 @@ function start(contents: LogContents, engine: MemoryEngine, peers: Peers, clock:
     ...quietOptions(),
     nodeId: self,
     contents,
-    log: promptLog,
+    log: instantLog,
     engine,
     network: {
       send() {},
@@ -134,7 +133,7 @@ function start(contents: LogContents, engine: MemoryEngine, peers: Peers, clock:
       removePeer: (id) => peers.urls.delete(id),
       activeSinceMs: () => undefined,
     },
-    onRemoved: () => assert.fail("nobody removes this member"),
+    onRemoved: () => assert.fail("this member is never removed"),
     learnersMax,
     clock,
   });
@@ -161,15 +160,15 @@ function checkAgreement(replica: Replica, engine: MemoryEngine, model: Model, pe
   assert.deepEqual([...voters].sort(byId), model.ids(false), "Raft's voters");
   assert.deepEqual([...learners].sort(byId), model.ids(true), "Raft's learners");
   const others = wanted.filter(({ id }) => id !== self).map(({ id, peerUrls }) => [id, peerUrls] as const);
-  const talkedTo = [...peers.urls].sort(([a], [b]) => byId(a, b));
-  assert.deepEqual(talkedTo, others, "the peers of the network");
+  const registered = [...peers.urls].sort(([a], [b]) => byId(a, b));
+  assert.deepEqual(registered, others, "the peers of the network");
 }
 
 function byId(a: NodeId, b: NodeId): number {
   return a < b ? -1 : a > b ? 1 : 0;
 }
 
-function runSeed(seed: number): { readonly made: number; readonly refused: number } {
+function runSeed(seed: number): { readonly accepted: number; readonly rejected: number } {
   const random = new SeededRandom(seed);
   const model = new Model();
   const changes = [added(self, 1, false), added(partner, 2, false)];
@@ -177,12 +176,12 @@ function runSeed(seed: number): { readonly made: number; readonly refused: numbe
   const entries = changes.map((change, i) => entryOf(change, i + 1));
   let image: MemoryImage | undefined;
   let snapshot = noSnapshot;
-  let made = 0;
+  let accepted = 0;
   let position = 0;
   while (position < entries.length) {
     const before = position;
     position = Math.min(entries.length, Math.max(2, position + 1 + random.below(5)));
-    for (const change of changes.slice(before, position)) if (model.apply(change)) made++;
+    for (const change of changes.slice(before, position)) if (model.apply(change)) accepted++;
     const engine = new MemoryEngine(image === undefined ? {} : { image });
     const peers: Peers = { urls: new Map() };
     const clock = new TurnClock();
@@ -195,7 +194,7 @@ function runSeed(seed: number): { readonly made: number; readonly refused: numbe
     };
     const replica = start(contents, engine, peers, clock);
     assert.equal(replica.appliedIndex, position);
-    // A crash now loses what was not flushed: the next start applies it again from the log.
+    // A crash now loses the unflushed changes, and the next start applies them again from the WAL.
     if (random.below(3) === 0) continue;
     replica.flush(() => {});
     clock.runDeferred();
@@ -207,21 +206,21 @@ function runSeed(seed: number): { readonly made: number; readonly refused: numbe
     }
   }
   must(image, "at least one step of a seed is flushed");
-  return { made, refused: changes.length - made };
+  return { accepted, rejected: changes.length - accepted };
 }
 
-test("R20 Raft's configuration, stored members and listed members agree after every change and restart", () => {
-  let made = 0;
-  let refused = 0;
+test("Raft's configuration, the stored members and the listed members agree after every change and restart", () => {
+  let accepted = 0;
+  let rejected = 0;
   for (let seed = 1; seed <= seedCount; seed++) {
     try {
       const counts = runSeed(seed);
-      made += counts.made;
-      refused += counts.refused;
+      accepted += counts.accepted;
+      rejected += counts.rejected;
     } catch (error) {
       throw new Error(`seed ${seed}`, { cause: error });
     }
   }
-  assert.ok(made > seedCount * 8, `changes were made: ${made}`);
-  assert.ok(refused > seedCount * 8, `changes were refused: ${refused}`);
+  assert.ok(accepted > seedCount * 8, `changes were accepted: ${accepted}`);
+  assert.ok(rejected > seedCount * 8, `changes were rejected: ${rejected}`);
 });

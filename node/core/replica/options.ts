@@ -13,26 +13,26 @@ import type { PostponingOptions } from "../mvcc/index/postponed-index.ts";
 import type { AutoCompaction } from "./leader/auto-compactor.ts";
 import type { LogContents, LogStore } from "./log-store.ts";
 
-/** The other members as the replica needs them. Nothing here blocks, and any message may get lost. */
+/** The replica's interface to its peers. No method blocks, and any message may get lost. */
 export interface Network {
   send(messages: readonly Message[]): void;
-  /** Begins to talk to a member at these peer URLs. Nothing happens for one that is a peer already. */
+  /** Starts connecting to a member at these peer URLs. Does nothing if the member is already a peer. */
   addPeer(id: NodeId, peerUrls: readonly string[]): void;
   updatePeer(id: NodeId, peerUrls: readonly string[]): void;
   removePeer(id: NodeId): void;
-  /** Since when the peer has been connected, on the replica's clock; undefined while it is out of reach or none. */
+  /** Returns the time since which the peer is connected, on the replica's clock; undefined if unreachable or unknown. */
   activeSinceMs(id: NodeId): number | undefined;
 }
 
-/** How tests of failures reach into a replica. */
+/** The hooks through which failpoints inject faults into a replica. */
 export interface Interference {
-  /** Messages are about to leave; there may be none. */
+  /** Called before a batch of messages is sent. The batch may be empty. */
   readonly beforeSend: (isLeader: boolean) => void;
-  /** An entry is about to be applied. Returns for how many milliseconds nothing is applied first. */
+  /** Called before an entry is applied. Returns the number of milliseconds to pause applying first. */
   readonly pauseBefore: (type: EntryType) => number;
-  /** A request was applied, and nobody has seen what it changed. */
+  /** Called after a request was applied, before any client can see its changes. */
   readonly beforeShown: () => void;
-  /** From now on everybody sees it, but the answer has not left yet. */
+  /** Called once the changes are visible to clients, before the response is sent. */
   readonly afterShown: () => void;
   /** A slice of a compaction is about to run. Time spent here counts as part of the slice. */
   readonly beforeCompactionSlice: () => void;
@@ -41,7 +41,7 @@ export interface Interference {
 export interface ReplicaOptions {
   readonly nodeId: NodeId;
   readonly contents: LogContents;
-  /** Entries of a cluster that begins with this start; empty for a member that has begun. */
+  /** The initial entries of a cluster that is bootstrapped by this start; empty on a restart. */
   readonly bootstrap: readonly Entry[];
   /** Attributes that the member publishes once it runs. */
   readonly name: string;
@@ -49,14 +49,14 @@ export interface ReplicaOptions {
   readonly log: LogStore;
   readonly engine: Engine;
   readonly network: Network;
-  /** This member was removed from the cluster, as the log says; those who asked for it have been answered. */
+  /** Called when the Raft log says that this member was removed, after the removal request got its response. */
   readonly onRemoved: () => void;
   /** `--max-learners`. */
   readonly learnersMax: number;
   readonly clock: Clock;
-  /** Wall-clock milliseconds at the start; only request ids are made from it. */
+  /** The wall-clock time of the start in milliseconds. It is only used to generate request IDs. */
   readonly startMs: number;
-  /** Returns Unix time, for the time marks alone. Without it, there are none. */
+  /** Returns Unix time in milliseconds, only for TimeMarks. Without it, no time marks are recorded. */
   readonly wallMs?: () => number;
   readonly random: Random;
   readonly logger: Logger;
@@ -67,41 +67,41 @@ export interface ReplicaOptions {
   readonly preVote: boolean;
   readonly snapshotCount: number;
   readonly snapshotCatchupEntries: number;
-  /** As in SnapshotterOptions; without them the entries in memory are bounded by their number alone. */
+  /** See SnapshotterOptions. Without these two limits, the entries in memory are bounded only by their count. */
   readonly catchupBytesMax?: number;
   readonly pinnedBytesMax?: number;
   readonly flushIntervalMs: number;
-  /** The overlay is flushed when it has this size, even if its time has not come. */
+  /** The write buffer is flushed when it reaches this size, even before the flush interval has passed. */
   readonly flushBytesMax: number;
-  /** When changes of the key index wait for later flushes; never by default. */
+  /** Lets flushes postpone scattered key index changes. Disabled by default. */
   readonly postponing?: PostponingOptions;
-  /** Records that entries may touch before control returns to the event loop; some milliseconds of work by default. */
+  /** The records that applying may touch per event loop iteration. The default is a few milliseconds of work. */
   readonly turnRecordsMax?: number;
-  /** As in ApplierParts; no limit by default. */
+  /** The memory limit for one entry's response. Unlimited by default. */
   readonly responseBytesMax?: number;
   readonly requestBytesMax: number;
   readonly compactionBatchRecords: number;
-  /** As in BackgroundOptions. */
+  /** `--compaction-sleep-interval`; see BackgroundOptions. */
   readonly compactionPauseMs: number | undefined;
   readonly progressNotifyIntervalMs: number;
-  /** `--compatible-version`: the member claims this version even while its data have a lower one. */
+  /** `--compatible-version`: the member advertises this version even while its data has a lower version. */
   readonly wantedDataVersion?: DataVersion | undefined;
   /** The feature gate PriorityRequest. */
   readonly prioritizesRevocations?: boolean;
   readonly hasLeaseCheckpoints: boolean;
   /** The lease time between two checkpoints of a lease; five minutes by default. */
   readonly leaseCheckpointIntervalMs?: number;
-  /** Undefined: off. */
+  /** Undefined disables automatic compaction. */
   readonly autoCompaction: AutoCompaction | undefined;
-  /** Applying one entry longer than this is worth a warning. */
+  /** A warning is logged when applying one entry takes longer than this. */
   readonly slowApplyMs: number;
   readonly metrics: Metrics;
-  /** The simple tokens of users that signed in; undefined where they have tokens of another kind. */
+  /** The simple tokens of authenticated users; undefined when another token type is configured. */
   readonly tokens?: SimpleTokens | undefined;
   readonly interference?: Interference | undefined;
 }
 
-/** Returns the highest version that this member lets its cluster have. The cluster gets the lowest of those of its members. */
+/** Returns the highest cluster version that this member supports. The cluster uses the lowest among its members. */
 export function claimedDataVersion(
   { wantedDataVersion }: ReplicaOptions,
   dataVersion: DataVersion,
@@ -113,12 +113,12 @@ export function electionTimeoutMs({ electionTicks, heartbeatIntervalMs }: Replic
   return electionTicks * heartbeatIntervalMs;
 }
 
-/** How long a request may take before it is answered with a timeout, as in etcd. */
+/** Returns how long a request may take before it fails with a timeout, as in etcd. */
 export function requestTimeoutMs(options: ReplicaOptions): number {
   return 5000 + 2 * electionTimeoutMs(options);
 }
 
-/** A lease has to outlive an election: half as long again, in whole seconds. */
+/** A lease must outlive an election, so the minimum TTL is 1.5 election timeouts, rounded up to whole seconds. */
 export function minLeaseTtlSeconds(options: ReplicaOptions): number {
   return Math.ceil((3 * electionTimeoutMs(options)) / 2000);
 }

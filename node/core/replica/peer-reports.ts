@@ -1,5 +1,5 @@
-// Takes the network's reports about other members: messages that were lost, a process that has ended, snapshots that
-// arrived or did not. Raft hears of them while the member runs.
+// Forwards the network's reports about peers to Raft while the member runs: lost messages, a peer process that has
+// exited, and the outcome of sent snapshots.
 
 import type { NodeId } from "../../lib/ids.ts";
 import type { ApplyLoop } from "./apply-loop.ts";
@@ -25,7 +25,7 @@ export class PeerReports {
     this.#parts = parts;
     this.#snapshots = new SnapshotReports({
       clock,
-      report: (peer, ok, index) => this.#tellRaft(() => loop.rawNode.reportSnapshot(peer, ok, index)),
+      report: (peer, ok, index) => this.#callRaft(() => loop.rawNode.reportSnapshot(peer, ok, index)),
     });
     this.#goneLeader = new GoneLeader({
       nodeId,
@@ -35,37 +35,37 @@ export class PeerReports {
       voters: () => applyLoop.state.confState.voters,
       leader: () => loop.leader,
       term: () => loop.term,
-      forgetLeader: () => this.#tellRaft(() => loop.rawNode.forgetLeader()),
-      campaign: () => this.#tellRaft(() => loop.rawNode.campaign()),
+      forgetLeader: () => this.#callRaft(() => loop.rawNode.forgetLeader()),
+      campaign: () => this.#callRaft(() => loop.rawNode.campaign()),
     });
   }
 
   /** Messages to this peer were lost. */
   onUnreachable(id: NodeId): void {
-    this.#tellRaft(() => this.#parts.loop.rawNode.reportUnreachable(id));
+    this.#callRaft(() => this.#parts.loop.rawNode.reportUnreachable(id));
   }
 
-  /** The process of this member has ended: its address refuses connections. */
+  /** Reports that the process of peer `id` has exited: its address refuses connections. */
   onGone(id: NodeId): void {
     if (this.#parts.isRunning()) this.#goneLeader.onGone(id);
   }
 
-  /** A snapshot of `index` to this peer arrived, or did not. */
+  /** Reports whether the snapshot at `index` was delivered to this peer. */
   onSnapshotSent(id: NodeId, ok: boolean, index?: number): void {
     if (!this.#parts.isRunning()) return;
     if (ok) this.#snapshots.succeeded(id, index);
     else this.#snapshots.failed(id);
   }
 
-  /** This member leads no longer: reports about snapshots that it sent as leader mean nothing to Raft now. */
+  /** Called when this member stops being the leader. Pending snapshot reports no longer matter to Raft. */
   onDemoted(): void {
     this.#snapshots.clear();
   }
 
-  #tellRaft(tell: () => void): void {
+  #callRaft(call: () => void): void {
     const { loop, isRunning } = this.#parts;
     if (!isRunning()) return;
-    tell();
+    call();
     loop.driveSoon();
   }
 }

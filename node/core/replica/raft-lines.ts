@@ -1,17 +1,17 @@
-// Raft's lines as log lines of the member.
+// Forwards Raft's log lines to the member's logger.
 
 import type { Logger } from "../../lib/log.ts";
 import type { RaftLogger } from "../raft/logger.ts";
 
-/** Part of the line that says that an append's answer found its entries answered for already. */
+/** The end of the line that Raft logs when a MsgStorageAppendResp refers to entries that are already stable. */
 const alreadyStable = "missing from unstable log; ignoring";
 
 /**
- * With storage writes that overlap, every append under way answers for the newest entry there is, and all answers
- * but the first find nothing to do: at the level that Raft gives it, a busy follower would log that line for every
- * second write.
+ * Logs the `alreadyStable` line at debug level. With overlapping storage writes, every in-flight append acknowledges
+ * the newest entry, and all responses but the first are no-ops. At Raft's info level, a busy follower would log that
+ * line for every second write.
  */
-export function raftLines(logger: Logger): RaftLogger {
+export function raftLogger(logger: Logger): RaftLogger {
   return {
     debug: (line) => logger.debug(line),
     info: (line) => (line.endsWith(alreadyStable) ? logger.debug(line) : logger.info(line)),

@@ -1,6 +1,6 @@
-// The loop that drives Raft and the log: it ticks Raft, takes what Raft has ready, appends entries, sends messages, and
-// answers Raft when the log has synced. Committed entries go to the apply loop, and a store from a leader to its
-// installation. The loop must not know what an entry says or who waits for it. Tested by the simulator.
+// The loop that drives Raft and the WAL: it ticks Raft, takes each Ready, appends entries, sends messages, and notifies
+// Raft when the WAL has synced. Committed entries go to the apply loop, and a snapshot from the leader goes to
+// StoreInstallation. The loop must not know what an entry contains or who waits for it. Tested by the simulator.
 
 import { assert } from "../../lib/assert.ts";
 import { asStateBreaking } from "../../lib/broken-state.ts";
@@ -12,12 +12,12 @@ import { RawNode } from "../raft/raw-node.ts";
 import type { Ready, SoftState } from "../raft/ready.ts";
 import { Acknowledgements, areAcknowledgements } from "./acknowledgements.ts";
 import type { ApplyLoop } from "./apply-loop.ts";
-import { hastenFirstElection } from "./leader/first-election.ts";
+import { advanceFirstElection } from "./leader/first-election.ts";
 import { LateHeartbeats } from "./leader/late-heartbeats.ts";
 import { StalledLeader } from "./leader/stalled-leader.ts";
 import { type ReplicaOptions, requestTimeoutMs } from "./options.ts";
 import type { RequestIds } from "./proposals/request-ids.ts";
-import { raftLines } from "./raft-lines.ts";
+import { raftLogger } from "./raft-lines.ts";
 import { ReadBarrier, type ReadDone } from "./read-barrier.ts";
 import { readReports } from "./read-reports.ts";
 import type { Recovered } from "./recover.ts";
@@ -30,31 +30,31 @@ export interface RaftLoopParts {
   readonly applyLoop: ApplyLoop;
   readonly installation: StoreInstallation;
   readonly isRunning: () => boolean;
-  /** Gives Raft the requests that wait for it. The loop calls this before it asks Raft what is ready. */
+  /** Passes the queued requests to Raft. The loop calls this before it asks Raft for a Ready. */
   readonly proposeWaiting: () => void;
-  /** Runs after every tick of Raft, before the loop handles what came of the tick. */
+  /** Runs after every Raft tick, before the loop handles the resulting Ready. */
   readonly onTick: () => void;
-  /** This member was the leader and is no longer. */
+  /** Called when this member stops being the leader. */
   readonly onDemoted: () => void;
-  /** This member has learned of a new leader, which may be itself. */
+  /** Called when this member learns of a new leader, which may be itself. */
   readonly onLeaderFound: () => void;
 }
 
 const messageBytesMax = 1024 * 1024;
 const inflightMessagesMax = 512;
 /**
- * What may be on its way to a member. It fills a line of 1 Gbit/s over 250 ms, and is a part of what the queue of a
- * stream holds. With more, a member that lacks much would overflow that queue, and be sent everything again.
+ * The maximum bytes in flight to one member. It fills a 1 Gbit/s link for 250 ms, and is well below the size of a peer
+ * stream's queue. With more, a member that is far behind would overflow that queue, and be sent everything again.
  */
 const inflightBytesMax = 32 * 1024 * 1024;
-/** Above this Raft takes no more, and new requests are turned away: well below what the log's queue holds. */
+/** Above this, Raft drops proposals and new requests are rejected. It is well below the size of the WAL's queue. */
 const uncommittedBytesMax = 256 * 1024 * 1024;
 const readRetryMs = 500;
-/** Reads that wait at a time: far above what the streams of a busy member hold. */
+/** The maximum number of waiting reads, which is far above what the streams of a busy member hold. */
 const waitingReadsMax = 100_000;
 
 export class RaftLoop {
-  /** Whoever tells Raft something calls `driveSoon` afterwards. */
+  /** Code that changes Raft's state through this must call `driveSoon` afterwards. */
   readonly rawNode: RawNode;
   readonly #options: ReplicaOptions;
   readonly #parts: RaftLoopParts;
@@ -64,15 +64,15 @@ export class RaftLoop {
   readonly #barrier: ReadBarrier;
   readonly #heartbeats: LateHeartbeats;
   readonly #stalledLeader: StalledLeader;
-  readonly #acknowledgements = new Acknowledgements((responses) => this.#answerAppend(responses));
+  readonly #acknowledgements = new Acknowledgements((responses) => this.#onAppendDone(responses));
   #softState: SoftState = { lead: noNode, state: "StateFollower" };
   #leaderElectedMs = Number.NEGATIVE_INFINITY;
   // Invariant: the applied index is at most #hardState.commit.
   #hardState: HardState;
-  /** The highest commit index that was given to the log. It may be ahead of Raft's, see `#stateForLog`. */
+  /** The highest commit index that was submitted to the WAL. It may be ahead of Raft's; see `#stateForWal`. */
   #writtenCommit: number;
   /** A HardState with this commit is durable, and so is every entry up to it. */
-  #loggedCommit: number;
+  #syncedCommit: number;
   #isDriving = false;
   #isDriveDue = false;
   #isReadRoundDue = false;
@@ -86,8 +86,8 @@ export class RaftLoop {
     this.#applyLoop = parts.applyLoop;
     this.#installation = parts.installation;
     this.#hardState = hardState;
-    this.#loggedCommit = options.contents.hardState.commit;
-    this.#writtenCommit = this.#loggedCommit;
+    this.#syncedCommit = options.contents.hardState.commit;
+    this.#writtenCommit = this.#syncedCommit;
     this.rawNode = createRawNode(options, storage, applied.index);
     this.#barrier = this.#createBarrier(applied.index);
     const { nodeId, electionTicks, heartbeatIntervalMs, clock, logger, metrics } = options;
@@ -107,7 +107,7 @@ export class RaftLoop {
     return this.#softState.lead;
   }
 
-  /** When this member learned of its present or last leader; before any time when there never was one. */
+  /** When this member learned of its current or last leader, or negative infinity if there never was a leader. */
   get leaderElectedMs(): number {
     return this.#leaderElectedMs;
   }
@@ -120,21 +120,21 @@ export class RaftLoop {
     return this.#hardState.commit;
   }
 
-  /** As `Replica.markLog`. */
+  /** See `Replica.markLog`. */
   markLog(): () => boolean {
     return this.#acknowledgements.mark();
   }
 
-  /** Calls `done` once the first entries of a new cluster and their commit are on disk, since Raft counts on them. */
-  logBootstrap(done: () => void): void {
+  /** Calls `done` once a new cluster's bootstrap entries and their commit index are on disk, as Raft assumes they are. */
+  writeBootstrap(done: () => void): void {
     const { bootstrap, log } = this.#options;
     if (bootstrap.length === 0) {
       done();
       return;
     }
-    const hardState = this.#stateForLog();
+    const hardState = this.#stateForWal();
     log.append({ hardState, entries: bootstrap }, () => {
-      this.onLogged(hardState.commit);
+      this.onSynced(hardState.commit);
       done();
     });
   }
@@ -142,18 +142,16 @@ export class RaftLoop {
   start(): void {
     this.#tickLater();
     this.campaignIfAlone();
-    if (this.#options.advancesFirstElection) this.#hastenFirstElection();
+    if (this.#options.advancesFirstElection) this.#advanceFirstElection();
     this.drive();
   }
 
-  /** Raft is not driven any more. */
+  /** Stops driving Raft. */
   stop(): void {
     this.#isStopped = true;
   }
 
-  /**
-   * Drives Raft at the end of this turn of the event loop, so that what arrives within the turn goes through together.
-   */
+  /** Drives Raft at the end of this event loop iteration, so that all input of the iteration is handled as one batch. */
   driveSoon(): void {
     if (this.#isDriveDue || this.#isDriving) return;
     this.#isDriveDue = true;
@@ -163,7 +161,7 @@ export class RaftLoop {
     });
   }
 
-  /** Proposes what waits, and handles what Raft has ready until there is nothing left. */
+  /** Proposes the queued requests, and handles Raft's Ready until there is no work left. */
   drive(): void {
     if (this.#isDriving || this.#isStopped) return;
     this.#isDriving = true;
@@ -174,14 +172,14 @@ export class RaftLoop {
         this.#parts.proposeWaiting();
       }
     } catch (error) {
-      // A request's handler may be the caller, and must not take this for a failure of that request alone.
+      // The caller may be a request handler, which must not treat this as a failure of that request alone.
       throw asStateBreaking(error);
     }
     this.#isDriving = false;
     this.#beginReadsSoon();
   }
 
-  /** Gives responses of the log, of the apply loop or of an installation to Raft here and to other members. */
+  /** Delivers responses from the WAL, the apply loop or a snapshot installation to the local Raft node or to peers. */
   deliver(responses: readonly Message[]): void {
     const remote: Message[] = [];
     for (const response of responses) {
@@ -192,25 +190,25 @@ export class RaftLoop {
   }
 
   /** Calls `done` when a HardState whose commit is at least `index` is durable, and with it every entry up to there. */
-  whenLogged(index: number, done: () => void): void {
+  whenSynced(index: number, done: () => void): void {
     assert(index <= this.committedIndex, "only committed entries are applied", { index });
-    if (this.#loggedCommit >= index) {
+    if (this.#syncedCommit >= index) {
       done();
       return;
     }
-    const hardState = this.#stateForLog();
+    const hardState = this.#stateForWal();
     this.#options.log.append({ hardState, entries: [] }, () => {
-      this.onLogged(hardState.commit);
+      this.onSynced(hardState.commit);
       done();
     });
   }
 
-  /** The log holds everything up to `index` durably, as committed. */
-  onLogged(index: number): void {
-    this.#loggedCommit = Math.max(this.#loggedCommit, index);
+  /** Records that the WAL has synced all entries up to `index`, and a commit index that covers them. */
+  onSynced(index: number): void {
+    this.#syncedCommit = Math.max(this.#syncedCommit, index);
   }
 
-  /** Everything up to `index` is applied: reads that waited for it are served. */
+  /** Serves the reads that waited for entries up to `index` to be applied. */
   onApplied(index: number): void {
     this.#barrier.onApplied(index);
   }
@@ -221,12 +219,12 @@ export class RaftLoop {
     this.#beginReadsSoon();
   }
 
-  /** Answers all waiting reads that the member stops. */
+  /** Fails all waiting reads because the member is stopping. */
   stopReads(): void {
     this.#barrier.failAll({ ok: false, reason: "stopped" });
   }
 
-  /** Campaigns in a cluster of one, which need not wait an election timeout for a vote of its own. */
+  /** Campaigns immediately if this member is the only voter, instead of waiting for an election timeout. */
   campaignIfAlone(): void {
     const { voters } = this.#applyLoop.state.confState;
     const isAlone = voters.length === 1 && voters[0] === this.#options.nodeId;
@@ -249,10 +247,10 @@ export class RaftLoop {
     });
   }
 
-  #hastenFirstElection(): void {
+  #advanceFirstElection(): void {
     const { nodeId, clock, electionTicks, logger, network } = this.#options;
     const { members, isRunning } = this.#parts;
-    hastenFirstElection({
+    advanceFirstElection({
       nodeId,
       clock,
       electionTicks,
@@ -285,7 +283,7 @@ export class RaftLoop {
     this.#applyLoop.run();
   }
 
-  /** `votes` are a candidate's requests for votes: they leave once its term and its log are on disk. */
+  /** `votes` are a candidate's vote requests, which are sent once its term and its entries are on disk. */
   #append(message: Message, ready: Ready, votes: readonly Message[]): void {
     if (message.snapshot !== undefined) {
       this.#installation.install(message, this.#hardState, votes);
@@ -295,37 +293,37 @@ export class RaftLoop {
     const responses = votes.length === 0 ? message.responses : [...message.responses, ...votes];
     if (!ready.mustSync && areAcknowledgements(responses)) {
       if (this.#hardState.commit > this.#writtenCommit)
-        this.#options.log.append({ hardState: this.#stateForLog(), entries });
+        this.#options.log.append({ hardState: this.#stateForWal(), entries });
       this.#acknowledgements.withoutSync(responses, ready.hardState !== undefined);
       return;
     }
     const isCommitted = entries.length > 0 && this.rawNode.commitsAlone;
     const hardState =
       isCommitted || ready.hardState !== undefined
-        ? this.#stateForLog(isCommitted ? entries.at(-1)?.index : undefined)
+        ? this.#stateForWal(isCommitted ? entries.at(-1)?.index : undefined)
         : undefined;
     const commit = this.#writtenCommit;
-    const answer = this.#acknowledgements.afterSync(responses);
+    const respond = this.#acknowledgements.afterSync(responses);
     this.#options.log.append({ hardState, entries }, () => {
       this.#storage.append(entries);
-      this.onLogged(commit);
-      answer();
+      this.onSynced(commit);
+      respond();
     });
   }
 
   /**
-   * Returns the HardState to write. What the only voter appends is committed as soon as it is durable, so the log can say
-   * so in the same write, with `committed` as the index of the last entry. The log needs no second write for the commit
-   * then, and no other for the next flush. The commit index in the log never goes back.
+   * Returns the HardState to write. A sole voter's entries are committed as soon as they are durable, so the same WAL
+   * write can record that, with `committed` as the index of the last entry. The WAL then needs no second write for the
+   * commit index, not even before the next flush. The commit index in the WAL never decreases.
    */
-  #stateForLog(committed = 0): HardState {
+  #stateForWal(committed = 0): HardState {
     const { term, vote, commit } = this.#hardState;
     this.#writtenCommit = Math.max(this.#writtenCommit, commit, committed);
     return { term, vote, commit: this.#writtenCommit };
   }
 
-  #answerAppend(responses: readonly Message[]): void {
-    if (this.#installation.keepsBack(responses)) return;
+  #onAppendDone(responses: readonly Message[]): void {
+    if (this.#installation.holdResponses(responses)) return;
     this.deliver(responses);
     this.drive();
   }
@@ -343,18 +341,18 @@ export class RaftLoop {
     this.#parts.onLeaderFound();
   }
 
-  /** The lines by which people and tools find elections. */
+  /** Logs leader changes in the lines that people and tools search for to find elections. */
   #logLeader(before: NodeId, lead: NodeId): void {
     if (lead === before) return;
     const { nodeId, logger } = this.#options;
-    const who = `raft.node: ${hexId(nodeId)}`;
+    const prefix = `raft.node: ${hexId(nodeId)}`;
     const at = `at term ${this.term}`;
-    if (lead === noNode) logger.info(`${who} lost leader ${hexId(before)} ${at}`);
-    else if (before === noNode) logger.info(`${who} elected leader ${hexId(lead)} ${at}`);
-    else logger.info(`${who} changed leader from ${hexId(before)} to ${hexId(lead)} ${at}`);
+    if (lead === noNode) logger.info(`${prefix} lost leader ${hexId(before)} ${at}`);
+    else if (before === noNode) logger.info(`${prefix} elected leader ${hexId(lead)} ${at}`);
+    else logger.info(`${prefix} changed leader from ${hexId(before)} to ${hexId(lead)} ${at}`);
   }
 
-  /** Begins one round for all reads that arrive until the turn ends. Those that come later wait for the next round. */
+  /** Starts one ReadIndex round for all reads of this event loop iteration. Later reads wait for the next round. */
   #beginReadsSoon(): void {
     if (!this.#barrier.wantsRound || this.#isReadRoundDue) return;
     this.#isReadRoundDue = true;
@@ -394,10 +392,10 @@ function createRawNode(options: ReplicaOptions, storage: MemoryStorage, applied:
     heartbeatTicks: 1,
     storage,
     random,
-    logger: raftLines(logger),
+    logger: raftLogger(logger),
     applied,
     asyncStorageWrites: true,
-    // A member whose disk stalls goes on serving what the others commit. Flushes wait for the log (flusher.ts).
+    // A member whose disk stalls keeps serving what the others commit. Flushes wait for the WAL (flusher.ts).
     appliesUnstable: true,
     messageBytesMax,
     uncommittedBytesMax,

@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { ReadBarrier, type ReadOutcome } from "./read-barrier.ts";
 
-function bed(appliedIndex = 10, countMax = 100) {
+function setup(appliedIndex = 10, countMax = 100) {
   const reported: string[] = [];
   const rounds: Uint8Array[] = [];
   const outcomes: ReadOutcome[] = [];
@@ -20,7 +20,7 @@ function bed(appliedIndex = 10, countMax = 100) {
         onRetry: (sent) => reported.push(`retry of ${sent}`),
         onTimeout: () => reported.push("timeout"),
         onLeaderChanged: () => reported.push("leader changed"),
-        onLateAnswer: (received) => reported.push(`late answer to ${received}`),
+        onLateResponse: (received) => reported.push(`late answer to ${received}`),
       },
     },
     appliedIndex,
@@ -31,7 +31,7 @@ function bed(appliedIndex = 10, countMax = 100) {
     outcomes,
     reported,
     add: () => barrier.add((outcome) => outcomes.push(outcome)),
-    pass: (ms: number) => {
+    advance: (ms: number) => {
       nowMs += ms;
       barrier.onTick();
     },
@@ -39,8 +39,8 @@ function bed(appliedIndex = 10, countMax = 100) {
   };
 }
 
-test("reads that arrive before a round begins share it", () => {
-  const { barrier, rounds, outcomes, add, round } = bed();
+test("reads that arrive before a ReadIndex round starts share that round", () => {
+  const { barrier, rounds, outcomes, add, round } = setup();
   add();
   add();
   barrier.begin();
@@ -51,7 +51,7 @@ test("reads that arrive before a round begins share it", () => {
 });
 
 test("a read that arrives during a round waits for the next one", () => {
-  const { barrier, rounds, outcomes, add, round } = bed();
+  const { barrier, rounds, outcomes, add, round } = setup();
   add();
   barrier.begin();
   add();
@@ -64,7 +64,7 @@ test("a read that arrives during a round waits for the next one", () => {
 });
 
 test("a read is served only when its index is applied", () => {
-  const { barrier, outcomes, add, round } = bed();
+  const { barrier, outcomes, add, round } = setup();
   add();
   barrier.begin();
   barrier.onReadState(round(0), 12);
@@ -74,11 +74,11 @@ test("a read is served only when its index is applied", () => {
   assert.deepEqual(outcomes, [{ ok: true }]);
 });
 
-test("a retried round has a context of its own, and the answer to the first one confirms nothing", () => {
-  const { barrier, rounds, outcomes, add, pass, round } = bed();
+test("a retried round has a new context, and the response to the first attempt confirms nothing", () => {
+  const { barrier, rounds, outcomes, add, advance, round } = setup();
   add();
   barrier.begin();
-  pass(500);
+  advance(500);
   assert.equal(rounds.length, 2);
   assert.notDeepEqual(round(0), round(1));
   barrier.onReadState(round(0), 10);
@@ -87,8 +87,8 @@ test("a retried round has a context of its own, and the answer to the first one 
   assert.deepEqual(outcomes, [{ ok: true }]);
 });
 
-test("a change of leader fails the reads of the round under way and no others", () => {
-  const { barrier, outcomes, add, round } = bed();
+test("a leader change fails only the reads of the round in progress", () => {
+  const { barrier, outcomes, add, round } = setup();
   add();
   barrier.begin();
   add();
@@ -98,34 +98,34 @@ test("a change of leader fails the reads of the round under way and no others", 
   assert.equal(barrier.count, 1);
 });
 
-test("a read without an answer times out, also one that waits for its index", () => {
-  const { barrier, outcomes, add, pass, round } = bed();
+test("a read times out while it waits for a round or for its index to be applied", () => {
+  const { barrier, outcomes, add, advance, round } = setup();
   add();
   barrier.begin();
   barrier.onReadState(round(0), 99);
   add();
-  pass(6999);
+  advance(6999);
   assert.deepEqual(outcomes, []);
-  pass(1);
+  advance(1);
   assert.deepEqual(outcomes, [
     { ok: false, reason: "timeout" },
     { ok: false, reason: "timeout" },
   ]);
 });
 
-test("a full barrier turns reads away at once", () => {
-  const { outcomes, add } = bed(10, 1);
+test("a full barrier rejects reads immediately", () => {
+  const { outcomes, add } = setup(10, 1);
   add();
   add();
   assert.deepEqual(outcomes, [{ ok: false, reason: "tooManyRequests" }]);
 });
 
-test("what goes wrong with a round is reported once, whatever the number of its reads", () => {
-  const { barrier, reported, add, pass, round } = bed();
+test("a problem with a round is reported once, regardless of the number of its reads", () => {
+  const { barrier, reported, add, advance, round } = setup();
   add();
   add();
   barrier.begin();
-  pass(500);
+  advance(500);
   assert.deepEqual(reported.splice(0), ["retry of 1"]);
   barrier.onReadState(round(0), 10);
   assert.deepEqual(reported.splice(0), ["late answer to 1"]);
@@ -133,7 +133,7 @@ test("what goes wrong with a round is reported once, whatever the number of its 
   assert.deepEqual(reported, []);
   add();
   barrier.begin();
-  pass(7000);
+  advance(7000);
   assert.deepEqual(reported.splice(0), ["timeout"]);
   add();
   barrier.begin();

@@ -1,7 +1,7 @@
-// Linearizable reads. A read may be served once the member has applied everything that was committed when the
-// read arrived; that index comes from a ReadIndex round of Raft (thesis section 6.4). Reads that arrive while a
-// round is under way wait for the next one. Every round, a retry too, has a context of its own: an answer to an
-// earlier round must not confirm a later one.
+// Linearizable reads. A read may be served once the member has applied everything that was committed when the read
+// arrived; that index comes from a ReadIndex round of Raft (thesis section 6.4). Reads that arrive while a round is in
+// progress wait for the next round. Every round, including a retry, has a unique context, because the response to an
+// earlier round must not confirm a later round.
 
 import { assert } from "../../lib/assert.ts";
 import { equalBytes } from "../../lib/bytes.ts";
@@ -19,13 +19,13 @@ interface Read {
 }
 
 export interface ReadBarrierOptions {
-  /** A number never used before, by no earlier run of this member either. */
+  /** Returns an ID that this member has never used, not even before a restart. */
   readonly nextId: () => bigint;
-  /** Starts a ReadIndex round under this context. The answer comes through `onReadState`, or never. */
+  /** Starts a ReadIndex round with this context. The response arrives through `onReadState`, or never. */
   readonly startRound: (context: Uint8Array) => void;
   readonly nowMs: () => number;
   readonly timeoutMs: number;
-  /** After this long without an answer the round starts again, under a new context. */
+  /** After this long without a response, the round is retried with a new context. */
   readonly retryMs: number;
   readonly countMax: number;
   readonly reports: ReadReports;
@@ -40,7 +40,7 @@ export class ReadBarrier {
   #inRound: Read[] = [];
   #roundContext: Uint8Array | undefined;
   #roundStartedMs = 0;
-  /** Rounds that were answered with an index that is not applied yet, in order of index. */
+  /** Confirmed rounds whose read index is not applied yet, in index order. */
   #confirmed: { readonly index: number; readonly reads: Read[] }[] = [];
   #count = 0;
 
@@ -53,7 +53,7 @@ export class ReadBarrier {
     return this.#count;
   }
 
-  /** True when reads wait for a round to begin: the driver then calls `begin` soon, gathering what else arrives. */
+  /** True when reads wait for a round to start. The driver then calls `begin` soon, so that more reads can join. */
   get wantsRound(): boolean {
     return this.#waiting.length > 0 && this.#roundContext === undefined;
   }
@@ -76,7 +76,7 @@ export class ReadBarrier {
 
   onReadState(context: Uint8Array, index: number): void {
     if (this.#roundContext === undefined || !equalBytes(context, this.#roundContext)) {
-      this.#options.reports.onLateAnswer(idOf(context));
+      this.#options.reports.onLateResponse(idOf(context));
       return;
     }
     this.#roundContext = undefined;
@@ -100,7 +100,7 @@ export class ReadBarrier {
     }
   }
 
-  /** A round that a former leader may have answered is worth nothing: its reads fail, the client decides. */
+  /** Fails the reads of the current round, because a former leader's response is worthless. Clients may retry. */
   onLeaderChanged(): void {
     if (this.#inRound.length > 0) this.#options.reports.onLeaderChanged();
     this.#roundContext = undefined;
@@ -109,7 +109,7 @@ export class ReadBarrier {
     this.#finish(reads, { ok: false, reason: "leaderChanged" });
   }
 
-  /** Called on every Raft tick: retries a lost round, ends reads that waited too long. */
+  /** Called on every Raft tick: retries a lost round, and fails reads that have timed out. */
   onTick(): void {
     const nowMs = this.#options.nowMs();
     const timeout: ReadOutcome = { ok: false, reason: "timeout" };
@@ -161,7 +161,7 @@ export class ReadBarrier {
   }
 }
 
-/** Returns the id that a round was started under. A leader could answer with anything, so the length is looked at. */
+/** Returns the ID in a round's context. The context comes back from the leader, so its length is checked. */
 function idOf(context: Uint8Array): bigint {
   if (context.length !== 8) return 0n;
   return new DataView(context.buffer, context.byteOffset, context.length).getBigUint64(0);

@@ -1,18 +1,18 @@
-// Tells log and metrics about reads that wait long for their leader, in etcd's words.
+// Logs and counts slow or failed ReadIndex rounds, with etcd's messages.
 
 import type { Logger } from "../../lib/log.ts";
 import type { Metrics } from "../../lib/metrics.ts";
 import { formatDuration } from "../../lib/text/duration.ts";
 
 export interface ReadReports {
-  /** A round had no answer in time and starts again. The id is that of the round without an answer. */
+  /** A round got no response in time and is retried. `id` identifies the attempt that got no response. */
   onRetry(id: bigint): void;
-  /** Reads were given up because their round had no answer. */
+  /** Reads timed out because their round got no response. */
   onTimeout(): void;
   /** Reads failed because the leader changed. */
   onLeaderChanged(): void;
-  /** An answer came to a round that was given up or started again. */
-  onLateAnswer(id: bigint): void;
+  /** A response arrived for a round that was abandoned or retried. */
+  onLateResponse(id: bigint): void;
 }
 
 export function readReports({
@@ -42,7 +42,7 @@ export function readReports({
     onLeaderChanged() {
       metrics.readIndexesFailed.increment();
     },
-    onLateAnswer(id) {
+    onLateResponse(id) {
       metrics.slowReadIndexes.increment();
       logger.warn(
         "ignored out-of-date read index response; local node read indexes queueing up and waiting to be in sync with leader",

@@ -23,7 +23,7 @@ const entry = (index: number, term: number): Entry => ({
   data: emptyBytes,
 });
 
-/** A log with a snapshot at `snapshotIndex` of term 2 and entries of term 3 up to `lastIndex`. */
+/** Returns WAL contents with a snapshot at `snapshotIndex` of term 2, and entries of term 3 up to `lastIndex`. */
 function contents({ snapshotIndex, lastIndex, commit }: Record<string, number>): LogContents {
   const entries: Entry[] = [];
   for (let index = (snapshotIndex ?? 0) + 1; index <= (lastIndex ?? 0); index++)
@@ -58,7 +58,7 @@ test("a new member starts with its bootstrap entries committed", () => {
   assert.equal(applied.index, 0);
 });
 
-test("a commit that the log lost is known from the store", () => {
+test("a commit index that the WAL lost is recovered from the store's applied index", () => {
   const log = contents({ snapshotIndex: 5, lastIndex: 9, commit: 6 });
   const { hardState, applied, storage } = recover(log, [], { index: 8, term: 3, confState });
   assert.equal(hardState.commit, 8);
@@ -67,14 +67,14 @@ test("a commit that the log lost is known from the store", () => {
   assert.equal(storage.firstIndex(), 6);
 });
 
-test("a store behind the log replays the rest", () => {
+test("a store that is behind the WAL resumes from its applied index", () => {
   const log = contents({ snapshotIndex: 5, lastIndex: 9, commit: 9 });
   const { hardState, applied } = recover(log, [], { index: 5, term: 2, confState });
   assert.equal(applied.index, 5);
   assert.equal(hardState.commit, 9);
 });
 
-test("a store that does not belong to the log is refused with both positions", () => {
+test("rejects a store that does not match the WAL, and reports both positions", () => {
   const log = () => contents({ snapshotIndex: 5, lastIndex: 9, commit: 9 });
   assert.equal(
     reasonOf(undefined, log()),
@@ -91,7 +91,7 @@ test("a store that does not belong to the log is refused with both positions", (
   assert.match(reasonOf({ index: 3, term: 2, confState }, log()), /no such entry/);
 });
 
-test("after the start, nothing but Raft's log holds the entries, so that cutting the log frees them", () => {
+test("after recovery only the Raft log references the entries, so that compacting it frees them", () => {
   const log = contents({ snapshotIndex: 10, lastIndex: 20, commit: 20 });
   const { storage } = recover(log, [], { index: 20, term: 3, confState });
   assert.equal(storage.lastIndex(), 20);

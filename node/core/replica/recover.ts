@@ -1,4 +1,4 @@
-// Recovers the state of a member that starts. Its log and its store have to fit together.
+// Recovers a member's state at startup. Its WAL and its store must be consistent with each other.
 
 import { assert } from "../../lib/assert.ts";
 import { FatalError } from "../../lib/fatal.ts";
@@ -17,10 +17,10 @@ export interface Recovered {
 }
 
 /**
- * `bootstrap`: the first entries of a cluster that begins now; they replace what a log cut in its beginning holds.
- * `stored`: what the store holds, undefined for one that nothing was applied to.
- * Takes the entries out of `contents`.
- * Throws FatalError STORE_DAMAGED when store and log do not belong together.
+ * `bootstrap` has the initial entries of a new cluster; they replace any that an interrupted bootstrap left in the WAL.
+ * `stored` is the store's applied state, or undefined if nothing was ever applied.
+ * Removes the entries from `contents`.
+ * Throws FatalError STORE_DAMAGED when the store and the WAL do not match.
  */
 export function recover(
   contents: LogContents,
@@ -34,7 +34,7 @@ export function recover(
   storage.append(bootstrap);
   const applied = stored ?? { index: 0, term: 0, confState };
   checkApplied(storage, contents, stored);
-  // Raft starts with the configuration that was in force at the applied index.
+  // Raft starts with the configuration that was active at the applied index.
   if (applied.index > index) {
     storage.createSnapshot(applied.index, { confState: applied.confState, data });
   }
@@ -76,6 +76,6 @@ function firstHardState(
   appliedIndex: number,
 ): HardState {
   if (bootstrap.length > 0) return { term: 1, vote: noNode, commit: bootstrap.length };
-  // A commit that was not synced may have been lost in a power cut after the store was flushed behind it.
+  // An unsynced commit index may have been lost in a power failure after the store was flushed past it.
   return { ...hardState, commit: Math.max(hardState.commit, appliedIndex) };
 }

@@ -1,4 +1,4 @@
-// Creates the parts of a replica and connects them. It has no logic of its own.
+// Creates the parts of a replica and wires them together. It contains no other logic.
 
 import { Overlay } from "../mvcc/overlay/overlay.ts";
 import type { MemoryStorage } from "../raft/memory-storage.ts";
@@ -23,10 +23,10 @@ import { type AppliedState, Snapshotter } from "./snapshot/snapshotter.ts";
 import { StoreInstallation } from "./snapshot/store-installation.ts";
 import { TimeMarks } from "./time-marks.ts";
 
-/** How long a member that was removed goes on, so that the others hear that its removal is committed. */
+/** How long a removed member keeps running, so that the others learn that its removal is committed. */
 const removedLingerMs = 1000;
 
-/** What the parts ask of the replica's own interface. */
+/** The subset of Replica that its parts call. */
 type ReplicaView = OwnProposalsParts["replica"] & {
   readonly isLeader: boolean;
   readBarrier(done: ReadDone): void;
@@ -113,12 +113,12 @@ export class ReplicaParts {
         afterEntry: () => this.flusher.onApplied(),
         onMessageDone: (message) => {
           this.loop.deliver(message.responses);
-          this.proposer.answerChanges();
+          this.proposer.completeChanges();
           this.loop.campaignIfAlone();
         },
         onSliceDone: (index) => {
           if (wallMs !== undefined) this.timeMarks.note(index, this.machines.store.currentRevision);
-          this.background.scrub();
+          this.background.runCompaction();
           this.ownProposals.publish();
           this.loop.onApplied(index);
           this.loop.driveSoon();
@@ -170,7 +170,7 @@ export class ReplicaParts {
         layerBytesMax: flushBytesMax,
         appliedState: () => this.appliedState(),
         touchedIndex: () => this.applyLoop.touchedIndex,
-        whenLogged: (index, done) => this.loop.whenLogged(index, done),
+        whenSynced: (index, done) => this.loop.whenSynced(index, done),
         onFlushed: (flushed) => {
           this.snapshotter.onFlushed(flushed);
           this.applyLoop.run();
@@ -197,7 +197,7 @@ export class ReplicaParts {
         this.loop.rawNode.step(message);
         this.loop.drive();
       },
-      onLogged: (index) => this.loop.onLogged(index),
+      onSynced: (index) => this.loop.onSynced(index),
       deliver: (responses) => this.loop.deliver(responses),
       drive: () => this.loop.drive(),
       onRemoved: () => this.onRemoved(),
@@ -258,8 +258,8 @@ export class ReplicaParts {
   }
 
   appliedState(): AppliedState {
-    const { clusterVersion, lowerings } = this.machines.members;
-    return { ...this.applyLoop.state, members: this.machines.members.list(), clusterVersion, lowerings };
+    const { clusterVersion, downgradeCount } = this.machines.members;
+    return { ...this.applyLoop.state, members: this.machines.members.list(), clusterVersion, downgradeCount };
   }
 
   onRemoved(): void {

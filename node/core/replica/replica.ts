@@ -1,11 +1,11 @@
-// The replica is one member without network and disk. This file has its interface and its life cycle; replica-parts.ts
-// connects its parts. raft-loop.ts drives Raft and the WAL, proposals/ puts requests into the log and waits for them, and
-// apply-loop.ts applies what is committed. The replica uses the WAL, the engine, the clock and the network through ports
-// with submit and completion calls, never promises, so that a real member and the simulator make the same
-// `new Replica({...})`. It must not know sockets, files, gRPC or the texts of errors. It is tested by the simulator.
+// The replica is a member's deterministic core, without network or disk I/O. This file has its interface and lifecycle;
+// replica-parts.ts wires its parts. raft-loop.ts drives Raft and the WAL, proposals/ proposes requests and waits for
+// them, and apply-loop.ts applies committed entries. The replica uses the WAL, the engine, the clock and the network
+// through interfaces with callbacks, never promises, so that a real member and the simulator construct the same `new
+// Replica({...})`. It must not know sockets, files, gRPC or error texts. It is tested by the simulator.
 //
-// Everything rests on this order: an entry is synced before its append is acknowledged, committed before it is applied, and
-// applied before its proposer gets the result. The store is flushed behind the WAL (flusher.ts).
+// Everything rests on this order: an entry is synced before its append is acknowledged, committed before it is applied,
+// and applied before its proposer gets the result. The store is never flushed ahead of the WAL (flusher.ts).
 
 import { assert } from "../../lib/assert.ts";
 import type { DefragmentOutcome, StoreGeneration } from "../../lib/backend.ts";
@@ -46,7 +46,7 @@ export class Replica {
   readonly #parts: ReplicaParts;
   #lifecycle: Lifecycle = "created";
 
-  /** Throws FatalError STORE_DAMAGED when store and log do not belong together. */
+  /** Throws FatalError STORE_DAMAGED when the store and the WAL do not match. */
   constructor(options: ReplicaOptions) {
     this.#options = options;
     this.#parts = new ReplicaParts(options, this, () => this.#lifecycle === "running");
@@ -60,20 +60,20 @@ export class Replica {
     this.usage = machines.usage;
   }
 
-  /** The etcd release that this member names as its own, such as "3.6.14". */
+  /** The etcd release that this member reports as its version, such as "3.6.14". */
   get compatibleVersion(): string {
     return compatibleVersions[claimedDataVersion(this.#options, this.applier.dataVersion)];
   }
 
   /**
-   * Begins. `onReady` runs once the member has applied an entry of its leader's term, and so everything that was
-   * ever acknowledged before, and the cluster knows its name and client URLs.
+   * Starts the replica. `onReady` runs once the member has applied an entry of its leader's term, and therefore every
+   * write that was acknowledged before, and has published its name and client URLs.
    */
   start(onReady: () => void): void {
     assert(this.#lifecycle === "created", "a replica starts once");
     this.#lifecycle = "running";
     this.#parts.ownProposals.onPublished(() => {
-      // The entries so far were replayed or caught up with, long after they were committed.
+      // The entries so far came from replay or catch-up, so their apply times say nothing about their commit times.
       this.#parts.timeMarks.note(this.appliedIndex, this.store.currentRevision);
       this.#parts.timeMarks.reset();
       onReady();
@@ -81,7 +81,7 @@ export class Replica {
     const { network } = this.#options;
     for (const { id, peerUrls } of this.members.list()) if (id !== this.nodeId) network.addPeer(id, peerUrls);
     if (this.members.isRemoved(this.nodeId)) this.#parts.onRemoved();
-    this.#parts.loop.logBootstrap(() => {
+    this.#parts.loop.writeBootstrap(() => {
       this.#parts.flusher.start();
       this.#parts.ownProposals.start();
       this.#parts.background.start();
@@ -89,7 +89,7 @@ export class Replica {
     });
   }
 
-  /** Stops taking requests, makes everything applied durable, closes log and engine, then calls `done`. */
+  /** Stops accepting requests, makes everything applied durable, closes the WAL and the engine, then calls `done`. */
   stop(done: () => void): void {
     assert(this.#lifecycle === "running", "a running replica is stopped", { lifecycle: this.#lifecycle });
     this.#lifecycle = "stopping";
@@ -97,9 +97,9 @@ export class Replica {
     this.#parts.background.stop();
     this.#parts.proposer.stop();
     this.#parts.loop.stopReads();
-    // Nothing more is applied, or a flush could begin, and save a snapshot, behind the last one.
+    // Stop applying first. Otherwise another flush could start, and save a snapshot, after the final flush.
     this.#parts.applyLoop.stop();
-    // An earlier version of this program can then open the store.
+    // Merge the postponed index changes, so that an earlier version of this program can open the store.
     this.#parts.overlay.endPostponing();
     this.#parts.flusher.flushAll(() => {
       this.#lifecycle = "stopped";
@@ -118,7 +118,7 @@ export class Replica {
     return this.#parts.loop.leader;
   }
 
-  /** As the members are stored; false for a member that has not read of its own addition yet. */
+  /** Based on the stored membership; false until this member has applied its own addition. */
   get isLearner(): boolean {
     return this.members.get(this.nodeId)?.isLearner ?? false;
   }
@@ -143,7 +143,7 @@ export class Replica {
     return this.#parts.applyLoop.index;
   }
 
-  /** The applied entries in memory, as of this turn of the event loop. */
+  /** The applied entries in memory. The view is valid only in the current event loop iteration. */
   get appliedLog(): AppliedLog {
     const { log } = this.#parts.loop.rawNode;
     return {
@@ -163,33 +163,33 @@ export class Replica {
     return minLeaseTtlSeconds(this.#options);
   }
 
-  /** The last entry of the log on disk, committed or not. */
+  /** The last entry in the WAL, committed or not. */
   get lastLogEntry(): { readonly term: number; readonly index: number } {
     const index = this.#parts.storage.lastIndex();
     return { term: this.#parts.storage.term(index) ?? 0, index };
   }
 
-  /** Returns a function that tells whether the log has synced everything that it was given before this call. */
+  /** Returns a function that says whether the WAL has synced all appends that were submitted before this call. */
   markLog(): () => boolean {
     return this.#parts.loop.markLog();
   }
 
-  /** Runs `fn` while no entry is applied in part: what has no revision, as a lease's keys, can be read then. */
+  /** Runs `fn` while no entry is partly applied, so that unversioned state, such as a lease's keys, is consistent. */
   whenWhole(fn: () => void): void {
     this.#parts.applyLoop.whenWhole(fn);
   }
 
-  /** A snapshot of another member is taking the place of what this one has. */
+  /** True while a snapshot from the leader is replacing this member's store. */
   get isInstalling(): boolean {
-    return this.#parts.installation.isUnderWay;
+    return this.#parts.installation.isInProgress;
   }
 
-  /** Raft's own view. Progress is known to a leader only. */
+  /** Raft's status. Only a leader knows the progress of the members. */
   get raftStatus(): Status {
     return this.#parts.loop.rawNode.status();
   }
 
-  /** Since when the member has been connected, on the replica's clock; undefined while it is out of reach. */
+  /** Returns the time since which a peer is connected, on the replica's clock; undefined while it is unreachable. */
   activeSinceMs(id: NodeId): number | undefined {
     return this.#options.network.activeSinceMs(id);
   }
@@ -223,47 +223,47 @@ export class Replica {
 
   /** The state that the engine holds. Undefined before the first flush, and while the engine holds part of an entry. */
   get flushedState(): AppliedState | undefined {
-    return this.#parts.flusher.wholeState;
+    return this.#parts.flusher.flushedState;
   }
 
-  /** Gives the free space in the store's file back to the disk. The member goes on meanwhile. `done` runs once. */
+  /** Returns the free space in the store's file to the file system, while the member keeps serving. `done` runs once. */
   defragment(done: (outcome: DefragmentOutcome) => void): void {
     if (this.#lifecycle === "running") this.#parts.defragmenter.run(done);
     else done({ ok: false, reason: "interrupted" });
   }
 
   get isDefragmenting(): boolean {
-    return this.#parts.defragmenter.isUnderWay;
+    return this.#parts.defragmenter.isInProgress;
   }
 
-  /** Opens a snapshot of this moment. The caller must close it, because it holds compactions back. */
+  /** Opens a snapshot of the current state. The caller must close it, because it pauses compaction. */
   openSnapshot(): SnapshotSource {
     return new SnapshotSource(this.#parts.overlay, this.store, this.#parts.appliedState());
   }
 
   /**
-   * Puts a request into the log. `done` runs once: when the request was applied on this member, was refused before
-   * it was proposed, or took too long (then it may still be applied later). `who` is held against what the request does
-   * when it is applied.
+   * Proposes a request. `done` runs once: when the request was applied on this member, was rejected before it was
+   * proposed, or timed out (in which case it may still be applied later). The requester's permissions are checked when
+   * the request is applied.
    */
-  propose(operation: Operation, done: ProposalDone, who: Requester = nobody): void {
-    this.#parts.proposer.propose(operation, done, who);
+  propose(operation: Operation, done: ProposalDone, requester: Requester = nobody): void {
+    this.#parts.proposer.propose(operation, done, requester);
   }
 
-  /** Proposes what only a leader may decide: the request goes to Raft at once or not at all. */
+  /** Proposes a decision that only the current leader may take: Raft accepts it immediately or it fails. */
   proposeAsLeader(operation: Operation, done: ProposalDone): void {
     this.#parts.proposer.proposeAsLeader(operation, done);
   }
 
   /**
-   * Puts a membership change into the log. `done` runs once, as with `propose`; while another change is under way
-   * Raft drops this one, and it times out.
+   * Proposes a membership change. `done` runs once, as with `propose`. While another change is in progress, Raft drops
+   * this change, and it times out.
    */
   proposeChange(change: MembershipChange, done: ProposalDone): void {
     this.#parts.proposer.proposeChange(change, done);
   }
 
-  /** Asks Raft to make a voter the leader. Whether it came to that shows in `leader`. */
+  /** Asks Raft to transfer leadership to a voter. `leader` shows whether the transfer succeeded. */
   transferLeadership(to: NodeId): void {
     if (this.#lifecycle !== "running") return;
     this.#parts.loop.rawNode.transferLeader(to);
@@ -282,17 +282,17 @@ export class Replica {
     else generation.discard();
   }
 
-  /** Keeps log entries behind `index` in memory until the returned function is called: a snapshot is on its way. */
+  /** Keeps the Raft entries after `index` in memory while a snapshot is sent, until the returned function is called. */
   pinLog(index: number): () => void {
     return this.#parts.snapshotter.pin(index);
   }
 
-  /** A message from another member, but a snapshot. Throws FatalError DATA_LOST when entries of this one are gone. */
+  /** Handles a verified peer message other than MsgSnap. Throws FatalError DATA_LOST if this member has lost entries. */
   receive(message: Message): void {
     this.#parts.inbox.receive(message);
   }
 
-  /** A message from somebody who says to be another member. It cannot end this one. */
+  /** Handles a message from an unverified sender, which can never make this member exit. */
   receiveUnproven(message: Message): void {
     this.#parts.inbox.receiveUnproven(message);
   }
@@ -302,12 +302,12 @@ export class Replica {
     this.#parts.peerReports.onUnreachable(id);
   }
 
-  /** The process of this member has ended: its address refuses connections. */
+  /** Reports that the process of peer `id` has exited: its address refuses connections. */
   reportGone(id: NodeId): void {
     this.#parts.peerReports.onGone(id);
   }
 
-  /** A snapshot (MsgSnap) to this peer arrived, or did not. `index` is that of the store which was sent. */
+  /** Reports whether a snapshot (MsgSnap) was delivered to this peer. `index` is that of the store that was sent. */
   reportSnapshot(id: NodeId, ok: boolean, index?: number): void {
     this.#parts.peerReports.onSnapshotSent(id, ok, index);
   }

@@ -1,4 +1,4 @@
-// How much room the store takes, as log lines say it.
+// Formats the store's size as log fields.
 
 import type { EngineSize } from "../../lib/backend.ts";
 import { humanBytes } from "../../lib/text/human-bytes.ts";

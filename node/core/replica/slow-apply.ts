@@ -1,4 +1,5 @@
-// Logs a request that took long to apply, in etcd's words. The request and its response are put into words only then.
+// Logs a request that took long to apply, with etcd's message. The request and response are formatted only in that
+// case.
 
 import type { LogFields } from "../../lib/log.ts";
 import { formatDuration } from "../../lib/text/duration.ts";
@@ -9,7 +10,7 @@ import { entryText } from "../../wire/request-text.ts";
 import type { Outcome } from "../apply/outcome.ts";
 
 export interface SlowApply {
-  /** The entry's request as the log has it. */
+  /** The encoded request from the Raft entry. */
   readonly data: Uint8Array;
   readonly outcome: Outcome;
   readonly tookMs: number;
@@ -30,7 +31,7 @@ export function slowApplyFields({ data, outcome, tookMs, expectedMs }: SlowApply
   };
 }
 
-/** The size of the response as it is after applying: its header has a revision only. */
+/** Returns the size of the response right after applying, when its header holds only the revision. */
 function responseBytes({ revision, applied }: Extract<Outcome, { readonly ok: true }>): number {
   const header = codecs.ResponseHeader.create({ revision });
   switch (applied.case) {

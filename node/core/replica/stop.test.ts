@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import type { AutoCompaction } from "./leader/auto-compactor.ts";
-import { HeldLog, leaderOfItself } from "./testing/held-replica.ts";
+import { ManualWal, startSoleLeader } from "./testing/held-replica.ts";
 import { TurnClock } from "./testing/turn-clock.ts";
 
 const hourMs = 3_600_000;
@@ -11,10 +11,10 @@ const policies: readonly AutoCompaction[] = [
 ];
 
 for (const autoCompaction of policies) {
-  test(`a replica with ${autoCompaction.mode} compaction that stopped keeps no process alive`, () => {
+  test(`a stopped replica with ${autoCompaction.mode} compaction leaves no long timer that keeps the process alive`, () => {
     const clock = new TurnClock();
-    const log = new HeldLog();
-    const replica = leaderOfItself(clock, log, { autoCompaction, flushIntervalMs: hourMs });
+    const log = new ManualWal();
+    const replica = startSoleLeader(clock, log, { autoCompaction, flushIntervalMs: hourMs });
     let isStopped = false;
     replica.stop(() => {
       isStopped = true;

@@ -16,7 +16,7 @@ function marksWithClock() {
   return { clock, marks, note };
 }
 
-test("the state at a whole second is exact for hours, and memory is bounded", () => {
+test("the state at every whole second stays exact for hours, with bounded memory", () => {
   const random = new SeededRandom(1);
   const { marks, note } = marksWithClock();
   const all: { timeMs: number; index: number; revision: number }[] = [];
@@ -60,7 +60,7 @@ test("an entry keeps the time at which it was applied", () => {
 });
 
 for (const offsetMs of [-86_400_000, -3_000, 3_000, 86_400_000]) {
-  test(`after the clock was off by ${offsetMs} ms for a moment, no earlier time has a revision`, () => {
+  test(`a temporary clock jump of ${offsetMs} ms discards the marks of all earlier times`, () => {
     const { clock, marks, note } = marksWithClock();
     note(100_000, 1);
     note(110_000, 2);

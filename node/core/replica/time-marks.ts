@@ -30,7 +30,7 @@ export class TimeMarks {
     return this.#resetCount;
   }
 
-  /** It is not known when the entries up to this mark's index were applied. */
+  /** The oldest mark. The apply times of the entries up to its index are unknown. */
   get oldest(): TimeMark | undefined {
     const [one, other] = [this.#fine.first, this.#coarse.first];
     return (one?.index ?? 0) <= (other?.index ?? 0) ? one : other;
@@ -53,7 +53,7 @@ export class TimeMarks {
     this.#add(timeMs);
   }
 
-  /** The index must not be below that of the call before. */
+  /** Records the applied index and revision at the current time. The index must never decrease. */
   note(index: number, revision: number): void {
     const timeMs = this.nowMs();
     this.#index = index;

@@ -1,4 +1,4 @@
-// How requests of one turn of the event loop reach the log.
+// Tests how the requests of one event loop iteration are batched into WAL appends.
 
 import assert from "node:assert/strict";
 import { test } from "node:test";
@@ -6,18 +6,18 @@ import { utf8 } from "../../lib/bytes.ts";
 import { noLease } from "../../lib/ids.ts";
 import type { Outcome } from "../apply/outcome.ts";
 import type { Operation } from "./proposals/proposer.ts";
-import { HeldLog, leaderOfItself } from "./testing/held-replica.ts";
+import { ManualWal, startSoleLeader } from "./testing/held-replica.ts";
 import { TurnClock } from "./testing/turn-clock.ts";
 
 function putOf(number: number): Operation {
-  const lacks = { lease: noLease, prevKv: false, ignoreValue: false, ignoreLease: false };
-  return { put: { key: utf8(`k${number}`), value: utf8("v"), ...lacks } };
+  const defaults = { lease: noLease, prevKv: false, ignoreValue: false, ignoreLease: false };
+  return { put: { key: utf8(`k${number}`), value: utf8("v"), ...defaults } };
 }
 
-test("the log gets to work on the first of many requests of a turn while more of them come", () => {
+test("a large burst of requests is appended to the WAL in batches of 250 while more requests arrive", () => {
   const clock = new TurnClock();
-  const log = new HeldLog();
-  const replica = leaderOfItself(clock, log);
+  const log = new ManualWal();
+  const replica = startSoleLeader(clock, log);
   log.appended.length = 0;
   const outcomes: Outcome[] = [];
   const put = (number: number) => replica.propose(putOf(number), (outcome) => outcomes.push(outcome));
@@ -27,7 +27,7 @@ test("the log gets to work on the first of many requests of a turn while more of
   assert.deepEqual(log.appended, [250, 250]);
   clock.endTurn();
   assert.deepEqual(log.appended, [250, 250, 100], "the rest goes together when the turn ends");
-  assert.equal(outcomes.length, 0, "nothing is answered before it is synced");
+  assert.equal(outcomes.length, 0, "no request completes before it is synced");
   for (let turn = 0; turn < 4; turn++) {
     log.sync();
     clock.endTurn();
@@ -36,22 +36,22 @@ test("the log gets to work on the first of many requests of a turn while more of
   assert.equal(replica.store.currentRevision, 601);
 });
 
-test("the only voter writes the commit with its entries, and never by itself", () => {
+test("a sole voter writes the commit index together with its entries, never separately", () => {
   const clock = new TurnClock();
-  const log = new HeldLog();
-  const replica = leaderOfItself(clock, log);
+  const log = new ManualWal();
+  const replica = startSoleLeader(clock, log);
   const first = replica.appliedIndex + 1;
   log.appended.length = 0;
   log.commits.length = 0;
-  let answers = 0;
+  let results = 0;
   for (let number = 0; number < 3; number++) {
-    replica.propose(putOf(number), () => answers++);
+    replica.propose(putOf(number), () => results++);
     clock.endTurn();
-    assert.equal(answers, number, "nothing is answered before it is synced");
+    assert.equal(results, number, "no request completes before it is synced");
     log.sync();
     clock.endTurn();
   }
-  assert.equal(answers, 3);
+  assert.equal(results, 3);
   assert.deepEqual(log.appended, [1, 1, 1]);
   assert.deepEqual(log.commits, [first, first + 1, first + 2]);
 });

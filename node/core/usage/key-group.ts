@@ -15,7 +15,7 @@ export const groupBytesMax = 128;
 const segments = /^\/?[^/]*\/(?:[^/.]*\.[^/]*\/(?:[^/]*\/)?|(?![a-f-]*\d[\da-f-]*\/)[^/]*\/)?/i;
 const firstWord = /^\D[^\d:._-]*[:._-]?/;
 
-/** Returns a prefix of the key, of at most 128 bytes. It is empty for the key that stands for the whole store. */
+/** Returns a prefix of the key, of at most 128 bytes. It is empty for the key "\0", which means the whole key space. */
 export function groupOf(key: Uint8Array): SortKey {
   if (key.length === 1 && key[0] === 0) return "";
   const text = sortKeyOf(key.length > groupBytesMax ? key.subarray(0, groupBytesMax) : key);

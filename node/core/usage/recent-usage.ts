@@ -1,8 +1,9 @@
-// Counts what loaded this member in the last four to five minutes: writes by key, traffic by prefix and by client, and
-// watchers that fell behind. Each minute has its own bounded tables (tally.ts), and busy members count samples (sampler.ts).
+// Counts this member's load in the last four to five minutes: writes by key, traffic by prefix and by client, and
+// watchers that fell behind. Each minute has its own bounded tables (tally.ts), and busy members count samples
+// (sampler.ts).
 //
-// The counts are this member's own. They are not stored and do not influence the state machine. This folder knows neither
-// requests nor permissions, and gets the time from its caller. It is tested against exact counts.
+// The counts are local to this member. They are not stored and do not influence the state machine. This directory knows
+// neither requests nor permissions, and gets the time from its caller. It is tested against exact counts.
 
 import { type SortKey, sortKeyOf } from "../../lib/collections/sort-key.ts";
 import { loadOf, sumOfTraffic, type Traffic } from "../../lib/traffic.ts";
@@ -15,7 +16,7 @@ import { Tally } from "./tally.ts";
 const windowMs = 60_000;
 const windowsMax = 5;
 const periodMs = 1000;
-/** Longer keys are cut. */
+/** Longer keys are truncated to this length. */
 export const keptKeyBytes = 512;
 /** Messages from this size on are always counted, because a few of them can make up most of the bytes. */
 const largeMessageBytes = 32 * 1024;
@@ -71,7 +72,7 @@ export class RecentUsage {
   readonly #writeSampler = new Sampler();
   readonly #trafficSampler = new Sampler();
   #current: Window;
-  /** Oldest first. */
+  /** The earlier windows, oldest first. */
   readonly #earlier: Window[] = [];
   #periodStartMs: number;
 
@@ -122,7 +123,7 @@ export class RecentUsage {
     this.noteWatchers(streams, currentRevision);
   }
 
-  /** Notes, for each stream whose client is not taking its events, the watcher that has waited longest. */
+  /** Records, for each stream whose client is not reading its events, the watcher that has waited longest. */
   noteWatchers(streams: Iterable<WatchStream>, currentRevision: number): void {
     const { watchers } = this.#current;
     for (const stream of streams) {
@@ -131,7 +132,7 @@ export class RecentUsage {
       const lagRevisions = currentRevision - waiting.revision + 1;
       if (lagRevisions <= watchers.floor) continue;
       const { start, end, isSingleKey } = waiting.watcher.range;
-      const range = { start: cut(start), end: end === undefined ? end : cut(end), isSingleKey };
+      const range = { start: truncate(start), end: end === undefined ? end : truncate(end), isSingleKey };
       const name = JSON.stringify([stream.client, range]);
       if (lagRevisions > (watchers.rows.get(name)?.lagRevisions ?? 0)) {
         watchers.set(name, { ...stream.client, range, lagRevisions });
@@ -190,12 +191,12 @@ function added(row: { readonly traffic: Traffic } | undefined, traffic: Traffic,
   return row === undefined ? traffic : sumOfTraffic(row.traffic, traffic, weight);
 }
 
-/** Both parts can contain any character. */
+/** Joins two strings into an unambiguous map key. Both parts can contain any character. */
 function nameOf(first: string, second: string): string {
   return `${first.length} ${first}${second}`;
 }
 
 /** Returns a copy, because a slice of a string would keep all of it in memory. */
-function cut(key: SortKey): SortKey {
+function truncate(key: SortKey): SortKey {
   return key.length > keptKeyBytes ? [...key.slice(0, keptKeyBytes)].join("") : key;
 }

@@ -13,7 +13,7 @@ export class Sampler {
   /** The number of events before the next sample. */
   #skipCount = 0;
 
-  /** Returns the number of events that this one stands for, or 0 if it is not a sample. This runs for every event. */
+  /** Returns the number of events that this event represents, or 0 if it is not sampled. This runs for every event. */
   next(): number {
     return this.#skipCount-- > 0 ? 0 : this.#take();
   }

@@ -1,7 +1,7 @@
-// A bounded table of rows by name. When it is full, it drops the lower-ranking half. A row that comes back starts from
-// zero, so a figure is never raised by the events of other rows.
+// A bounded table of rows by name. When it is full, it drops the lower-ranking half. A dropped row that reappears
+// starts from zero, so a row's count never includes the events of other rows.
 
-/** The table holds at most twice as many rows. */
+/** The number of rows that survive a trim. The table holds at most twice as many. */
 const keptRows = 256;
 
 export class Tally<Row> {

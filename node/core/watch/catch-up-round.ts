@@ -1,5 +1,5 @@
-// Serves many lagging watchers with one read of history. Each one gets the events it wants, as long as its stream has
-// budget left.
+// Serves many unsynced (lagging) watchers with one read of history. Each watcher gets its matching events, as long as
+// its stream has budget left.
 
 import type { EventChain } from "./event-chain.ts";
 import { joined, wants } from "./interest.ts";
@@ -9,8 +9,8 @@ import type { Watcher } from "./watch-stream.ts";
 
 export interface CatchUpRoundParts {
   readonly history: WatchHistory;
-  /** The largest size of one revision that is kept in memory for a watcher. A larger one is sent in parts. */
-  readonly wholeBytesMax: number;
+  /** The most bytes of one revision that are buffered for a watcher. A larger revision is sent in parts. */
+  readonly revisionBytesMax: number;
   /** A batch of several revisions is sent when it reaches this size. */
   readonly batchBytesMax: number;
   readonly push: (watcher: Watcher, batch: EventChain) => void;
@@ -78,10 +78,10 @@ export class CatchUpRound {
           }
           const more = joined(wanted, event.encoded(watcher.hasPrevKv));
           touched.set(watcher, more);
-          if (more.cost <= this.#parts.wholeBytesMax) continue;
+          if (more.cost <= this.#parts.revisionBytesMax) continue;
           touched.delete(watcher);
           watcher.stoppedAt = revision;
-          watcher.isTaken = true;
+          watcher.isReadingLarge = true;
         }
       }
     }

@@ -1,7 +1,7 @@
-// Brings lagging watchers up to date from history, in bounded rounds. A watcher lags when it starts at a past revision, when
-// the consumer of its stream is slow, or when the store was replaced. If a compaction removes events that a watcher still
-// needs, its watch is canceled with the compact revision, unless it is behind only because of a large revision
-// (compaction-holds.ts). It is tested through the hub.
+// Brings lagging watchers (etcd's unsynced watchers) up to date from history, in bounded rounds. A watcher lags when it
+// starts at a past revision, when its stream's consumer is slow, or when the store was replaced. If a compaction
+// removes events that a watcher still needs, its watch is canceled with the compact revision, unless it is behind only
+// because of a large revision (compaction-holds.ts). It is tested through the hub.
 
 import { assert } from "../../lib/assert.ts";
 import { CatchUpRound, type CatchUpRoundParts } from "./catch-up-round.ts";
@@ -21,18 +21,18 @@ export interface CatchUpPorts {
   readonly revision: () => number;
   readonly push: (watcher: Watcher, batch: EventChain) => void;
   /** Cancels a watch with the compact revision. */
-  readonly overtake: (watcher: Watcher) => void;
+  readonly cancelCompacted: (watcher: Watcher) => void;
   readonly cancelTooLarge: (watcher: Watcher) => void;
 }
 
-/** The events of a whole revision are kept in memory for a watcher up to this many times the events of a round. */
-const wholeRounds = 25;
+/** One revision's events are buffered for a watcher up to this multiple of `roundEventsMax`. */
+const bufferedRoundsMax = 25;
 
 export class CatchUp {
   readonly #ports: CatchUpPorts;
   readonly #options: WatchHubOptions;
   readonly #lagging = new LaggingWatchers();
-  /** The compact revision up to which the watchers that it overtook were canceled. */
+  /** The last compact revision for which the compacted watchers were canceled. */
   #canceledUpTo: number;
   #isSyncWanted = false;
   readonly holds: CompactionHolds;
@@ -43,11 +43,12 @@ export class CatchUp {
     this.#ports = ports;
     this.#options = options;
     this.#canceledUpTo = ports.history.compactRevision();
-    const { roundEventsMax, batchBytesMax, wholeBytesMax, fragmentBytesMax, messageBytesMax } = this.#options;
+    const { roundEventsMax, batchBytesMax, revisionBytesMax, fragmentBytesMax, messageBytesMax } =
+      this.#options;
     const partBytesMax = Math.min(batchBytesMax, fragmentBytesMax - responseOverheadBytes);
     this.#roundParts = {
       history: ports.history,
-      wholeBytesMax,
+      revisionBytesMax,
       batchBytesMax,
       push: ports.push,
     };
@@ -55,17 +56,17 @@ export class CatchUp {
     this.large = new LargeRevisions({
       history: ports.history,
       partLimits: { recordsMax: roundEventsMax, bytesMax: partBytesMax },
-      wholeLimits: { eventsMax: wholeRounds * roundEventsMax, bytesMax: wholeBytesMax },
+      bufferLimits: { eventsMax: bufferedRoundsMax * roundEventsMax, bytesMax: revisionBytesMax },
       messageBytesMax,
       holds: this.holds,
       isLagging: (watcher) => this.#lagging.has(watcher),
       deliver: (watcher, revision, events) => {
         if (events !== undefined) this.#ports.push(watcher, events);
-        this.goOnBehind(watcher, revision);
+        this.resumeAfter(watcher, revision);
       },
       beginParts: (watcher, revision) => this.markLagging(watcher, revision),
       fail: (watcher, failure) =>
-        failure === "changed" ? this.#ports.overtake(watcher) : this.#ports.cancelTooLarge(watcher),
+        failure === "changed" ? this.#ports.cancelCompacted(watcher) : this.#ports.cancelTooLarge(watcher),
     });
   }
 
@@ -81,17 +82,17 @@ export class CatchUp {
   /** Does one bounded round of catching up. */
   step(): void {
     this.#isSyncWanted = false;
-    if (this.#ports.history.compactRevision() !== this.#canceledUpTo) this.cancelOvertaken();
+    if (this.#ports.history.compactRevision() !== this.#canceledUpTo) this.cancelAllCompacted();
     this.large.stepPass();
     const first = this.#nextReady();
     if (first !== undefined) this.#catchUpFrom(first.nextRevision);
-    this.large.fillReading();
+    this.large.fillReader();
   }
 
-  /** Cancels the watchers that a compaction has overtaken, unless their streams hold it back. */
+  /** Cancels the watchers whose next revision was compacted, unless their streams delay the compaction. */
   compacted(): void {
     this.holds.compacted(this.#canceledUpTo);
-    this.cancelOvertaken();
+    this.cancelAllCompacted();
   }
 
   /** Reads history once from `fromRevision` on, and serves the lagging watchers whose next revision is in that read. */
@@ -102,7 +103,7 @@ export class CatchUp {
       eventsMax: this.#options.roundEventsMax,
     });
     if (largeRevision !== undefined) {
-      this.#passLarge(fromRevision, largeRevision);
+      this.#startLargePass(fromRevision, largeRevision);
       return;
     }
     assert(nextRevision > fromRevision, "a read of the history made no progress", {
@@ -117,11 +118,11 @@ export class CatchUp {
     }
     const round = new CatchUpRound(this.#roundParts, chosen);
     for (const one of revisions) round.add(one);
-    for (const watcher of chosen) this.#goOnAt(watcher, round.finish(watcher, nextRevision));
+    for (const watcher of chosen) this.#resumeAt(watcher, round.finish(watcher, nextRevision));
   }
 
-  #goOnAt(watcher: Watcher, nextRevision: number): void {
-    if (watcher.isTaken) {
+  #resumeAt(watcher: Watcher, nextRevision: number): void {
+    if (watcher.isReadingLarge) {
       this.large.readInParts(watcher, nextRevision);
       return;
     }
@@ -130,11 +131,11 @@ export class CatchUp {
   }
 
   /**
-   * Starts to deliver a large revision to all watchers that need it next. There is no revision with events between
-   * `fromRevision` and the large one.
+   * Starts to deliver a large revision to all watchers that need it next. No revision between `fromRevision` and the
+   * large revision has events.
    */
-  #passLarge(fromRevision: number, revision: number): void {
-    if (this.large.isPassing) return;
+  #startLargePass(fromRevision: number, revision: number): void {
+    if (this.large.hasPass) return;
     const watchers = new Set<Watcher>();
     for (const watcher of this.#lagging.ready()) {
       const isNext = fromRevision <= watcher.nextRevision && watcher.nextRevision <= revision;
@@ -143,9 +144,9 @@ export class CatchUp {
     this.large.begin(revision, watchers);
   }
 
-  /** Continues after the watcher has got everything up to the revision. */
-  goOnBehind(watcher: Watcher, revision: number): void {
-    watcher.isTaken = false;
+  /** Resumes a watcher that has received all events up to and including the revision. */
+  resumeAfter(watcher: Watcher, revision: number): void {
+    watcher.isReadingLarge = false;
     this.markSynced(watcher, revision + 1);
     if (revision < this.#ports.revision()) this.markLagging(watcher, revision + 1);
   }
@@ -170,10 +171,11 @@ export class CatchUp {
     if (this.#lagging.size === 0) this.large.forget();
   }
 
-  cancelOvertaken(): void {
+  cancelAllCompacted(): void {
     this.#canceledUpTo = this.#ports.history.compactRevision();
     for (const watcher of this.#lagging) {
-      if (watcher.nextRevision < this.holds.readableFrom(watcher.stream)) this.#ports.overtake(watcher);
+      if (watcher.nextRevision < this.holds.readableFrom(watcher.stream))
+        this.#ports.cancelCompacted(watcher);
     }
   }
 

@@ -1,9 +1,9 @@
 // Delays the removals of a compaction for streams that are receiving a large revision.
 //
-// etcd keeps the events of a synced watcher in memory, so a compaction cannot take them away. Here the watchers of a
-// large revision read it from history, and the other watchers of their streams fall behind meanwhile. So such a stream
-// is protected until it has caught up: a compaction takes effect for all other requests at once, but the records that
-// the stream still needs are removed later. The delay has two bounds, so that no client can starve compaction.
+// etcd keeps the events of a synced watcher in memory, so a compaction cannot remove them. Here the watchers of a large
+// revision read it from history, and the other watchers of their streams fall behind meanwhile. So such a stream is
+// protected until it has caught up: a compaction takes effect for all other requests immediately, but the records that
+// the stream still needs are removed later. The delay has two limits, so that no client can starve compaction.
 
 import type { LaggingWatchers } from "./lagging-watchers.ts";
 import type { WatchHistory } from "./watch-event.ts";
@@ -13,7 +13,7 @@ import type { WatchStream } from "./watch-stream.ts";
 interface Protection {
   /** The stream's `takenCount` at the last tick. */
   takenCount: number;
-  /** How long the consumer has taken none of the responses that wait for it. */
+  /** How long the consumer has had queued responses without reading any. */
   idleMs: number;
   /** Set while a compaction waits for the stream. */
   hold: Hold | undefined;
@@ -56,8 +56,8 @@ export class CompactionHolds {
   }
 
   /**
-   * Holds what the protected streams need. It must be called before the compaction has removed anything. A new hold is
-   * never below the compaction before, so overlapping holds cannot delay one compaction for ever.
+   * Pins the history that protected streams need. It must be called before the compaction has removed anything. A new
+   * hold is never below the previous compact revision, so overlapping holds cannot delay one compaction forever.
    */
   compacted(previousCompactRevision: number): void {
     for (const [stream, protection] of this.#streams) {
@@ -99,7 +99,7 @@ export class CompactionHolds {
     this.#streams.delete(stream);
   }
 
-  /** The previous values of a revision's events are those of the revision before it. */
+  /** Returns the oldest revision that the stream needs. A watcher with prev_kv also needs the revision before its next. */
   #oldestNeeded(stream: WatchStream): number {
     let oldest = Number.POSITIVE_INFINITY;
     for (const { nextRevision, hasPrevKv } of this.#lagging.of(stream)) {

@@ -4,7 +4,7 @@ import { EventChain, eventCost } from "./event-chain.ts";
 
 const [a, b, c] = [Uint8Array.of(1), Uint8Array.of(2, 2), Uint8Array.of(3, 3, 3)];
 
-test("those who add the same event to the same chain share the chain and its list", () => {
+test("appending the same events to the same chain returns a shared chain and list", () => {
   const first = new EventChain(a);
   const one = first.with(b).with(c);
   const other = first.with(b).with(c);
@@ -13,7 +13,7 @@ test("those who add the same event to the same chain share the chain and its lis
   deepEqual(one.list, [a, b, c]);
 });
 
-test("a chain stays as it is when it is gone on with, in two ways too", () => {
+test("extending a chain leaves it unchanged, even when it is extended in two ways", () => {
   const first = new EventChain(a);
   const left = first.with(b);
   const list = left.list;
@@ -26,7 +26,7 @@ test("a chain stays as it is when it is gone on with, in two ways too", () => {
   deepEqual(first.list, [a]);
 });
 
-test("a chain costs what its events cost, and counts them", () => {
+test("a chain's cost and length are the totals of its events", () => {
   const chain = new EventChain(a).with(b).with(c);
   equal(chain.length, 3);
   equal(chain.cost, eventCost(a) + eventCost(b) + eventCost(c));

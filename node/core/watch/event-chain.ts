@@ -11,10 +11,10 @@ export type EventBytes = Uint8Array;
 export class EventChain {
   readonly event: EventBytes;
   readonly length: number;
-  /** The budget that the events take in a stream. */
+  /** The bytes that the events count against a stream's budget. */
   readonly cost: number;
   readonly #before: EventChain | undefined;
-  /** The last chain that was made from this one and one more event. */
+  /** The most recent chain that was created by appending one event to this chain. */
   #next: EventChain | undefined;
   #list: readonly EventBytes[] | undefined;
 
@@ -42,7 +42,7 @@ export class EventChain {
   }
 }
 
-/** The cost of an event besides its bytes. */
+/** The overhead in bytes that each event adds to its cost. */
 const eventOverheadBytes = 8;
 
 export function eventCost(event: EventBytes): number {

@@ -4,7 +4,7 @@ import type { EventChain } from "./event-chain.ts";
 import type { SharedEvent } from "./watch-event.ts";
 import type { WatchRange } from "./watch-index.ts";
 
-/** The events that a watcher wants, and their form. */
+/** A watcher's key range, filters and event format. */
 export interface Interest {
   readonly id: bigint;
   readonly range: WatchRange;

@@ -35,7 +35,7 @@ test("setting an interval again replaces its value", () => {
   assert.equal(map.get("a", "b"), "new");
 });
 
-test("the map finds what a plain list finds, whatever is added and deleted", () => {
+test("lookups match a plain list under random insertions and deletions", () => {
   for (let seed = 1; seed <= 20; seed++) {
     const random = new SeededRandom(seed);
     const map = new IntervalMap<string>();
@@ -67,7 +67,7 @@ test("the map finds what a plain list finds, whatever is added and deleted", () 
   }
 });
 
-test("ten thousand intervals in ascending order stay quick to search", () => {
+test("lookups stay fast with 10,000 intervals inserted in ascending order", () => {
   const map = new IntervalMap<number>();
   const name = (i: number) => String(i).padStart(6, "0");
   for (let i = 0; i < 10_000; i++) map.set(name(i), name(i + 2), i);

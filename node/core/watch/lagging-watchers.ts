@@ -1,5 +1,5 @@
-// The lagging watchers, by their streams. A slow consumer may leave a hundred thousand of them behind, and every round of
-// catching up looks for those that can go on, so it must pass over such a stream in one step.
+// The lagging (unsynced) watchers, grouped by stream. A slow consumer may have 100,000 of them, and every catch-up
+// round searches for watchers that can make progress, so it must be able to skip such a stream in one step.
 
 import type { Watcher, WatchStream } from "./watch-stream.ts";
 
@@ -16,7 +16,7 @@ export class LaggingWatchers {
     return this.#streams.get(watcher.stream)?.has(watcher) === true;
   }
 
-  /** Adds a watcher that is not among them, at the end, and its stream goes to the end, too. */
+  /** Appends a watcher that is not in the set yet, and moves its stream to the end of the order. */
   add(watcher: Watcher): void {
     const { stream } = watcher;
     const watchers = this.#streams.get(stream) ?? new Set();
@@ -41,11 +41,11 @@ export class LaggingWatchers {
     for (const watchers of this.#streams.values()) yield* watchers;
   }
 
-  /** The watchers that can go on now: their streams have room, and no large revision is read for them. */
+  /** Yields the watchers that can make progress: their streams are writable, and they are not reading a large revision. */
   *ready(): Generator<Watcher> {
     for (const [stream, watchers] of this.#streams) {
       if (!stream.isWritable) continue;
-      for (const watcher of watchers) if (!watcher.isTaken) yield watcher;
+      for (const watcher of watchers) if (!watcher.isReadingLarge) yield watcher;
     }
   }
 }

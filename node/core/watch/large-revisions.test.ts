@@ -1,4 +1,4 @@
-// Revisions with very many events: the form in which a watcher gets them, and how often history is read for them.
+// Tests revisions with many events: the form in which a watcher receives them, and how often history is read for them.
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import {
@@ -7,8 +7,8 @@ import {
   drain,
   open,
   PlainHistory,
-  type WatchBed,
-  watchBed,
+  type WatchHarness,
+  watchHarness,
 } from "./testing/watch-testing.ts";
 import type { WatchHubOptions } from "./watch-hub-options.ts";
 import { cancelReasons, eventsSize, type WatchResponse } from "./watch-response.ts";
@@ -30,36 +30,36 @@ class CountingHistory extends PlainHistory {
   }
 }
 
-test("many watchers that want a few events each of a large revision share its readings", () => {
+test("many watchers that each match a few events of a large revision share the history reads", () => {
   const history = new CountingHistory();
-  const bed = watchBed(options, history);
-  bed.commit(...Array.from({ length: keys }, (_, i) => [name(i), "1"] as const));
+  const harness = watchHarness(options, history);
+  harness.commit(...Array.from({ length: keys }, (_, i) => [name(i), "1"] as const));
   const streams = Array.from({ length: keys / 10 }, (_, i) => {
-    const stream = bed.hub.openStream(() => {}, 0);
+    const stream = harness.hub.openStream(() => {}, 0);
     stream.create(createRequest(name(10 * i), { rangeEnd: name(10 * (i + 1)), startRevision: 2 }));
     return stream;
   });
-  bed.sync();
+  harness.sync();
   for (const [i, stream] of streams.entries()) {
     const puts = Array.from({ length: 10 }, (_, at) => `PUT ${name(10 * i + at)}=1`).join(", ");
     assert.deepEqual(drain(stream), ["0@2 created", `0@2: ${puts}`]);
   }
-  assert.equal(bed.hub.laggingCount, 0);
-  // Five passes, each of which begins where the one before it was full.
+  assert.equal(harness.hub.laggingCount, 0);
+  // There are five passes, and each begins where the previous pass became full.
   assert.ok(history.records <= 3 * keys, `${history.records} records were read for ${keys} events`);
 });
 
-test("a step reads one part, however many consumers wait for theirs", () => {
+test("a sync step reads one part, however many consumers are waiting", () => {
   const history = new CountingHistory();
-  const bed = watchBed(options, history);
-  bed.commit(...Array.from({ length: keys }, (_, i) => [name(i), "1"] as const));
-  const streams = Array.from({ length: 20 }, () => bed.hub.openStream(() => {}, 0));
+  const harness = watchHarness(options, history);
+  harness.commit(...Array.from({ length: keys }, (_, i) => [name(i), "1"] as const));
+  const streams = Array.from({ length: 20 }, () => harness.hub.openStream(() => {}, 0));
   for (const stream of streams) stream.create(createRequest("k", { rangeEnd: "l", startRevision: 2 }));
   const events = streams.map(() => 0);
   let partsMax = 0;
-  while (bed.hub.laggingCount > 0) {
+  while (harness.hub.laggingCount > 0) {
     const before = history.parts;
-    bed.hub.syncStep();
+    harness.hub.syncStep();
     partsMax = Math.max(partsMax, history.parts - before);
     for (const [i, stream] of streams.entries())
       for (let next = stream.next(); next !== undefined; next = stream.next())
@@ -69,33 +69,33 @@ test("a step reads one part, however many consumers wait for theirs", () => {
     events,
     streams.map(() => keys),
   );
-  // One for the pass that all share, and one for a consumer.
+  // One part is read for the shared pass, and one for a consumer.
   assert.ok(partsMax <= 2, `${partsMax} parts were read in one step`);
-  // Once for the pass, and once for all consumers, as they want the same.
+  // The revision is read once for the pass, and once for all consumers, since they watch the same range.
   assert.ok(history.records <= 3 * keys, `${history.records} records were read for ${keys} events`);
 });
 
 /** Returns the responses with events or a cancel that a watcher of all keys gets, from revision 2 on. */
-function responsesOf(bed: WatchBed, fields: Parameters<typeof createRequest>[1]): WatchResponse[] {
-  const stream = open(bed);
+function responsesOf(harness: WatchHarness, fields: Parameters<typeof createRequest>[1]): WatchResponse[] {
+  const stream = open(harness);
   stream.create(createRequest("k", { rangeEnd: "l", startRevision: 2, ...fields }));
   drain(stream);
   const responses: WatchResponse[] = [];
   while (stream.laggingCount > 0) {
-    bed.sync();
+    harness.sync();
     for (let next = stream.next(); next !== undefined; next = stream.next()) responses.push(next);
   }
   return responses;
 }
 
-function bedWithRevision(more: Partial<WatchHubOptions>): WatchBed {
-  const bed = watchBed({ ...options, ...more });
-  bed.commit(...Array.from({ length: keys }, (_, i) => [name(i), "1"] as const));
-  return bed;
+function harnessWithRevision(more: Partial<WatchHubOptions>): WatchHarness {
+  const harness = watchHarness({ ...options, ...more });
+  harness.commit(...Array.from({ length: keys }, (_, i) => [name(i), "1"] as const));
+  return harness;
 }
 
-test("without fragments, every part tells the size of the one message that the parts make up", () => {
-  const parts = responsesOf(bedWithRevision({ batchBytesMax: 500 }), {});
+test("without fragments, every part carries the total size of the single message that they form", () => {
+  const parts = responsesOf(harnessWithRevision({ batchBytesMax: 500 }), {});
   const events = parts.flatMap((part) => part.events);
   assert.equal(events.length, keys);
   assert.ok(parts.every((part) => eventsSize(part.events) <= 500));
@@ -106,16 +106,18 @@ test("without fragments, every part tells the size of the one message that the p
   );
 });
 
-test("with fragments, the parts are messages of their own within the request limit", () => {
-  const parts = responsesOf(bedWithRevision({ fragmentBytesMax: 500, messageBytesMax: 500 }), {
+test("with fragments, each part is a separate message within the request limit", () => {
+  const parts = responsesOf(harnessWithRevision({ fragmentBytesMax: 500, messageBytesMax: 500 }), {
     fragment: true,
   });
   assert.equal(parts.flatMap((part) => part.events).length, keys);
   assert.ok(parts.every((part) => part.wholeBytes === 0 && eventsSize(part.events) < 450));
 });
 
-test("a revision that one message cannot hold cancels the watch with the reason, before any event", () => {
-  const bed = bedWithRevision({ batchBytesMax: 500, messageBytesMax: 5_000 });
-  assert.deepEqual(responsesOf(bed, {}).map(describe), [`0@2 canceled "${cancelReasons.revisionTooLarge}"`]);
-  assert.equal(bed.hub.watcherCount, 0);
+test("a revision too large for one message cancels the watch with a reason, before any event is sent", () => {
+  const harness = harnessWithRevision({ batchBytesMax: 500, messageBytesMax: 5_000 });
+  assert.deepEqual(responsesOf(harness, {}).map(describe), [
+    `0@2 canceled "${cancelReasons.revisionTooLarge}"`,
+  ]);
+  assert.equal(harness.hub.watcherCount, 0);
 });

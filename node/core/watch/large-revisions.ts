@@ -1,40 +1,40 @@
-// Delivers revisions that are too large to be kept in memory. There are two steps, both in slices. First, a pass reads
-// the revision once for all watchers that need it next. Then each watcher that wants a large part of it gets a reading
-// of its own. Those that want the same events share the parts that are read for one of them.
+// Delivers revisions that are too large to be kept in memory, in two steps that both run in slices. First, a
+// RevisionPass reads the revision once for all watchers that need it next. Then each watcher that matches a large part
+// of it gets its own RevisionReader. Watchers that match the same events share the parts that are read.
 
 import type { CompactionHolds } from "./compaction-holds.ts";
 import type { EventChain } from "./event-chain.ts";
-import { RevisionPass, type WholeLimits } from "./revision-pass.ts";
-import { type PartLimits, type ReadingFailure, type ReadPart, RevisionReading } from "./revision-reading.ts";
+import { type BufferLimits, RevisionPass } from "./revision-pass.ts";
+import { type PartLimits, type ReadFailure, type ReadPart, RevisionReader } from "./revision-reading.ts";
 import type { WatchHistory } from "./watch-event.ts";
 import type { Watcher } from "./watch-stream.ts";
 
 export interface LargeRevisionsParts {
   readonly history: WatchHistory;
   readonly partLimits: PartLimits;
-  readonly wholeLimits: WholeLimits;
+  readonly bufferLimits: BufferLimits;
   readonly messageBytesMax: number;
   readonly holds: CompactionHolds;
   readonly isLagging: (watcher: Watcher) => boolean;
   /** Sends the events to the watcher, which then has everything up to the revision. */
   readonly deliver: (watcher: Watcher, revision: number, events: EventChain | undefined) => void;
-  /** Marks the watcher as lagging until all parts of the revision were taken. */
+  /** Marks the watcher as lagging until the consumer has read all parts of the revision. */
   readonly beginParts: (watcher: Watcher, revision: number) => void;
   /** Cancels the watch. */
-  readonly fail: (watcher: Watcher, failure: ReadingFailure) => void;
+  readonly fail: (watcher: Watcher, failure: ReadFailure) => void;
 }
 
-/** So many parts that were read last are kept for watchers that are a little behind the others. */
+/** This many recently read parts are cached for watchers that are slightly behind the others. */
 const recentPartsMax = 4;
-/** The most consumers that one step gives a part to, since each of them sends it at once. */
-const sharedAtOnce = 16;
+/** The maximum number of consumers that get a cached part in one step, since each of them sends it immediately. */
+const sharesPerStepMax = 16;
 
 export class LargeRevisions {
   readonly #parts: LargeRevisionsParts;
   /** The current pass; there is at most one. */
   #pass: RevisionPass | undefined;
-  /** The readings for whose next part a consumer waits. */
-  readonly #readings = new Map<RevisionReading, Watcher>();
+  /** The readers whose consumer waits for the next part. */
+  readonly #readers = new Map<RevisionReader, Watcher>();
   #recent: readonly ReadPart[] = [];
 
   constructor(parts: LargeRevisionsParts) {
@@ -42,16 +42,16 @@ export class LargeRevisions {
   }
 
   get hasWork(): boolean {
-    return this.#pass !== undefined || this.#readings.size > 0;
+    return this.#pass !== undefined || this.#readers.size > 0;
   }
 
   /** Starts a pass for all watchers that need the revision next. There must be no other pass. */
   begin(revision: number, watchers: ReadonlySet<Watcher>): void {
     for (const { stream } of watchers) this.#parts.holds.protect(stream);
-    this.#pass = new RevisionPass(this.#parts.history, { revision, watchers }, this.#parts.wholeLimits);
+    this.#pass = new RevisionPass(this.#parts.history, { revision, watchers }, this.#parts.bufferLimits);
   }
 
-  get isPassing(): boolean {
+  get hasPass(): boolean {
     return this.#pass !== undefined;
   }
 
@@ -61,14 +61,14 @@ export class LargeRevisions {
     holds.protect(watcher.stream);
     beginParts(watcher, revision);
     watcher.batch = undefined;
-    watcher.isTaken = true;
+    watcher.isReadingLarge = true;
     const messageBytesMax = watcher.isFragmenting ? undefined : this.#parts.messageBytesMax;
-    watcher.stream.pushReading(watcher, new RevisionReading(history, watcher, { revision, messageBytesMax }));
+    watcher.stream.pushReader(watcher, new RevisionReader(history, watcher, { revision, messageBytesMax }));
   }
 
-  /** Notes that the consumer waits for the next part. */
-  want(reading: RevisionReading, watcher: Watcher): void {
-    this.#readings.set(reading, watcher);
+  /** Records that the consumer waits for the next part. */
+  want(reader: RevisionReader, watcher: Watcher): void {
+    this.#readers.set(reader, watcher);
   }
 
   stepPass(): void {
@@ -80,7 +80,7 @@ export class LargeRevisions {
     if (isWanted && !pass.step(partLimits)) return;
     this.#pass = undefined;
     for (const [watcher, events] of pass.results()) {
-      // One that needs another pass still lags, and takes part in the next one when its consumer has room.
+      // A watcher that needs another pass stays lagging, and joins the next pass once its stream is writable.
       if (!isLagging(watcher) || events === "later") continue;
       if (events === "parts") this.readInParts(watcher, pass.revision);
       else deliver(watcher, pass.revision, events);
@@ -88,53 +88,53 @@ export class LargeRevisions {
   }
 
   /**
-   * Gives parts that were read before to consumers that wait for them. If none does, it reads one slice for the consumer
-   * that has waited longest.
+   * Gives cached parts to the consumers that wait for them. If there are none, it reads one slice for the consumer that
+   * has waited longest.
    */
-  fillReading(): void {
+  fillReader(): void {
     if (this.#shareRecent()) return;
-    for (const [reading, watcher] of this.#readings) {
-      const part = reading.fill(this.#parts.partLimits);
-      // The others may want the same part, so it is read to its end first.
+    for (const [reader, watcher] of this.#readers) {
+      const part = reader.fill(this.#parts.partLimits);
+      // Other consumers may want the same part, so it is read to its end first.
       if (part === undefined) return;
       this.#recent = [part, ...this.#recent.slice(0, recentPartsMax - 1)];
-      this.#advance(reading, watcher);
+      this.#advance(reader, watcher);
       return;
     }
   }
 
-  /** Releases what is only kept for watchers that lag, since none does. */
+  /** Drops the cached parts, because no watcher is lagging. */
   forget(): void {
     this.#recent = [];
   }
 
   /**
-   * Returns false when no consumer waits for one of the parts that were read last. Then all readings that are left can be
-   * read from history.
+   * Gives cached parts to waiting consumers. Returns false if none was waiting for a cached part; all remaining readers
+   * can then read from history.
    */
   #shareRecent(): boolean {
     const { isLagging, holds } = this.#parts;
-    let left = sharedAtOnce;
-    for (const [reading, watcher] of this.#readings) {
-      // If the watch was canceled, the response that says so has woken the consumer.
+    let left = sharesPerStepMax;
+    for (const [reader, watcher] of this.#readers) {
+      // If the watch was canceled, the cancel response has already woken the consumer.
       if (!isLagging(watcher)) {
-        this.#readings.delete(reading);
+        this.#readers.delete(reader);
         continue;
       }
-      if (reading.revision <= holds.readableFrom(watcher.stream)) reading.dropPrevKv();
-      if (!this.#recent.some((part) => reading.share(part))) continue;
-      this.#advance(reading, watcher);
+      if (reader.revision <= holds.readableFrom(watcher.stream)) reader.dropPrevKv();
+      if (!this.#recent.some((part) => reader.share(part))) continue;
+      this.#advance(reader, watcher);
       if (--left === 0) break;
     }
-    return left < sharedAtOnce;
+    return left < sharesPerStepMax;
   }
 
-  /** Continues after a reading got a part. One that is still measuring waits for its next turn. */
-  #advance(reading: RevisionReading, watcher: Watcher): void {
-    this.#readings.delete(reading);
-    if (reading.failure !== undefined) this.#parts.fail(watcher, reading.failure);
-    else if (reading.isReady) watcher.stream.partReady();
-    else this.#readings.set(reading, watcher);
+  /** Continues after a reader got a part. A reader that is still measuring goes to the back of the queue. */
+  #advance(reader: RevisionReader, watcher: Watcher): void {
+    this.#readers.delete(reader);
+    if (reader.failure !== undefined) this.#parts.fail(watcher, reader.failure);
+    else if (reader.isReady) watcher.stream.partReady();
+    else this.#readers.set(reader, watcher);
   }
 }
 

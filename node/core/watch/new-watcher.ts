@@ -17,7 +17,7 @@ export function newWatcher(
   if (startRevision < 0) return { ok: false, reason: cancelReasons.compacted };
   const range = watchRange(request.key, request.rangeEnd);
   if (range === undefined) return { ok: false, reason: cancelReasons.emptyRange };
-  if (stream.watchers.size + stream.overtakenIds.size >= watchersMax) {
+  if (stream.watchers.size + stream.compactedIds.size >= watchersMax) {
     return { ok: false, reason: cancelReasons.tooManyWatches };
   }
   const id = stream.allocateId(request.watchId);
@@ -38,7 +38,7 @@ export function newWatcher(
     batch: undefined,
     open: undefined,
     stoppedAt: 0,
-    isTaken: false,
+    isReadingLarge: false,
     firstSub: 0,
   };
   return { ok: true, watcher };

@@ -1,6 +1,7 @@
 // Reads a revision that is too large for memory, in slices, and once for all watchers that need it next. A watcher that
-// wants few of its events gets them in one response, as usual. A watcher that wants many gets a reading of its own. When
-// all together have collected as much as a pass may hold, some wait for the next pass, which begins at their first event.
+// matches few of its events gets them in one response, as usual. A watcher that matches many gets its own
+// RevisionReader. When the pass reaches its total memory limit, some watchers wait for the next pass, which begins at
+// their first event.
 
 import type { EventChain } from "./event-chain.ts";
 import { wantsType } from "./interest.ts";
@@ -10,22 +11,22 @@ import { WatchIndex } from "./watch-index.ts";
 import type { Watcher } from "./watch-stream.ts";
 
 /** The most events and bytes that one watcher may collect in a pass. */
-export interface WholeLimits {
+export interface BufferLimits {
   readonly eventsMax: number;
   readonly bytesMax: number;
 }
 
-/** All watchers of a pass together may collect this many times the limit of one. */
-const fullWatchers = 4;
+/** All watchers of a pass together may collect this multiple of the per-watcher limit. */
+const passLimitFactor = 4;
 
 export class RevisionPass {
   readonly revision: number;
   readonly #history: WatchHistory;
-  readonly #limits: WholeLimits;
+  readonly #limits: BufferLimits;
   readonly #watchers: ReadonlySet<Watcher>;
   readonly #index = new WatchIndex<Watcher>();
   readonly #groups: Set<Watcher>[] = [];
-  /** Watchers that want more events than are kept in memory for one. */
+  /** Watchers that match more events than the per-watcher limit. */
   readonly #large = new Set<Watcher>();
   /** Watchers that wait for the next pass. */
   readonly #postponed = new Set<Watcher>();
@@ -36,7 +37,7 @@ export class RevisionPass {
   constructor(
     history: WatchHistory,
     { revision, watchers }: { readonly revision: number; readonly watchers: ReadonlySet<Watcher> },
-    limits: WholeLimits,
+    limits: BufferLimits,
   ) {
     this.revision = revision;
     this.#history = history;
@@ -44,7 +45,7 @@ export class RevisionPass {
     this.#watchers = watchers;
     this.#nextSub = Number.POSITIVE_INFINITY;
     for (const watcher of watchers) {
-      watcher.isTaken = true;
+      watcher.isReadingLarge = true;
       this.#index.add(watcher);
       this.#nextSub = Math.min(this.#nextSub, watcher.firstSub);
     }
@@ -70,14 +71,14 @@ export class RevisionPass {
   }
 
   /**
-   * Yields each watcher with its events, with "parts" if it needs a reading of its own, with "later" if it needs another
-   * pass, or with undefined if it wants no event.
+   * Yields each watcher with its events, with "parts" if it needs its own RevisionReader, with "later" if it needs
+   * another pass, or with undefined if no event matches.
    */
   *results(): Generator<readonly [Watcher, EventChain | "parts" | "later" | undefined]> {
     for (const watcher of this.#watchers) {
       const { batch } = watcher;
       watcher.batch = undefined;
-      watcher.isTaken = false;
+      watcher.isReadingLarge = false;
       if (this.#large.has(watcher)) yield [watcher, "parts"];
       else yield [watcher, this.#postponed.has(watcher) ? "later" : batch];
     }
@@ -93,7 +94,7 @@ export class RevisionPass {
     this.#bytes += bytes.cost;
     const { eventsMax, bytesMax } = this.#limits;
     const isLarge = batch.length > eventsMax || batch.cost > bytesMax;
-    const isFull = this.#events > fullWatchers * eventsMax || this.#bytes > fullWatchers * bytesMax;
+    const isFull = this.#events > passLimitFactor * eventsMax || this.#bytes > passLimitFactor * bytesMax;
     if (!isLarge && !isFull) return;
     (isLarge ? this.#large : this.#postponed).add(watcher);
     this.#index.delete(watcher);

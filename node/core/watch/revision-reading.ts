@@ -1,5 +1,5 @@
-// Sends one revision in parts, when it is too large for memory, such as the deletion of a million keys. A reading has a
-// place in the stream's queue. From there the parts are read from history as the client takes them, and no other
+// Sends a revision that is too large for memory, such as the deletion of a million keys, in parts. The reader occupies
+// one slot in the stream's queue. From there it reads the parts from history as the client consumes them, and no other
 // response of the stream comes between them.
 //
 // A watcher that asked for fragments gets each part as a fragment. For any other watcher, the parts are pieces of one
@@ -19,11 +19,11 @@ export interface PartLimits {
   readonly bytesMax: number;
 }
 
-/** A part as it was read for one watcher. Others that want the same events get it as well. */
+/** A part that was read for one watcher. Other watchers that match the same events share it. */
 export interface ReadPart {
   readonly interest: Interest;
   readonly revision: number;
-  /** The part has the events from this change on, up to but not including `nextSub`. */
+  /** The part has the events from this sub revision up to, but not including, `nextSub`. */
   readonly sub: number;
   readonly nextSub: number | undefined;
   readonly events: readonly EventBytes[];
@@ -35,18 +35,18 @@ export interface ReadPart {
  * "too large": one message cannot hold the events. "changed": a compaction removed records after they were measured, so
  * the message cannot be completed.
  */
-export type ReadingFailure = "too large" | "changed";
+export type ReadFailure = "too large" | "changed";
 
 /** The events of one revision for one watcher, as parts of a response. */
-export class RevisionReading {
+export class RevisionReader {
   #interest: Interest;
   readonly revision: number;
   readonly #history: WatchHistory;
-  /** The most bytes of events in the one message. Undefined when the parts are sent as fragments. */
+  /** The maximum size of the events in the single message. Undefined when the parts are sent as fragments. */
   readonly #messageBytesMax: number | undefined;
   readonly #index = new WatchIndex<Interest>();
   readonly #groups: Set<Interest>[] = [];
-  /** The change that the next part begins with. */
+  /** The sub revision at which the next part begins. */
   #partSub = 0;
   #nextSub: number | undefined = 0;
   /**
@@ -54,15 +54,15 @@ export class RevisionReading {
    * when it is known whether more events follow.
    */
   #events: EventChain | undefined;
-  /** The records that the next slice reads. Those behind the end of a part are read again, so it is about one part. */
+  /** The record limit of the next slice. It tracks the size of a part, because records past a part's end are reread. */
   #recordsMax = Number.POSITIVE_INFINITY;
   #ready: ReadPart | undefined;
   #isBegun = false;
-  /** The size of the parts so far, counted anew after the measurement. */
+  /** The total size of the parts so far. It is reset after the measuring pass. */
   #readBytes = 0;
   /** The size of all parts, once it is measured. */
   #measuredBytes: number | undefined;
-  #failure: ReadingFailure | undefined;
+  #failure: ReadFailure | undefined;
 
   constructor(
     history: WatchHistory,
@@ -79,7 +79,7 @@ export class RevisionReading {
     this.#index.add(interest);
   }
 
-  /** True when a part was taken. */
+  /** True once the consumer has taken a part. */
   get isBegun(): boolean {
     return this.#isBegun;
   }
@@ -94,7 +94,7 @@ export class RevisionReading {
     return this.#ready !== undefined;
   }
 
-  get failure(): ReadingFailure | undefined {
+  get failure(): ReadFailure | undefined {
     return this.#failure;
   }
 
@@ -107,7 +107,7 @@ export class RevisionReading {
     this.#rewind();
   }
 
-  /** Reads one slice, and returns the part if that completed one. No part may be ready. */
+  /** Reads one slice, and returns the part if the slice completed it. Must not be called while a part is ready. */
   fill(limits: PartLimits): ReadPart | undefined {
     const interest = this.#interest;
     const recordsMax = Math.min(this.#recordsMax, limits.recordsMax);
@@ -133,7 +133,7 @@ export class RevisionReading {
     return undefined;
   }
 
-  /** Takes over a part that was read for another watcher. Returns false if this one needs other events next. */
+  /** Accepts a part that was read for another watcher. Returns false if this reader needs different events next. */
   share(part: ReadPart): boolean {
     const isNext =
       part.revision === this.revision &&
@@ -174,7 +174,7 @@ export class RevisionReading {
     this.#partSub = part.nextSub ?? this.#partSub;
     this.#readBytes += part.bytes;
     if (this.#messageBytesMax === undefined) {
-      // The fragments that were sent need a last one.
+      // Fragments that were already sent need a final fragment, which cannot be empty.
       if (this.#isBegun && part.events.length === 0) this.#failure = "changed";
       else this.#ready = part;
     } else if (this.#measuredBytes !== undefined) {

@@ -1,25 +1,25 @@
-// What the hub does for consumers that read slowly or not at all, and what they cost the others.
+// Tests how the hub treats consumers that read slowly or not at all, and how they affect other consumers.
 
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { codecs } from "../../wire/codecs.ts";
-import { createRequest, drain, open, watchBed } from "./testing/watch-testing.ts";
+import { createRequest, drain, open, watchHarness } from "./testing/watch-testing.ts";
 
-test("watchers of a stream that is not read lag, and get everything in order once it is", () => {
-  const bed = watchBed({ streamBudgetBytes: 2_000, roundRevisionsMax: 7 });
-  const stream = open(bed);
+test("watchers of an unread stream become unsynced, and get every event in order once it is read", () => {
+  const harness = watchHarness({ streamBudgetBytes: 2_000, roundRevisionsMax: 7 });
+  const stream = open(harness);
   stream.create(createRequest("a"));
   drain(stream);
-  for (let i = 2; i <= 101; i++) bed.commit(["a", String(i).padStart(100, "0")]);
+  for (let i = 2; i <= 101; i++) harness.commit(["a", String(i).padStart(100, "0")]);
   assert.ok(stream.queuedBytes < 2_300, "one revision beyond the budget at most");
-  assert.equal(bed.hub.laggingCount, 1);
-  bed.sync();
+  assert.equal(harness.hub.laggingCount, 1);
+  harness.sync();
   assert.ok(stream.queuedBytes < 2_300);
   const values: number[] = [];
-  while (bed.hub.laggingCount > 0 || stream.queuedBytes > 0) {
+  while (harness.hub.laggingCount > 0 || stream.queuedBytes > 0) {
     for (const text of drain(stream))
       for (const put of text.matchAll(/PUT a=0*(\d+)/g)) values.push(Number(put[1]));
-    bed.sync();
+    harness.sync();
   }
   assert.deepEqual(
     values,
@@ -27,49 +27,49 @@ test("watchers of a stream that is not read lag, and get everything in order onc
   );
 });
 
-test("the hub asks for a round when a slow stream has room again, and no sooner", () => {
-  const bed = watchBed({ streamBudgetBytes: 2_000 });
-  const stream = open(bed);
+test("the hub requests a sync only when a slow stream becomes writable again", () => {
+  const harness = watchHarness({ streamBudgetBytes: 2_000 });
+  const stream = open(harness);
   stream.create(createRequest("a"));
   drain(stream);
-  for (let i = 0; i < 20; i++) bed.commit(["a", "v".repeat(200)]);
-  assert.equal(bed.syncsWanted(), 0);
-  assert.equal(bed.hub.syncStep(), false, "nothing can be done for a full stream");
+  for (let i = 0; i < 20; i++) harness.commit(["a", "v".repeat(200)]);
+  assert.equal(harness.syncsWanted(), 0);
+  assert.equal(harness.hub.syncStep(), false, "nothing can be done for a full stream");
   while (stream.queuedBytes > 1_000) {
-    assert.equal(bed.syncsWanted(), 0);
+    assert.equal(harness.syncsWanted(), 0);
     stream.next();
   }
-  assert.equal(bed.syncsWanted(), 1);
+  assert.equal(harness.syncsWanted(), 1);
 });
 
 test("one slow stream does not hold up another", () => {
-  const bed = watchBed({ streamBudgetBytes: 1_000 });
-  const slow = open(bed);
-  const quick = open(bed);
+  const harness = watchHarness({ streamBudgetBytes: 1_000 });
+  const slow = open(harness);
+  const quick = open(harness);
   slow.create(createRequest("a"));
   quick.create(createRequest("a"));
   drain(quick);
   for (let i = 0; i < 50; i++) {
-    bed.commit(["a", "v".repeat(300)]);
+    harness.commit(["a", "v".repeat(300)]);
     assert.equal(drain(quick).length, 1);
   }
-  assert.equal(bed.hub.laggingCount, 1);
+  assert.equal(harness.hub.laggingCount, 1);
 });
 
-test("a slow watcher that compaction overtakes is told so, also when nobody reads", () => {
-  const bed = watchBed({ streamBudgetBytes: 1_000 });
-  const stream = open(bed);
+test("a slow watcher whose revision is compacted is canceled, even if its stream is not being read", () => {
+  const harness = watchHarness({ streamBudgetBytes: 1_000 });
+  const stream = open(harness);
   stream.create(createRequest("a"));
-  for (let i = 0; i < 10; i++) bed.commit(["a", "v".repeat(300)]);
-  bed.compact(11);
+  for (let i = 0; i < 10; i++) harness.commit(["a", "v".repeat(300)]);
+  harness.compact(11);
   const texts = drain(stream).map((text) => text.replaceAll(/v+/g, "v"));
   assert.deepEqual(texts, ["0@1 created", "0@4: PUT a=v, PUT a=v, PUT a=v", "0@0 canceled compacted 11"]);
-  assert.equal(bed.hub.laggingCount, 0);
+  assert.equal(harness.hub.laggingCount, 0);
 });
 
-test("M7: hundreds of watches on one stream that is read slowly get all events or a cancel", () => {
-  const bed = watchBed({ streamBudgetBytes: 20_000, roundWatchersMax: 64, roundRevisionsMax: 10 });
-  const stream = open(bed);
+test("hundreds of watches on one slow stream each get all events or a cancellation", () => {
+  const harness = watchHarness({ streamBudgetBytes: 20_000, roundWatchersMax: 64, roundRevisionsMax: 10 });
+  const stream = open(harness);
   for (let i = 0; i < 300; i++) stream.create(createRequest("a", { prevKv: true }));
   const next = new Map<string, number>();
   const ended = new Map<string, number>();
@@ -85,7 +85,7 @@ test("M7: hundreds of watches on one stream that is read slowly get all events o
         assert.equal(kv?.modRevision, next.get(id));
         assert.ok(
           prevKv === undefined
-            ? kv?.modRevision === 2 || (kv?.modRevision ?? 0) <= bed.history.compactRevision()
+            ? kv?.modRevision === 2 || (kv?.modRevision ?? 0) <= harness.history.compactRevision()
             : prevKv.modRevision === (kv?.modRevision ?? 0) - 1,
         );
         next.set(id, (next.get(id) ?? 0) + 1);
@@ -93,14 +93,14 @@ test("M7: hundreds of watches on one stream that is read slowly get all events o
     }
   };
   for (let round = 0; round < 200; round++) {
-    const revision = bed.commit(["a", String(round)]);
-    bed.hub.syncStep();
+    const revision = harness.commit(["a", String(round)]);
+    harness.hub.syncStep();
     read(40);
-    if (round % 50 === 49) bed.compact(revision - 20);
+    if (round % 50 === 49) harness.compact(revision - 20);
   }
-  while (bed.hub.laggingCount > 0 || stream.queuedBytes > 0) {
+  while (harness.hub.laggingCount > 0 || stream.queuedBytes > 0) {
     read(1_000);
-    bed.sync();
+    harness.sync();
   }
   assert.equal(next.size, 300);
   assert.ok(ended.size > 0 && ended.size < 300, `${ended.size} overtaken`);
@@ -111,9 +111,9 @@ test("M7: hundreds of watches on one stream that is read slowly get all events o
   }
 });
 
-test("a stream says when its client asks faster than it reads", () => {
-  const bed = watchBed({ streamBudgetBytes: 1_000 });
-  const stream = open(bed);
+test("a stream is congested when its client sends requests faster than it reads responses", () => {
+  const harness = watchHarness({ streamBudgetBytes: 1_000 });
+  const stream = open(harness);
   while (!stream.isCongested) stream.create(createRequest("a", { startRevision: -1 }));
   assert.ok(stream.queuedBytes < 1_100);
   drain(stream);
@@ -122,45 +122,45 @@ test("a stream says when its client asks faster than it reads", () => {
   assert.ok(stream.queuedBytes < 1_100, "progress is dropped instead of piled up");
 });
 
-test("a consumer that does not read costs the others nothing, however many of its watchers lag", () => {
+test("a stuck consumer does not slow down sync rounds, however many of its watchers are unsynced", () => {
   const watchers = 1_000;
-  const bed = watchBed({ streamBudgetBytes: 20_000 });
-  const [stuck, quick] = [open(bed), open(bed)];
+  const harness = watchHarness({ streamBudgetBytes: 20_000 });
+  const [stuck, quick] = [open(harness), open(harness)];
   for (let i = 0; i < watchers; i++) stuck.create(createRequest("a"));
   quick.create(createRequest("a"));
   drain(quick);
-  for (let i = 0; i < 3; i++) bed.commit(["a", "x".repeat(20_000)]);
-  assert.equal(bed.hub.laggingCount, watchers + 1);
-  // Counts how often the hub looks at the stream.
-  let looks = 0;
+  for (let i = 0; i < 3; i++) harness.commit(["a", "x".repeat(20_000)]);
+  assert.equal(harness.hub.laggingCount, watchers + 1);
+  // Count how often the hub checks the stream.
+  let checks = 0;
   Object.defineProperty(stuck, "isWritable", {
     get() {
-      looks++;
+      checks++;
       return false;
     },
   });
   const rounds = 4;
   for (let i = 0; i < rounds; i++) {
     drain(quick);
-    bed.hub.syncStep();
+    harness.hub.syncStep();
   }
-  assert.equal(bed.hub.laggingCount, watchers);
-  assert.ok(looks <= 3 * rounds, `the hub looked at the stream ${looks} times`);
+  assert.equal(harness.hub.laggingCount, watchers);
+  assert.ok(checks <= 3 * rounds, `the hub checked the stream ${checks} times`);
 });
 
-test("very many slow consumers hold no more together than the hub may, and miss nothing", () => {
+test("many slow consumers stay within the hub's total queue limit, and miss no events", () => {
   const options = { streamBudgetBytes: 16_000, queuedBytesMax: 64_000, roundRevisionsMax: 10 };
-  const bed = watchBed(options);
+  const harness = watchHarness(options);
   const streams = Array.from({ length: 40 }, (_, i) => {
-    const stream = open(bed);
+    const stream = open(harness);
     stream.create(createRequest(`k${i}`));
     return stream;
   });
   const held = (): number => streams.reduce((sum, { queuedBytes }) => sum + queuedBytes, 0);
   const rounds = 20;
   for (let round = 0; round < rounds; round++) {
-    for (let i = 0; i < streams.length; i++) bed.commit([`k${i}`, String(round).padEnd(1_000, ".")]);
-    bed.sync();
+    for (let i = 0; i < streams.length; i++) harness.commit([`k${i}`, String(round).padEnd(1_000, ".")]);
+    harness.sync();
   }
   const tight = options.streamBudgetBytes / 8 + 1_200;
   assert.ok(held() <= options.queuedBytesMax + streams.length * tight, `${held()} bytes`);
@@ -171,7 +171,7 @@ test("very many slow consumers hold no more together than the hub may, and miss 
         received[i] = (received[i] ?? 0) + next.events.length;
       }
     }
-    bed.sync();
+    harness.sync();
   }
   assert.deepEqual(new Set(received), new Set([rounds]));
   assert.equal(held(), 0);

@@ -1,11 +1,11 @@
-// Tracks a revision that is being written and has too many events to keep them in memory until it is published. It only
-// notes which watchers watch the changed keys. They will read the events from history.
+// Tracks a revision that is being written and has too many events to buffer until it is published. It only records
+// which watchers watch the changed keys. They will read the events from history.
 
 import type { WatchEvent } from "./watch-event.ts";
 import type { WatchIndex } from "./watch-index.ts";
 import type { Watcher, WatchStream } from "./watch-stream.ts";
 
-export class UnheldRevision {
+export class UnbufferedRevision {
   readonly #index: WatchIndex<Watcher>;
   /** The groups of watchers of the changed keys. */
   readonly #groups = new Set<ReadonlySet<Watcher>>();
@@ -36,10 +36,7 @@ export class UnheldRevision {
     this.#late.push(watcher);
   }
 
-  /**
-   * Yields the watchers that may want some of the events. A watcher can occur more than once, and one that has ended,
-   * too.
-   */
+  /** Yields the watchers that may match some of the events. The result can include duplicates and canceled watchers. */
   *watchers(streams: Iterable<WatchStream>): Generator<Watcher> {
     if (this.#isAnyKey) for (const stream of streams) yield* stream.watchers.values();
     for (const group of this.#groups) yield* group;

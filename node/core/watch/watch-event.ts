@@ -1,5 +1,5 @@
-// One change of one key. It is encoded as an mvccpb.Event at most once in each form, and all its watchers share the
-// bytes. The stored KeyValue is copied into the event unchanged.
+// One change of one key. It is encoded as an mvccpb.Event at most once with and once without prev_kv, and all its
+// watchers share the bytes. The stored KeyValue is copied into the event unchanged.
 
 import { numberSize, writeNumber } from "../../wire/int64.ts";
 import { Reader } from "../../wire/reader.ts";
@@ -16,7 +16,7 @@ export interface WatchEvent {
   readonly kv: Uint8Array;
 }
 
-/** All events of one revision, in the order in which the transaction made them. */
+/** All events of one revision, in the order of the transaction's changes. */
 export interface RevisionEvents {
   readonly revision: number;
   readonly events: readonly WatchEvent[];
@@ -98,8 +98,8 @@ export class SharedEvent {
   #encodeWithPrevious(): EventChain | undefined {
     const { type, key, kv, modRevision } = this.source;
     if (type === "put" && createRevisionOf(kv) === modRevision) return undefined;
-    // A transaction may change a key twice. The previous value is the one at the revision before, not the one before
-    // this change.
+    // A transaction may change a key twice. The previous value is the value at the previous revision, not the value
+    // before this change.
     const previous = this.#history.keyValueAt(key, modRevision - 1);
     return previous === undefined ? undefined : new EventChain(encodeEvent(this.source, previous));
   }

@@ -1,5 +1,5 @@
-// The nine guarantees of etcd's watch, and a tenth of ours, as functions over what clients recorded while random
-// histories ran with slow consumers, small budgets, compactions and replaced stores.
+// Checks etcd's nine watch guarantees, and a tenth of ours, against what clients recorded during random histories with
+// slow consumers, small budgets, compactions and snapshot restores.
 
 import assert from "node:assert/strict";
 import { test } from "node:test";
@@ -7,7 +7,7 @@ import { emptyBytes, textOf, utf8 } from "../../lib/bytes.ts";
 import { SeededRandom } from "../../lib/random.ts";
 import { isFull } from "../../lib/testing/mode.ts";
 import { codecs } from "../../wire/codecs.ts";
-import { type Change, createRequest, PlainHistory, watchBed } from "./testing/watch-testing.ts";
+import { type Change, createRequest, PlainHistory, watchHarness } from "./testing/watch-testing.ts";
 import { eventsSize, type WatchResponse } from "./watch-response.ts";
 import type { WatchCreateRequest, WatchStream } from "./watch-stream.ts";
 
@@ -18,17 +18,17 @@ interface SeenEvent {
   readonly kv: Uint8Array;
   readonly isCreate: boolean;
   readonly previous: Uint8Array | undefined;
-  /** Number of the batch it came in: a response, or a run of fragments. */
+  /** The number of the batch in which the event arrived: one response, or a run of fragments. */
   readonly batch: number;
 }
 
 /** One watch as its client saw it. */
 interface Record {
   readonly request: WatchCreateRequest;
-  /** The store's revision when it was created. */
+  /** The store's revision when the watch was created. */
   readonly createdAt: number;
   readonly events: SeenEvent[];
-  /** Progress told, and how many events had come before. */
+  /** The progress notifications, each with the number of events received before it. */
   readonly bookmarks: { readonly revision: number; readonly eventCount: number }[];
   end: "open" | "canceled" | { readonly compactRevision: number };
   batch: number;
@@ -39,11 +39,11 @@ interface Record {
 
 interface Client {
   readonly stream: WatchStream;
-  /** Requests whose answer has not been read yet. */
+  /** Create requests whose response has not been read yet. */
   readonly pending: { readonly request: WatchCreateRequest; readonly createdAt: number }[];
   readonly live: Map<bigint, Record>;
-  /** Watches that compaction ended and the client has not canceled. */
-  readonly overtaken: Set<bigint>;
+  /** Watches that a compaction canceled and that the client has not canceled yet. */
+  readonly compacted: Set<bigint>;
   readonly records: Record[];
 }
 
@@ -55,7 +55,7 @@ function record(client: Client, response: WatchResponse): void {
   }
   if (response.created) {
     const created = client.pending.shift();
-    assert.ok(created !== undefined, "an answer has a request");
+    assert.ok(created !== undefined, "a created response has a request");
     if (response.canceled) return;
     const fresh: Record = {
       ...created,
@@ -74,19 +74,22 @@ function record(client: Client, response: WatchResponse): void {
     for (const watch of client.live.values()) bookmark(watch, response);
     return;
   }
-  if (client.overtaken.delete(response.watchId)) {
-    assert.ok(response.canceled && response.compactRevision === 0, "only a cancel is answered after the end");
+  if (client.compacted.delete(response.watchId)) {
+    assert.ok(
+      response.canceled && response.compactRevision === 0,
+      "a compacted watch gets only the response to its cancel",
+    );
     return;
   }
   const watch = client.live.get(response.watchId);
   assert.ok(watch !== undefined, "responses belong to a watch that is open");
   if (response.canceled) {
     client.live.delete(response.watchId);
-    // A response that did not arrive whole is none.
+    // Discard a partly received response.
     while (watch.isInFragments && watch.events.at(-1)?.batch === watch.batch) watch.events.pop();
     watch.isInFragments = false;
     assert.equal(response.revision === 0, response.compactRevision !== 0);
-    if (response.compactRevision !== 0) client.overtaken.add(response.watchId);
+    if (response.compactRevision !== 0) client.compacted.add(response.watchId);
     watch.end = response.compactRevision === 0 ? "canceled" : { compactRevision: response.compactRevision };
   } else if (response.events.length === 0) {
     bookmark(watch, response);
@@ -97,7 +100,7 @@ function record(client: Client, response: WatchResponse): void {
       const fits = response.fragment
         ? watch.batchBytes < response.wholeBytes
         : watch.batchBytes === response.wholeBytes;
-      assert.ok(fits, "parts that nobody asked for make up one message");
+      assert.ok(fits, "unrequested parts form one message");
     }
     watch.isInFragments = response.fragment;
     for (const bytes of response.events) watch.events.push(decode(bytes, watch.batch));
@@ -136,7 +139,7 @@ function firstRevision({ request, createdAt }: Record): number {
   return request.startRevision === 0 ? createdAt + 1 : request.startRevision;
 }
 
-/** What the watch has to see in [first, end), by the store's own lists. */
+/** Returns the events that the watch must see in [first, end), according to the model's history. */
 function expected(watch: Record, history: PlainHistory, end: number): { key: string; revision: number }[] {
   const wanted: { key: string; revision: number }[] = [];
   for (let revision = firstRevision(watch); revision < end; revision++) {
@@ -161,8 +164,9 @@ const guarantees: { [name: string]: (watch: Record, history: PlainHistory) => vo
     for (const { revision, key } of watch.events) {
       const name = `${revision} ${key}`;
       seen.set(name, (seen.get(name) ?? 0) + 1);
-      const made = history.revisions.get(revision)?.events.filter((event) => textOf(event.key) === key) ?? [];
-      assert.ok((seen.get(name) ?? 0) <= made.length);
+      const written =
+        history.revisions.get(revision)?.events.filter((event) => textOf(event.key) === key) ?? [];
+      assert.ok((seen.get(name) ?? 0) <= written.length);
     }
   },
   atomic(watch) {
@@ -194,8 +198,10 @@ const guarantees: { [name: string]: (watch: Record, history: PlainHistory) => vo
   isCreate(watch, history) {
     for (const { type, key, revision, isCreate } of watch.events) {
       if (type === "put" && isCreate) {
-        const made = history.revisions.get(revision)?.events ?? [];
-        const wasDeletedInside = made.some((event) => event.type === "delete" && textOf(event.key) === key);
+        const written = history.revisions.get(revision)?.events ?? [];
+        const wasDeletedInside = written.some(
+          (event) => event.type === "delete" && textOf(event.key) === key,
+        );
         assert.ok(history.stateAt(key, revision - 1) === undefined || wasDeletedInside);
       }
     }
@@ -208,20 +214,20 @@ const guarantees: { [name: string]: (watch: Record, history: PlainHistory) => vo
       else assert.ok(before === undefined || revision - 1 < history.compactRevision());
     }
   },
-  completeOrTold(watch, history) {
+  completeOrCanceled(watch, history) {
     if (watch.end === "canceled") return;
     if (watch.end === "open") {
       const seen = watch.events.map(({ key, revision }) => ({ key, revision }));
       assert.deepEqual(seen, expected(watch, history, history.currentRevision() + 1));
     } else {
       const next = watch.events.at(-1)?.revision ?? firstRevision(watch) - 1;
-      assert.ok(next < watch.end.compactRevision, "a watch that got on was not overtaken");
+      assert.ok(next < watch.end.compactRevision, "a compacted watch was behind the compact revision");
     }
   },
 };
 
 interface Coverage {
-  overtaken: number;
+  compacted: number;
   canceled: number;
   lagged: number;
   held: number;
@@ -229,7 +235,7 @@ interface Coverage {
   fragments: number;
   previous: number;
   restores: number;
-  unheld: number;
+  unbuffered: number;
 }
 
 function run(seed: number, coverage: Coverage): void {
@@ -237,7 +243,7 @@ function run(seed: number, coverage: Coverage): void {
   const pick = <T>(items: readonly T[]): T => items[random.below(items.length)] as T;
   const chance = (percent: number) => random.below(100) < percent;
   const history = new PlainHistory();
-  const bed = watchBed(
+  const harness = watchHarness(
     {
       streamBudgetBytes: pick([200, 1_000, 10_000]),
       fragmentBytesMax: 200,
@@ -246,17 +252,17 @@ function run(seed: number, coverage: Coverage): void {
       roundBytesMax: pick([1, 500, 100_000]),
       batchBytesMax: pick([1, 300, 100_000]),
       roundEventsMax: pick([1, 2, 1_000]),
-      wholeBytesMax: pick([100, 100_000]),
+      revisionBytesMax: pick([100, 100_000]),
       holdIdleMsMax: pick([0, 1_000, 10_000]),
       holdMsMax: pick([1_000, 100_000]),
     },
     history,
   );
   const clients: Client[] = Array.from({ length: 4 }, () => ({
-    stream: bed.hub.openStream(() => {}, 0),
+    stream: harness.hub.openStream(() => {}, 0),
     pending: [],
     live: new Map(),
-    overtaken: new Set(),
+    compacted: new Set(),
     records: [],
   }));
   const transaction = (): Change[] =>
@@ -287,31 +293,31 @@ function run(seed: number, coverage: Coverage): void {
     client.pending.push({ request, createdAt: history.currentRevision() });
     client.stream.create(request);
   };
-  /** One transaction whose events are not held, while clients go on. */
-  const commitUnheld = (client: Client) => {
+  /** Commits one transaction whose events are not buffered, while clients keep sending requests. */
+  const commitUnbuffered = (client: Client) => {
     const changes = transaction();
-    if (chance(10)) bed.hub.touchAll();
+    if (chance(10)) harness.hub.touchAll();
     for (const change of changes) {
-      bed.hub.touch([{ type: "put", key: utf8(change[0]), modRevision: 0, kv: emptyBytes }]);
+      harness.hub.touch([{ type: "put", key: utf8(change[0]), modRevision: 0, kv: emptyBytes }]);
       if (chance(30)) watch(client);
       if (chance(30)) client.stream.cancel(BigInt(random.below(5)));
-      if (chance(30)) bed.hub.syncStep();
+      if (chance(30)) harness.hub.syncStep();
     }
-    bed.hub.notifyUnheld(history.commit(changes).revision);
-    coverage.unheld++;
+    harness.hub.notifyUnheld(history.commit(changes).revision);
+    coverage.unbuffered++;
   };
   const readBias = pick([2, 10, 30]);
   for (let step = 0; step < 400; step++) {
     const client = pick(clients);
     const action = random.below(100);
     if (action < 10) {
-      commitUnheld(client);
+      commitUnbuffered(client);
     } else if (action < 50) {
-      bed.commit(...transaction());
+      harness.commit(...transaction());
     } else if (action < 50 + readBias) {
       read(client, 1 + random.below(10));
     } else if (action < 88) {
-      bed.hub.syncStep();
+      harness.hub.syncStep();
     } else if (action < 92) {
       watch(client);
     } else if (action < 93) {
@@ -319,31 +325,31 @@ function run(seed: number, coverage: Coverage): void {
     } else if (action < 95) {
       client.stream.requestProgress();
     } else if (action < 97) {
-      bed.hub.tick(step * 100);
+      harness.hub.tick(step * 100);
     } else if (action < 98) {
       for (let i = random.below(10); i > 0; i--) history.commit(transaction());
-      bed.hub.restored();
+      harness.hub.restored();
       coverage.restores++;
     } else {
       const revision = history.compactRevision() + 1 + random.below(10);
-      if (revision > 0 && revision <= history.currentRevision()) bed.compact(revision);
+      if (revision > 0 && revision <= history.currentRevision()) harness.compact(revision);
     }
     coverage.held += history.holds.count;
-    coverage.lagged += bed.hub.laggingCount;
+    coverage.lagged += harness.hub.laggingCount;
   }
   for (
     let rounds = 0;
-    bed.hub.laggingCount > 0 || clients.some(({ stream }) => stream.queuedBytes > 0);
+    harness.hub.laggingCount > 0 || clients.some(({ stream }) => stream.queuedBytes > 0);
     rounds++
   ) {
-    assert.ok(rounds < 10_000, "everything is delivered once everybody reads");
+    assert.ok(rounds < 10_000, "everything is delivered once all clients read");
     for (const client of clients) read(client, 1_000);
-    bed.hub.syncStep();
+    harness.hub.syncStep();
   }
-  bed.hub.tick(40_000);
-  assert.equal(history.holds.count, 0, "no compaction waits once everybody has caught up");
+  harness.hub.tick(40_000);
+  assert.equal(history.holds.count, 0, "no compaction waits once all clients have caught up");
   for (const { pending, records } of clients) {
-    assert.equal(pending.length, 0, "every request is answered");
+    assert.equal(pending.length, 0, "every request gets a response");
     for (const watch of records) {
       for (const [name, holds] of Object.entries(guarantees)) {
         try {
@@ -353,16 +359,16 @@ function run(seed: number, coverage: Coverage): void {
         }
       }
       if (watch.end === "canceled") coverage.canceled++;
-      else if (watch.end !== "open") coverage.overtaken++;
+      else if (watch.end !== "open") coverage.compacted++;
       coverage.bookmarks += watch.bookmarks.length;
       for (const { previous } of watch.events) if (previous !== undefined) coverage.previous++;
     }
   }
 }
 
-test("the nine guarantees of watch hold over random histories, and a watch is complete or told why not", () => {
+test("etcd's nine watch guarantees hold over random histories, and every watch is complete or canceled", () => {
   const coverage: Coverage = {
-    overtaken: 0,
+    compacted: 0,
     canceled: 0,
     lagged: 0,
     held: 0,
@@ -370,7 +376,7 @@ test("the nine guarantees of watch hold over random histories, and a watch is co
     fragments: 0,
     previous: 0,
     restores: 0,
-    unheld: 0,
+    unbuffered: 0,
   };
   const seeds = isFull ? 150 : 30;
   for (let seed = 1; seed <= seeds; seed++) run(seed, coverage);

@@ -1,11 +1,11 @@
-// Limits what the watch hub queues, reads and sends at a time.
+// The limits on how much the watch hub queues, reads and sends at a time.
 
 export interface WatchHubOptions {
   /** The time between periodic progress responses. Up to a tenth is added at random for each stream. */
   readonly progressIntervalMs: number;
   /** The bytes of events that are queued for one stream before its watchers lag. At least one revision always fits. */
   readonly streamBudgetBytes: number;
-  /** When more is queued on all streams together, each may hold only an eighth of its budget. */
+  /** When all streams together queue more than this, each stream may use only an eighth of its budget. */
   readonly queuedBytesMax: number;
   /**
    * A response of this size is split for a watcher that asked for fragments. It is the request limit plus gRPC's
@@ -19,15 +19,15 @@ export interface WatchHubOptions {
   readonly roundRevisionsMax: number;
   readonly roundBytesMax: number;
   /**
-   * The number of events after which a round reads no further revision. A revision with more of them is read in parts.
-   * Each event may take a search for the value before it, so these take up to 20 ms.
+   * The number of events after which a round reads no further revision. A revision with more events is read in parts.
+   * Each event may need a lookup of its previous value, so this many take up to 20 ms.
    */
   readonly roundEventsMax: number;
-  /** The largest size of one revision that is kept in memory for a watcher. A larger one is sent in parts. */
-  readonly wholeBytesMax: number;
+  /** The most bytes of one revision that are buffered for a watcher. A larger revision is sent in parts. */
+  readonly revisionBytesMax: number;
   /** The most bytes of events in one message. A watcher that needs more and did not ask for fragments is canceled. */
   readonly messageBytesMax: number;
-  /** A compaction stops waiting for a stream whose consumer has taken nothing for this long. */
+  /** A compaction stops waiting for a stream whose consumer has read nothing for this long. */
   readonly holdIdleMsMax: number;
   /** The longest time that a compaction waits for a stream, however steadily its consumer reads. */
   readonly holdMsMax: number;
@@ -47,7 +47,7 @@ export const defaultWatchHubOptions: WatchHubOptions = {
   roundRevisionsMax: 1_000,
   roundBytesMax: 4 * 1024 * 1024,
   roundEventsMax: 2_000,
-  wholeBytesMax: 16 * 1024 * 1024,
+  revisionBytesMax: 16 * 1024 * 1024,
   // gRPC's limit is 2 GiB less one byte, and the rest of the response needs less than 1 KiB.
   messageBytesMax: 2 ** 31 - 1024,
   holdIdleMsMax: 10_000,

@@ -1,7 +1,8 @@
-// The watch hub gives events to watchers. The store reports every revision to it after the revision is applied, and the
-// responses come out of the streams. A synced watcher gets events as they happen, and a lagging one from history
-// (catch-up.ts). An event is encoded once and shared. Events that wait for a slow consumer join one response, whose encoding
-// the watchers of one range share. A stream has a byte budget, which shrinks while all streams together hold much.
+// The watch hub dispatches events to watchers, like etcd's watchable store. The store reports every applied revision to
+// it, and consumers read the responses from streams. A synced watcher gets events as they happen, and a lagging
+// (unsynced) watcher from history (catch-up.ts). An event is encoded once and shared. Events queued for a slow consumer
+// are merged into one response, which watchers of the same range share. Each stream has a byte budget, which shrinks
+// while all streams together exceed `queuedBytesMax`.
 //
 // The events of a revision that was written in slices are not kept in memory. Its watchers read it from history in one pass
 // for all (revision-pass.ts). A watcher that needs more than 50,000 events or 16 MiB of it gets it in parts, which are read
@@ -17,18 +18,18 @@ import { CatchUp } from "./catch-up.ts";
 import type { EventChain } from "./event-chain.ts";
 import { joined, wants } from "./interest.ts";
 import { newWatcher } from "./new-watcher.ts";
-import { UnheldRevision } from "./unheld-revision.ts";
+import { UnbufferedRevision } from "./unheld-revision.ts";
 import { type RevisionEvents, SharedEvent, type WatchEvent, type WatchHistory } from "./watch-event.ts";
 import { defaultWatchHubOptions, type WatchHubOptions } from "./watch-hub-options.ts";
 import { WatchIndex } from "./watch-index.ts";
 import {
   canceledResponse,
   cancelReasons,
+  compactedResponse,
   createdResponse,
   noWatchId,
-  overtakenResponse,
   progressResponse,
-  refusedResponse,
+  rejectedResponse,
 } from "./watch-response.ts";
 import {
   type CreateOutcome,
@@ -60,10 +61,10 @@ export class WatchHub {
   #revision: number;
   #watcherCount = 0;
   #eventCount = 0;
-  /** Streams whose consumers are told at the end of the call. */
+  /** Streams whose consumers are notified at the end of the current call. */
   #readable: WatchStream[] = [];
   readonly #groups: Set<Watcher>[] = [];
-  #unheld: UnheldRevision | undefined;
+  #unbuffered: UnbufferedRevision | undefined;
   readonly #catchUp: CatchUp;
 
   constructor(ports: WatchHubPorts, options: Partial<WatchHubOptions> = {}) {
@@ -74,24 +75,24 @@ export class WatchHub {
     this.#host = {
       pool: { bytes: 0, bytesMax: this.#options.queuedBytesMax },
       create: (stream, request) => this.#create(stream, request),
-      refuse: (stream, reason) => this.#refuse(stream, reason),
+      refuse: (stream, reason) => this.#reject(stream, reason),
       cancel: (stream, watchId) => this.#cancel(stream, watchId),
       requestProgress: (stream) => this.#requestProgress(stream),
       close: (stream) => this.#close(stream),
       becameReadable: (stream) => this.#readable.push(stream),
       becameWritable: () => this.#catchUp.wantSync(),
-      wantsPart: (watcher, reading) => {
-        this.#catchUp.large.want(reading, watcher);
+      wantsPart: (watcher, reader) => {
+        this.#catchUp.large.want(reader, watcher);
         this.#catchUp.wantSync();
       },
-      readingDone: (watcher, revision) => this.#catchUp.goOnBehind(watcher, revision),
+      readerDone: (watcher, revision) => this.#catchUp.resumeAfter(watcher, revision),
     };
     this.#catchUp = new CatchUp(
       {
         ...ports,
         revision: () => this.#revision,
         push: (watcher, batch) => this.#pushBatch(watcher, batch),
-        overtake: (watcher) => this.#overtake(watcher),
+        cancelCompacted: (watcher) => this.#cancelCompacted(watcher),
         cancelTooLarge: (watcher) => this.#cancelTooLarge(watcher),
       },
       this.#options,
@@ -124,41 +125,39 @@ export class WatchHub {
   }
 
   /**
-   * Notes changes of the next revision, which has too many events to keep them in memory until it is published. The
-   * watchers of the changed keys will read them from history.
+   * Records changes of the next revision, which has too many events to buffer until it is published. The watchers of
+   * the changed keys will read them from history.
    */
   touch(events: readonly WatchEvent[]): void {
-    this.#unheld ??= new UnheldRevision(this.#index);
-    this.#unheld.touch(events);
+    this.#unbuffered ??= new UnbufferedRevision(this.#index);
+    this.#unbuffered.touch(events);
   }
 
-  /** Does the same when it is not known which keys were changed. */
+  /** Like `touch`, for when it is not known which keys were changed. */
   touchAll(): void {
-    this.#unheld ??= new UnheldRevision(this.#index);
-    this.#unheld.touchAll();
+    this.#unbuffered ??= new UnbufferedRevision(this.#index);
+    this.#unbuffered.touchAll();
   }
 
-  /**
-   * Reports a revision that was just applied and whose changes were passed to `touch`. Otherwise it is like `notify`.
-   */
+  /** Like `notify`, for a revision whose changes were passed to `touch` instead of being buffered. */
   notifyUnheld(revision: number): void {
     assert(revision > this.#revision, "the hub got revisions out of order", {
       revision,
       last: this.#revision,
     });
     this.#revision = revision;
-    const unheld = must(this.#unheld, "a revision was reported without its changes");
-    this.#unheld = undefined;
-    for (const watcher of unheld.watchers(this.#streams)) {
-      const isHere = watcher.stream.watchers.get(watcher.id) === watcher;
-      if (!isHere || !watcher.isSynced || watcher.nextRevision > revision) continue;
+    const unbuffered = must(this.#unbuffered, "a revision was reported without its changes");
+    this.#unbuffered = undefined;
+    for (const watcher of unbuffered.watchers(this.#streams)) {
+      const isActive = watcher.stream.watchers.get(watcher.id) === watcher;
+      if (!isActive || !watcher.isSynced || watcher.nextRevision > revision) continue;
       this.#catchUp.holds.protect(watcher.stream);
       this.#catchUp.markLagging(watcher, revision);
     }
     this.#announce();
   }
 
-  /** Cancels the watchers that a compaction has overtaken. Called after every compaction, before it removes records. */
+  /** Cancels the watchers whose next revision was compacted. Called after every compaction, before it removes records. */
   compacted(): void {
     this.#catchUp.compacted();
     this.#announce();
@@ -170,7 +169,7 @@ export class WatchHub {
   restored(): void {
     const previous = this.#revision;
     this.#revision = this.#history.currentRevision();
-    this.#unheld = undefined;
+    this.#unbuffered = undefined;
     for (const stream of this.#streams) {
       this.#catchUp.holds.drop(stream);
       for (const watcher of stream.watchers.values()) {
@@ -179,7 +178,7 @@ export class WatchHub {
         else this.#catchUp.markSynced(watcher, watcher.nextRevision);
       }
     }
-    this.#catchUp.cancelOvertaken();
+    this.#catchUp.cancelAllCompacted();
     this.#announce();
   }
 
@@ -193,9 +192,9 @@ export class WatchHub {
     return this.#catchUp.hasWork;
   }
 
-  /** Sends the periodic progress responses that are due, and ends the holds on compaction that have expired. */
+  /** Sends the periodic progress responses that are due, and releases the compaction holds that have expired. */
   tick(nowMs: number): void {
-    if (this.#catchUp.holds.tick(nowMs)) this.#catchUp.cancelOvertaken();
+    if (this.#catchUp.holds.tick(nowMs)) this.#catchUp.cancelAllCompacted();
     for (const stream of this.#streams) {
       if (nowMs < stream.nextProgressMs) continue;
       stream.nextProgressMs = nowMs + this.#progressDelayMs();
@@ -231,30 +230,30 @@ export class WatchHub {
     const limits = { currentRevision: this.#revision, watchersMax: this.#options.watchersPerStreamMax };
     const outcome = newWatcher(stream, request, limits);
     if (!outcome.ok) {
-      this.#refuse(stream, outcome.reason);
+      this.#reject(stream, outcome.reason);
       return outcome;
     }
     const { watcher } = outcome;
     stream.watchers.set(watcher.id, watcher);
     this.#watcherCount++;
     this.#index.add(watcher);
-    this.#unheld?.join(watcher);
+    this.#unbuffered?.join(watcher);
     stream.push(createdResponse(this.#revision, watcher.id));
-    if (watcher.nextRevision < this.#history.compactRevision()) this.#overtake(watcher);
+    if (watcher.nextRevision < this.#history.compactRevision()) this.#cancelCompacted(watcher);
     else if (watcher.nextRevision <= this.#revision) this.#catchUp.markLagging(watcher, watcher.nextRevision);
     this.#announce();
     return { ok: true, watchId: watcher.id };
   }
 
-  #refuse(stream: WatchStream, reason: string): void {
-    stream.push(refusedResponse(this.#revision, reason));
+  #reject(stream: WatchStream, reason: string): void {
+    stream.push(rejectedResponse(this.#revision, reason));
     this.#announce();
   }
 
   #cancel(stream: WatchStream, watchId: bigint): void {
     const watcher = stream.watchers.get(watchId);
     if (watcher !== undefined) this.#remove(watcher);
-    else if (!stream.overtakenIds.delete(watchId)) return;
+    else if (!stream.compactedIds.delete(watchId)) return;
     stream.push(canceledResponse(this.#revision, watchId));
     this.#announce();
   }
@@ -311,12 +310,12 @@ export class WatchHub {
           if (watcher.batch === undefined) touched.push(watcher);
           const batch = joined(watcher.batch, event.encoded(watcher.hasPrevKv));
           watcher.batch = batch;
-          if (batch.cost > this.#options.wholeBytesMax) this.#catchUp.large.readInParts(watcher, revision);
+          if (batch.cost > this.#options.revisionBytesMax) this.#catchUp.large.readInParts(watcher, revision);
         }
       }
     }
     for (const watcher of touched) {
-      if (watcher.isTaken) continue;
+      if (watcher.isReadingLarge) continue;
       if (watcher.stream.isFull) {
         watcher.batch = undefined;
         this.#catchUp.markLagging(watcher, revision);
@@ -333,10 +332,10 @@ export class WatchHub {
     watcher.stream.pushEvents(watcher, this.#revision, batch);
   }
 
-  #overtake(watcher: Watcher): void {
+  #cancelCompacted(watcher: Watcher): void {
     this.#remove(watcher);
-    watcher.stream.overtakenIds.add(watcher.id);
-    watcher.stream.push(overtakenResponse(watcher.id, this.#history.compactRevision()));
+    watcher.stream.compactedIds.add(watcher.id);
+    watcher.stream.push(compactedResponse(watcher.id, this.#history.compactRevision()));
   }
 
   #cancelTooLarge(watcher: Watcher): void {
@@ -349,9 +348,7 @@ export class WatchHub {
     return interval + this.#random.below(Math.floor(interval / 10) + 1);
   }
 
-  /**
-   * Tells the consumers that they can read. This comes last in every call, because a consumer may call the hub again.
-   */
+  /** Notifies the consumers that can read. This comes last in every call, because a consumer may reenter the hub. */
   #announce(): void {
     if (this.#readable.length === 0) return;
     const readable = this.#readable;

@@ -13,10 +13,7 @@ export interface WatchRange {
 
 const zeroKey: Uint8Array = new Uint8Array(1);
 
-/**
- * Returns the key that a create request means: an empty key is the smallest one. Permissions are checked for the
- * result.
- */
+/** Normalizes the key of a create request: an empty key means the smallest key. Permissions are checked for the result. */
 export function watchKey(key: Uint8Array): Uint8Array {
   return key.length === 0 ? zeroKey : key;
 }

@@ -15,15 +15,15 @@ export interface WatchResponse {
   /** True when the next response has more events of the same batch. */
   readonly fragment: boolean;
   /**
-   * Zero for a response that is a message of its own. Otherwise the watcher did not ask for fragments, and the responses
-   * up to the first that is no fragment must be sent as one message. This is the size of all their `events` fields.
+   * Zero for a response that is a complete message. Otherwise the watcher did not ask for fragments, and the responses
+   * up to the first non-fragment must be sent as one message. This is the total size of their `events` fields.
    */
   readonly wholeBytes: number;
   /** Encoded mvccpb.Event messages. Other responses share them, so they must not be changed. */
   readonly events: readonly EventBytes[];
 }
 
-/** The id in the response to a refused create request, and to a progress request for the whole stream. */
+/** The watch ID in the response to a rejected create request, and to a progress request for the whole stream. */
 export const noWatchId = -1n;
 
 /** These are etcd's texts, which clients compare. */
@@ -33,7 +33,7 @@ export const cancelReasons = {
   duplicateId: "mvcc: duplicate watch ID provided on the WatchStream",
   /** This text is our own, because etcd has no such limit. */
   tooManyWatches: "etcdlike: too many watches on one stream",
-  /** This one is our own, too. etcd fails to send such a message. */
+  /** This text is also our own. etcd fails to send such a message. */
   revisionTooLarge:
     "etcdlike: the events of one revision exceed the 2 GiB limit of a message; watch with fragment",
 } as const;
@@ -44,7 +44,7 @@ export function createdResponse(revision: number, watchId: bigint): WatchRespons
   return response(revision, watchId, { created: true });
 }
 
-export function refusedResponse(revision: number, cancelReason: string): WatchResponse {
+export function rejectedResponse(revision: number, cancelReason: string): WatchResponse {
   return response(revision, noWatchId, { created: true, canceled: true, cancelReason });
 }
 
@@ -52,7 +52,7 @@ export function canceledResponse(revision: number, watchId: bigint, cancelReason
   return response(revision, watchId, { canceled: true, cancelReason });
 }
 
-export function overtakenResponse(watchId: bigint, compactRevision: number): WatchResponse {
+export function compactedResponse(watchId: bigint, compactRevision: number): WatchResponse {
   return response(0, watchId, { canceled: true, compactRevision });
 }
 
@@ -147,7 +147,7 @@ function eventFieldSize(event: EventBytes): number {
 /** The approximate size of a queued response without its events, in memory and on the wire. */
 export const responseOverheadBytes = 64;
 
-/** Returns the budget that a response takes in its stream. An event counts for every response that holds it. */
+/** Returns the bytes that a response counts against its stream's budget. Shared events count in every response. */
 export function responseCost({ events }: WatchResponse): number {
   return events.reduce((cost, event) => cost + eventCost(event), responseOverheadBytes);
 }

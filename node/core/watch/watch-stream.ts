@@ -1,11 +1,11 @@
-// One client's watch stream: its watchers by id, and one queue of responses. Because there is only one queue, the
-// client gets all responses (created, events, progress, canceled) in the order in which they became true. The events in
-// the queue have a byte budget. When the queue is full, the hub adds no more events, and the watchers catch up from
+// One client's watch stream: its watchers by ID, and one queue of responses. Because there is only one queue, the
+// client gets all responses (created, events, progress, canceled) in the order in which they were generated. The events
+// in the queue have a byte budget. When the queue is full, the hub adds no more events, and the watchers catch up from
 // history later.
 
 import { assert } from "../../lib/assert.ts";
 import type { EventChain } from "./event-chain.ts";
-import type { RevisionReading } from "./revision-reading.ts";
+import type { RevisionReader } from "./revision-reading.ts";
 import type { WatchRange } from "./watch-index.ts";
 import {
   eventsResponse,
@@ -15,10 +15,7 @@ import {
   type WatchResponse,
 } from "./watch-response.ts";
 
-/**
- * The fields of a create request on the wire; the codec's WatchCreateRequest has them. The hub keeps none of the
- * arrays.
- */
+/** The subset of a decoded WatchCreateRequest that the hub uses. The hub retains none of its arrays. */
 export interface WatchCreateRequest {
   readonly key: Uint8Array;
   readonly rangeEnd: Uint8Array;
@@ -62,9 +59,9 @@ export interface Watcher {
   open: QueuedEvents | undefined;
   /** The revision at which the current round of catching up ran out of budget, or zero if it did not. */
   stoppedAt: number;
-  /** True while a large revision is read for this watcher. It takes part in no round of catching up then. */
-  isTaken: boolean;
-  /** The first change of the next revision that a pass has to read for this watcher. */
+  /** True while a large revision is being read for this watcher, which then joins no catch-up round. */
+  isReadingLarge: boolean;
+  /** The first sub revision of the next revision that a RevisionPass has to read for this watcher. */
   firstSub: number;
 }
 
@@ -73,26 +70,26 @@ export interface QueuedEvents {
   readonly watcher: Watcher;
   revision: number;
   events: EventChain;
-  /** The stream's epoch when the events were queued. While it is the same, only events were queued after them. */
+  /** The stream's epoch when the events were queued. While it is unchanged, only events were queued after them. */
   readonly epoch: number;
 }
 
-interface QueuedReading {
+interface QueuedReader {
   readonly watcher: Watcher;
-  readonly reading: RevisionReading;
+  readonly reader: RevisionReader;
   readonly cost: number;
 }
 
 /** An item of the queue: events, a response with its cost, or a response that comes in parts. */
-type Queued = QueuedEvents | QueuedReading | { readonly response: WatchResponse; readonly cost: number };
+type Queued = QueuedEvents | QueuedReader | { readonly response: WatchResponse; readonly cost: number };
 
 /** The most events that are collected in one queued response, so that adding one stays cheap. */
 const eventsPerResponseMax = 256;
 
-/** The events that wait on all streams together. */
+/** The total size of the events queued on all streams. */
 interface EventPool {
   bytes: number;
-  /** Above this each stream has only a part of its budget. */
+  /** Above this, each stream may use only a fraction of its budget. */
   readonly bytesMax: number;
 }
 
@@ -104,18 +101,18 @@ export interface WatchStreamHost {
   cancel(stream: WatchStream, watchId: bigint): void;
   requestProgress(stream: WatchStream): void;
   close(stream: WatchStream): void;
-  /** Called when a response is queued and the consumer was not told of any. */
+  /** Called when a response is queued and the consumer has not been notified yet. */
   becameReadable(stream: WatchStream): void;
-  /** Called when the queue has room again, so that lagging watchers can go on. */
+  /** Called when the queue has free space again, so that lagging watchers can catch up. */
   becameWritable(stream: WatchStream): void;
   /** Called when the consumer waits for the next part of a large revision. */
-  wantsPart(watcher: Watcher, reading: RevisionReading): void;
+  wantsPart(watcher: Watcher, reader: RevisionReader): void;
   /** Called when the consumer has taken all parts of a large revision. */
-  readingDone(watcher: Watcher, revision: number): void;
+  readerDone(watcher: Watcher, revision: number): void;
 }
 
-/** While the pool is full, a stream may hold this part of its budget. */
-const tightPart = 1 / 8;
+/** While the pool is full, a stream may use this fraction of its budget. */
+const reducedShare = 1 / 8;
 
 export interface WatchStreamOptions {
   /** Called once when there is something to read, and then not again before `next()` has returned undefined. */
@@ -131,11 +128,11 @@ export interface StreamClient {
   readonly address: string;
 }
 
-/** `oldestWaiting` looks no further, because it runs for all streams at once. */
+/** `oldestWaiting` inspects at most this many queue items, because it runs for all streams in one pass. */
 const waitingSearchMax = 16;
 
 export class WatchStream {
-  /** Who reads the stream. Only the usage counts read this. */
+  /** The client that reads the stream. It is only used for usage statistics. */
   client: StreamClient = { user: "", address: "" };
   /** For the hub: the watchers that were created and not canceled. */
   readonly watchers = new Map<bigint, Watcher>();
@@ -143,7 +140,7 @@ export class WatchStream {
    * For the hub: the ids of watches that ended because of a compaction. As in etcd, such an id stays in use, and the
    * stream reports no progress, until the client cancels the watch.
    */
-  readonly overtakenIds = new Set<bigint>();
+  readonly compactedIds = new Set<bigint>();
   /** For the hub: the number of watchers that are not synced. */
   laggingCount = 0;
   /** For the hub: the time of the next periodic progress response. */
@@ -162,8 +159,8 @@ export class WatchStream {
   #epoch = 0;
   #head = 0;
   #queuedBytes = 0;
-  /** The part of it that stands for responses in parts, which hold only one part at a time. */
-  #readingBytes = 0;
+  /** The share of `#queuedBytes` that is reserved for multi-part responses, which hold only one part at a time. */
+  #readerBytes = 0;
   #nextId = 0n;
   #isAnnounced = false;
   #isClosed = false;
@@ -177,18 +174,18 @@ export class WatchStream {
     this.nextProgressMs = options.nextProgressMs;
   }
 
-  /** Queues the response to a create request, and starts the watch unless it is refused. */
+  /** Queues the response to a create request, and starts the watch unless the request is rejected. */
   create(request: WatchCreateRequest): CreateOutcome {
     if (this.#isClosed) return { ok: false };
     return this.#host.create(this, request);
   }
 
-  /** Queues the response to a create request that the API refused, for example for a missing permission. */
+  /** Queues the response to a create request that the API rejected, for example for a missing permission. */
   refuse(reason: string): void {
     if (!this.#isClosed) this.#host.refuse(this, reason);
   }
 
-  /** Ends a watch because the client asked for it. An unknown id is ignored. */
+  /** Cancels a watch at the client's request. An unknown ID is ignored. */
   cancel(watchId: bigint): void {
     if (!this.#isClosed) this.#host.cancel(this, watchId);
   }
@@ -204,7 +201,7 @@ export class WatchStream {
       this.#isAnnounced = false;
       return undefined;
     }
-    if ("reading" in next) return this.#nextPart(next);
+    if ("reader" in next) return this.#nextPart(next);
     this.#shift();
     this.takenCount++;
     const response = "events" in next ? this.#close(next) : next.response;
@@ -217,35 +214,35 @@ export class WatchStream {
    * Returns the next part of a large revision. No other response leaves the queue before the last part, or the end of
    * the watch.
    */
-  #nextPart({ watcher, reading, cost }: QueuedReading): WatchResponse | undefined {
+  #nextPart({ watcher, reader, cost }: QueuedReader): WatchResponse | undefined {
     if (this.watchers.get(watcher.id) !== watcher) {
       this.#shift();
       this.#queuedBytes -= cost;
-      this.#readingBytes -= cost;
-      if (reading.isBegun) this.#moveCancelUp(watcher.id);
+      this.#readerBytes -= cost;
+      if (reader.isBegun) this.#moveCancelUp(watcher.id);
       if (this.laggingCount > 0 && this.isWritable) this.#host.becameWritable(this);
       return this.next();
     }
-    const part = reading.take();
+    const part = reader.take();
     if (part !== undefined) this.takenCount++;
-    if (reading.isOver) {
+    if (reader.isOver) {
       this.#shift();
       this.#queuedBytes -= cost;
-      this.#readingBytes -= cost;
-      this.#host.readingDone(watcher, reading.revision);
+      this.#readerBytes -= cost;
+      this.#host.readerDone(watcher, reader.revision);
       if (this.laggingCount > 0 && this.isWritable) this.#host.becameWritable(this);
       return part ?? this.next();
     }
     if (part === undefined) {
       this.#isAnnounced = false;
-      this.#host.wantsPart(watcher, reading);
+      this.#host.wantsPart(watcher, reader);
     }
     return part;
   }
 
   /**
-   * Moves the cancel response of a watch to the front. Clients that have received parts of a response take the next
-   * response for another part, unless it ends the watch.
+   * Moves a watch's cancel response to the front. A client that has received parts of a response treats the next
+   * response as another part, unless it cancels the watch.
    */
   #moveCancelUp(watchId: bigint): void {
     const isCancel = (queued: Queued | undefined): boolean =>
@@ -275,7 +272,7 @@ export class WatchStream {
     this.#isClosed = true;
     this.#queue = [];
     this.#head = 0;
-    this.#count(-this.#queuedBytes + this.#readingBytes);
+    this.#count(-this.#queuedBytes + this.#readerBytes);
     this.#queuedBytes = 0;
     this.#host.close(this);
   }
@@ -288,7 +285,7 @@ export class WatchStream {
     return this.#queuedBytes >= this.#budgetBytes;
   }
 
-  /** For the hub: true when the consumer was told of responses, and has not taken all of them yet. */
+  /** For the hub: true when the consumer was notified of responses, and has not read all of them yet. */
   get isReadable(): boolean {
     return this.#isAnnounced;
   }
@@ -306,7 +303,7 @@ export class WatchStream {
       const watcher = "response" in queued ? this.watchers.get(queued.response.watchId) : queued.watcher;
       if (watcher === undefined) continue;
       const { revision } =
-        "response" in queued ? queued.response : "reading" in queued ? queued.reading : queued;
+        "response" in queued ? queued.response : "reader" in queued ? queued.reader : queued;
       // A response from history has the revision of the store, however old its events are.
       return { watcher, revision: watcher.isSynced ? revision : Math.min(revision, watcher.nextRevision) };
     }
@@ -324,21 +321,21 @@ export class WatchStream {
 
   /**
    * For the hub: whether a new event makes its watcher lag instead of entering the queue. While some watchers of the
-   * stream lag, the synced ones get less room. Otherwise they could keep the queue full, and the lagging ones would
-   * never go on.
+   * stream lag, the synced watchers get a smaller budget. Otherwise they could keep the queue full, and the lagging
+   * watchers would starve.
    */
   get isFull(): boolean {
-    return this.#queuedBytes >= (this.laggingCount > 0 ? this.#room / 4 : this.#room);
+    return this.#queuedBytes >= (this.laggingCount > 0 ? this.#budget / 4 : this.#budget);
   }
 
-  /** For the hub: whether lagging watchers may go on. This takes half the budget, so that a round is worth its read. */
+  /** For the hub: whether lagging watchers may catch up. Half the budget must be free, so that a round pays off. */
   get isWritable(): boolean {
-    return this.#queuedBytes <= this.#room / 2;
+    return this.#queuedBytes <= this.#budget / 2;
   }
 
   /** For the hub: whether a round of catching up has used the rest of the budget. */
   get isStagedFull(): boolean {
-    return this.#queuedBytes + this.stagedBytes >= this.#room;
+    return this.#queuedBytes + this.stagedBytes >= this.#budget;
   }
 
   /**
@@ -346,13 +343,13 @@ export class WatchStream {
    * use. Returns undefined if `wanted` is in use.
    */
   allocateId(wanted: bigint): bigint | undefined {
-    if (wanted !== 0n) return this.#isTaken(wanted) ? undefined : wanted;
-    while (this.#isTaken(this.#nextId)) this.#nextId++;
+    if (wanted !== 0n) return this.#isInUse(wanted) ? undefined : wanted;
+    while (this.#isInUse(this.#nextId)) this.#nextId++;
     return this.#nextId++;
   }
 
-  #isTaken(id: bigint): boolean {
-    return this.watchers.has(id) || this.overtakenIds.has(id);
+  #isInUse(id: bigint): boolean {
+    return this.watchers.has(id) || this.compactedIds.has(id);
   }
 
   /** For the hub: queues a response without events. */
@@ -365,13 +362,13 @@ export class WatchStream {
    * For the hub: queues a response that comes in parts. Its cost is high enough to keep the hub from adding events
    * after it, and low enough that the client's requests need not wait.
    */
-  pushReading(watcher: Watcher, reading: RevisionReading): void {
+  pushReader(watcher: Watcher, reader: RevisionReader): void {
     watcher.isIdle = false;
     this.#epoch++;
     const cost = (this.#budgetBytes * 3) / 4;
-    this.#readingBytes += cost;
+    this.#readerBytes += cost;
     this.#pool.bytes -= cost;
-    this.#push({ watcher, reading, cost }, cost);
+    this.#push({ watcher, reader, cost }, cost);
   }
 
   /** For the hub: tells the consumer that the part it waits for is ready. */
@@ -439,20 +436,20 @@ export class WatchStream {
     this.#pool.bytes += bytes;
   }
 
-  /** The bytes of events that the queue may hold now. Thousands of slow consumers must not fill the memory together. */
-  get #room(): number {
-    return this.#pool.bytes > this.#pool.bytesMax ? this.#budgetBytes * tightPart : this.#budgetBytes;
+  /** The queue's current byte budget. It shrinks when the pool is full, so that many slow consumers cannot fill memory. */
+  get #budget(): number {
+    return this.#pool.bytes > this.#pool.bytesMax ? this.#budgetBytes * reducedShare : this.#budgetBytes;
   }
 
   /** For the hub: whether every watch started at or before `revision` and has all events up to it. */
   isCurrentAt(revision: number): boolean {
-    if (this.laggingCount > 0 || this.overtakenIds.size > 0) return false;
+    if (this.laggingCount > 0 || this.compactedIds.size > 0) return false;
     for (const watcher of this.watchers.values()) if (watcher.startRevision > revision) return false;
     return true;
   }
 }
 
-/** Returns the budget that events take as a response of their own. An event counts for every response that holds it. */
+/** Returns the cost of these events as a separate response. Shared events count in every response. */
 function costOf(events: EventChain): number {
   return responseOverheadBytes + events.cost;
 }

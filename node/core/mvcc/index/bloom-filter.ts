@@ -4,7 +4,7 @@
 export class BloomFilter {
   readonly #words: Int32Array;
 
-  /** With 1.6 bytes for each key, one absent key in fifty is a false positive. */
+  /** At 1.6 bytes per key, the false positive rate is 2%. */
   constructor(bytes: number) {
     this.#words = new Int32Array(Math.ceil(bytes / Int32Array.BYTES_PER_ELEMENT));
   }
@@ -26,14 +26,14 @@ export class BloomFilter {
   }
 }
 
-/** FNV-1a, and a step that mixes all bits into the upper ones. */
+/** FNV-1a, followed by a step that mixes all bits into the upper bits. */
 function hashOf(key: Uint8Array): number {
   let hash = 0x811c_9dc5;
   for (let i = 0; i < key.length; i++) hash = Math.imul(hash ^ (key[i] as number), 0x0100_0193);
   return Math.imul(hash ^ (hash >>> 15), 0x85eb_ca6b);
 }
 
-/** Returns a word with up to three bits. They are mixed from the lower bits of the hash, since the upper ones choose the word. */
+/** Returns a mask of up to 3 bits, mixed from the hash's lower bits, because its upper bits choose the word. */
 function bitsOf(hash: number): number {
   const mixed = Math.imul(hash, 0x9e37_79b1);
   return (1 << (mixed >>> 27)) | (1 << ((mixed >>> 22) & 31)) | (1 << ((mixed >>> 17) & 31));

@@ -1,8 +1,8 @@
-// Avoids lookups of new keys in the bucket `index` while many keys are loaded in random order. Those lookups take a sixth of
-// the main thread in a store of a million keys, and more in a larger one.
+// A Bloom filter that avoids lookups of new keys in the bucket `index` during a bulk load in random order. Those
+// lookups take a sixth of the main thread's time in a store of a million keys, and more in a larger store.
 //
-// The filter learns stored keys by a walk, and written keys from the overlay. Invariant: it has every key of the bucket that
-// is below the walk's position. It is tested with the overlay, and by the simulator.
+// Stored keys are added by an incremental scan, and newly written keys by the overlay. Invariant: the filter contains
+// every key of the bucket below the scan position. It is tested with the overlay, and by the simulator.
 
 import type { BackendReader } from "../../../lib/backend.ts";
 import { compareBytes, emptyBytes } from "../../../lib/bytes.ts";
@@ -10,19 +10,19 @@ import { BloomFilter } from "./bloom-filter.ts";
 
 export class IndexFilter {
   readonly keys: BloomFilter;
-  /** The key at which the walk continues; undefined when it has ended. */
+  /** The key at which the scan continues; undefined when the scan has finished. */
   #position: Uint8Array | undefined = emptyBytes;
 
   constructor(bytes: number) {
     this.keys = new BloomFilter(bytes);
   }
 
-  /** True only for a key that the bucket does not have. */
+  /** True only if the key is definitely not in the bucket. */
   lacks(key: Uint8Array): boolean {
     return (this.#position === undefined || compareBytes(key, this.#position) < 0) && !this.keys.mayHave(key);
   }
 
-  /** Learns the next `count` keys. `reader` must show all that was written, flushed or not. */
+  /** Adds the next `count` stored keys to the filter. `reader` must include unflushed writes. */
   walk(reader: BackendReader, count: number): void {
     if (this.#position === undefined) return;
     const cursor = reader.cursor("index", { start: this.#position });

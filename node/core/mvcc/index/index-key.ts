@@ -6,8 +6,8 @@
 //   escaped(rest) 00 01     the key's newest version (its head)
 // For all longer keys with the same next `chunkBytesMax` bytes together:
 //   escaped(chunk) 00 02    the link to the table that holds the remaining bytes
-// Escaping replaces 00 by 00 FF. Because 00 01 < 00 02 < 00 FF < 01, a table is in exact byte order, and a link is in
-// the place of all keys behind it. So a walk that follows the links visits keys of any length in order.
+// Escaping replaces 00 by 00 FF. Because 00 01 < 00 02 < 00 FF < 01, a table is in exact byte order, and a link sorts
+// where all of its keys belong. So a walk that follows the links visits keys of any length in order.
 //
 // Older versions are in the bucket `index_history`, so that a walk at the current revision visits only heads. Their
 // keys are one byte for the root table (0) or another one (1), the head's key, and the inverted revision, so that newer
@@ -29,11 +29,11 @@ export const rootTable: Table = 0;
 const tableIdBytes = 8;
 const two32 = 0x1_0000_0000;
 
-/** The second of the two bytes after an escaped text. `behindLink` is only used in bounds of ranges. */
-export const endings = { none: 0, head: 1, link: 2, behindLink: 3 } as const;
+/** The second byte of the two-byte terminator after an escaped key. `afterLink` is only used in range bounds. */
+export const endings = { none: 0, head: 1, link: 2, afterLink: 3 } as const;
 export type Ending = (typeof endings)[keyof typeof endings];
 
-/** The size of the inverted main and sub. */
+/** The size of the inverted main and sub revisions at the end of a history key. */
 const historySuffixBytes = 12;
 const endingBytes = 2;
 
@@ -63,7 +63,7 @@ export function indexKey(
   return wholeKey(table, bytes.subarray(span.start, span.end), ending);
 }
 
-/** Returns a table's key for all the bytes. This runs for every lookup, so bytes without zeros are copied in one go. */
+/** Returns a table's key for all the bytes. This runs for every lookup, so a key without zero bytes is copied in bulk. */
 export function wholeKey(table: Table, bytes: Uint8Array, ending: Ending): Uint8Array {
   const offset = table === rootTable ? 0 : tableIdBytes;
   let zeros = 0;
@@ -85,8 +85,8 @@ function escapeInto(target: Uint8Array, offset: number, bytes: Uint8Array): void
   }
 }
 
-/** The place of a user key's newest version. */
-export interface KeyPlace {
+/** The location of a user key's newest version (its head) in the index. */
+export interface KeyLocation {
   readonly bucket: Bucket;
   readonly headKey: Uint8Array;
 }
@@ -94,24 +94,24 @@ export interface KeyPlace {
 /**
  * Returns the key of an older version. As the start of a range, it finds the newest version at or below (main, sub).
  */
-export function historyKey(place: KeyPlace, main: number, sub: number): Uint8Array {
-  return writeHistoryKey(keySlab.take(historyKeyBytes(place)), place, main, sub);
+export function historyKey(location: KeyLocation, main: number, sub: number): Uint8Array {
+  return writeHistoryKey(keySlab.take(historyKeyBytes(location)), location, main, sub);
 }
 
-/** Returns the same key in a buffer that the next call overwrites. */
-export function scratchHistoryKey(place: KeyPlace, main: number, sub: number): Uint8Array {
-  return writeHistoryKey(scratch.take(historyKeyBytes(place)), place, main, sub);
+/** Like `historyKey`, but returns a buffer that the next call overwrites. */
+export function scratchHistoryKey(location: KeyLocation, main: number, sub: number): Uint8Array {
+  return writeHistoryKey(scratch.take(historyKeyBytes(location)), location, main, sub);
 }
 
 const scratch = new Scratch();
 
-function historyKeyBytes({ headKey }: KeyPlace): number {
+function historyKeyBytes({ headKey }: KeyLocation): number {
   return 1 + headKey.length + historySuffixBytes;
 }
 
 function writeHistoryKey(
   key: Uint8Array,
-  { bucket, headKey }: KeyPlace,
+  { bucket, headKey }: KeyLocation,
   main: number,
   sub: number,
 ): Uint8Array {
@@ -130,16 +130,16 @@ export function headKeyOf(historyKey: Uint8Array): Uint8Array {
   return historyKey.subarray(1, historyKey.length - historySuffixBytes);
 }
 
-/** Says whether the key of an older version belongs to the place. Neighbours differ late, so it compares from the end. */
-export function isHistoryOf(place: KeyPlace, key: Uint8Array): boolean {
-  const { bucket, headKey } = place;
-  if (key.length !== historyKeyBytes(place) || key[0] !== (bucket === "index" ? 0 : 1)) return false;
+/** Says whether a history key belongs to this user key. Adjacent keys share prefixes, so it compares from the end. */
+export function isHistoryOf(location: KeyLocation, key: Uint8Array): boolean {
+  const { bucket, headKey } = location;
+  if (key.length !== historyKeyBytes(location) || key[0] !== (bucket === "index" ? 0 : 1)) return false;
   for (let i = headKey.length; i > 0; i--) if (key[i] !== headKey[i - 1]) return false;
   return true;
 }
 
 /** Returns the key after all older versions of a user key. */
-export function historyEnd({ bucket, headKey }: KeyPlace): Uint8Array {
+export function historyEnd({ bucket, headKey }: KeyLocation): Uint8Array {
   const key = new Uint8Array(1 + headKey.length);
   key[0] = bucket === "index" ? 0 : 1;
   key.set(headKey, 1);
@@ -147,7 +147,7 @@ export function historyEnd({ bucket, headKey }: KeyPlace): Uint8Array {
   return key;
 }
 
-/** Returns the offset at which the escaped text of a table's key ends and its two ending bytes start. */
+/** Returns the offset in a table's key at which the escaped user key ends and the two-byte terminator starts. */
 export function textEnd(table: Table, key: Uint8Array): number {
   let at = key.indexOf(0, table === rootTable ? 0 : tableIdBytes);
   while (at >= 0 && key[at + 1] === 0xff) at = key.indexOf(0, at + 2);

@@ -13,8 +13,8 @@ import { KeyCounts } from "./key-counts.ts";
 
 const name = (i: number): string => `k${String(i).padStart(5, "0")}`;
 
-test("segments count what a plain set holds and held, through random writes, slices and splits", () => {
-  let answered = 0;
+test("segment counts match a plain set at current and past revisions, under random writes and splits", () => {
+  let checked = 0;
   for (let seed = 1; seed <= 20; seed++) {
     const random = new SeededRandom(seed);
     const backend = new Overlay(new MemoryEngine());
@@ -22,7 +22,7 @@ test("segments count what a plain set holds and held, through random writes, sli
     const counts = new KeyCounts(backend, 4);
     const live = new Set<string>();
     const history = new Map([[store.currentRevision, [...live]]]);
-    counts.want();
+    counts.enable();
     for (let step = 0; step < 300; step++) {
       const action = random.below(10);
       if (action < 4) {
@@ -47,7 +47,7 @@ test("segments count what a plain set holds and held, through random writes, sli
         const range = { start: utf8(start), end: isOpen ? undefined : utf8(end) };
         const span = counts.spanWithin({ ...range, revision: store.currentRevision });
         if (span === undefined) continue;
-        answered++;
+        checked++;
         const revision = Math.max(1, store.currentRevision - random.below(6));
         const job = new RangeCount(backend, { ...range, revision }, span);
         let count: number | undefined;
@@ -57,14 +57,14 @@ test("segments count what a plain set holds and held, through random writes, sli
       }
     }
   }
-  assert.ok(answered > 100, `${answered} answers`);
+  assert.ok(checked > 100, `${checked} counts were checked`);
 });
 
-test("keys that come and go leave no segments behind", () => {
+test("creating and deleting keys does not leak segments", () => {
   const backend = new Overlay(new MemoryEngine());
   const store = new Store(backend);
   const counts = new KeyCounts(backend, 4);
-  counts.want();
+  counts.enable();
   for (let i = 0; i < 5_000; i++) {
     put(store, i, i + 1);
     counts.change(utf8(name(i)), 1);
@@ -79,7 +79,7 @@ test("keys that come and go leave no segments behind", () => {
 });
 
 const slice = { recordsMax: 1000, bytesMax: 1 << 20 };
-/** The segments at both ends of a range fit into so many slices. */
+/** The segments at both ends of a range fit into this many slices. */
 const slicesMax = 7;
 
 function put(store: Store, from: number, to: number): void {
@@ -94,7 +94,7 @@ function remove(store: Store, from: number, to: number): void {
   txn.end();
 }
 
-/** Asks for the count as a range, within a transaction that reads, and as a stream. */
+/** Checks the count from a plain range, from a range in a read-only transaction, and from a stream. */
 function assertQuickCount(store: Store, options: Partial<RangeRequest>, count: number): void {
   const request = codecs.RangeRequest.create({ key: utf8("k"), rangeEnd: utf8("l"), ...options });
   const [range, stream] = [store.startRange(request), store.startRangeStream(request, 1 << 20)];
@@ -113,7 +113,7 @@ function assertQuickCount(store: Store, options: Partial<RangeRequest>, count: n
   assert.equal(progress.kind === "chunk" && progress.chunk.end?.count, count);
 }
 
-test("a limit costs its limit: the first time, at an earlier revision, and after many new keys in one place", () => {
+test("a range with a limit counts without a full scan: initially, at an older revision, and after many inserts", () => {
   const store = new Store(new Overlay(new MemoryEngine()));
   put(store, 0, 20_000);
   while (store.stepCounts());

@@ -1,10 +1,10 @@
-// Counts the keys between two others at the current revision without visiting all of them. The key space is divided
-// into segments of a few hundred keys, and each segment knows its count. So a query only visits keys in the two
-// segments at its ends. The segments take less than a byte for each key and are not stored. They are built in slices,
-// as soon as a store has many keys.
+// Counts the keys in a range at the current revision without visiting all of them. The key space is divided into
+// segments of a few hundred keys, and each segment knows its count. So a query only visits keys in the two segments at
+// its ends. The segments take less than a byte per key and are not persisted. They are built in slices once a store has
+// many keys.
 //
-// The changes of a transaction are added when its revision is published. While a transaction runs, nothing is counted
-// or split, so the count of every segment is exact.
+// A transaction's changes are added when its revision is published. While a transaction runs, no segment is built or
+// split, so the count of every segment is exact.
 
 import { assert } from "../../../lib/assert.ts";
 import type { BackendReader } from "../../../lib/backend.ts";
@@ -14,10 +14,10 @@ import type { Revision } from "../revision.ts";
 import { VersionWalk, type WalkRange } from "./version-walk.ts";
 
 interface Segment {
-  /** The first key of the segment, which reaches to the start of the next one. */
+  /** The first key of the segment. The segment extends to the start of the next segment. */
   readonly start: SortKey;
   count: number;
-  /** The change of the count by the revision that is being written. */
+  /** The pending change to the count from the revision that is being written. */
   staged: number;
   isTouched: boolean;
 }
@@ -29,10 +29,10 @@ export interface CountedSpan extends WalkRange {
 
 const segmentKeysDefault = 256;
 /**
- * A segment with this many times the usual keys is split. A slice visits this many times as many
- * index entries as a segment has keys.
+ * A segment is split when it exceeds this multiple of the target size. One slice visits at most the same number of
+ * index entries.
  */
-const growth = 4;
+const splitFactor = 4;
 
 export class KeyCounts {
   readonly #reader: BackendReader;
@@ -41,9 +41,9 @@ export class KeyCounts {
   #segments: Segment[] = [];
   #touched: Segment[] = [];
   readonly #oversized = new Set<Segment>();
-  /** The key at which counting goes on. Undefined when all keys are in segments, and before counting has started. */
+  /** The key at which counting resumes. Undefined when all keys are in segments, and before counting has started. */
   #next: SortKey | undefined;
-  /** The number of segments after nearly empty ones were last joined. */
+  /** The number of segments after sparse segments were last merged. */
   #joinedLength = 0;
 
   constructor(reader: BackendReader, segmentKeys = segmentKeysDefault) {
@@ -60,8 +60,8 @@ export class KeyCounts {
     return this.#segments.length;
   }
 
-  /** Starts building the segments, unless that has happened. */
-  want(): void {
+  /** Starts building the segments, unless they already exist. */
+  enable(): void {
     if (this.#segments.length === 0) this.#next = "";
   }
 
@@ -74,7 +74,7 @@ export class KeyCounts {
     this.#joinedLength = 0;
   }
 
-  /** Notes that a key was created or deleted. This runs for every such change. */
+  /** Records that a key was created or deleted. This runs for every such change. */
   change(key: Uint8Array, difference: 1 | -1): void {
     if (this.#segments.length === 0) return;
     const sortKey = sortKeyOf(key);
@@ -86,7 +86,7 @@ export class KeyCounts {
     this.#touched.push(segment);
   }
 
-  /** Adds the noted changes to the counts, because their revision is the current one now. */
+  /** Adds the pending changes to the counts, because their revision has become the current revision. */
   publish(): void {
     if (this.#touched.length === 0) return;
     for (const segment of this.#touched) {
@@ -94,7 +94,7 @@ export class KeyCounts {
       assert(segment.count >= 0, "the count of keys fell below zero", { count: segment.count });
       segment.staged = 0;
       segment.isTouched = false;
-      if (segment.count > growth * this.#segmentKeys) this.#oversized.add(segment);
+      if (segment.count > splitFactor * this.#segmentKeys) this.#oversized.add(segment);
     }
     this.#touched = [];
   }
@@ -106,11 +106,11 @@ export class KeyCounts {
   spanWithin({ start, end, revision }: WalkRange): CountedSpan | undefined {
     const segments = this.#segments;
     const first = this.#indexOf(sortKeyOf(start)) + 1;
-    const behind = end === undefined ? segments.length : this.#indexOf(sortKeyOf(end));
-    if (first >= behind) return undefined;
+    const after = end === undefined ? segments.length : this.#indexOf(sortKeyOf(end));
+    if (first >= after) return undefined;
     let count = 0;
-    for (let i = first; i < behind; i++) count += (segments[i] as Segment).count;
-    const spanEnd = segments[behind]?.start ?? this.#next;
+    for (let i = first; i < after; i++) count += (segments[i] as Segment).count;
+    const spanEnd = segments[after]?.start ?? this.#next;
     return {
       start: bytesOfSortKey((segments[first] as Segment).start),
       end: spanEnd === undefined ? undefined : bytesOfSortKey(spanEnd),
@@ -119,7 +119,7 @@ export class KeyCounts {
     };
   }
 
-  /** Does one slice of the work. It must not run while a transaction is under way. */
+  /** Runs one slice of the work. It must not run while a transaction is in progress. */
   step(revision: Revision): void {
     assert(this.#touched.length === 0, "keys were counted during a write transaction");
     if (this.#next !== undefined) {
@@ -135,21 +135,21 @@ export class KeyCounts {
     }
   }
 
-  /** Splits a segment: the keys of one slice stay in it, and the others get a segment of their own. */
+  /** Splits a segment: it keeps the keys that one slice counts, and the remaining keys form a new segment. */
   #split(segment: Segment, revision: Revision): void {
     this.#oversized.delete(segment);
     const at = this.#indexOf(segment.start);
     const { count, next } = this.#walk(segment.start, revision);
-    const behind = this.#segments[at + 1]?.start;
-    if (next === undefined || (behind !== undefined && next >= behind)) return;
+    const after = this.#segments[at + 1]?.start;
+    if (next === undefined || (after !== undefined && next >= after)) return;
     const rest = { start: next, count: segment.count - count, staged: 0, isTouched: false };
     segment.count = count;
     this.#segments.splice(at + 1, 0, rest);
-    if (rest.count > growth * this.#segmentKeys) this.#oversized.add(rest);
+    if (rest.count > splitFactor * this.#segmentKeys) this.#oversized.add(rest);
     if (this.#segments.length > 2 * this.#joinedLength) this.#joinSparse();
   }
 
-  /** Joins neighbours that have lost most of their keys. Otherwise keys that come and go would add segments for ever. */
+  /** Merges adjacent sparse segments. Otherwise key churn would add segments without bound. */
   #joinSparse(): void {
     const kept: Segment[] = [];
     for (const segment of this.#segments) {
@@ -170,7 +170,7 @@ export class KeyCounts {
    */
   #walk(start: SortKey, revision: Revision): { readonly count: number; readonly next: SortKey | undefined } {
     const walk = new VersionWalk(this.#reader, { start: bytesOfSortKey(start), end: undefined, revision });
-    walk.allow(growth * this.#segmentKeys);
+    walk.allow(splitFactor * this.#segmentKeys);
     let count = 0;
     while (count < this.#segmentKeys && walk.next()) count++;
     if (walk.isDone) return { count, next: undefined };

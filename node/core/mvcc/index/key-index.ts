@@ -1,10 +1,10 @@
-// Finds the versions of each user key. The index is on disk, in the member's own buckets.
+// Finds the versions of each user key. The index is on disk, in buckets that etcd does not have.
 //
-// The newest version of a key is stored under the key's head, so a put and a read of one key are exact lookups. Older
-// versions are in a bucket of their own, newest first, and only compaction removes them. A read at revision R takes the
-// head, or the first older version at or below R. So reads cost the same at every revision, and nothing is kept in
-// memory. This file does not know records, transactions or when to compact. It is tested against a sorted array of
-// versions.
+// The newest version of a key, its head, is stored under the key itself, so a put and a single-key read are point
+// lookups. Older versions are in a separate bucket, newest first, and only compaction removes them. A read at revision
+// R takes the head, or the first older version at or below R. So reads cost the same at every revision, and nothing is
+// kept in memory. This file does not know records, transactions or when to compact. It is tested against a sorted array
+// of versions.
 
 import { assert } from "../../../lib/assert.ts";
 import type { Backend, BackendReader } from "../../../lib/backend.ts";
@@ -16,7 +16,7 @@ import {
   historyEnd,
   historyKey,
   indexKey,
-  type KeyPlace,
+  type KeyLocation,
   rootTable,
   scratchHistoryKey,
   type Table,
@@ -31,7 +31,7 @@ const nextTableKey = new Uint8Array(8);
 const tableIdBytes = 8;
 
 /** Returns where a key is indexed, or undefined for a long key whose table does not exist yet. */
-export function findPlace(reader: BackendReader, key: Uint8Array): KeyPlace | undefined {
+export function findLocation(reader: BackendReader, key: Uint8Array): KeyLocation | undefined {
   if (key.length <= chunkBytesMax)
     return { bucket: "index", headKey: wholeKey(rootTable, key, endings.head) };
   let table: Table = rootTable;
@@ -52,26 +52,30 @@ export function findPlace(reader: BackendReader, key: Uint8Array): KeyPlace | un
 /**
  * Returns the newest version, which may be a tombstone. Undefined for a key that never existed or was compacted away.
  */
-export function headOf(reader: BackendReader, place: KeyPlace): Version | undefined {
-  const bytes = reader.get(place.bucket, place.headKey);
+export function headOf(reader: BackendReader, location: KeyLocation): Version | undefined {
+  const bytes = reader.get(location.bucket, location.headKey);
   return bytes === undefined ? undefined : decodeVersion(bytes);
 }
 
 /** Returns the newest version at or below the revision, which may be a tombstone. */
-export function versionAt(reader: BackendReader, place: KeyPlace, revision: Revision): Version | undefined {
-  const head = headOf(reader, place);
-  return head === undefined || head.main <= revision ? head : olderVersionAt(reader, place, revision);
+export function versionAt(
+  reader: BackendReader,
+  location: KeyLocation,
+  revision: Revision,
+): Version | undefined {
+  const head = headOf(reader, location);
+  return head === undefined || head.main <= revision ? head : olderVersionAt(reader, location, revision);
 }
 
-/** Does the same as versionAt for a key whose newest version is above the revision. */
+/** Like `versionAt`, for a key whose newest version is above the revision. */
 export function olderVersionAt(
   reader: BackendReader,
-  place: KeyPlace,
+  location: KeyLocation,
   revision: Revision,
 ): Version | undefined {
   const cursor = reader.cursor("index_history", {
-    start: historyKey(place, revision, 0xffff_ffff),
-    end: historyEnd(place),
+    start: historyKey(location, revision, 0xffff_ffff),
+    end: historyEnd(location),
   });
   const older = cursor.next() ? decodeVersion(cursor.value) : undefined;
   cursor.close();
@@ -84,40 +88,45 @@ export function liveVersionAt(
   key: Uint8Array,
   revision: Revision,
 ): Version | undefined {
-  const place = findPlace(reader, key);
-  const version = place === undefined ? undefined : versionAt(reader, place, revision);
+  const location = findLocation(reader, key);
+  const version = location === undefined ? undefined : versionAt(reader, location, revision);
   return version === undefined || version.isTombstone ? undefined : version;
 }
 
 /**
- * Says whether a key has more than one version. Work that visits every record asks this first: most keys have one, and the
- * older versions are few enough to stay in the page cache when the heads are not.
+ * Says whether a key has more than one version. Full scans check this first: most keys have only one version, and
+ * `index_history` is small enough to stay in the page cache when `index` is not.
  */
-export function hasOlderVersions(reader: BackendReader, place: KeyPlace): boolean {
+export function hasOlderVersions(reader: BackendReader, location: KeyLocation): boolean {
   const cursor = reader.cursor("index_history", {
-    start: historyKey(place, Number.MAX_SAFE_INTEGER, 0xffff_ffff),
-    end: historyEnd(place),
+    start: historyKey(location, Number.MAX_SAFE_INTEGER, 0xffff_ffff),
+    end: historyEnd(location),
   });
   const hasOne = cursor.next();
   cursor.close();
   return hasOne;
 }
 
-/** Says whether a version that exists is not the newest of its key. It reads no head, like `hasOlderVersions`. */
-export function isSuperseded(reader: BackendReader, place: KeyPlace, main: Revision, sub: number): boolean {
-  return reader.get("index_history", scratchHistoryKey(place, main, sub)) !== undefined;
+/** Says whether a stored version has been replaced by a newer one. Like `hasOlderVersions`, it avoids `index`. */
+export function isSuperseded(
+  reader: BackendReader,
+  location: KeyLocation,
+  main: Revision,
+  sub: number,
+): boolean {
+  return reader.get("index_history", scratchHistoryKey(location, main, sub)) !== undefined;
 }
 
 /** Returns at most `countMax` versions older than the given one, newest first. */
 export function versionsBelow(
   reader: BackendReader,
-  place: KeyPlace,
+  location: KeyLocation,
   version: Version,
   countMax: number,
 ): Version[] {
   const cursor = reader.cursor("index_history", {
-    start: historyKey(place, version.main, version.sub),
-    end: historyEnd(place),
+    start: historyKey(location, version.main, version.sub),
+    end: historyEnd(location),
   });
   const older: Version[] = [];
   while (older.length < countMax && cursor.next()) {
@@ -138,7 +147,7 @@ export class KeyIndex {
   }
 
   /** Returns where a key is indexed, and creates the tables that a long key needs. */
-  makePlace(key: Uint8Array): KeyPlace {
+  ensureLocation(key: Uint8Array): KeyLocation {
     if (key.length <= chunkBytesMax) {
       return { bucket: "index", headKey: wholeKey(rootTable, key, endings.head) };
     }
@@ -162,33 +171,33 @@ export class KeyIndex {
   }
 
   /**
-   * Makes `next` the newest version, and moves `head`, the one before, to the older versions. This runs for every
-   * change.
+   * Stores `next` as the newest version, and moves the previous newest version, `head`, to `index_history`. This runs
+   * for every change.
    */
-  push(place: KeyPlace, head: Version | undefined, next: Version): void {
+  push(location: KeyLocation, head: Version | undefined, next: Version): void {
     if (head !== undefined) {
-      const key = scratchHistoryKey(place, head.main, head.sub);
+      const key = scratchHistoryKey(location, head.main, head.sub);
       this.#backend.put("index_history", key, scratchVersion(head));
     }
-    this.#backend.put(place.bucket, place.headKey, scratchVersion(next));
+    this.#backend.put(location.bucket, location.headKey, scratchVersion(next));
   }
 
   /** Removes a version that is not the newest. */
-  removeOlder(place: KeyPlace, version: RecordId): void {
-    this.#backend.delete("index_history", historyKey(place, version.main, version.sub));
+  removeOlder(location: KeyLocation, version: RecordId): void {
+    this.#backend.delete("index_history", historyKey(location, version.main, version.sub));
   }
 
   /** Removes the newest version when all older ones are gone, and the tables that only this long key needed. */
-  removeLast(key: Uint8Array, place: KeyPlace, version: Version): void {
+  removeLast(key: Uint8Array, location: KeyLocation, version: Version): void {
     assert(
-      versionsBelow(this.#backend, place, version, 1).length === 0,
+      versionsBelow(this.#backend, location, version, 1).length === 0,
       "the newest version was removed before the older ones",
       {
         main: version.main,
         sub: version.sub,
       },
     );
-    this.#backend.delete(place.bucket, place.headKey);
+    this.#backend.delete(location.bucket, location.headKey);
     if (key.length > chunkBytesMax) this.#pruneTables(key);
   }
 

@@ -7,7 +7,7 @@ import { MemoryEngine } from "../../../storage/testing/memory-engine.ts";
 import { Overlay } from "../overlay/overlay.ts";
 import { Store } from "../store.ts";
 
-const noteKey = Uint8Array.of(0, 0, 0, 0, 0, 0, 0, 0, 3);
+const countKey = Uint8Array.of(0, 0, 0, 0, 0, 0, 0, 0, 3);
 
 /** Writes at random, and returns the keys that exist afterwards. */
 function change(store: Store, live: Set<string>, random: SeededRandom): void {
@@ -25,7 +25,7 @@ function change(store: Store, live: Set<string>, random: SeededRandom): void {
   txn.end();
 }
 
-test("the number of keys is exact at once, after a restart, and while an unknown one is counted", () => {
+test("the key count is exact after writes, after a restart, and after a recount with concurrent writes", () => {
   let sliced = 0;
   for (let seed = 1; seed <= 5; seed++) {
     const random = new SeededRandom(seed);
@@ -40,13 +40,13 @@ test("the number of keys is exact at once, after a restart, and while an unknown
     store = new Store(overlay);
     assert.equal(store.keyCount, live.size);
 
-    // Without the note of the last revision, as in a store that came from elsewhere.
+    // Reopen without a stored count for the last revision, as in a store from a snapshot.
     change(store, live, random);
     store = new Store(overlay);
     if (store.keyCount === undefined) sliced++;
     while (store.stepCounts()) change(store, live, random);
     assert.equal(store.keyCount, live.size, `seed ${seed}`);
-    overlay.delete("index_chunks", noteKey);
+    overlay.delete("index_chunks", countKey);
     const unknown = new Store(overlay);
     while (unknown.keyCount === undefined);
     assert.equal(unknown.keyCount, live.size);

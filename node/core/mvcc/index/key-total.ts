@@ -1,6 +1,6 @@
-// Counts the keys that exist, for the metric and the key counts. The count follows every change, and each flush stores it with the revision
-// that it belongs to. A store without a count that fits its revision has it counted in slices: it
-// came from a snapshot, or was written by a version that stored no count.
+// Counts the live keys, for the metric and for KeyCounts. The count follows every change, and each flush stores it with
+// its revision. If a store has no count for its current revision, because it came from a snapshot or from a version
+// that stored no count, its keys are recounted in slices.
 
 import type { Backend } from "../../../lib/backend.ts";
 import { emptyBytes } from "../../../lib/bytes.ts";
@@ -8,8 +8,8 @@ import { bytesOfSortKey, type SortKey, sortKeyOf } from "../../../lib/collection
 import { type Revision, readUint64, writeUint64 } from "../revision.ts";
 import { VersionWalk } from "./version-walk.ts";
 
-/** The key of the note in `index_chunks`, behind the other notes and batches, and before all tables. */
-const noteKey = new Uint8Array([0, 0, 0, 0, 0, 0, 0, 0, 3]);
+/** The key of the stored count in `index_chunks`, after the other metadata and the batches, and before all tables. */
+const countKey = new Uint8Array([0, 0, 0, 0, 0, 0, 0, 0, 3]);
 /** The index entries that one slice visits. */
 const sliceEntries = 1000;
 
@@ -24,11 +24,11 @@ export class KeyTotal {
     this.#backend = backend;
   }
 
-  /** Reads the stored count. It is worth nothing when the store ends in the middle of a revision. */
+  /** Reads the stored count. The count is invalid if the store's last revision is only partly written. */
   open(revision: Revision, isCutShort: boolean): void {
-    const note = this.#backend.get("index_chunks", noteKey);
-    const isValid = !isCutShort && note !== undefined && readUint64(note, 0) === revision;
-    this.#count = isValid ? readUint64(note, 8) : 0;
+    const record = this.#backend.get("index_chunks", countKey);
+    const isValid = !isCutShort && record !== undefined && readUint64(record, 0) === revision;
+    this.#count = isValid ? readUint64(record, 8) : 0;
     this.#next = isValid || this.#isEmpty() ? undefined : "";
     this.#savedRevision = isValid ? revision : undefined;
   }
@@ -38,18 +38,18 @@ export class KeyTotal {
     return this.#next === undefined ? this.#count : undefined;
   }
 
-  /** Notes that a key was created or deleted. This runs for every such change. */
+  /** Records that a key was created or deleted. This runs for every such change. */
   change(key: Uint8Array, difference: 1 | -1): void {
     if (this.#next === undefined || sortKeyOf(key) < this.#next) this.#count += difference;
   }
 
-  /** Stores the count of a whole revision. The caller flushes it together with everything up to that revision. */
+  /** Stores the count of a complete revision. The caller flushes it together with everything up to that revision. */
   save(revision: Revision): void {
     if (this.#next !== undefined || revision === this.#savedRevision) return;
-    const note = new Uint8Array(16);
-    writeUint64(note, 0, revision);
-    writeUint64(note, 8, this.#count);
-    this.#backend.put("index_chunks", noteKey, note);
+    const record = new Uint8Array(16);
+    writeUint64(record, 0, revision);
+    writeUint64(record, 8, this.#count);
+    this.#backend.put("index_chunks", countKey, record);
     this.#savedRevision = revision;
   }
 
@@ -58,7 +58,7 @@ export class KeyTotal {
     return this.#next !== undefined;
   }
 
-  /** Counts some more keys. This must not run while a transaction is under way. */
+  /** Counts one slice of keys. This must not run while a transaction is in progress. */
   step(revision: Revision): void {
     const start = bytesOfSortKey(this.#next ?? "");
     const walk = new VersionWalk(this.#backend, { start, end: undefined, revision });

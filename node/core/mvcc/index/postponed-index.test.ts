@@ -22,7 +22,7 @@ function recordsOf(model: ReadonlyMap<string, string>): string[] {
   return [...model].sort(([a], [b]) => (a < b ? -1 : 1)).map(([key, value]) => `${key}=${value}`);
 }
 
-test("postponed changes are read like others, survive crashes, and end in their places", () => {
+test("postponed index changes are readable, survive crashes, and are eventually merged into the index", () => {
   let postponedTimes = 0;
   let settledTimes = 0;
   const seeds = isFull ? 12 : 3;
@@ -37,7 +37,7 @@ test("postponed changes are read like others, survive crashes, and end in their 
     };
     let { engine, overlay } = open();
     let model = new Map<string, string>();
-    /** What a crash leaves, with the flush under way and without it. */
+    /** The state after a crash, without and with the flush in progress. */
     let stored = model;
     let flushing: Map<string, string> | undefined;
     let wasPostponed = false;
@@ -60,7 +60,7 @@ test("postponed changes are read like others, survive crashes, and end in their 
       } else if (action < 38) {
         finishing.shift()?.();
       } else if (random.below(8) === 0) {
-        // With nothing to write, flushes go on until every change is in its place.
+        // With nothing to write, flushes continue until every change is merged.
         for (finishing.shift()?.(); overlay.hasPostponed; finishing.shift()?.()) overlay.flush(() => {});
         stored = new Map(model);
         overlay.flush(() => {});
@@ -96,15 +96,15 @@ test("postponed changes are read like others, survive crashes, and end in their 
     do {
       overlay.flush(() => {});
       finishing.shift()?.();
-    } while (overlay.hasMoreToMove);
-    assert.deepEqual(indexOf(engine), recordsOf(model), `seed ${seed}: all changes are in their places`);
+    } while (overlay.hasMoreToMerge);
+    assert.deepEqual(indexOf(engine), recordsOf(model), `seed ${seed}: all changes are merged`);
     assert.equal(engine.cursor("index_chunks", { start: utf8("") }).next(), false, "no batch is left");
   }
   assert.ok(postponedTimes > (5 * seeds) / 3, `changes were postponed ${postponedTimes} times`);
-  assert.ok(settledTimes > (5 * seeds) / 6, `all changes were in their places ${settledTimes} times`);
+  assert.ok(settledTimes > (5 * seeds) / 6, `all changes were merged ${settledTimes} times`);
 });
 
-test("changes that share pages are written to their places at once", () => {
+test("index changes that share pages are not postponed", () => {
   class OnePage extends MemoryEngine {
     override sharePage(): boolean {
       return true;
@@ -145,10 +145,10 @@ function batchBytes(engine: MemoryEngine): number {
   return bytes;
 }
 
-test("the batches of postponed changes are bounded in every order of keys, also with a crash after every few flushes", () => {
+test("the postponed batches stay bounded for every key order, even with a crash every few flushes", () => {
   const small = { changesMin: 3, roundBytes: 20_000 };
   for (const [name, keyOf] of Object.entries(orders)) {
-    for (const flushesPerLife of [Number.POSITIVE_INFINITY, 7]) {
+    for (const flushesPerCrash of [Number.POSITIVE_INFINITY, 7]) {
       const random = new SeededRandom(1);
       const model = new Map<string, string>();
       let engine = new MemoryEngine();
@@ -161,22 +161,22 @@ test("the batches of postponed changes are bounded in every order of keys, also 
         if (i % 10 < 9) continue;
         overlay.flush(() => {});
         if (i % 50 === 49) bytesMax = Math.max(bytesMax, batchBytes(engine));
-        if (Math.floor(i / 10) % flushesPerLife !== flushesPerLife - 1) continue;
+        if (Math.floor(i / 10) % flushesPerCrash !== flushesPerCrash - 1) continue;
         engine = new MemoryEngine({ image: engine.image() });
         overlay = new Overlay(engine, small);
       }
-      const text = `${name}, ${flushesPerLife} flushes a life: ${bytesMax} bytes`;
+      const text = `${name}, ${flushesPerCrash} flushes per crash: ${bytesMax} bytes`;
       assert.ok(bytesMax < 3 * small.roundBytes, text);
       assert.deepEqual(indexOf(overlay), recordsOf(model), text);
       overlay.endPostponing();
       do overlay.flush(() => {});
-      while (overlay.hasMoreToMove);
+      while (overlay.hasMoreToMerge);
       assert.deepEqual(indexOf(engine), recordsOf(model), text);
     }
   }
 });
 
-test("while new keys are loaded in no order, few of them are looked up, and every stored one is found", () => {
+test("the index filter avoids most lookups of new keys during a random load, and hides no stored key", () => {
   let lookups = 0;
   class CountingEngine extends MemoryEngine {
     override get(...args: Parameters<MemoryEngine["get"]>): Uint8Array | undefined {
@@ -205,11 +205,11 @@ test("while new keys are loaded in no order, few of them are looked up, and ever
   assert.ok(lookups < 250, `${lookups} lookups for 5,000 new keys`);
 });
 
-test("one flush that is much larger than the others moves little more than they do", () => {
+test("an unusually large flush merges only slightly more changes than an average flush", () => {
   const engine = new MemoryEngine();
   const overlay = new Overlay(engine, { ...postponing, roundBytes: 200_000 });
   let count = 0;
-  const movedBy = (changes: number): number => {
+  const mergedBy = (changes: number): number => {
     const before = indexOf(engine).length;
     for (const end = count + changes; count < end; count++) {
       overlay.put("index", utf8(`k${(count * 7_919) % 100_003}`), utf8("version"));
@@ -217,7 +217,7 @@ test("one flush that is much larger than the others moves little more than they 
     overlay.flush(() => {});
     return indexOf(engine).length - before;
   };
-  for (let flush = 0; flush < 60; flush++) movedBy(200);
-  const moved = movedBy(1_200);
-  assert.ok(moved >= 200 && moved <= 350, `${moved} changes`);
+  for (let flush = 0; flush < 60; flush++) mergedBy(200);
+  const merged = mergedBy(1_200);
+  assert.ok(merged >= 200 && merged <= 350, `${merged} changes`);
 });

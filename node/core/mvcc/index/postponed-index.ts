@@ -1,18 +1,18 @@
-// Changes of the key index that are stored, but not yet in their places.
+// Postponed changes: key index updates that are durable, but not yet merged into the bucket `index`.
 //
-// Keys that arrive in no order each change another page of the bucket `index`. In a large store, a flush of a thousand
-// keys would write a thousand pages, and hold all of them in memory. So a flush that changes many scattered keys writes
-// its index changes one after the other, as batches in the bucket `index_chunks`, and they are kept in memory as well.
-// Each later flush moves the changes of one part of the key space into their places, where by now many of them share a
-// page. After one round through all keys, the oldest batches are no longer needed. When little is written, the rest
-// follows, and the store is as if nothing had ever been postponed.
+// Keys that arrive in random order each dirty a different page of `index`. In a large store, a flush of 1,000 keys
+// would write 1,000 pages, and hold all of them in memory. So a flush that changes many scattered keys writes its index
+// changes sequentially, as batches in the bucket `index_chunks`, and also keeps them in memory. Each later flush merges
+// the changes for one part of the key space into `index`, where by then many of them share a page. After one round (a
+// sweep over the whole key space), the oldest batches are no longer needed. When writes slow down, the remaining
+// changes are merged too, and the store is as if nothing had ever been postponed.
 //
-// Rounds alone do not bound the batches: a round lasts for as long as keys are written ahead of its position, and a crash
-// begins it anew. So when the batches are larger than two rounds, a flush also moves what is left of the oldest ones, and
-// deletes them. This needs no round, and what it has done is done after a crash, too.
+// Rounds alone do not bound the batches: a round lasts for as long as keys are written ahead of its position, and a
+// crash restarts it. So when the batches exceed twice `roundBytes`, a flush also merges what is left of the oldest
+// batches, and deletes them. That does not depend on the round, and its progress survives a crash.
 //
 // Invariants after each flush:
-// - The newest change of a key is in its place, or it is waiting and in a batch. If any batch has the key, the newest of
+// - The newest change of a key is merged, or it is pending and in a batch. If any batch has the key, the newest of
 //   these batches has its newest change. So as long as there are batches, every change is written to one, and only the
 //   oldest batch is ever deleted.
 // - The batches are no larger than two rounds, or than the changes of this flush if those are more. A store that had more
@@ -31,42 +31,42 @@ import { writeUint64 } from "../revision.ts";
 import { BloomFilter } from "./bloom-filter.ts";
 
 export interface PostponingOptions {
-  /** A flush with fewer changes of the index than this does not begin to postpone them. */
+  /** Postponing starts only with a flush that has at least this many index changes. */
   readonly changesMin: number;
   /**
-   * The size of the changes after which each one is in its place, if the keys are in random order. About half of it is in
-   * memory at a time; with any keys, and after a crash, at most twice this size.
+   * The volume of changes written during one round, if the keys are in random order. About half of it is in memory at a
+   * time; with any key order, and after a crash, at most twice this size.
    */
   readonly roundBytes: number;
 }
 
 type SharePage = (one: Uint8Array, other: Uint8Array) => boolean;
 
-/** Changes are scattered when a flush has fewer than this for each page that it would write. */
+/** Changes count as scattered when a flush has fewer than this many for each page that it would write. */
 const changesPerPage = 4;
-/** So many pairs of neighbours among the changes are looked at for that. */
-const pairsTried = 32;
-/** The memory that a change takes besides its bytes, roughly: its header and the free room of its page. */
+/** The number of adjacent pairs of changes that are sampled to estimate that ratio. */
+const pairsSampled = 32;
+/** The approximate memory overhead of a change: its header and its share of the free space in its page. */
 const changeOverheadBytes = 20;
-/** While little is written, the changes of a round are moved with about so many flushes. */
-const quietFlushes = 512;
-/** The round moves at most so many changes more than a flush has itself. They touch at most 64 MiB of pages. */
+/** Under a light write load, one round of changes is merged in about this many flushes. */
+const idleFlushes = 512;
+/** A flush merges at most this many more changes than it writes. The extra changes touch at most 64 MiB of pages. */
 const extraChangesMax = 8192;
 /**
- * The round moves at most this many times the changes of a usual flush. Each may cost a page of memory, which LMDB keeps, so
- * one large flush after a slow moment of the disk leaves a part of its share to the next ones.
+ * A flush merges at most this multiple of an average flush's changes. Each change may cost a page of memory, which LMDB
+ * keeps, so a large flush after a disk stall leaves part of its share to later flushes.
  */
 const burstFactor = 1.25;
-/** The weight of the newest flush in what is usual is one of so many parts. */
+/** The newest flush has the weight 1/N in the moving average of flush sizes, where N is this number. */
 const flushesInAverage = 16;
-/** While the batches are too large, a flush deletes so many bytes of them more than it writes. */
+/** While the batches are too large, a flush deletes this many more bytes of batches than it writes. */
 const surplusBytes = 1024 * 1024;
-/** Fewer changes wait for others, with which they share pages. */
-const takenMin = 64;
-/** A batch fills four pages, with room for the headers. */
+/** Merging waits until this many changes are due, so that they share pages. */
+const mergedMin = 64;
+/** A batch fills four pages, including their headers. */
 const batchBytesMax = 32_000;
 
-/** The batches are in `index_chunks` after the note about an unfinished revision and before all tables. */
+/** The batches are in `index_chunks`, after the marker of an unfinished revision and before all tables. */
 const batchesStart = new Uint8Array([0, 0, 0, 0, 0, 0, 0, 0, 2]);
 const batches: KeyRange = { start: batchesStart, end: new Uint8Array([0, 0, 0, 0, 0, 0, 0, 0, 3]) };
 
@@ -82,7 +82,7 @@ interface Batch {
   readonly key: Uint8Array;
   /** The size of its changes, as `bytesOf` counts it. */
   readonly bytes: number;
-  /** The state of the round through the keys when the batch was written. */
+  /** The round and its position at the time when the batch was written. */
   readonly round: number;
   readonly position: Uint8Array;
 }
@@ -99,12 +99,12 @@ export class PostponedIndex {
   /** The newest value of each key; null for a deleted key. */
   readonly #changes = new PackedMap();
   /**
-   * Most keys that are written have no postponed change. A key that was added in one round is gone when the next one ends, so
-   * a filter for this round and one for the round before have all keys. They exist only while there are changes.
+   * Bloom filters, because most written keys have no postponed change. A key added in one round is merged by the end of
+   * the next, so the filters of this round and the last cover all keys. They exist only while there are changes.
    */
   #filter: BloomFilter | undefined;
   #previousFilter: BloomFilter | undefined;
-  /** The number of batches that were there when the filter's round began. */
+  /** The number of batches that existed when the current filter was started. */
   #batchesBeforeFilterRound = 0;
   /** The batches in the store, oldest first. Invariant: there are none when there are no changes. */
   #batches: Batch[] = [];
@@ -114,13 +114,13 @@ export class PostponedIndex {
   #round = 0;
   /** All keys before this one were visited in this round. */
   #position = emptyBytes;
-  /** The number of changes that should have been moved since the last ones were. */
+  /** The number of changes that are due to be merged. */
   #due = 0;
   /** The moving average of the changes in a flush whose changes are scattered. */
-  #usualCount: number | undefined;
+  #averageCount: number | undefined;
   #isEnding: boolean;
 
-  /** Reads the batches that a store has, now and later. Without options, no further changes are postponed. */
+  /** Loads the store's batches. Without `options`, no further changes are postponed. */
   constructor(store: BackendReader, options: PostponingOptions | undefined) {
     this.#store = store;
     this.#options = options;
@@ -135,7 +135,7 @@ export class PostponedIndex {
     return this.#changes.size === 0;
   }
 
-  /** Postpones nothing more. The next flushes move the rest into its places. */
+  /** Stops postponing. The next flushes merge the remaining changes. */
   end(): void {
     this.#isEnding = true;
   }
@@ -156,8 +156,8 @@ export class PostponedIndex {
   }
 
   /**
-   * Takes the index changes out of a layer that is about to be flushed, and gives it those whose turn has come.
-   * `sharePage` is that of the engine for the bucket `index`. All earlier flushes must have ended.
+   * Takes the index changes out of a layer that is about to be flushed, and replaces them with the changes that are due
+   * to be merged. `sharePage` is the engine's check for the bucket `index`. All earlier flushes must have finished.
    */
   exchange(layer: Layer, sharePage: SharePage): void {
     const written = layer.changes("index");
@@ -165,15 +165,15 @@ export class PostponedIndex {
     if (this.isEmpty && !isScattered) return;
     const storedBatches = this.#batches.length;
     const added = this.#add(written, layer);
-    this.#due += this.#countToMove(added, isScattered);
-    const moved = new Changes("index");
-    this.#moveDue(moved);
-    this.#dropBatches(layer, moved, { count: storedBatches, bytes: added.bytes + surplusBytes });
+    this.#due += this.#countToMerge(added, isScattered);
+    const merged = new Changes("index");
+    this.#mergeDue(merged);
+    this.#dropBatches(layer, merged, { count: storedBatches, bytes: added.bytes + surplusBytes });
     if (this.isEmpty) this.#filter = this.#previousFilter = undefined;
-    layer.replaceIndex(moved);
+    layer.replaceIndex(merged);
   }
 
-  /** True when the changes are many, and most of them would need a page of their own. */
+  /** True when there are many changes, and most of them would dirty a separate page. */
   #isScattered(written: Changes, sharePage: SharePage): boolean {
     if (this.#options === undefined || this.#isEnding) return false;
     const { changesMin } = this.#options;
@@ -182,33 +182,33 @@ export class PostponedIndex {
     if (positions.length < changesMin) return false;
     const { arena } = written;
     let apart = 0;
-    for (let i = 0; i < pairsTried; i++) {
-      const at = Math.floor(((positions.length - 1) * i) / pairsTried);
+    for (let i = 0; i < pairsSampled; i++) {
+      const at = Math.floor(((positions.length - 1) * i) / pairsSampled);
       const one = arena.keyAt(positions[at] as number);
       if (!sharePage(one, arena.keyAt(positions[at + 1] as number))) apart++;
     }
-    return apart >= pairsTried / changesPerPage;
+    return apart >= pairsSampled / changesPerPage;
   }
 
   /**
-   * With keys in random order, the next part of a round has twice the average number of changes, since it has waited
-   * longest. So this moves as many changes as were written, once about half a round's changes are held. When there is
-   * no reason to postpone any more, it moves a few more than were written, so that none are left after a while.
+   * With keys in random order, the next part of a round has twice the average density of changes, since it has waited
+   * longest. So once about half a round's changes are pending, this merges as many changes as were written. When writes
+   * are no longer scattered, it merges a few more than were written, so that eventually none are left.
    */
-  #countToMove(written: Amount, isScattered: boolean): number {
+  #countToMerge(written: Amount, isScattered: boolean): number {
     const countMax = written.count + extraChangesMax;
     if (this.#options === undefined || this.#isEnding) return countMax;
     const { roundBytes } = this.#options;
     if (!isScattered) {
-      return Math.min(countMax, written.count + Math.ceil(roundBytes / changeOverheadBytes / quietFlushes));
+      return Math.min(countMax, written.count + Math.ceil(roundBytes / changeOverheadBytes / idleFlushes));
     }
-    const usual = this.#usualCount ?? written.count;
-    this.#usualCount = usual + (written.count - usual) / flushesInAverage;
+    const average = this.#averageCount ?? written.count;
+    this.#averageCount = average + (written.count - average) / flushesInAverage;
     const share = (this.#changes.size * 2 * written.bytes) / roundBytes;
-    return Math.min(countMax, share, burstFactor * this.#usualCount);
+    return Math.min(countMax, share, burstFactor * this.#averageCount);
   }
 
-  /** Adds the changes to those that are held, and to the layer as batches. Returns how much they are. */
+  /** Adds the changes to the pending changes in memory, and to the layer as batches. Returns their count and size. */
   #add(written: Changes, layer: Layer): Amount {
     const { arena } = written;
     const positions = written.positions();
@@ -248,7 +248,7 @@ export class PostponedIndex {
     const target = layer.reserve("index_chunks", key, storedBytes);
     let at = 0;
     for (const position of positions) at = arena.copyTo(target, at, position);
-    this.#noteBatch(key, bytes);
+    this.#trackBatch(key, bytes);
   }
 
   #load(key: Uint8Array, value: Uint8Array): void {
@@ -258,31 +258,31 @@ export class PostponedIndex {
       const stored = reader.isDelete ? null : value.subarray(reader.keyEnd, reader.valueEnd);
       bytes += this.#set(value.subarray(reader.keyStart, reader.keyEnd), stored);
     }
-    this.#noteBatch(key.slice(), bytes);
+    this.#trackBatch(key.slice(), bytes);
     this.#nextBatch = new DataView(key.buffer, key.byteOffset).getUint32(key.length - 4) + 1;
   }
 
-  #noteBatch(key: Uint8Array, bytes: number): void {
+  #trackBatch(key: Uint8Array, bytes: number): void {
     this.#batches.push({ key, bytes, round: this.#round, position: this.#position });
     this.#batchesBytes += bytes;
   }
 
   /** Returns the size of the change. */
   #set(key: Uint8Array, value: Uint8Array | null): number {
-    // A bit for every four bytes of a round is about ten bits a key.
+    // One bit for every 4 bytes of `roundBytes` is about 10 bits per key.
     this.#filter ??= new BloomFilter((this.#options?.roundBytes ?? 32 * 1024 * 1024) / 32);
     this.#filter.add(key);
     this.#changes.set(key, value);
     return bytesOf(key, value);
   }
 
-  /** Moves the changes that are due, from the position of the round on. Behind the last key the next round begins. */
-  #moveDue(moved: Changes): void {
-    if (this.#due < Math.min(this.#changes.size, takenMin)) return;
+  /** Merges the changes that are due, starting at the round's position. After the last key, the next round begins. */
+  #mergeDue(merged: Changes): void {
+    if (this.#due < Math.min(this.#changes.size, mergedMin)) return;
     while (this.#due > 0 && !this.isEmpty) {
       const next = this.#changes.take(this.#position, Math.ceil(this.#due), (key, value) => {
         this.#due--;
-        noteMoved(moved, key, value);
+        addMerged(merged, key, value);
       });
       this.#position = next?.slice() ?? emptyBytes;
       if (next === undefined) this.#round++;
@@ -291,18 +291,18 @@ export class PostponedIndex {
   }
 
   /**
-   * Deletes the oldest batches, as long as their changes are all in their places or were replaced by changes of later
-   * batches. While the batches are too large, it moves what is left of the oldest one. It reads no more for that than
-   * `stored`: the batches that are in the store by now, and a number of bytes.
+   * Deletes the oldest batches whose changes were all merged or superseded by later batches. While the batches are too
+   * large, it first merges what is left of the oldest batch. `stored` limits the reads for that: to the batches that
+   * are already in the store, and to a number of bytes.
    */
-  #dropBatches(layer: Layer, moved: Changes, stored: Amount): void {
+  #dropBatches(layer: Layer, merged: Changes, stored: Amount): void {
     let count = 0;
     let bytesRead = 0;
     for (const batch of this.#batches) {
       if (!this.isEmpty && !this.#isPassed(batch)) {
         const isTooMuch = this.#batchesBytes > this.#batchesBytesMax;
         if (!isTooMuch || count >= stored.count || bytesRead >= stored.bytes) break;
-        this.#moveBatch(batch, moved);
+        this.#mergeBatch(batch, merged);
         bytesRead += batch.bytes;
       }
       layer.delete("index_chunks", batch.key);
@@ -313,7 +313,7 @@ export class PostponedIndex {
     this.#batches = this.#batches.slice(count);
     this.#batchesBeforeFilterRound -= count;
     if (this.#batchesBeforeFilterRound > 0) return;
-    // All changes wait in batches, so those that were added before the filter's round are gone.
+    // Every pending change is in a batch, so all changes from before the current filter have been merged.
     this.#previousFilter = this.#filter;
     this.#filter = undefined;
     this.#batchesBeforeFilterRound = this.#batches.length;
@@ -324,8 +324,8 @@ export class PostponedIndex {
     return compareBytes(this.#position, position) >= 0;
   }
 
-  /** Moves the newest changes of all keys of a batch, wherever the round is. */
-  #moveBatch({ key }: Batch, moved: Changes): void {
+  /** Merges the newest change of every key in a batch, regardless of the round's position. */
+  #mergeBatch({ key }: Batch, merged: Changes): void {
     const value = must(
       this.#store.get("index_chunks", key),
       "a batch of postponed changes is not in the store",
@@ -334,14 +334,14 @@ export class PostponedIndex {
     while (reader.next()) {
       const changed = value.subarray(reader.keyStart, reader.keyEnd);
       const newest = this.#changes.delete(changed);
-      if (newest !== undefined) noteMoved(moved, changed, newest);
+      if (newest !== undefined) addMerged(merged, changed, newest);
     }
   }
 }
 
-/** Makes a change part of those that a flush writes to their places. */
-function noteMoved(moved: Changes, key: Uint8Array, value: Uint8Array | null): void {
-  moved.note(key, value === null ? moved.arena.delete(key) : moved.arena.put(key, value));
+/** Adds a change to those that the flush writes to the bucket `index`. */
+function addMerged(merged: Changes, key: Uint8Array, value: Uint8Array | null): void {
+  merged.track(key, value === null ? merged.arena.delete(key) : merged.arena.put(key, value));
 }
 
 function bytesOf(key: Uint8Array, value: Uint8Array | null): number {

@@ -8,16 +8,16 @@ import { Overlay } from "../overlay/overlay.ts";
 import { headOf, KeyIndex, liveVersionAt } from "./key-index.ts";
 import { VersionWalk } from "./version-walk.ts";
 
-/** LMDB's limit at pages of 8 KiB. */
+/** LMDB's key size limit with 8 KiB pages. */
 const engineKeyBytesMax = 4026;
 
-class Rig {
+class Harness {
   readonly overlay = new Overlay(new MemoryEngine());
   readonly index = new KeyIndex(this.overlay);
 
   push(key: Uint8Array, main: number, isTombstone = false): void {
-    const place = this.index.makePlace(key);
-    this.index.push(place, headOf(this.overlay, place), {
+    const location = this.index.ensureLocation(key);
+    this.index.push(location, headOf(this.overlay, location), {
       main,
       sub: 0,
       isTombstone,
@@ -27,7 +27,7 @@ class Rig {
     });
   }
 
-  /** Keys and main revisions, in slices of at most `entriesMax`. */
+  /** Returns the keys and their main revisions, walking in slices of at most `entriesMax` entries. */
   walk(
     start: Uint8Array,
     end: Uint8Array | undefined,
@@ -53,7 +53,7 @@ class Rig {
   }
 }
 
-/** Keys of 0 to 10,000 bytes that share long beginnings, of few and awkward bytes. */
+/** Returns keys of 0 to 10,000 bytes that share long prefixes and consist of bytes that stress the escaping. */
 function awkwardKeys(random: SeededRandom, count: number): Uint8Array[] {
   const keys: Uint8Array[] = [new Uint8Array(0)];
   const bytes = [0, 0, 1, 2, 0xfe, 0xff, 0x61];
@@ -73,14 +73,15 @@ function awkwardKeys(random: SeededRandom, count: number): Uint8Array[] {
   return keys;
 }
 
-test("walks meet keys of any length and bytes in order, like a sorted array", () => {
+test("a walk visits keys of any length and content in the same order as a sorted array", () => {
   for (let seed = 1; seed <= 5; seed++) {
     const random = new SeededRandom(seed);
-    const rig = new Rig();
+    const harness = new Harness();
     const keys = awkwardKeys(random, 120);
     const stored = keys.slice(0, 80);
-    for (const [i, key] of stored.entries()) rig.push(key, 2 + i);
-    for (const { key } of rig.records()) assert.ok(key.length <= engineKeyBytesMax, `${key.length} bytes`);
+    for (const [i, key] of stored.entries()) harness.push(key, 2 + i);
+    for (const { key } of harness.records())
+      assert.ok(key.length <= engineKeyBytesMax, `${key.length} bytes`);
     const model = stored
       .map((key, i): [Uint8Array, number] => [key, 2 + i])
       .sort(([a], [b]) => compareBytes(a, b));
@@ -94,21 +95,21 @@ test("walks meet keys of any length and bytes in order, like a sorted array", ()
           compareBytes(key, start) >= 0 &&
           (end === undefined || compareBytes(key, end) < 0),
       );
-      assert.deepEqual(rig.walk(start, end, revision, 1 + random.below(200)), expected);
+      assert.deepEqual(harness.walk(start, end, revision, 1 + random.below(200)), expected);
     }
     for (const [i, key] of keys.entries()) {
-      assert.equal(liveVersionAt(rig.overlay, key, 1000)?.main, i < 80 ? 2 + i : undefined);
+      assert.equal(liveVersionAt(harness.overlay, key, 1000)?.main, i < 80 ? 2 + i : undefined);
     }
   }
 });
 
-test("a walk at an old revision finds the version of then behind many newer ones", () => {
-  const rig = new Rig();
+test("a walk at an old revision finds the right version under many newer versions", () => {
+  const harness = new Harness();
   const key = Uint8Array.of(1);
   for (let main = 2; main <= 100; main++) {
-    rig.push(key, main, main % 10 === 0);
-    rig.push(Uint8Array.of(0), main);
-    rig.push(Uint8Array.of(1, 0), main);
+    harness.push(key, main, main % 10 === 0);
+    harness.push(Uint8Array.of(0), main);
+    harness.push(Uint8Array.of(1, 0), main);
   }
   for (let revision = 0; revision <= 101; revision++) {
     const newest = Math.min(revision, 100);
@@ -117,49 +118,49 @@ test("a walk at an old revision finds the version of then behind many newer ones
       return isThere ? [[[Uint8Array.of(0), key, Uint8Array.of(1, 0)][i], newest]] : [];
     });
     for (const entriesMax of [1, 5, 1000]) {
-      assert.deepEqual(rig.walk(new Uint8Array(0), undefined, revision, entriesMax), expected);
+      assert.deepEqual(harness.walk(new Uint8Array(0), undefined, revision, entriesMax), expected);
     }
   }
 });
 
-test("a walk goes on behind the current key after a pause, over writes in between", () => {
-  const rig = new Rig();
-  for (const byte of [1, 3, 5]) rig.push(Uint8Array.of(byte), 2);
-  const walk = new VersionWalk(rig.overlay, { start: new Uint8Array(0), end: undefined, revision: 2 });
+test("a paused walk resumes after its current key, despite writes in between", () => {
+  const harness = new Harness();
+  for (const byte of [1, 3, 5]) harness.push(Uint8Array.of(byte), 2);
+  const walk = new VersionWalk(harness.overlay, { start: new Uint8Array(0), end: undefined, revision: 2 });
   const met: number[] = [];
   for (let main = 3; walk.next(); main++) {
     met.push(...walk.key());
     walk.pause();
-    for (const byte of [0, 2, 3, 4, 5, 6]) rig.push(Uint8Array.of(byte), main);
+    for (const byte of [0, 2, 3, 4, 5, 6]) harness.push(Uint8Array.of(byte), main);
   }
   assert.deepEqual(met, [1, 3, 5]);
 });
 
-test("keys of 1.5 MiB are found, walked and forgotten without a trace", () => {
-  const rig = new Rig();
+test("1.5 MiB keys can be looked up, walked and removed without leaving index entries", () => {
+  const harness = new Harness();
   const zeros = new Uint8Array(1.5 * 1024 * 1024);
   const letters = zeros.slice().fill(0x61);
   const sibling = letters.slice();
   sibling[sibling.length - 1] = 0x62;
   const keys = [zeros, letters, sibling];
-  for (const key of keys) rig.push(key, 2);
+  for (const key of keys) harness.push(key, 2);
   assert.deepEqual(
-    rig
+    harness
       .walk(new Uint8Array(0), undefined, 2, 100)
       .map(([key]) => keys.findIndex((known) => equalBytes(known, key))),
     [0, 1, 2],
   );
-  assert.equal(rig.walk(sibling, undefined, 2, 100).length, 1);
-  assert.equal(rig.walk(zeros, letters, 2, 100).length, 1);
+  assert.equal(harness.walk(sibling, undefined, 2, 100).length, 1);
+  assert.equal(harness.walk(zeros, letters, 2, 100).length, 1);
   for (const [i, key] of keys.entries()) {
-    const version = liveVersionAt(rig.overlay, key, 2);
+    const version = liveVersionAt(harness.overlay, key, 2);
     assert.ok(version !== undefined);
-    rig.index.removeLast(key, rig.index.makePlace(key), version);
-    assert.equal(rig.walk(new Uint8Array(0), undefined, 2, 100).length, 2 - i);
+    harness.index.removeLast(key, harness.index.ensureLocation(key), version);
+    assert.equal(harness.walk(new Uint8Array(0), undefined, 2, 100).length, 2 - i);
   }
-  // All that stays is the number of the next table.
+  // Only the ID of the next table remains.
   assert.deepEqual(
-    rig.records().map(({ key }) => key),
+    harness.records().map(({ key }) => key),
     [new Uint8Array(8)],
   );
 });

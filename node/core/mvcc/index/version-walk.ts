@@ -8,7 +8,7 @@ import {
   chunkBytesMax,
   endings,
   indexKey,
-  type KeyPlace,
+  type KeyLocation,
   rootTable,
   type Table,
   tableEnd,
@@ -29,19 +29,17 @@ export interface WalkRange {
 /** A range whose walk visits every key of the index with its newest version, also if that is a tombstone. */
 type HeadsRange = Omit<WalkRange, "revision"> & { readonly revision: "any" };
 
-/**
- * A walk within one table. `start` and `end` are the bounds without the bytes that the links to this table stand for.
- */
+/** A walk within one table. `start` and `end` are the bounds without the prefix that leads to this table. */
 interface Frame {
   readonly table: Table;
   /**
-   * The bytes of the user keys that the link to this table stands for. The chunks of all frames are the common prefix
-   * of the keys in the innermost one.
+   * The part of the user keys that the link to this table represents. The concatenated chunks of all frames are the
+   * common prefix of the keys in the innermost frame.
    */
   readonly chunk: Uint8Array;
   readonly start: Uint8Array;
   readonly end: Uint8Array | undefined;
-  /** The links to the tables in which the start and the end bound go on, for bounds longer than one chunk. */
+  /** The links to the tables in which the start and end bounds continue, for bounds longer than one chunk. */
   readonly startLink: Uint8Array | undefined;
   readonly endLink: Uint8Array | undefined;
   readonly cursor: Cursor;
@@ -50,7 +48,7 @@ interface Frame {
 /**
  * Visits keys one by one; the first call of `next` moves to the first key. The walk is done in slices. After `pause`,
  * and after a `next` that used up the slice's entries, it has no open cursor. Writes may happen then, and the following
- * `next` searches its place again. This code runs for every key of a range.
+ * `next` seeks to its position again. This code runs for every key of a range.
  */
 export class VersionWalk {
   readonly #reader: BackendReader;
@@ -67,7 +65,7 @@ export class VersionWalk {
    */
   #hasMoved = false;
   #isDone = false;
-  /** The current version. It is decoded when first asked for, because walks that only count never ask. */
+  /** The current version. It is decoded lazily, because walks that only count never need it. */
   #version: Version | undefined;
   #versionBytes: Uint8Array = emptyBytes;
   #entryKey: Uint8Array = emptyBytes;
@@ -112,12 +110,12 @@ export class VersionWalk {
     return (this.#frames[this.#frames.length - 1] as Frame).table;
   }
 
-  /** The place of the current key's newest version. */
-  get place(): KeyPlace {
+  /** The index location of the current key's newest version. */
+  get location(): KeyLocation {
     return { bucket: bucketOf(this.table), headKey: this.#entryKey };
   }
 
-  /** Counts work of the caller against the slice, in entries. */
+  /** Charges the caller's own work to the slice's budget, in index entries. */
   spend(entries: number): void {
     this.#entriesLeft -= entries;
   }
@@ -174,8 +172,8 @@ export class VersionWalk {
   }
 
   /**
-   * Closes the cursors, so that writes may happen. Returns the key from which the following `next` goes on, or
-   * undefined when all keys were visited.
+   * Closes the cursors, so that writes may happen. Returns the key at which the following `next` resumes, or undefined
+   * when all keys were visited.
    */
   pause(): Uint8Array | undefined {
     if (this.#isDone) return undefined;
@@ -183,7 +181,7 @@ export class VersionWalk {
     return this.#resume;
   }
 
-  /** Ends the walk before its end. */
+  /** Stops the walk early. */
   finish(): void {
     this.#closeAll();
     this.#isDone = true;
@@ -198,8 +196,8 @@ export class VersionWalk {
       return this.#visitsTombstones || !isTombstoneVersion(head);
     }
     this.#entriesLeft--;
-    const place = { bucket: bucketOf(frame.table), headKey };
-    this.#version = olderVersionAt(this.#reader, place, this.#revision);
+    const location = { bucket: bucketOf(frame.table), headKey };
+    this.#version = olderVersionAt(this.#reader, location, this.#revision);
     return this.#version !== undefined && !this.#version.isTombstone;
   }
 
@@ -216,14 +214,14 @@ export class VersionWalk {
   #push(table: Table, chunk: Uint8Array, start: Uint8Array, end: Uint8Array | undefined): void {
     const first = { start: 0, end: chunkBytesMax };
     const startLink = start.length > chunkBytesMax ? indexKey(table, start, first, endings.link) : undefined;
-    const isEndBehindLink = end !== undefined && end.length > chunkBytesMax;
+    const isEndAfterLink = end !== undefined && end.length > chunkBytesMax;
     let endKey = tableEnd(table);
     if (end !== undefined) {
-      endKey = isEndBehindLink
-        ? indexKey(table, end, first, endings.behindLink)
+      endKey = isEndAfterLink
+        ? indexKey(table, end, first, endings.afterLink)
         : wholeKey(table, end, endings.none);
     }
-    const endLink = isEndBehindLink ? indexKey(table, end, first, endings.link) : undefined;
+    const endLink = isEndAfterLink ? indexKey(table, end, first, endings.link) : undefined;
     const startKey = startLink ?? wholeKey(table, start, endings.none);
     const cursor = this.#open(table, startKey, endKey);
     this.#frames.push({ table, chunk, start, end, startLink, endLink, cursor });

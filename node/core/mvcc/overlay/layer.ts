@@ -1,7 +1,7 @@
-// Holds one generation of the overlay's changes: the newest change of every key, in the byte format of a flush, and the
-// positions of the changes in key order. While the keys arrive in ascending order, as revisions do, a list of positions
-// is enough. After the first key that is out of order, the keys of that bucket are kept in a packed map. If no key is read
-// before the flush, they are only sorted once, for the flush. It is tested together with the overlay.
+// One layer of the overlay (the in-memory write buffer): the newest change of every key, in the byte format of a flush,
+// and the positions of the changes in key order. While keys arrive in ascending order, as revisions do, a list of
+// positions is enough. After the first out-of-order key, that bucket's keys are kept in a packed map. If no key is read
+// before the flush, they are sorted only once, for the flush. It is tested together with the overlay.
 
 import { assert } from "../../../lib/assert.ts";
 import {
@@ -16,9 +16,9 @@ import { Arena } from "../../../lib/collections/arena.ts";
 import { BloomFilter } from "../index/bloom-filter.ts";
 import { type PackedCursor, PackedMap } from "./packed-map.ts";
 
-/** The memory that a change takes besides its bytes, roughly: header, spare room and its place in the order. */
+/** The approximate memory overhead of a change: its header, unused capacity and its entry in the sort order. */
 const changeOverheadBytes = 64;
-/** From so many sorted keys on, a filter is worth its 32 KiB. It is of use for up to some ten thousand. */
+/** A 32 KiB Bloom filter pays off from this many sorted keys, and stays useful up to some tens of thousands. */
 const filteredKeysMin = 256;
 const filterBytes = 32 * 1024;
 
@@ -43,22 +43,22 @@ export class Layer implements FlushBatch {
 
   put(bucket: Bucket, key: Uint8Array, value: Uint8Array): void {
     const changes = this.changes(bucket);
-    this.#note(changes, key, changes.arena.put(key, value), value.length);
+    this.#track(changes, key, changes.arena.put(key, value), value.length);
   }
 
   reserve(bucket: Bucket, key: Uint8Array, valueBytes: number): Uint8Array {
     const changes = this.changes(bucket);
     const position = changes.arena.reserve(key, valueBytes);
-    this.#note(changes, key, position, valueBytes);
+    this.#track(changes, key, position, valueBytes);
     return changes.arena.valueAt(position);
   }
 
   delete(bucket: Bucket, key: Uint8Array): void {
     const changes = this.changes(bucket);
-    this.#note(changes, key, changes.arena.delete(key), 0);
+    this.#track(changes, key, changes.arena.delete(key), 0);
   }
 
-  /** Makes other changes of the key index part of the flush. */
+  /** Replaces the key index changes that this layer will flush. */
   replaceIndex(changes: Changes): void {
     this.#changes.index = changes;
   }
@@ -89,19 +89,19 @@ export class Layer implements FlushBatch {
     return target;
   }
 
-  #note(changes: Changes, key: Uint8Array, position: number, valueBytes: number): void {
+  #track(changes: Changes, key: Uint8Array, position: number, valueBytes: number): void {
     this.#bytes += key.length + valueBytes + changeOverheadBytes;
-    changes.note(key, position);
+    changes.track(key, position);
   }
 }
 
 /**
- * Returns a buffer for a flush. It reuses the spare one unless most of it would stay empty. A new buffer has room for a
- * slightly larger flush.
+ * Returns a buffer for a flush. It reuses `spare` unless most of it would stay empty. A new buffer is allocated with
+ * headroom for a slightly larger flush.
  */
 function targetOf(length: number, spare: ArrayBuffer | undefined): Uint8Array<ArrayBuffer> {
-  const isFit = spare !== undefined && spare.byteLength >= length && spare.byteLength <= 8 * length;
-  return new Uint8Array(isFit ? spare : new ArrayBuffer(length + (length >>> 3)), 0, length);
+  const canReuse = spare !== undefined && spare.byteLength >= length && spare.byteLength <= 8 * length;
+  return new Uint8Array(canReuse ? spare : new ArrayBuffer(length + (length >>> 3)), 0, length);
 }
 
 interface Packing {
@@ -119,14 +119,14 @@ export class Changes {
   readonly #sorted = new PackedMap();
   /** The positions of `#sorted` as a list, as they were after `count` changes. A flush asks for them several times. */
   #listed: { readonly count: number; readonly positions: readonly number[] } = { count: 0, positions: [] };
-  /** The changes that arrived since a key or the order was last asked for. */
+  /** The changes that arrived since the last lookup or ordered read. */
   #unsorted: number[] = [];
   /** True while every change is the newest one of its key, and the changes in the arena are in key order. */
-  #isPlain = true;
+  #isArenaSorted = true;
   /** Counts the changes, so that a cursor notices a write while it is open. */
   count = 0;
   #lastReadKey: Uint8Array | undefined;
-  /** Most keys that are looked up have no change here. Once it is made, it has all keys. */
+  /** A Bloom filter, because most lookups find no change here. Once created, it contains all keys. */
   #filter: BloomFilter | undefined;
 
   constructor(bucket: Bucket) {
@@ -144,11 +144,11 @@ export class Changes {
   find(key: Uint8Array): number {
     const ascending = this.#ascending;
     if (ascending !== undefined) {
-      const at = this.#placeOf(ascending, key);
+      const at = this.#lowerBound(ascending, key);
       const position = ascending[at];
       return position !== undefined && this.arena.compareKey(position, key) === 0 ? position : -1;
     }
-    this.#settle();
+    this.#sortPending();
     this.#lastReadKey = key;
     if (this.#sorted.size >= filteredKeysMin) this.#filter ??= this.#newFilter();
     if (this.#filter?.mayHave(key) === false) return -1;
@@ -163,17 +163,17 @@ export class Changes {
   }
 
   /** Records the position of a change that was added to the arena. This runs for every write. */
-  note(key: Uint8Array, position: number): void {
+  track(key: Uint8Array, position: number): void {
     this.count++;
     this.#filter?.add(key);
     const ascending = this.#ascending;
     if (ascending !== undefined) {
-      const at = this.#placeOf(ascending, key);
+      const at = this.#lowerBound(ascending, key);
       if (at === ascending.length) {
         ascending.push(position);
         return;
       }
-      this.#isPlain = false;
+      this.#isArenaSorted = false;
       if (this.arena.compareKey(ascending[at] as number, key) === 0) {
         ascending[at] = position;
         return;
@@ -187,7 +187,7 @@ export class Changes {
       return;
     }
     this.#unsorted.push(position);
-    // The remembered key is dropped. Otherwise `#settle` could replace a newer change of that key by this older one.
+    // The remembered key is dropped. Otherwise `#sortPending` could replace a newer change of that key by this older one.
     this.#lastReadKey = undefined;
   }
 
@@ -195,19 +195,19 @@ export class Changes {
     const { start, end, reverse = false } = range;
     const ascending = this.#ascending;
     if (ascending === undefined) {
-      this.#settle();
+      this.#sortPending();
       return new ChangesCursor(this, new MapCursor(this.#sorted.cursor(range)));
     }
-    const from = this.#placeOf(ascending, start);
-    const to = end === undefined ? ascending.length : this.#placeOf(ascending, end);
+    const from = this.#lowerBound(ascending, start);
+    const to = end === undefined ? ascending.length : this.#lowerBound(ascending, end);
     return new ChangesCursor(this, new ListCursor(ascending, from, to, reverse));
   }
 
   /** Returns the positions in key order. */
   positions(): readonly number[] {
     if (this.#ascending !== undefined) return this.#ascending;
-    if (this.#sorted.size === 0) return this.#sortAtOnce();
-    this.#settle();
+    if (this.#sorted.size === 0) return this.#sortAll();
+    this.#sortPending();
     if (this.#listed.count === this.count) return this.#listed.positions;
     const positions: number[] = [];
     for (const cursor = this.#sorted.cursor(everything); cursor.next(); ) {
@@ -220,7 +220,7 @@ export class Changes {
   /** Returns the size of the changes in a flush, and a function that copies them there. */
   packing(): Packing {
     const { arena } = this;
-    if (this.#isPlain) {
+    if (this.#isArenaSorted) {
       return { bytes: arena.bytes, writeTo: (target, offset) => arena.copyAllTo(target, offset) };
     }
     const positions = this.positions();
@@ -237,10 +237,10 @@ export class Changes {
   }
 
   /**
-   * Returns the first place whose key is not below the given one. It compares the last key first, because most keys are
-   * appended.
+   * Returns the first index in `ascending` whose key is not below `key`. It compares the last key first, because most
+   * keys are appended.
    */
-  #placeOf(ascending: readonly number[], key: Uint8Array): number {
+  #lowerBound(ascending: readonly number[], key: Uint8Array): number {
     let low = 0;
     let high = ascending.length;
     if (high === 0) return 0;
@@ -254,8 +254,8 @@ export class Changes {
     return low;
   }
 
-  /** Puts the changes that arrived since the last call into their places, one by one. */
-  #settle(): void {
+  /** Inserts the changes that arrived since the last call into `#sorted`, one by one. */
+  #sortPending(): void {
     const unsorted = this.#unsorted;
     if (unsorted.length === 0) return;
     for (const position of unsorted) this.#sorted.set(this.arena.keyAt(position), scratchPosition(position));
@@ -263,10 +263,10 @@ export class Changes {
   }
 
   /**
-   * Sorts all changes at once, when no key was read before, and makes them a list again. Descending keys, such as those
-   * of the older versions of one key, cost one pass.
+   * Sorts all changes in bulk, when no key was read before, and turns them into a list again. Descending keys, such as
+   * those of the older versions of one key, cost one pass.
    */
-  #sortAtOnce(): readonly number[] {
+  #sortAll(): readonly number[] {
     const { arena } = this;
     const sorted = this.#unsorted.sort((a, b) => arena.compareKeys(a, b) || a - b);
     // The changes of one key are next to each other, and the last one is the newest.

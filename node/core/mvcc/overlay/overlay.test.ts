@@ -40,7 +40,7 @@ function randomKey(random: SeededRandom): Uint8Array {
   return Uint8Array.from({ length: random.below(3) + 1 }, () => alphabet[random.below(4)] as number);
 }
 
-test("with flushes and completions at random points, reads are those of a plain map", () => {
+test("reads match a plain map while flushes start and complete at random points", () => {
   for (let seed = 1; seed <= (isFull ? 30 : 6); seed++) {
     const random = new SeededRandom(seed);
     const { overlay, finishing } = open();
@@ -82,7 +82,7 @@ test("with flushes and completions at random points, reads are those of a plain 
   }
 });
 
-test("a frozen reader shows small buckets as they were, whatever is written and flushed meanwhile", () => {
+test("a frozen reader sees the small buckets unchanged despite later writes and flushes", () => {
   for (let seed = 1; seed <= (isFull ? 30 : 6); seed++) {
     const random = new SeededRandom(seed);
     const { overlay, finishing } = open();
@@ -107,7 +107,7 @@ test("a frozen reader shows small buckets as they were, whatever is written and 
   }
 });
 
-test("with keys that mostly ascend, as revisions do, reads are those of a plain map too", () => {
+test("reads match a plain map when keys mostly ascend, as revisions do", () => {
   for (let seed = 1; seed <= (isFull ? 30 : 6); seed++) {
     const random = new SeededRandom(seed);
     const { overlay, finishing } = open();
@@ -128,7 +128,7 @@ test("with keys that mostly ascend, as revisions do, reads are those of a plain 
         overlay.delete("key", key);
         model.delete(sortKey);
       }
-      // What was given is copied.
+      // The overlay must have copied the key.
       key.fill(0xee);
       if (random.below(40) === 0 && !overlay.isFlushing) overlay.flush(() => {});
       if (random.below(30) === 0) finishing.shift()?.();
@@ -148,7 +148,7 @@ test("with keys that mostly ascend, as revisions do, reads are those of a plain 
   }
 });
 
-test("a layer packs itself into the bytes of its operations", () => {
+test("packing a layer gives the same bytes as packing its operations", () => {
   for (let seed = 1; seed <= (isFull ? 40 : 8); seed++) {
     const random = new SeededRandom(seed);
     const layer = new Layer();
@@ -176,7 +176,7 @@ test("a layer packs itself into the bytes of its operations", () => {
   }
 });
 
-test("a layer hands out each key once, in order, with its newest change, however they arrive and are asked for", () => {
+test("a layer yields each key once, in order, with its newest change, for any order of writes and lookups", () => {
   for (let seed = 1; seed <= 300; seed++) {
     const random = new SeededRandom(seed);
     const layer = new Layer();
@@ -203,7 +203,7 @@ test("a layer hands out each key once, in order, with its newest change, however
   }
 });
 
-test("a value that was read stays as it is, whatever is written later", () => {
+test("later writes do not modify a value that was already returned", () => {
   const { overlay } = open();
   overlay.put("key", utf8("a"), utf8("1"));
   const read = overlay.get("key", utf8("a"));
@@ -212,7 +212,7 @@ test("a value that was read stays as it is, whatever is written later", () => {
   assert.deepEqual(read, utf8("1"));
 });
 
-test("a delete hides what the flushing layer and the engine hold", () => {
+test("a delete hides the key in the flushing layer and in the engine", () => {
   const { overlay, finishing } = open();
   overlay.put("key", utf8("a"), utf8("engine"));
   overlay.put("key", utf8("b"), utf8("engine"));
@@ -252,7 +252,7 @@ test("the engine gets each key once, grouped by bucket, in key order, with its n
   ]);
 });
 
-test("writes during a flush belong to the next one", () => {
+test("writes during a flush belong to the next flush", () => {
   const { overlay, engine, finishing } = open();
   const done: string[] = [];
   overlay.put("key", utf8("a"), utf8("1"));
@@ -269,7 +269,7 @@ test("writes during a flush belong to the next one", () => {
   assert.equal(overlay.activeBytes, 0);
 });
 
-test("an engine that finishes at once leaves no flush under way", () => {
+test("a synchronous engine flush is no longer in progress when its callback runs", () => {
   const overlay = new Overlay(new MemoryEngine());
   overlay.put("key", utf8("a"), utf8("1"));
   let isDone = false;
@@ -280,7 +280,7 @@ test("an engine that finishes at once leaves no flush under way", () => {
   assert.deepEqual(overlay.get("key", utf8("a")), utf8("1"));
 });
 
-test("a flush takes what was written before the cut, however much later it begins", () => {
+test("a flush writes only the changes made before cut(), even if it starts later", () => {
   const { overlay, engine, finishing } = open();
   overlay.put("key", utf8("a"), utf8("before"));
   overlay.cut();
@@ -301,13 +301,13 @@ test("a flush takes what was written before the cut, however much later it begin
   assert.throws(() => overlay.cut(), { name: "AssertionFailure" });
 });
 
-test("a second flush while one is under way is a bug", () => {
+test("starting a flush while another is in progress fails an assertion", () => {
   const { overlay } = open();
   overlay.flush(() => {});
   assert.throws(() => overlay.flush(() => {}), { name: "AssertionFailure" });
 });
 
-test("bytes count all that was written", () => {
+test("activeBytes counts every write, including overwrites and deletes", () => {
   const { overlay, finishing } = open();
   assert.equal(overlay.activeBytes, 0);
   overlay.put("key", utf8("abc"), new Uint8Array(100));
@@ -331,7 +331,7 @@ test("buckets do not see each other's keys", () => {
   for (const bucket of buckets) assert.deepEqual(overlay.get(bucket, utf8("k")), utf8(bucket));
 });
 
-test("a layer with very many keys in no order finds each one, whether it was read before it was written or not", () => {
+test("finds each of many randomly ordered keys, whether or not it was looked up before the write", () => {
   const overlay = new Overlay(new MemoryEngine());
   const keyOf = (i: number) => utf8(String((i * 7_919) % 3_000));
   for (let i = 0; i < 3_000; i++) {

@@ -1,7 +1,7 @@
-// Buffers writes above a storage engine. Applied changes are visible here at once, and reach the engine in whole
-// flushes. A read looks at up to three layers, newest first: active, flushing, engine. For the key index there is one
-// more before the engine: postponed changes. The overlay counts its bytes, and the driver decides when to flush. It is synchronous and does no I/O itself. It is tested against a plain map with
-// flushes at random points.
+// The in-memory write buffer above a storage engine. Applied changes are visible here immediately, and reach the engine
+// in atomic flushes. A read checks up to three layers, newest first: active, flushing, engine. For the key index,
+// postponed changes come before the engine. The overlay counts its bytes, and the driver decides when to flush. It is
+// synchronous and does no I/O itself. It is tested against a plain map with flushes at random points.
 
 import { assert, must } from "../../../lib/assert.ts";
 import {
@@ -19,9 +19,9 @@ import { PostponedIndex, type PostponingOptions } from "../index/postponed-index
 import { type ChangesCursor, Layer } from "./layer.ts";
 import type { PackedCursor } from "./packed-map.ts";
 
-/** For each key that was looked up in vain, the filter learns so many stored ones, which costs about as much. */
+/** For each lookup that missed, this many stored keys are added to the index filter, which costs about as much. */
 const walkedPerMiss = 8;
-/** This many keys are walked in some milliseconds. */
+/** The most keys added to the index filter per flush. This many take a few milliseconds. */
 const walkedMax = 32_768;
 
 export class Overlay implements Backend {
@@ -32,14 +32,14 @@ export class Overlay implements Backend {
   #isSubmitted = false;
   readonly #postponing: PostponingOptions | undefined;
   #postponed: PostponedIndex;
-  /** It exists only while changes are postponed, so a member that is not being loaded has no memory in it. */
+  /** Exists only while changes are postponed, so it uses no memory outside a bulk load. */
   #indexFilter: IndexFilter | undefined;
-  /** The keys of the index that the engine was asked for since the last flush, and did not have. */
+  /** The number of index lookups in the engine that missed since the last flush. */
   #indexMisses = 0;
   /** For each frozen reader, the former values of the records that have changed since. */
   readonly #former = new Set<Layer>();
 
-  /** Without `postponing`, flushes put all changes into their places, also those that were postponed before. */
+  /** Without `postponing`, flushes write index changes directly, and also merge any that were postponed before. */
   constructor(engine: Engine, postponing?: PostponingOptions) {
     this.#engine = engine;
     this.#postponing = postponing;
@@ -64,13 +64,13 @@ export class Overlay implements Backend {
     return !this.#postponed.isEmpty;
   }
 
-  /** Postpones no more changes. Each further flush moves a part of the postponed ones, until none are left. */
+  /** Stops postponing index changes. Each further flush merges some of the postponed changes, until none are left. */
   endPostponing(): void {
     this.#postponed.end();
   }
 
-  /** True while changes wait that were to be moved after `endPostponing`. */
-  get hasMoreToMove(): boolean {
+  /** True after `endPostponing` while postponed changes remain to be merged. */
+  get hasMoreToMerge(): boolean {
     return this.#postponed.isEnding && this.hasPostponed;
   }
 
@@ -103,19 +103,19 @@ export class Overlay implements Backend {
   }
 
   put(bucket: Bucket, key: Uint8Array, value: Uint8Array): void {
-    if (this.#former.size > 0) this.#keep(bucket, key);
+    if (this.#former.size > 0) this.#saveFormer(bucket, key);
     if (bucket === "index") this.#indexFilter?.keys.add(key);
     this.#active.put(bucket, key, value);
   }
 
   reserve(bucket: Bucket, key: Uint8Array, valueBytes: number): Uint8Array {
-    if (this.#former.size > 0) this.#keep(bucket, key);
+    if (this.#former.size > 0) this.#saveFormer(bucket, key);
     if (bucket === "index") this.#indexFilter?.keys.add(key);
     return this.#active.reserve(bucket, key, valueBytes);
   }
 
   delete(bucket: Bucket, key: Uint8Array): void {
-    if (this.#former.size > 0) this.#keep(bucket, key);
+    if (this.#former.size > 0) this.#saveFormer(bucket, key);
     this.#active.delete(bucket, key);
   }
 
@@ -160,8 +160,8 @@ export class Overlay implements Backend {
     this.#advanceIndexFilter();
     this.#engine.flush(layer, () => {
       assert(this.#flushing === layer, "a flush ended that was not running");
-      // The engine's reads include the flush since just before this call, so every read sees the changes in one of the
-      // two.
+      // The engine's reads have included this flush since just before this callback, so every read finds the changes in
+      // the flushing layer or in the engine.
       this.#flushing = undefined;
       this.#isSubmitted = false;
       done();
@@ -188,10 +188,10 @@ export class Overlay implements Backend {
     this.#indexFilter?.walk(this, Math.min(walkedMax, misses * walkedPerMiss));
   }
 
-  /** Keeps a record as it is before a write, for the frozen readers that have not kept it yet. */
-  #keep(bucket: Bucket, key: Uint8Array): void {
+  /** Saves a record's value before a write, for the frozen readers that have not saved it yet. */
+  #saveFormer(bucket: Bucket, key: Uint8Array): void {
     if (!smallBuckets.has(bucket)) return;
-    // The layers may remember the key, which belongs to the caller.
+    // The layers may retain the key, but it belongs to the caller.
     const own = key.slice();
     for (const former of this.#former) {
       if (former.changes(bucket).find(own) >= 0) continue;
@@ -205,8 +205,8 @@ export class Overlay implements Backend {
 const smallBuckets: ReadonlySet<Bucket> = new Set(smallBucketsByName);
 
 /**
- * Returns a cursor that shows the lower one with a layer's changes, or the lower one itself when the layer has no
- * changes in the range.
+ * Returns a cursor that merges a layer's changes over `lower`, or `lower` itself when the layer has no changes in the
+ * range.
  */
 function layered(layer: Layer | undefined, bucket: Bucket, range: KeyRange, lower: Cursor): Cursor {
   const changes = layer?.changes(bucket);
@@ -220,12 +220,12 @@ function merged(upper: UpperCursor, range: KeyRange, lower: Cursor): Cursor {
 
 type UpperCursor = ChangesCursor | PackedCursor;
 
-/** Merges two cursors of one range and direction. For equal keys the upper one counts, and its null hides the key. */
+/** Merges two cursors of one range and direction. For equal keys the upper cursor wins, and its null hides the key. */
 class LayeredCursor implements Cursor {
   readonly #upper: UpperCursor;
   readonly #lower: Cursor;
   readonly #direction: 1 | -1;
-  /** True while the side has a record that was not passed yet. */
+  /** True while that cursor has a record that was not consumed yet. */
   #hasUpper = true;
   #hasLower: boolean;
   #isOnUpper = false;
@@ -240,7 +240,7 @@ class LayeredCursor implements Cursor {
   }
 
   next(): boolean {
-    if (this.#isStarted) this.#pass();
+    if (this.#isStarted) this.#advance();
     this.#isStarted = true;
     while (this.#hasUpper) {
       const order = this.#hasLower ? this.#direction * compareBytes(this.#upper.key, this.#lower.key) : -1;
@@ -269,7 +269,7 @@ class LayeredCursor implements Cursor {
     this.#lower.close();
   }
 
-  #pass(): void {
+  #advance(): void {
     if (this.#isOnUpper) this.#hasUpper = this.#upper.next();
     else if (this.#hasLower) this.#hasLower = this.#lower.next();
   }

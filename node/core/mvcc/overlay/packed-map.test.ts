@@ -23,7 +23,7 @@ function pairsOf(cursor: PackedCursor): Pair[] {
   return pairs;
 }
 
-/** Keys share long beginnings and are prefixes of each other. With the longest ones, two records fill a page. */
+/** Keys share long prefixes and are prefixes of each other. With the longest keys, two records fill a page. */
 function randomKey(random: SeededRandom, paddingBytes: number): Uint8Array {
   const some = (count: number) =>
     Uint8Array.from({ length: random.below(count) }, () => [0, 1, 0x80, 0xff][random.below(4)] as number);
@@ -70,7 +70,7 @@ test("a packed map behaves as a plain map that is sorted on every read", () => {
   assert.ok(mostPages > 50, `${mostPages} pages`);
 });
 
-test("a value that was read stays as it is, and a key that is set again and again keeps one page", () => {
+test("overwriting a key repeatedly keeps one page and does not modify a returned value", () => {
   const map = new PackedMap();
   map.set(utf8("key"), utf8("first"));
   const first = map.get(utf8("key"));
@@ -79,7 +79,7 @@ test("a value that was read stays as it is, and a key that is set again and agai
   assert.equal(map.pageCount, 1);
 });
 
-test("pages are given back when most of their records are deleted, in either order", () => {
+test("pages are freed when most of their records are deleted, in either order", () => {
   const keys = Array.from({ length: 20_000 }, (_, i) => utf8(`${i}`.padStart(8, "0")));
   for (const order of [keys, keys.toReversed()]) {
     const map = new PackedMap();
@@ -89,7 +89,7 @@ test("pages are given back when most of their records are deleted, in either ord
   }
 });
 
-test("a record of more than half a page, and a change under a cursor, are bugs", () => {
+test("a record larger than half a page, or a write while a cursor is open, fails an assertion", () => {
   const map = new PackedMap();
   assert.throws(() => map.set(new Uint8Array(4_096), null), AssertionFailure);
   const cursor = map.cursor({ start: emptyBytes });

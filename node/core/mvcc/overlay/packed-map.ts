@@ -7,16 +7,16 @@ import type { KeyRange } from "../../../lib/backend.ts";
 import { compareBytes } from "../../../lib/bytes.ts";
 import { PackedPage, pageBytes, recordBytesOf } from "./packed-page.ts";
 
-/** A value may be null, which users take for a deleted key. Keys and values that are returned never change. */
+/** A value may be null, which callers use to mark a deleted key. Returned keys and values never change. */
 export class PackedMap {
-  /** In key order. None is empty. */
+  /** The pages in key order. No page is empty. */
   readonly #pages: PackedPage[] = [];
   /** Invariant: the keys of page p are below `#bounds[p]`, and those of the next page are not. */
   readonly #bounds: Uint8Array[] = [];
-  /** The page that was searched last. Keys that ascend often belong to the same one. */
+  /** The page that was searched last. Ascending keys often belong to the same page. */
   #lastPage = 0;
   #size = 0;
-  /** The number of changes so far, by which a cursor notices that the map was changed under it. */
+  /** The number of changes so far, which lets a cursor detect concurrent modification. */
   #changes = 0;
 
   get size(): number {
@@ -33,7 +33,7 @@ export class PackedMap {
     return i < 0 ? undefined : page?.valueAt(i);
   }
 
-  /** Stores copies of key and value. Together they must fit into half a page, as all that the engine takes as keys do. */
+  /** Stores copies of key and value. Together they must fit into half a page, as every valid engine key does. */
   set(key: Uint8Array, value: Uint8Array | null): void {
     const bytes = recordBytesOf(key, value);
     assert(bytes <= pageBytes / 2, "a record is too long for a packed map", { bytes });
@@ -41,7 +41,7 @@ export class PackedMap {
     if (this.#pages.length === 0) this.#pages.push(new PackedPage());
     let p = this.#pageOf(key);
     while (this.#page(p).freeBytes < bytes) {
-      this.#makeRoom(p, bytes);
+      this.#freeSpace(p, bytes);
       p = this.#pageOf(key);
     }
     if (this.#page(p).set(key, value)) this.#size++;
@@ -67,7 +67,7 @@ export class PackedMap {
     visit: (key: Uint8Array, value: Uint8Array | null) => void,
   ): Uint8Array | undefined {
     for (let left = count; ; ) {
-      const { p, i } = this.#placeOf(start);
+      const { p, i } = this.#lowerBound(start);
       const page = this.#pages[p];
       if (page === undefined || left === 0) return page?.keyAt(i);
       const end = Math.min(page.count, i + left);
@@ -79,10 +79,10 @@ export class PackedMap {
 
   /** The cursor must not be used after the map has changed. */
   cursor({ start, end, reverse = false }: KeyRange): PackedCursor {
-    const from = this.#placeOf(start);
+    const from = this.#lowerBound(start);
     const isEmpty = end !== undefined && compareBytes(start, end) >= 0;
     const last = { p: this.#pages.length, i: 0 };
-    const to = isEmpty ? from : end === undefined ? last : this.#placeOf(end);
+    const to = isEmpty ? from : end === undefined ? last : this.#lowerBound(end);
     const changes = this.#changes;
     return new PackedCursor(this.#pages, { from, to, reverse }, () => this.#changes === changes);
   }
@@ -109,8 +109,8 @@ export class PackedMap {
     return low;
   }
 
-  /** Returns the place of the first record at or after the key. */
-  #placeOf(key: Uint8Array): Place {
+  /** Returns the position of the first record at or after the key. */
+  #lowerBound(key: Uint8Array): Position {
     const p = this.#pageOf(key);
     const page = this.#pages[p];
     if (page === undefined) return { p, i: 0 };
@@ -119,8 +119,8 @@ export class PackedMap {
     return i === page.count ? { p: p + 1, i: 0 } : { p, i };
   }
 
-  /** Replaces a page that lacks room for `bytes` by one without its dead records, or by two. */
-  #makeRoom(p: number, bytes: number): void {
+  /** Frees space for `bytes` in a page, by copying it without its dead records or by splitting it in two. */
+  #freeSpace(p: number, bytes: number): void {
     const page = this.#page(p);
     if (page.count === 1 || page.liveBytes + bytes <= (pageBytes * 3) / 4) {
       this.#pages[p] = new PackedPage().append(page, 0, page.count);
@@ -132,7 +132,7 @@ export class PackedMap {
     this.#bounds.splice(p, 0, page.keyAt(half).slice());
   }
 
-  /** Joins neighbours that fit into half a page afterwards, so that the memory follows the number of records. */
+  /** Removes records, and merges adjacent pages that then fit into half a page, so that memory shrinks with the map. */
   #remove(p: number, from: number, to: number): void {
     this.#changes++;
     this.#size -= to - from;
@@ -152,8 +152,8 @@ export class PackedMap {
   }
 }
 
-/** Record `i` of page `p`. The place after the last record has the number of pages as its `p`. */
-interface Place {
+/** Record `i` of page `p`. The position after the last record has the number of pages as its `p`. */
+interface Position {
   readonly p: number;
   readonly i: number;
 }
@@ -162,9 +162,9 @@ interface Place {
 export class PackedCursor {
   readonly #pages: readonly PackedPage[];
   readonly #reverse: boolean;
-  readonly #stop: Place;
+  readonly #stop: Position;
   readonly #isValid: () => boolean;
-  /** In ascending order this is the next record's place; in descending order, the one just after the next record. */
+  /** The next record's position in ascending order, or the position just after it in descending order. */
   #p: number;
   #i: number;
   #page: PackedPage | undefined;
@@ -173,7 +173,7 @@ export class PackedCursor {
 
   constructor(
     pages: readonly PackedPage[],
-    { from, to, reverse }: { readonly from: Place; readonly to: Place; readonly reverse: boolean },
+    { from, to, reverse }: { readonly from: Position; readonly to: Position; readonly reverse: boolean },
     isValid: () => boolean,
   ) {
     this.#pages = pages;

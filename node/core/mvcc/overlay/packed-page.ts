@@ -1,5 +1,5 @@
-// One page of a packed map: a slotted page. The offsets of the records stand at its beginning, in key order, and the records
-// fill it from its end.
+// One page of a packed map: a slotted page. The record offsets are at the start of the page, in key order, and the
+// records fill it from the end.
 //
 //   per record: key length, 2 bytes | value length, 2 bytes | key | value
 //
@@ -9,10 +9,10 @@
 export const pageBytes = 8192;
 const slotBytes = 2;
 const headerBytes = 4;
-/** This stands for the length of a value that is null. */
+/** The value length that encodes null. */
 const nullLength = 0xffff;
 
-/** Returns the room that a record takes in a page. */
+/** Returns the space that a record takes in a page. */
 export function recordBytesOf(key: Uint8Array, value: Uint8Array | null): number {
   return slotBytes + headerBytes + key.length + (value === null ? 0 : value.length);
 }
@@ -23,19 +23,19 @@ export class PackedPage {
   readonly #slots = new Uint16Array(this.#buffer);
   #recordsStart = pageBytes;
   count = 0;
-  /** The room that the records take which were neither replaced nor removed. */
+  /** The space used by records that were neither replaced nor removed. */
   liveBytes = 0;
 
   get freeBytes(): number {
     return this.#recordsStart - this.count * slotBytes;
   }
 
-  /** Returns the number of the key's record. When there is none, returns `~i` for the number that it would get. */
+  /** Returns the index of the key's record. When there is none, returns `~i`, where `i` is the insertion point. */
   search(key: Uint8Array): number {
     const bytes = this.#bytes;
     let low = 0;
     let high = this.count;
-    // Keys between two others begin with what both have in common with `key`, so these bytes are not compared again.
+    // Keys between the bounds share the prefix that both bounds have in common with `key`, so it is not compared again.
     let lowCommon = 0;
     let highCommon = 0;
     while (low < high) {
@@ -72,7 +72,7 @@ export class PackedPage {
     return new Uint8Array(this.#buffer, offset + headerBytes + this.#lengthAt(offset), length);
   }
 
-  /** Adds or replaces a record, for which there must be room. Returns true when the key is new. */
+  /** Adds or replaces a record, which must fit into the free space. Returns true when the key is new. */
   set(key: Uint8Array, value: Uint8Array | null): boolean {
     const found = this.search(key);
     const i = found < 0 ? ~found : found;
@@ -98,7 +98,7 @@ export class PackedPage {
     this.count -= to - from;
   }
 
-  /** Adds the records [from, to) of another page, whose keys are above all of this one. */
+  /** Appends the records [from, to) of another page, whose keys must be above all keys of this page. */
   append(other: PackedPage, from: number, to: number): this {
     const [bytes, otherBytes] = [this.#bytes, other.#bytes];
     for (let i = from; i < to; i++) {
@@ -110,7 +110,7 @@ export class PackedPage {
     return this;
   }
 
-  /** Gives record `i` new bytes and returns their offset. */
+  /** Allocates `length` bytes for record `i` and returns their offset. */
   #reserve(i: number, length: number): number {
     this.#recordsStart -= length;
     this.#slots[i] = this.#recordsStart;

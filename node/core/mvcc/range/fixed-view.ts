@@ -23,7 +23,7 @@ export class FixedView {
     this.#parts = parts;
   }
 
-  /** The records themselves. They include those of later revisions, and those that a compaction has yet to remove. */
+  /** The raw records, including those of later revisions and those that a compaction has yet to remove. */
   get reader(): BackendReader {
     return this.#parts.reader;
   }
@@ -36,7 +36,7 @@ export class FixedView {
     return this.#parts.compactRevision;
   }
 
-  /** Reads a range at once; this is for single keys. */
+  /** Reads a range synchronously. This is meant for single keys. */
   range(request: RangeRequest): RangeOutcome {
     const { currentRevision, compactRevision } = this.#parts;
     if (request.revision > currentRevision) return { ok: false, reason: "future", currentRevision };
@@ -47,7 +47,7 @@ export class FixedView {
     return job.answer();
   }
 
-  /** Returns what the index says of a key, or undefined when it does not exist. */
+  /** Returns a key's version from the key index, or undefined if the key does not exist. */
   versionOf(key: Uint8Array): Version | undefined {
     return liveVersionAt(this.#parts.reader, key, this.#parts.currentRevision);
   }

@@ -35,7 +35,7 @@ export class RangeCheck {
     return this.#readBytes;
   }
 
-  /** Does one slice. Returns true when it was the last one. */
+  /** Runs one slice. Returns true when the check is finished. */
   step({ recordsMax, bytesMax }: SliceLimits): boolean {
     const walk = this.#walk;
     this.#readBytes = 0;

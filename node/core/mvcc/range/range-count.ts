@@ -1,6 +1,6 @@
-// Counts the keys of a long range in slices, when the count of a span inside it is known. It visits the keys before and
-// behind the span. For an earlier revision than the span's it also takes back the changes since then: kube-apiserver reads
-// all pages of a list at one revision, and each page from another member. It is tested with the key counts.
+// Counts the keys of a long range in slices, given the count of a span inside it. It visits only the keys before and
+// after the span. For an earlier revision than the span's, it also undoes the changes since then: kube-apiserver reads
+// all pages of a list at one revision, each from a different member. It is tested in key-counts.test.ts.
 
 import type { BackendReader } from "../../../lib/backend.ts";
 import { compareBytes, successor } from "../../../lib/bytes.ts";
@@ -19,7 +19,7 @@ export class RangeCount {
   readonly #span: CountedSpan;
   /** The parts of the range whose keys are still to be visited. */
   readonly #walks: VersionWalk[] = [];
-  /** The next record to take back; undefined when there are no more. */
+  /** The next record whose change must be undone in the count; undefined when there are no more. */
   #nextChange: Uint8Array | undefined;
   /** The cost of the changes so far, in keys. */
   #changesCost = 0;
@@ -41,7 +41,7 @@ export class RangeCount {
   /** Does as much work as visiting `keysMax` keys takes. Returns the count after the last slice, and undefined before. */
   step(keysMax: number): number | undefined {
     let keysLeft = keysMax;
-    if (this.#nextChange !== undefined) keysLeft -= this.#takeBack(this.#nextChange, keysMax);
+    if (this.#nextChange !== undefined) keysLeft -= this.#undoChanges(this.#nextChange, keysMax);
     if (this.#nextChange !== undefined) return undefined;
     for (let walk = this.#walks[0]; walk !== undefined; walk = this.#walks[0]) {
       walk.allow(keysLeft);
@@ -53,8 +53,8 @@ export class RangeCount {
     return this.#spanCount + this.#visitedCount;
   }
 
-  /** Takes back the creations and deletions among some changes, and returns what that cost. */
-  #takeBack(start: Uint8Array, costMax: number): number {
+  /** Reverts the effect of one slice of creations and deletions on the count, and returns the cost. */
+  #undoChanges(start: Uint8Array, costMax: number): number {
     const cursor = this.#reader.cursor("key", { start, end: recordKey(this.#span.revision + 1, 0, false) });
     let cost = 0;
     this.#nextChange = undefined;

@@ -11,7 +11,7 @@ export interface RangeDeletionParts {
   /** The range, at the revision that is being written. */
   readonly range: WalkRange;
   /** Selects the keys to delete. By default, all are deleted. */
-  readonly isMeant?: ((version: Version) => boolean) | undefined;
+  readonly filter?: ((version: Version) => boolean) | undefined;
   /** Deletes a key with its newest version. Returns the size of the record that had to be read for the response. */
   readonly deleteKey: (key: Uint8Array, version: Version) => number;
 }
@@ -19,7 +19,7 @@ export interface RangeDeletionParts {
 export class RangeDeletion {
   readonly #parts: RangeDeletionParts;
   readonly #walk: VersionWalk;
-  /** Keys that the walk has passed and that are still to be deleted, from `#next` on, and their newest versions. */
+  /** The collected keys and their newest versions. Those from `#next` on are still to be deleted. */
   #keys: Uint8Array[] = [];
   #versions: Version[] = [];
   #next = 0;
@@ -47,7 +47,7 @@ export class RangeDeletion {
     return this.#readBytes;
   }
 
-  /** Does one slice. Returns true when it was the last one. */
+  /** Runs one slice. Returns true when the deletion is finished. */
   step(limits: SliceLimits): boolean {
     this.#touched = 0;
     if (this.#next === this.#keys.length) this.#collect(limits);
@@ -63,14 +63,14 @@ export class RangeDeletion {
 
   /** Finds the next keys first, because nothing may be written while a cursor is open. */
   #collect({ recordsMax, bytesMax }: SliceLimits): void {
-    const { isMeant } = this.#parts;
+    const { filter } = this.#parts;
     const walk = this.#walk;
     const keys: Uint8Array[] = [];
     const versions: Version[] = [];
     let bytesLeft = bytesMax;
     walk.allow(recordsMax);
     while (bytesLeft > 0 && walk.next()) {
-      if (isMeant !== undefined && !isMeant(walk.version)) continue;
+      if (filter !== undefined && !filter(walk.version)) continue;
       const key = walk.key();
       bytesLeft -= key.length;
       keys.push(key);

@@ -18,10 +18,10 @@ export interface RangeChunk {
 }
 
 export type StreamProgress =
-  /** The slice is used up, and the caller steps again. */
+  /** The slice is used up, and the caller must call `step` again. */
   { readonly kind: "working" } | { readonly kind: "chunk"; readonly chunk: RangeChunk };
 
-/** Returns keys in key order only. The API has refused sort orders and filters before. */
+/** Returns keys in key order only. The API has already rejected sort orders and filters. */
 export class RangeStreamJob {
   readonly #view: RangeView;
   readonly #request: RangeRequest;
@@ -32,7 +32,7 @@ export class RangeStreamJob {
   #kvs: Uint8Array[] = [];
   #kvsBytes = 0;
   #count = 0;
-  /** Counts the keys behind the limit in place of the walk. */
+  /** Counts the keys beyond the limit, so that the walk need not visit them. */
   #rest: RangeCount | undefined;
   #isDone = false;
 
@@ -76,7 +76,7 @@ export class RangeStreamJob {
     return full === undefined ? { kind: "working" } : { kind: "chunk", chunk: full };
   }
 
-  /** Releases the revision. The caller must call this for a stream that it drops before the end. */
+  /** Unpins the revision. The caller must call this if it abandons the stream. */
   close(): void {
     this.#walk.finish();
     this.#view.release?.();

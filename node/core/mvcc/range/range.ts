@@ -15,13 +15,11 @@ import { recordAt } from "../records.ts";
 import type { Revision } from "../revision.ts";
 import type { RangeCount } from "./range-count.ts";
 
-/** The numbers of etcdserverpb.RangeRequest on the wire. */
+/** The wire values of the enums in etcdserverpb.RangeRequest. */
 export const sortOrders = { none: 0, ascend: 1, descend: 2 } as const;
 export const sortTargets = { key: 0, version: 1, create: 2, mod: 3, value: 4 } as const;
 
-/**
- * The fields of a range; a decoded RangeRequest has them. The API has refused unknown sort orders and targets before.
- */
+/** The subset of a decoded RangeRequest that the store uses. The API has already rejected unknown sort options. */
 export interface RangeRequest {
   readonly key: Uint8Array;
   /** Empty for the key alone. A single zero byte means all keys from `key` on. */
@@ -73,19 +71,19 @@ export const unlimited: SliceLimits = {
 /** The state that one range reads. It stays the same from the first slice to the last. */
 export interface RangeView {
   readonly reader: BackendReader;
-  /** The revision to read at. It was checked before. */
+  /** The revision to read at, which the caller has validated. */
   readonly revision: Revision;
   /** The current revision for the response. */
   readonly currentRevision: Revision;
   /** Returns a quick way to count the keys of a range, or undefined when they have to be visited one by one. */
   readonly startCount: (range: WalkRange) => RangeCount | undefined;
-  /** Called when the range reads nothing more, possibly more than once. Undefined for a range that is read at once. */
+  /** Called when the range has finished reading, possibly more than once. Undefined for a synchronous read. */
   readonly release: (() => void) | undefined;
 }
 
-/** The memory that a record in a response takes besides its bytes: the view of them and its places in lists. */
+/** The memory overhead of a record in a response: its Uint8Array view and its array slots. */
 export const recordOverheadBytes = 128;
-/** The memory of a key that is to be sorted, besides its value. */
+/** The memory of one sort candidate, excluding its value. */
 const candidateBytes = 192;
 
 /** The cost of reading one record, in comparisons of two numbers or of two values. */
@@ -97,7 +95,7 @@ interface Candidate {
   readonly value: Uint8Array | undefined;
 }
 
-/** Returns the end bound that a request's `rangeEnd` means. */
+/** Converts a request's `rangeEnd` to an exclusive end key, or to undefined for no upper bound. */
 export function endOf(key: Uint8Array, rangeEnd: Uint8Array): Uint8Array | undefined {
   if (rangeEnd.length === 0) return successor(key);
   return rangeEnd.length === 1 && rangeEnd[0] === 0 ? undefined : rangeEnd;
@@ -120,13 +118,13 @@ export class RangeJob {
   #count = 0;
   /** The number of keys that passed the filters. */
   #matches = 0;
-  /** The records of the response that `takeKvs` did not return yet, and the number of those that it did. */
+  /** The response records that `takeKvs` has not returned yet. `#taken` counts those that it has returned. */
   #kvs: Uint8Array[] = [];
   #taken = 0;
   #kvsBytes = 0;
   #sortedBytes = 0;
   #bytesLeft = 0;
-  /** Counts the keys behind the response in place of the walk. */
+  /** Counts the keys beyond the limit, so that the walk need not visit them. */
   #rest: RangeCount | undefined;
   #isSorted = false;
   #isDone = false;
@@ -158,19 +156,19 @@ export class RangeJob {
     return this.#view.revision;
   }
 
-  /** The approximate memory that the records of the response take, without those that were taken out. */
+  /** The approximate memory of the response records, excluding those that `takeKvs` has returned. */
   get heldBytes(): number {
     return this.#kvsBytes;
   }
 
-  /** The approximate memory on the heap that the keys take which are to be sorted. */
+  /** The approximate heap memory of the keys collected for sorting. */
   get sortedBytes(): number {
     return this.#sortedBytes;
   }
 
   /**
-   * Returns the records of the response that were found since the last call. So whoever reads very many can put them
-   * away slice by slice.
+   * Removes and returns the response records found since the last call, so that the caller can consume a large range
+   * slice by slice.
    */
   takeKvs(): readonly Uint8Array[] {
     const kvs = this.#kvs;
@@ -180,7 +178,7 @@ export class RangeJob {
     return kvs;
   }
 
-  /** Returns the response, after the last slice. It has the records that were not taken out before. */
+  /** Returns the result, after the last slice. It omits the records that `takeKvs` has returned. */
   answer(): RangeAnswer {
     assert(this.#isDone, "the result was requested before the last slice");
     return {
@@ -192,7 +190,7 @@ export class RangeJob {
     };
   }
 
-  /** Does one slice. Returns true when it was the last one. Writes may happen between slices. */
+  /** Runs one slice. Returns true when the job is finished. Writes may happen between slices. */
   step({ recordsMax, bytesMax }: SliceLimits): boolean {
     assert(!this.#isDone, "a slice ran after the range was finished");
     this.#bytesLeft = bytesMax;
@@ -205,7 +203,7 @@ export class RangeJob {
     return this.#isDone;
   }
 
-  /** Releases the revision. The caller must call this for a job that it drops before the end. */
+  /** Unpins the revision. The caller must call this if it abandons the job. */
   close(): void {
     this.#walk.finish();
     this.#view.release?.();
@@ -276,7 +274,7 @@ export class RangeJob {
       this.#isFull = this.#matches > this.#limit;
   }
 
-  /** Drops the keys that are before the last ones, which a response in descending order has. */
+  /** Keeps only the last `limit` candidates, which are the keys that a descending response contains. */
   #dropFirst(candidates: Candidate[]): void {
     const dropped = Math.max(0, candidates.length - this.#limit);
     candidates.splice(0, dropped);
@@ -290,7 +288,7 @@ export class RangeJob {
       const found = this.#taken + this.#kvs.length;
       const candidate = found < this.#limit ? candidates[found] : undefined;
       if (candidate === undefined) {
-        // The response may be kept for a while.
+        // Free the candidates, because the job may be retained for a while with its response.
         candidates.length = 0;
         this.#sortedBytes = 0;
         this.#isDone = true;

@@ -98,8 +98,8 @@ export class StoreModel {
       return { ok: false, reason: "compacted", compactRevision: this.compactRevision };
     }
     const all = this.live(request.key, end, revision);
-    const answer = { ok: true, revision: newest, count: all.length };
-    if (request.countOnly) return { ...answer, kvs: [], more: false };
+    const result = { ok: true, revision: newest, count: all.length };
+    if (request.countOnly) return { ...result, kvs: [], more: false };
     const hasFilter = !passesAll(request);
     let items = all;
     if (request.limit > 0 && request.sortOrder === sortOrders.none && !hasFilter) {
@@ -112,7 +112,7 @@ export class StoreModel {
     const more = request.limit > 0 && items.length > request.limit;
     if (more) items = items.slice(0, request.limit);
     const kvs = items.map((v) => encoded(request.keysOnly ? { ...v, value: new Uint8Array(0) } : v));
-    return { ...answer, kvs, more };
+    return { ...result, kvs, more };
   }
 
   /** Returns the records that are left after a finished compaction. */

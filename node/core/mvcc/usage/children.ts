@@ -19,7 +19,7 @@ export interface Sizes {
 export type Footprint = Child & Readonly<Sizes>;
 
 export interface SizeScanOptions extends ScanOptions {
-  /** The most versions that are measured at once. */
+  /** The maximum number of versions that are measured in one batch. */
   readonly batchVersionsMax: number;
 }
 

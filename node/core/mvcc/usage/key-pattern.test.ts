@@ -31,7 +31,7 @@ test("globs and substrings match the same keys as regular expressions, also with
   assert.ok(matchCount > 120 && matchCount < 560, `${matchCount} globs matched`);
 });
 
-test("a glob on which backtracking would never end is matched", () => {
+test("matches a glob that would cause catastrophic backtracking", () => {
   const pattern = KeyPattern.glob(utf8(`${"*a".repeat(127)}*b`));
   assert.equal(pattern?.matches(utf8("a".repeat(100_000))), false);
   assert.equal(pattern?.matches(utf8(`${"a".repeat(100_000)}b`)), true);

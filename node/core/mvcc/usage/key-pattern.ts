@@ -14,8 +14,8 @@ export class KeyPattern {
   readonly wordCount: number;
   /** Bit i of the state is set when the first i tokens other than stars match. These are the bits that a byte may set. */
   readonly #reachedBy: Int32Array;
-  /** The states that are followed by a star, and so last over any byte. */
-  readonly #lasting: Int32Array;
+  /** The states that are followed by a star, and so stay set after any byte. */
+  readonly #starStates: Int32Array;
   readonly #state: Int32Array;
   readonly #finalState: number;
 
@@ -40,12 +40,12 @@ export class KeyPattern {
     this.#finalState = tokens.filter((token) => token !== "many").length;
     this.wordCount = (this.#finalState >>> 5) + 1;
     this.#reachedBy = new Int32Array(256 * this.wordCount);
-    this.#lasting = new Int32Array(this.wordCount);
+    this.#starStates = new Int32Array(this.wordCount);
     this.#state = new Int32Array(this.wordCount);
     let state = 0;
     for (const token of tokens) {
       if (token === "many") {
-        setBit(this.#lasting, 0, state);
+        setBit(this.#starStates, 0, state);
         continue;
       }
       state++;
@@ -58,7 +58,7 @@ export class KeyPattern {
   /** This runs for every key of a search. */
   matches(key: Uint8Array): boolean {
     const { wordCount } = this;
-    const [state, reachedBy, lasting] = [this.#state, this.#reachedBy, this.#lasting];
+    const [state, reachedBy, starStates] = [this.#state, this.#reachedBy, this.#starStates];
     for (let word = 0; word < wordCount; word++) state[word] = word === 0 ? 1 : 0;
     for (let i = 0; i < key.length; i++) {
       const row = (key[i] as number) * wordCount;
@@ -66,7 +66,7 @@ export class KeyPattern {
       for (let word = 0; word < wordCount; word++) {
         const bits = state[word] as number;
         state[word] =
-          (((bits << 1) | carry) & (reachedBy[row + word] as number)) | (bits & (lasting[word] as number));
+          (((bits << 1) | carry) & (reachedBy[row + word] as number)) | (bits & (starStates[word] as number));
         carry = bits >>> 31;
       }
     }

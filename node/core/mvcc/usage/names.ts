@@ -8,7 +8,7 @@ import { type Child, childOf, KeyPage, type Parent, type Scan, type ScanOptions,
 export function* scanNames(parent: Parent, options: ScanOptions): Scan<KeyPage<Child>> {
   const { view, spans, sliceEntries } = options;
   const page = new KeyPage<Child>(options);
-  /** The end of the last child that is a prefix. A child can reach into several spans. */
+  /** The end of the last child that is a prefix. A child can extend over several spans. */
   let passed = parent.prefix;
   for (const { start, end } of spans) {
     let walk = walkOf(view, { start: compareBytes(start, passed) < 0 ? passed : start, end });

@@ -21,7 +21,7 @@ import { searchKeys } from "./search.ts";
 const slash = 0x2f;
 const seedCount = isFull ? 500 : 3;
 
-class Rig {
+class Harness {
   readonly random: SeededRandom;
   readonly model = new StoreModel();
   readonly overlay = new Overlay(new MemoryEngine(), { changesMin: 2, roundBytes: 200_000 });
@@ -72,7 +72,7 @@ class Rig {
     if (this.chance(8)) this.overlay.flush(() => {});
   }
 
-  question(): { readonly parent: Parent; readonly readable: KeyRanges } {
+  query(): { readonly parent: Parent; readonly readable: KeyRanges } {
     const key = this.pick(this.keys);
     const prefix = key.subarray(
       0,
@@ -88,9 +88,9 @@ class Rig {
     };
   }
 
-  /** Runs a scan, with changes between its slices if `isDisturbed`. */
+  /** Runs a scan, with changes between its slices if `hasWrites`. */
   run<Result>(
-    request: { readonly spans: readonly KeySpan[]; readonly limit: number; readonly isDisturbed: boolean },
+    request: { readonly spans: readonly KeySpan[]; readonly limit: number; readonly hasWrites: boolean },
     start: (options: ScanOptions & { readonly batchVersionsMax: number }) => Scan<Result>,
   ): Result {
     const view = this.store.openView();
@@ -101,7 +101,7 @@ class Rig {
         view.close();
         return slice.value;
       }
-      if (request.isDisturbed && this.chance(10)) this.change();
+      if (request.hasWrites && this.chance(10)) this.change();
     }
   }
 
@@ -135,36 +135,36 @@ function largest(footprints: readonly Footprint[], limit: number): Footprint[] {
   return footprints.toSorted((a, b) => bytesOf(b) - bytesOf(a)).slice(0, limit);
 }
 
-function forRandomStores(check: (rig: Rig, parent: Parent, readable: KeyRanges) => void): void {
+function forRandomStores(check: (harness: Harness, parent: Parent, readable: KeyRanges) => void): void {
   let postponedCount = 0;
   for (let seed = 1; seed <= seedCount; seed++) {
-    const rig = new Rig(seed);
+    const harness = new Harness(seed);
     for (let round = 0; round < 12; round++) {
-      for (let i = 0; i < 12; i++) rig.change();
-      if (rig.overlay.hasPostponed) postponedCount++;
-      const { parent, readable } = rig.question();
-      check(rig, parent, readable);
+      for (let i = 0; i < 12; i++) harness.change();
+      if (harness.overlay.hasPostponed) postponedCount++;
+      const { parent, readable } = harness.query();
+      check(harness, parent, readable);
     }
-    assert.equal(rig.store.pinCount, 0);
+    assert.equal(harness.store.pinCount, 0);
   }
   assert.ok(postponedCount > seedCount, "some scans ran while index changes were postponed");
 }
 
-test("sizes equal those of the model at the scan's revision, whatever is written and compacted meanwhile", () => {
-  forRandomStores((rig, parent, readable) => {
+test("sizes match the model at the scan's revision, despite concurrent writes and compactions", () => {
+  forRandomStores((harness, parent, readable) => {
     const spans = readable.within(parent.prefix, prefixEnd(parent.prefix));
-    const request = { spans, limit: 1 + rig.random.below(8), isDisturbed: true };
-    const all = rig.expected(parent, readable);
+    const request = { spans, limit: 1 + harness.random.below(8), hasWrites: true };
+    const all = harness.expected(parent, readable);
     assert.deepEqual(
-      rig.run(request, (options) => scanByKey(parent, options)),
+      harness.run(request, (options) => scanByKey(parent, options)),
       { children: all.slice(0, request.limit), nextKey: all[request.limit]?.key },
     );
-    const children = rig.expected(parent, readable);
-    const keys = rig.expected({ ...parent, separator: noSeparator }, readable);
+    const children = harness.expected(parent, readable);
+    const keys = harness.expected({ ...parent, separator: noSeparator }, readable);
     const sum = (field: "keyCount" | "liveBytes" | "historyBytes") =>
       keys.reduce((n, key) => n + key[field], 0);
     assert.deepEqual(
-      rig.run(request, (options) => scanBySize(parent, { ...options, keysMax: 3 })),
+      harness.run(request, (options) => scanBySize(parent, { ...options, keysMax: 3 })),
       {
         children: largest(children, request.limit),
         total: { keyCount: sum("keyCount"), liveBytes: sum("liveBytes"), historyBytes: sum("historyBytes") },
@@ -174,16 +174,16 @@ test("sizes equal those of the model at the scan's revision, whatever is written
   });
 });
 
-test("the pages of children, names and matches add up to the whole list, and next keys stay within the readable keys", () => {
-  forRandomStores((rig, parent, readable) => {
-    const limit = 1 + rig.random.below(5);
+test("paginated children, names and matches add up to the full list, and each nextKey is readable", () => {
+  forRandomStores((harness, parent, readable) => {
+    const limit = 1 + harness.random.below(5);
     const paged = <Item>(
       start: (options: ScanOptions & { readonly batchVersionsMax: number }) => Scan<Page<Item>>,
     ): Item[] => {
       const items: Item[] = [];
       for (let key: Uint8Array | undefined = parent.prefix; key !== undefined; ) {
         const spans = readable.within(key, prefixEnd(parent.prefix));
-        const page: Page<Item> = rig.run({ spans, limit, isDisturbed: false }, start);
+        const page: Page<Item> = harness.run({ spans, limit, hasWrites: false }, start);
         assert.ok(page.items.length <= limit);
         items.push(...page.items);
         key = page.nextKey;
@@ -191,7 +191,7 @@ test("the pages of children, names and matches add up to the whole list, and nex
       }
       return items;
     };
-    const children = rig.expected(parent, readable);
+    const children = harness.expected(parent, readable);
     const byKey = paged(function* (options) {
       const { children: items, nextKey } = yield* scanByKey(parent, { ...options, pageVersionsMax: 20 });
       return { items, nextKey };
@@ -201,7 +201,7 @@ test("the pages of children, names and matches add up to the whole list, and nex
       paged((options) => scanNames(parent, options)),
       children.filter(({ keyCount }) => keyCount > 0).map(({ key, isPrefix }) => ({ key, isPrefix })),
     );
-    const live = rig
+    const live = harness
       .expected({ ...parent, separator: noSeparator }, readable)
       .filter((key) => key.keyCount > 0);
     let examinedCount = 0;
@@ -223,7 +223,7 @@ interface Page<Item> {
   readonly nextKey: Uint8Array | undefined;
 }
 
-test("a slice reads a bounded number of records, in revision order, also of one key with many versions", () => {
+test("a slice reads a bounded number of records, in revision order, even for a key with many versions", () => {
   const overlay = new Overlay(new MemoryEngine());
   const store = new Store(overlay);
   for (let i = 0; i < 5000; i++) {

@@ -1,5 +1,5 @@
-// Scans that tell what fills the store: names and sizes below a prefix (children.ts, names.ts), and search (search.ts).
-// This file has what they share.
+// Shared code of the scans that report storage usage: names and sizes below a prefix (names.ts, children.ts), and key
+// search (search.ts).
 //
 // A scan is a generator that yields after each slice, with no cursor open. It reads one revision, and the caller keeps
 // that revision from being compacted. Scans know neither users nor responses: they get the key ranges that they may read,
@@ -15,7 +15,7 @@ export interface KeySpan {
   readonly end: Uint8Array | undefined;
 }
 
-/** A state of the store. */
+/** The store at one revision. */
 export interface ScanView {
   readonly reader: BackendReader;
   readonly currentRevision: Revision;
@@ -28,9 +28,9 @@ export interface ScanOptions {
   readonly spans: readonly KeySpan[];
   /** The work of one slice, in index entries. */
   readonly sliceEntries: number;
-  /** The most items in the result. */
+  /** The maximum number of items in the result. */
   readonly limit: number;
-  /** A list in the result ends with the item at which its keys reach this size. */
+  /** A result list is cut off after the item at which the total size of its keys reaches this limit. */
   readonly keyBytesMax: number;
 }
 
@@ -74,7 +74,7 @@ export class KeyPage<Item extends { readonly key: Uint8Array }> {
     this.#bytesLeft = keyBytesMax;
   }
 
-  /** Makes the page full. */
+  /** Marks the page as full. */
   close(): void {
     this.#bytesLeft = 0;
   }

@@ -7,7 +7,7 @@
 
 import type { Cursor } from "../../../lib/backend.ts";
 import { successor } from "../../../lib/bytes.ts";
-import { historyKey, isHistoryOf, type KeyPlace, type Table } from "../index/index-key.ts";
+import { historyKey, isHistoryOf, type KeyLocation, type Table } from "../index/index-key.ts";
 import { decodeVersion, type RecordId } from "../index/version.ts";
 import { VersionWalk } from "../index/version-walk.ts";
 import { bytesPerEntry, type KeySpan, type ScanView } from "./scan.ts";
@@ -23,10 +23,10 @@ export class StoredVersions {
   readonly #view: ScanView;
   readonly #visitor: VersionVisitor;
   readonly #walk: VersionWalk;
-  /** The cursor over the older versions. While it is open, it is at the first one that was not visited, if `#hasOlder`. */
+  /** The cursor over `index_history`. While it is open and `#hasOlder` is true, it is at the first unvisited version. */
   #older: Cursor | undefined;
   #hasOlder = false;
-  /** The table of the keys whose older versions the cursor is among. */
+  /** The index table whose older versions the cursor is currently reading. */
   #olderTable: Table | undefined;
   /** The current key. It is visited once it turns out to have a version. */
   #key: Uint8Array | undefined;
@@ -35,7 +35,7 @@ export class StoredVersions {
   /** True when a version of the current key at or below the compact revision was passed. */
   #isCompacted = false;
   /** Where the next slice starts, if the last one ended among the older versions of a key. */
-  #paused: { readonly place: KeyPlace; readonly start: Uint8Array } | undefined;
+  #paused: { readonly location: KeyLocation; readonly start: Uint8Array } | undefined;
   #isEnded = false;
 
   constructor(view: ScanView, span: KeySpan, visitor: VersionVisitor) {
@@ -49,10 +49,10 @@ export class StoredVersions {
     const walk = this.#walk;
     walk.allow(entriesMax);
     if (this.#paused !== undefined) {
-      const { place, start } = this.#paused;
+      const { location, start } = this.#paused;
       this.#paused = undefined;
       this.#openOlder(start);
-      this.#visitOlder(place);
+      this.#visitOlder(location);
     }
     while (this.#paused === undefined && !this.#isEnded && walk.next()) this.#visitKey();
     this.#closeOlder();
@@ -70,19 +70,19 @@ export class StoredVersions {
     walk.spend(Math.floor(this.#key.length / bytesPerEntry));
     this.#visit(walk.version);
     if (this.#olderTable !== walk.table) {
-      this.#openOlder(historyKey(walk.place, Number.MAX_SAFE_INTEGER, 0xffff_ffff));
+      this.#openOlder(historyKey(walk.location, Number.MAX_SAFE_INTEGER, 0xffff_ffff));
       this.#olderTable = walk.table;
     }
-    if (this.#hasOlder) this.#visitOlder(walk.place);
+    if (this.#hasOlder) this.#visitOlder(walk.location);
   }
 
-  #visitOlder(place: KeyPlace): void {
+  #visitOlder(location: KeyLocation): void {
     const older = this.#older as Cursor;
-    while (this.#hasOlder && !this.#isEnded && isHistoryOf(place, older.key)) {
+    while (this.#hasOlder && !this.#isEnded && isHistoryOf(location, older.key)) {
       this.#visit(decodeVersion(older.value));
       this.#walk.spend(1);
       if (this.#walk.entriesLeft <= 0) {
-        this.#paused = { place, start: successor(older.key) };
+        this.#paused = { location, start: successor(older.key) };
         return;
       }
       this.#hasOlder = older.next();

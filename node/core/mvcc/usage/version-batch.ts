@@ -20,7 +20,7 @@ export const marks = {
   tombstone: 8,
 } as const;
 
-/** The memory of a batch for each version, while it is measured. */
+/** A batch's memory per version while it is being measured. */
 export const bytesPerVersion = 25;
 
 const firstCapacity = 256;
@@ -90,7 +90,7 @@ export class VersionBatch {
     return at;
   }
 
-  /** Returns the positions by main and sub. This is a radix sort, because it can pause anywhere. */
+  /** Returns the positions sorted by main and sub revision. It uses a radix sort, which can pause anywhere. */
   *#revisionOrder(sliceSteps: number): Scan<Uint32Array> {
     const { count } = this;
     let order = new Uint32Array(count);
@@ -134,7 +134,7 @@ export class VersionBatch {
 interface SortPass {
   readonly values: Float64Array | Uint32Array;
   readonly min: number;
-  /** One over the digit's unit. It is a power of two, so products are exact. */
+  /** The reciprocal of the digit's place value. It is a power of two, so products are exact. */
   readonly scale: number;
   /** For each digit, the next free position in `sorted`. */
   readonly starts: Uint32Array;

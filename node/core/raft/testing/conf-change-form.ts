@@ -1,6 +1,6 @@
-// Runs transcripts of the form "confchange". The commands `simple`, `enter-joint` and `leave-joint` take changes as
-// input, and all commands of a file change the same configuration. The output is the new configuration with every
-// member's progress, or the reason for a refusal.
+// Runs "confchange" transcripts. The commands `simple`, `enter-joint` and `leave-joint` take changes as input, and all
+// commands of a file change the same configuration. The output is the new configuration with every member's progress,
+// or the reason for a rejection.
 
 import type { ConfChangeSingle } from "../../../wire/raft.ts";
 import { type ConfChangeOutcome, changeSimply, enterJoint, leaveJoint } from "../conf-changer.ts";
@@ -11,7 +11,7 @@ import { Tracker } from "../tracker.ts";
 import { parseChanges } from "./conf-change-input.ts";
 import { type Command, parseBoolean, TranscriptError } from "./transcript.ts";
 
-export function conversationAbout(): (command: Command) => string {
+export function newRunner(): (command: Command) => string {
   const tracker = new Tracker({ inflightCountMax: 10, inflightBytesMax: noLimit });
   tracker.restore(emptyConfState, 0);
   // Grows with every command, so that a member's `next` shows at which command its progress started.

@@ -19,9 +19,7 @@ import { describeEntries, describeMessage, describeReady } from "./describe-read
 import { Output } from "./output.ts";
 import { TranscriptError } from "./transcript.ts";
 
-/**
- * The limit of rounds in `stabilize`. No group needs nearly as many, and a group that never comes to rest fails soon.
- */
+/** The maximum number of rounds in `stabilize`. It is far more than any group needs, but a livelock still fails fast. */
 const roundsMax = 1_000;
 
 export type GroupOptions = Partial<Omit<RaftConfig, "id" | "storage" | "random" | "logger" | "applied">>;
@@ -76,7 +74,7 @@ export class Group {
     return member;
   }
 
-  complaintOf(outcome: StepOutcome): string | undefined {
+  errorOf(outcome: StepOutcome): string | undefined {
     return outcome === "accepted" ? undefined : stepOutcomeTexts[outcome];
   }
 
@@ -117,8 +115,8 @@ export class Group {
     const ready = node.ready();
     this.output.write(describeReady(ready));
     if (!isAsync) {
-      const complaint = write(member, ready);
-      if (complaint !== undefined) return complaint;
+      const error = write(member, ready);
+      if (error !== undefined) return error;
       apply(member, ready.committedEntries);
     }
     this.#messages.push(...ready.messages, ...ready.messagesAfterAppend);
@@ -134,8 +132,8 @@ export class Group {
     const work = this.#begin(member.appendWork, "no append work to perform");
     if (work === undefined) return undefined;
     const { term, vote, commit, entries, snapshot } = work;
-    const complaint = write(member, { hardState: { term, vote, commit }, entries, snapshot });
-    if (complaint !== undefined) return complaint;
+    const error = write(member, { hardState: { term, vote, commit }, entries, snapshot });
+    if (error !== undefined) return error;
     this.#respond(work);
     return undefined;
   }
@@ -179,8 +177,8 @@ export class Group {
     const messages = this.#take(id, (message) => type === undefined || message.type === type);
     for (const message of messages) {
       this.output.write(`${describeMessage(message)}\n`);
-      const complaint = this.complaintOf(this.member(id).node.step(message));
-      if (complaint !== undefined) this.output.write(`${complaint}\n`);
+      const error = this.errorOf(this.member(id).node.step(message));
+      if (error !== undefined) this.output.write(`${error}\n`);
     }
     return messages.length;
   }
@@ -204,7 +202,7 @@ export class Group {
     return taken;
   }
 
-  /** Lets these members work until none has anything left to do. No ids means all members. */
+  /** Runs these members until none has any work left. An empty list means all members. */
   stabilize(ids: readonly number[]): string | undefined {
     const members = ids.length === 0 ? this.members.map((_, at) => at + 1) : ids;
     let isDone = false;
@@ -214,8 +212,8 @@ export class Group {
       for (const id of members) {
         if (!this.member(id).node.hasReady()) continue;
         isDone = false;
-        const complaint = this.announce(id, "handling Ready", () => this.processReady(id));
-        if (complaint !== undefined) return complaint;
+        const error = this.announce(id, "handling Ready", () => this.processReady(id));
+        if (error !== undefined) return error;
       }
       for (const id of members) {
         const to = nodeId(id);
@@ -224,18 +222,18 @@ export class Group {
         this.announce(id, "receiving messages", () => this.deliver(id));
       }
       for (const id of members) {
-        const complaint = this.#drain(id, this.member(id).appendWork, "processing append thread", () =>
+        const error = this.#drain(id, this.member(id).appendWork, "processing append thread", () =>
           this.processAppendThread(id),
         );
-        if (complaint === undefined) continue;
-        if (typeof complaint === "string") return complaint;
+        if (error === undefined) continue;
+        if (typeof error === "string") return error;
         isDone = false;
       }
       for (const id of members) {
-        const complaint = this.#drain(id, this.member(id).applyWork, "processing apply thread", () =>
+        const error = this.#drain(id, this.member(id).applyWork, "processing apply thread", () =>
           this.processApplyThread(id),
         );
-        if (complaint !== undefined) isDone = false;
+        if (error !== undefined) isDone = false;
       }
     }
     return undefined;
@@ -254,16 +252,16 @@ export class Group {
     if (queue.length === 0) return undefined;
     this.output.write(`> ${id} ${what}\n`);
     while (queue.length > 0) {
-      const complaint = this.output.indented(act);
-      if (complaint !== undefined) return complaint;
+      const error = this.output.indented(act);
+      if (error !== undefined) return error;
     }
     return true;
   }
 }
 
 /**
- * Returns a storage like the member's disk. But its snapshot is always the latest state of the state machine, wherever
- * the log begins.
+ * Returns a Storage backed by the member's disk, except that its snapshot is always the latest state of the state
+ * machine, regardless of where the log begins.
  */
 function withHistory(storage: MemoryStorage, history: readonly Snapshot[]): Storage {
   return {

@@ -12,23 +12,23 @@ import { Group, type GroupOptions } from "./group.ts";
 import { levelNames } from "./output.ts";
 import { type Command, parseBoolean, parseInteger, requiredValue, TranscriptError } from "./transcript.ts";
 
-/** The message of a command that could not do its work. Some transcripts expect one. */
-type Complaint = string | undefined;
+/** The error message of a failed command. Some transcripts expect such a message. */
+type ErrorText = string | undefined;
 
-export function conversationAbout(): (command: Command) => string {
+export function newRunner(): (command: Command) => string {
   const group = new Group();
   return (command) => {
     group.output.clear();
-    const complaint = handle(group, command);
-    if (complaint !== undefined) {
-      if (group.output.isQuiet) return complaint;
-      group.output.write(complaint);
+    const error = handle(group, command);
+    if (error !== undefined) {
+      if (group.output.isQuiet) return error;
+      group.output.write(error);
     }
     return group.output.text === "" ? "ok" : group.output.text;
   };
 }
 
-function handle(group: Group, command: Command): Complaint {
+function handle(group: Group, command: Command): ErrorText {
   switch (command.name) {
     case "_breakpoint":
       return undefined;
@@ -110,16 +110,16 @@ function unknownLevel(): string {
   return `log levels must be either of [${levelNames.join(" ")}]`;
 }
 
-function forEachId(group: Group, command: Command, what: string, act: (id: number) => Complaint): Complaint {
+function forEachId(group: Group, command: Command, what: string, act: (id: number) => ErrorText): ErrorText {
   const members = ids(command);
   for (const id of members) {
-    const complaint = members.length > 1 ? group.announce(id, what, () => act(id)) : act(id);
-    if (complaint !== undefined) return complaint;
+    const error = members.length > 1 ? group.announce(id, what, () => act(id)) : act(id);
+    if (error !== undefined) return error;
   }
   return undefined;
 }
 
-function addNodes(group: Group, command: Command): Complaint {
+function addNodes(group: Group, command: Command): ErrorText {
   const options: { -readonly [K in keyof GroupOptions]: GroupOptions[K] } = {};
   let confState = emptyConfState;
   let index = 0;
@@ -175,7 +175,7 @@ function addNodes(group: Group, command: Command): Complaint {
   return undefined;
 }
 
-function deliverMessages(group: Group, command: Command): Complaint {
+function deliverMessages(group: Group, command: Command): ErrorText {
   let type: MessageType | undefined;
   const recipients: { id: number; drop: boolean }[] = [];
   for (const { key, values } of command.args) {
@@ -199,11 +199,11 @@ function deliverMessages(group: Group, command: Command): Complaint {
   return undefined;
 }
 
-function propose(group: Group, command: Command): Complaint {
+function propose(group: Group, command: Command): ErrorText {
   const data = bareArguments(command)[1];
   if (data === undefined || command.args.length !== 2)
     throw new TranscriptError("propose needs a member and data");
-  return group.complaintOf(group.member(firstId(command)).node.propose(utf8(data)));
+  return group.errorOf(group.member(firstId(command)).node.propose(utf8(data)));
 }
 
 const transitions: Readonly<Record<string, ConfChangeTransition>> = {
@@ -212,7 +212,7 @@ const transitions: Readonly<Record<string, ConfChangeTransition>> = {
   explicit: "ConfChangeTransitionJointExplicit",
 };
 
-function proposeConfChange(group: Group, command: Command): Complaint {
+function proposeConfChange(group: Group, command: Command): ErrorText {
   let isV1 = false;
   let transition: ConfChangeTransition = "ConfChangeTransitionAuto";
   for (const { key, values = [] } of command.args.slice(1)) {
@@ -240,17 +240,17 @@ function proposeConfChange(group: Group, command: Command): Complaint {
     if (single === undefined) throw new TranscriptError("a v1 conf change needs an operation");
     change = { id: 0n, type: single.type, nodeId: single.nodeId, context };
   }
-  return group.complaintOf(group.member(firstId(command)).node.proposeConfChange(change));
+  return group.errorOf(group.member(firstId(command)).node.proposeConfChange(change));
 }
 
-function readIndex(group: Group, command: Command): Complaint {
+function readIndex(group: Group, command: Command): ErrorText {
   const context = bareArguments(command)[1];
   if (context === undefined) throw new TranscriptError("read-index needs a member and a context");
   group.member(firstId(command)).node.readIndex(utf8(context));
   return undefined;
 }
 
-function reportUnreachable(group: Group, command: Command): Complaint {
+function reportUnreachable(group: Group, command: Command): ErrorText {
   const [on, reported, ...more] = ids(command);
   if (on === undefined || reported === undefined || more.length > 0) {
     return "must specify exactly two node indexes: node on which to report, and reported node";
@@ -259,7 +259,7 @@ function reportUnreachable(group: Group, command: Command): Complaint {
   return undefined;
 }
 
-function sendSnapshot(group: Group, command: Command): Complaint {
+function sendSnapshot(group: Group, command: Command): ErrorText {
   const [from, to, ...more] = ids(command);
   if (from === undefined || to === undefined || more.length > 0) {
     throw new TranscriptError("send-snapshot needs a sender and a receiver");
@@ -268,14 +268,14 @@ function sendSnapshot(group: Group, command: Command): Complaint {
   return undefined;
 }
 
-function transferLeadership(group: Group, command: Command): Complaint {
+function transferLeadership(group: Group, command: Command): ErrorText {
   const from = group.member(parseInteger(requiredValue(command, "from")));
   const to = group.member(parseInteger(requiredValue(command, "to")));
   from.node.transferLeader(to.id);
   return undefined;
 }
 
-function stabilize(group: Group, command: Command): Complaint {
+function stabilize(group: Group, command: Command): ErrorText {
   const { level } = group.output;
   try {
     for (const { key, values = [] } of command.args) {

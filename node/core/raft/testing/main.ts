@@ -1,5 +1,5 @@
-// npm run raft:replay -- DIR: replays all transcripts below a folder. The nearest folder with the name interaction,
-// quorum or confchange determines the form of a file. REWRITE=1 replaces the expected outputs by the actual ones.
+// npm run raft:replay -- DIR: replays all transcripts below a directory. The nearest directory named interaction,
+// quorum or confchange determines the form of a file. REWRITE=1 replaces the expected outputs with the actual outputs.
 
 import { readdirSync, readFileSync, statSync, writeFileSync } from "node:fs";
 import { basename, join, relative, resolve } from "node:path";
@@ -7,14 +7,14 @@ import process from "node:process";
 import { formOf, replay, rewrite } from "./replay.ts";
 
 function main(args: readonly string[]): number {
-  const [folder] = args;
-  if (folder === undefined || args.length !== 1) {
+  const [directory] = args;
+  if (directory === undefined || args.length !== 1) {
     process.stderr.write("usage: npm run raft:replay -- DIR\n");
     return 2;
   }
-  const root = resolve(folder);
+  const root = resolve(directory);
   if (statSync(root, { throwIfNoEntry: false }) === undefined) {
-    process.stderr.write(`no such file or folder: ${root}\n`);
+    process.stderr.write(`no such file or directory: ${root}\n`);
     return 2;
   }
   const files = transcriptsBelow(root);
@@ -32,7 +32,7 @@ function replayFile(root: string, file: string): boolean {
   const name = relative(root, file) || basename(file);
   const form = formOf(file);
   if (form === undefined) {
-    process.stdout.write(`FAIL ${name}: in no folder named interaction, quorum or confchange\n`);
+    process.stdout.write(`FAIL ${name}: in no directory named interaction, quorum or confchange\n`);
     return false;
   }
   const text = readFileSync(file, "utf8");
@@ -50,8 +50,8 @@ function replayFile(root: string, file: string): boolean {
 }
 
 /**
- * Returns the transcripts in the order of their names. Outside of the three kinds of folders, only *.txt files count,
- * so that a README does not fail.
+ * Returns the transcripts sorted by name. Outside the three transcript directories, only *.txt files are included, so
+ * that a README does not fail.
  */
 function transcriptsBelow(path: string): string[] {
   if (!statSync(path).isDirectory()) return [path];

@@ -1,5 +1,5 @@
-// Collects the output of the members and commands of a transcript. Log lines below the chosen level are left out. At
-// the last level, NONE, everything is.
+// Collects the output of a transcript's members and commands. Log lines below the chosen level are dropped. The level
+// NONE drops all output.
 
 import type { RaftLogger } from "../logger.ts";
 

@@ -6,16 +6,16 @@ import { hexId, type NodeId, nodeId } from "../../../lib/ids.ts";
 import {
   type AckedIndexer,
   compareIds,
-  everything,
   jointCommitted,
   jointVote,
   majorityCommitted,
   majorityVote,
+  maxIndex,
   sortedIds,
 } from "../quorum.ts";
 import { type Command, parseInteger, TranscriptError } from "./transcript.ts";
 
-interface Question {
+interface Query {
   readonly voters: readonly NodeId[];
   /** Undefined for a majority that is not joint. */
   readonly otherVoters: readonly NodeId[] | undefined;
@@ -24,19 +24,19 @@ interface Question {
   readonly order: readonly NodeId[];
 }
 
-export function answerQuorumCommand(command: Command): string {
-  const question = parseQuestion(command);
-  if (question.order.length !== question.values.length) {
-    const voters = `map[${sortedIds(question.order)
+export function runQuorumCommand(command: Command): string {
+  const query = parseQuery(command);
+  if (query.order.length !== query.values.length) {
+    const voters = `map[${sortedIds(query.order)
       .map((id) => `${id}:{}`)
       .join(" ")}]`;
-    const values = question.values.map((value) => ({ _: "0", n: "1", y: "2" })[value] ?? value);
+    const values = query.values.map((value) => ({ _: "0", n: "1", y: "2" })[value] ?? value);
     return `error: mismatched input (explicit or _) for voters ${voters}: [${values.join(" ")}]`;
   }
-  return command.name === "committed" ? answerCommitted(question) : answerVote(question);
+  return command.name === "committed" ? runCommitted(query) : runVote(query);
 }
 
-function parseQuestion(command: Command): Question {
+function parseQuery(command: Command): Query {
   const valueKey = valueKeys[command.name];
   if (valueKey === undefined) throw new TranscriptError(`unknown command ${command.name}`);
   const listed: NodeId[] = [];
@@ -82,44 +82,44 @@ function checkValue(key: "idx" | "votes", value: string): void {
   if (key === "idx" && parseInteger(value) === 0) throw new TranscriptError("cannot use 0 as idx");
 }
 
-function answerVote(question: Question): string {
+function runVote(query: Query): string {
   const votes = new Map<NodeId, boolean>();
-  question.order.forEach((id, at) => {
-    const value = question.values[at];
+  query.order.forEach((id, at) => {
+    const value = query.values[at];
     if (value !== "_") votes.set(id, value === "y");
   });
-  const { voters, otherVoters } = question;
+  const { voters, otherVoters } = query;
   if (otherVoters === undefined) return majorityVote(voters, votes);
   const result = jointVote(voters, otherVoters, votes);
   const mirrored = jointVote(otherVoters, voters, votes);
   return mirrored === result ? result : `${mirrored} <-- via symmetry\n${result}`;
 }
 
-function answerCommitted(question: Question): string {
+function runCommitted(query: Query): string {
   const indexes = new Map<NodeId, number>();
-  question.order.forEach((id, at) => {
-    const value = question.values[at] ?? "_";
+  query.order.forEach((id, at) => {
+    const value = query.values[at] ?? "_";
     if (value !== "_") indexes.set(id, parseInteger(value));
   });
   const acked: AckedIndexer = { ackedIndex: (id) => indexes.get(id) };
-  const { voters, otherVoters } = question;
-  const picture = drawQuorum(sortedIds(question.order), acked);
+  const { voters, otherVoters } = query;
+  const picture = drawQuorum(sortedIds(query.order), acked);
   if (otherVoters === undefined) {
     const index = majorityCommitted(voters, acked);
     const same = [jointCommitted(voters, [], acked), jointCommitted(voters, voters, acked)];
-    return `${picture}${same.map((other) => dissent(other, index, "a joint quorum")).join("")}${describeIndex(index)}`;
+    return `${picture}${same.map((other) => mismatch(other, index, "a joint quorum")).join("")}${describeIndex(index)}`;
   }
   const index = jointCommitted(voters, otherVoters, acked);
   const mirrored = jointCommitted(otherVoters, voters, acked);
-  return `${picture}${dissent(mirrored, index, "symmetry")}${describeIndex(index)}`;
+  return `${picture}${mismatch(mirrored, index, "symmetry")}${describeIndex(index)}`;
 }
 
-function dissent(other: number, index: number, way: string): string {
+function mismatch(other: number, index: number, way: string): string {
   return other === index ? "" : `${describeIndex(other)} <-- via ${way}\n`;
 }
 
 function describeIndex(index: number): string {
-  return index === everything ? "∞" : `${index}`;
+  return index === maxIndex ? "∞" : `${index}`;
 }
 
 /** Draws one line per voter, with a bar as long as the number of voters that are behind this one. */

@@ -8,10 +8,10 @@ const testdata = new URL("../testdata/", import.meta.url);
 const forms: readonly Form[] = ["interaction", "quorum", "confchange"];
 
 for (const form of forms) {
-  const folder = new URL(`${form}/`, testdata);
-  for (const name of readdirSync(folder)) {
+  const directory = new URL(`${form}/`, testdata);
+  for (const name of readdirSync(directory)) {
     test(`the transcript ${form}/${name} replays`, () => {
-      const result = replay(form, readFileSync(new URL(name, folder), "utf8"));
+      const result = replay(form, readFileSync(new URL(name, directory), "utf8"));
       assert.ok(result.ok, result.ok ? "" : `line ${result.line}: ${result.command}\n${result.problem}`);
       assert.ok(result.commandCount > 0);
     });
@@ -23,7 +23,7 @@ test("a difference is reported with its line, its command and both texts", () =>
   assert.deepEqual(result, { ok: false, line: 3, command: "vote", problem: "- VoteLost\n+ VoteWon\n" });
 });
 
-test("an unknown command fails by name in every form", () => {
+test("an unknown command fails with its name in every transcript form", () => {
   for (const form of forms) {
     const result = replay(form, "frobnicate 1\n----\nok\n");
     assert.deepEqual(result, {
@@ -49,13 +49,13 @@ test("a broken invariant fails the transcript with its message", () => {
   );
 });
 
-test("the folder nearest to the file names the form", () => {
+test("the nearest parent directory determines the transcript form", () => {
   assert.equal(formOf("/a/quorum/b/interaction/x/confchange.txt"), "interaction");
   assert.equal(formOf("/a/confchange/x.txt"), "confchange");
   assert.equal(formOf("/a/b/interaction"), undefined);
 });
 
-test("rewriting puts actual outputs in and keeps everything else", () => {
+test("rewriting replaces the expected outputs and keeps everything else", () => {
   const before = "# why\nvote cfg=(1) votes=(y)\n----\nVoteLost\n\n\n# more\nvote cfg=(1) votes=(n)\n----\n";
   const after =
     "# why\nvote cfg=(1) votes=(y)\n----\nVoteWon\n\n\n# more\nvote cfg=(1) votes=(n)\n----\nVoteLost\n";

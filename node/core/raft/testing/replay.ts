@@ -1,33 +1,33 @@
 // Replays a transcript of any of the three forms, and reports where the output differs.
 
 import { AssertionFailure } from "../../../lib/assert.ts";
-import { conversationAbout as confChangeConversation } from "./conf-change-form.ts";
-import { conversationAbout as interactionConversation } from "./interaction-form.ts";
-import { answerQuorumCommand } from "./quorum-form.ts";
+import { newRunner as confChangeRunner } from "./conf-change-form.ts";
+import { newRunner as interactionRunner } from "./interaction-form.ts";
+import { runQuorumCommand } from "./quorum-form.ts";
 import { type Command, formatOutput, parseTranscript, TranscriptError } from "./transcript.ts";
 
 export type Form = "interaction" | "quorum" | "confchange";
 
 /** Runs one command of a transcript and returns its output. It keeps its state from one command to the next. */
-export type Conversation = (command: Command) => string;
+export type Runner = (command: Command) => string;
 
 export type ReplayResult =
   | { readonly ok: true; readonly commandCount: number }
   | { readonly ok: false; readonly line: number; readonly command: string; readonly problem: string };
 
-/** Returns the form of a file, from the nearest folder that names one. */
+/** Returns the form of a file, from the nearest directory that is named after a form. */
 export function formOf(path: string): Form | undefined {
-  const folder = path
+  const directory = path
     .split("/")
     .slice(0, -1)
-    .findLast((name) => name in conversations);
-  return folder as Form | undefined;
+    .findLast((name) => name in runners);
+  return directory as Form | undefined;
 }
 
-const conversations: Readonly<Record<Form, () => Conversation>> = {
-  interaction: interactionConversation,
-  quorum: () => answerQuorumCommand,
-  confchange: confChangeConversation,
+const runners: Readonly<Record<Form, () => Runner>> = {
+  interaction: interactionRunner,
+  quorum: () => runQuorumCommand,
+  confchange: confChangeRunner,
 };
 
 export function replay(form: Form, text: string): ReplayResult {
@@ -37,11 +37,11 @@ export function replay(form: Form, text: string): ReplayResult {
   } catch (error) {
     return { ok: false, line: 1, command: "", problem: problemOf(error) };
   }
-  const answer = conversations[form]();
+  const run = runners[form]();
   for (const command of commands) {
     let actual: string;
     try {
-      actual = answer(command);
+      actual = run(command);
     } catch (error) {
       return { ok: false, line: command.line, command: command.name, problem: problemOf(error) };
     }
@@ -54,19 +54,16 @@ export function replay(form: Form, text: string): ReplayResult {
   return { ok: true, commandCount: commands.length };
 }
 
-/**
- * Returns the transcript with the actual outputs in place of the expected ones. Somebody must then check the
- * difference.
- */
+/** Returns the transcript with the actual outputs in place of the expected outputs. The diff must then be reviewed. */
 export function rewrite(form: Form, text: string): string {
   const lines = text.split("\n");
   if (lines.at(-1) === "") lines.pop();
-  const answer = conversations[form]();
+  const run = runners[form]();
   const rewritten: string[] = [];
   let copied = 0;
   for (const command of parseTranscript(text)) {
     rewritten.push(...lines.slice(copied, command.outputLines.start));
-    rewritten.push(...formatOutput(terminated(answer(command))));
+    rewritten.push(...formatOutput(terminated(run(command))));
     copied = command.outputLines.end;
     if (copied >= lines.length) rewritten.push("");
   }

@@ -1,5 +1,5 @@
-// Compaction by itself, as etcd does it with `--auto-compaction-mode` and `--auto-compaction-retention`. Only the
-// leader proposes; the others keep watching the revision, so that a new leader knows the past.
+// Automatic compaction, as in etcd with `--auto-compaction-mode` and `--auto-compaction-retention`. Only the leader
+// proposes compactions. Followers also sample the revision, so that a new leader has the past samples.
 
 import type { Clock, Timer } from "../../../lib/clock.ts";
 import type { Logger } from "../../../lib/log.ts";
@@ -7,9 +7,9 @@ import { formatDuration } from "../../../lib/text/duration.ts";
 import type { ProposalDone } from "../proposals/proposals.ts";
 
 export type AutoCompaction =
-  /** Keeps everything of the last `retentionMs`. */
+  /** Keeps the history of the last `retentionMs`. */
   | { readonly mode: "periodic"; readonly retentionMs: number }
-  /** Keeps the last `retentionRevisions`. */
+  /** Keeps the last `retentionRevisions` revisions. */
   | { readonly mode: "revision"; readonly retentionRevisions: number };
 
 export interface AutoCompactorOptions {
@@ -23,7 +23,7 @@ export interface AutoCompactorOptions {
 
 const hourMs = 3_600_000;
 const revisionCheckMs = 300_000;
-/** A period is looked at in so many steps. */
+/** The revision is sampled this many times per compaction interval. */
 const stepsPerInterval = 10;
 
 export class AutoCompactor {
@@ -49,7 +49,7 @@ export class AutoCompactor {
     });
   }
 
-  /** Leaves no timer behind, because a step takes minutes and a timer keeps the process alive. */
+  /** Cancels the timer, because it runs for minutes and would keep the process alive. */
   stop(): void {
     this.#timer?.cancel();
   }

@@ -3,22 +3,22 @@ import { test } from "node:test";
 import type { Clock } from "../../../lib/clock.ts";
 import { nodeId, noNode } from "../../../lib/ids.ts";
 import { silentLogger } from "../../../lib/log.ts";
-import { hastenFirstElection } from "./first-election.ts";
+import { advanceFirstElection } from "./first-election.ts";
 
 interface Situation {
-  /** Connected from this look on. */
-  readonly peersAtLook?: number;
+  /** The first poll at which the peers are connected. */
+  readonly peersAtPoll?: number;
   readonly peers?: number;
-  readonly leaderAtLook?: number;
-  readonly stoppedAtLook?: number;
+  readonly leaderAtPoll?: number;
+  readonly stoppedAtPoll?: number;
 }
 
-/** The ticks that were counted at once, and after how many looks. */
-function advanced(situation: Situation): readonly { readonly ticks: number; readonly look: number }[] {
-  const { peersAtLook = 1, peers = 2, leaderAtLook = 999, stoppedAtLook = 999 } = situation;
+/** Returns each fast-forward: its number of ticks, and the poll at which it happened. */
+function advanced(situation: Situation): readonly { readonly ticks: number; readonly poll: number }[] {
+  const { peersAtPoll = 1, peers = 2, leaderAtPoll = 999, stoppedAtPoll = 999 } = situation;
   const due: (() => void)[] = [];
-  const told: { ticks: number; look: number }[] = [];
-  let look = 0;
+  const advances: { ticks: number; poll: number }[] = [];
+  let poll = 0;
   const clock: Clock = {
     nowMs: () => 0,
     after(_delayMs, fn) {
@@ -27,35 +27,35 @@ function advanced(situation: Situation): readonly { readonly ticks: number; read
     },
     defer: () => assert.fail("nothing is deferred"),
   };
-  hastenFirstElection({
+  advanceFirstElection({
     nodeId: nodeId(1n),
     clock,
     electionTicks: 10,
     logger: silentLogger,
-    isRunning: () => look < stoppedAtLook,
-    leader: () => (look < leaderAtLook ? noNode : nodeId(2n)),
-    activePeerCount: () => (look < peersAtLook ? 0 : peers),
-    advance: (ticks) => told.push({ ticks, look }),
+    isRunning: () => poll < stoppedAtPoll,
+    leader: () => (poll < leaderAtPoll ? noNode : nodeId(2n)),
+    activePeerCount: () => (poll < peersAtPoll ? 0 : peers),
+    advance: (ticks) => advances.push({ ticks, poll }),
   });
   for (let fn = due.shift(); fn !== undefined; fn = due.shift()) {
-    look++;
-    assert.ok(look < 200, "it gives up");
+    poll++;
+    assert.ok(poll < 200, "polling stops eventually");
     fn();
   }
-  return told;
+  return advances;
 }
 
-test("all ticks but two of the election timeout are counted once, when two peers are connected", () => {
-  assert.deepEqual(advanced({}), [{ ticks: 8, look: 1 }]);
-  assert.deepEqual(advanced({ peersAtLook: 7 }), [{ ticks: 8, look: 7 }]);
+test("fast-forwards once to two ticks before the election timeout when two peers are connected", () => {
+  assert.deepEqual(advanced({}), [{ ticks: 8, poll: 1 }]);
+  assert.deepEqual(advanced({ peersAtPoll: 7 }), [{ ticks: 8, poll: 7 }]);
 });
 
-test("nothing is counted with one peer, with a leader, after the end, or after five seconds", () => {
+test("does not fast-forward with only one peer, with a leader, after a stop, or after five seconds", () => {
   const cases: Situation[] = [
     { peers: 1 },
-    { peersAtLook: 3, leaderAtLook: 2 },
-    { peersAtLook: 3, stoppedAtLook: 2 },
-    { peersAtLook: 101 },
+    { peersAtPoll: 3, leaderAtPoll: 2 },
+    { peersAtPoll: 3, stoppedAtPoll: 2 },
+    { peersAtPoll: 101 },
   ];
   for (const situation of cases) assert.deepEqual(advanced(situation), [], JSON.stringify(situation));
 });

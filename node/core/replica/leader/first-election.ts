@@ -1,6 +1,6 @@
-// Brings the first election after a start forward, as `--initial-election-tick-advance` asks for: members that start
-// together would otherwise be without a leader for a whole election timeout. It waits until others are connected, so
-// that a leader which is there already can still be heard.
+// Fast-forwards the first election after a start (`--initial-election-tick-advance`). Members that start together would
+// otherwise have no leader for a whole election timeout. It waits until peers are connected, so that an existing
+// leader's heartbeat can still arrive first.
 
 import type { Clock } from "../../../lib/clock.ts";
 import { hexId, type NodeId, noNode } from "../../../lib/ids.ts";
@@ -14,27 +14,27 @@ export interface FirstElectionOptions {
   readonly isRunning: () => boolean;
   readonly leader: () => NodeId;
   readonly activePeerCount: () => number;
-  /** Lets Raft count so many ticks at once. */
+  /** Advances Raft's clock by this many ticks. */
   readonly advance: (ticks: number) => void;
 }
 
-// All as in etcd.
-const lookEveryMs = 50;
-const looksMax = 100;
+// These values are the same as in etcd.
+const pollIntervalMs = 50;
+const pollsMax = 100;
 const activePeersMin = 2;
 /** This many ticks are left before the election timeout: a leader sends a heartbeat every tick. */
 const ticksLeft = 2;
 
-export function hastenFirstElection(options: FirstElectionOptions): void {
-  lookLater(options, looksMax);
+export function advanceFirstElection(options: FirstElectionOptions): void {
+  pollLater(options, pollsMax);
 }
 
-function lookLater(options: FirstElectionOptions, looks: number): void {
-  if (looks === 0) return;
-  options.clock.after(lookEveryMs, () => {
+function pollLater(options: FirstElectionOptions, polls: number): void {
+  if (polls === 0) return;
+  options.clock.after(pollIntervalMs, () => {
     if (!options.isRunning() || options.leader() !== noNode) return;
     const peers = options.activePeerCount();
-    if (peers < activePeersMin) return lookLater(options, looks - 1);
+    if (peers < activePeersMin) return pollLater(options, polls - 1);
     const ticks = options.electionTicks - ticksLeft;
     options.logger.info("initialized peer connections; fast-forwarding election ticks", {
       "local-member-id": hexId(options.nodeId),

@@ -1,8 +1,8 @@
-// A leader whose process has ended: its machine still answers, and refuses connections. Nobody has to wait an election
-// timeout for it. Each follower forgets it, which lets it grant pre-votes at once (Raft thesis 9.6 and etcd-raft's
-// ForgetLeader), and they campaign one after the other in the order of their ids, half a heartbeat interval and more
-// after they heard of it, so that no two of them split the votes. Who heard wrongly asks for pre-votes in vain, as
-// the others have a leader, and follows again with its next heartbeat.
+// Fast failover when the leader's process has exited: its host is still up and refuses connections, so there is no need
+// to wait for an election timeout. Each follower forgets the leader, which lets it grant pre-votes immediately (Raft
+// thesis 9.6 and etcd-raft's ForgetLeader). The followers then campaign in ID order, the first after half a heartbeat
+// interval and the others one interval apart, to avoid split votes. After a false report, the follower's pre-vote fails
+// because the others have a leader, and it follows that leader again after the next heartbeat.
 
 import type { Clock } from "../../../lib/clock.ts";
 import { type NodeId, noNode } from "../../../lib/ids.ts";
@@ -11,7 +11,7 @@ export interface GoneLeaderOptions {
   readonly nodeId: NodeId;
   readonly clock: Clock;
   readonly heartbeatIntervalMs: number;
-  /** Without it a campaign disturbs a leader that is well after all, so nothing is done. */
+  /** Without pre-vote, a campaign would disrupt a leader that is actually healthy, so fast failover is disabled. */
   readonly preVote: boolean;
   readonly voters: () => readonly NodeId[];
   readonly leader: () => NodeId;
@@ -27,7 +27,7 @@ export class GoneLeader {
     this.#options = options;
   }
 
-  /** The process of this member is gone. */
+  /** Called when the process of member `id` has exited. */
   onGone(id: NodeId): void {
     const { nodeId, clock, heartbeatIntervalMs, preVote, voters, leader, term } = this.#options;
     if (!preVote || id === nodeId || leader() !== id) return;

@@ -4,7 +4,7 @@ import { nodeId } from "../../../lib/ids.ts";
 import { silentLogger } from "../../../lib/log.ts";
 import { LateHeartbeats } from "./late-heartbeats.ts";
 
-test("a heartbeat is late when twice the interval has passed since the last one to that member", () => {
+test("a heartbeat is late when more than twice the interval has passed since the last heartbeat to that member", () => {
   let nowMs = 0;
   const lines: unknown[] = [];
   let failures = 0;

@@ -1,5 +1,5 @@
-// Notices when this leader sends its heartbeats late: the others may soon hold an election. This happens when the
-// process gets too little of the processor or the disk.
+// Detects when this leader sends its heartbeats late, which may soon cause an election. This happens when the process
+// is starved of CPU or disk I/O.
 
 import { hexId, type NodeId } from "../../../lib/ids.ts";
 import type { Logger } from "../../../lib/log.ts";
@@ -23,12 +23,12 @@ export class LateHeartbeats {
     this.#options = options;
   }
 
-  /** Forgets the last heartbeats, because somebody else may have led since. */
+  /** Forgets the last heartbeats, because another member may have been the leader since. */
   reset(): void {
     this.#sentMs.clear();
   }
 
-  /** Looks at messages that are being sent. This runs for all of them. */
+  /** Inspects outgoing messages for heartbeats. This runs for every message. */
   observe(messages: readonly Pick<Message, "type" | "to">[]): void {
     for (const { type, to } of messages) if (type === "MsgHeartbeat") this.#observe(to);
   }

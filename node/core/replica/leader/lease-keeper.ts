@@ -1,12 +1,12 @@
-// As time passes, the leader proposes the revocation of expired leases and, where they are switched on, checkpoints of
-// the time that is left. Everything takes effect through the log; a follower's keeper does nothing.
+// On the leader, periodically proposes the revocation of expired leases and, if enabled, checkpoints of their remaining
+// TTL. Both take effect through the Raft log. On a follower it does nothing.
 
 import type { Clock } from "../../../lib/clock.ts";
 import type { LeaseId } from "../../../lib/ids.ts";
 import type { Lessor } from "../../lease/lessor.ts";
 import type { ProposalDone } from "../proposals/proposals.ts";
 
-/** etcd's pace: a scan every half second, at most a thousand revocations a second, sixteen under way. */
+/** etcd's limits: a scan every 500 ms, at most 1,000 revocations per second, and 16 in flight. */
 const scanMs = 500;
 const revokesPerScanMax = 500;
 const revokesInFlightMax = 16;
@@ -51,9 +51,9 @@ export class LeaseKeeper {
       this.#due = [];
       return;
     }
-    // The lessor names a lease once in a while, so those that are still due stay.
-    const room = revokesPerScanMax - this.#due.length;
-    for (const id of lessor.expired(clock.nowMs(), room)) if (!this.#inFlight.has(id)) this.#due.push(id);
+    // The lessor reports an expired lease only once per retry interval, so the leases still queued are kept.
+    const capacity = revokesPerScanMax - this.#due.length;
+    for (const id of lessor.expired(clock.nowMs(), capacity)) if (!this.#inFlight.has(id)) this.#due.push(id);
     this.#revokeNext();
     if (this.#options.hasCheckpoints) {
       const due = lessor.checkpointsDue(clock.nowMs());
@@ -66,12 +66,12 @@ export class LeaseKeeper {
     while (this.#inFlight.size < revokesInFlightMax) {
       const id = this.#due.shift();
       if (id === undefined) return;
-      // A keepalive may have come while the lease waited for its turn.
+      // A keepalive may have arrived while the lease was queued.
       if (!this.#options.isLeader() || !lessor.isExpired(id, clock.nowMs())) continue;
       this.#inFlight.add(id);
       this.#options.onExpired();
       this.#options.revoke(id, () => {
-        // Whatever the outcome: a lease that is still there and expired comes up in the next scan.
+        // The outcome is ignored: a lease that still exists and is expired comes up again in a later scan.
         this.#inFlight.delete(id);
         this.#revokeNext();
       });

@@ -1,8 +1,8 @@
-// Ties the expiry of leases to the leader's ability to renew them. A renewal waits for a read barrier, which blocks while
-// the leader cannot reach a quorum or cannot apply (a stalled disk, a long entry). Other renewals then wait unseen behind
-// it in the client's stream, so all leases must be spared: each Raft tick lets lease time run a little further, unless a
-// renewal from before an earlier tick is still waiting. A blocked or paused process has no ticks, so its lease time stops
-// as well. Tested by the simulator (rule `renewedLeases`).
+// Ties lease expiry to the leader's ability to serve renewals. A renewal waits for a read barrier, which blocks while
+// the leader cannot reach a quorum or cannot apply (a stalled disk, a long entry). Other renewals then queue unseen
+// behind it in the client's stream, so no lease may expire: each Raft tick lets the lease clock run a little further,
+// unless a renewal from before an earlier tick is still waiting. A blocked or paused process has no ticks, so its lease
+// clock stops as well. Tested by the simulator (rule `renewedLeases`).
 
 import type { Lessor } from "../../lease/lessor.ts";
 import { electionTimeoutMs, type ReplicaOptions } from "../options.ts";
@@ -23,7 +23,7 @@ export class Renewals {
   /** The waiting renewals by number, oldest first. The read barrier bounds them. */
   readonly #waiting = new Map<number, ReadDone>();
   #lastNumber = 0;
-  /** Lease time is extended when the renewals up to this number are done. */
+  /** The lease clock is extended once the renewals up to this number have finished. */
   #awaitedNumber = 0;
 
   constructor(options: ReplicaOptions, parts: RenewalsParts) {
@@ -55,13 +55,13 @@ export class Renewals {
   }
 
   /**
-   * Starts the leader's deadlines. Everything of earlier terms is applied when the first entry of its term is. A
-   * membership change that Raft drops also leaves an empty entry, which must not restart them.
+   * Starts the lease deadlines on a new leader. When the first entry of its term is applied, so are all earlier terms.
+   * A membership change that Raft drops also leaves an empty entry, which must not restart the deadlines.
    */
   onTermBegins(): void {
     const { lessor, isLeader } = this.#parts;
     if (!isLeader() || lessor.isPrimary) return;
-    // A single member leads before its first tick.
+    // A single-member cluster elects its leader before the first tick.
     this.#runClock();
     lessor.promote(this.#options.clock.nowMs(), electionTimeoutMs(this.#options));
   }

@@ -1,6 +1,6 @@
-// Makes a leader whose disk hangs hand over. Its heartbeats do not wait for the disk, so nobody would replace it. The others
-// go on committing and this member goes on applying, but only until its overlay is full, because it cannot flush. etcd's
-// leader falls silent in this case and is voted out (etcd issue 15247). Tested by the simulator.
+// Transfers leadership when the leader's disk hangs. Heartbeats do not wait for the disk, so no election would replace
+// it. The others keep committing and this member keeps applying, but only until its write buffer is full, because it
+// cannot flush. etcd's leader goes silent in this case and is voted out (etcd issue 15247). Tested by the simulator.
 
 import { hexId, type NodeId } from "../../../lib/ids.ts";
 import type { Logger } from "../../../lib/log.ts";
@@ -20,7 +20,7 @@ export interface LogIndexes {
 }
 
 /** Followers of a silent leader campaign after one to two election timeouts. */
-const patienceElections = 2;
+const stalledTimeoutsMax = 2;
 
 export class StalledLeader {
   readonly #options: StalledLeaderOptions;
@@ -39,11 +39,12 @@ export class StalledLeader {
       return;
     }
     this.#ticks++;
-    // Raft gives a transfer up after one election timeout, so it is tried again.
-    if (this.#ticks % (patienceElections * this.#options.electionTicks) === 0) this.#handOver(synced);
+    // Raft aborts a transfer after one election timeout, so the transfer is retried.
+    if (this.#ticks % (stalledTimeoutsMax * this.#options.electionTicks) === 0)
+      this.#transferLeadership(synced);
   }
 
-  #handOver(synced: number): void {
+  #transferLeadership(synced: number): void {
     const { nodeId, rawNode, logger } = this.#options;
     const others = rawNode.status().progress.filter(({ id, isLearner }) => id !== nodeId && !isLearner);
     const [furthest] = others.sort((a, b) => b.match - a.match);

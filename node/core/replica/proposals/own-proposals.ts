@@ -1,5 +1,5 @@
-// Makes the proposals that no client asks for: the member's own name and client URLs, and as leader the revocation of
-// expired leases and compactions. Everything takes effect through the log.
+// Creates the proposals that do not come from clients: the member's own name and client URLs and, on the leader,
+// revocations of expired leases and automatic compactions. All of them take effect through the Raft log.
 
 import { noNode } from "../../../lib/ids.ts";
 import type { ApplyLoop } from "../apply-loop.ts";
@@ -12,10 +12,8 @@ import type { ProposalDone } from "./proposals.ts";
 import type { Operation } from "./proposer.ts";
 import { Publisher } from "./publisher.ts";
 
-/**
- * The replica, as far as it takes requests. The simulator wraps its methods to see what a member proposes by itself.
- */
-interface RequestTaker {
+/** The replica's propose methods. The simulator wraps them to observe the member's own proposals. */
+interface ProposalSink {
   propose(operation: Operation, done: ProposalDone): void;
   proposeAsLeader(operation: Operation, done: ProposalDone): void;
 }
@@ -24,7 +22,7 @@ export interface OwnProposalsParts {
   readonly machines: Machines;
   readonly applyLoop: ApplyLoop;
   readonly loop: RaftLoop;
-  readonly replica: RequestTaker;
+  readonly replica: ProposalSink;
 }
 
 export class OwnProposals {
@@ -54,9 +52,7 @@ export class OwnProposals {
     this.#publisher.stop();
   }
 
-  /**
-   * Publishes what the cluster does not know of this member yet. Called when the leader or the applied state changed.
-   */
+  /** Publishes any attributes of this member that the cluster lacks. Called when the leader or applied state changes. */
   publish(): void {
     this.#publisher.check();
   }
@@ -96,7 +92,7 @@ function createLeaseKeeper(
         ID: id,
         remainingTTL: remainingTtlSeconds,
       }));
-      // A checkpoint that is lost is made again in the next interval.
+      // A lost checkpoint is proposed again in the next interval.
       replica.proposeAsLeader({ leaseCheckpoint: { checkpoints } }, () => {});
     },
     hasCheckpoints: hasLeaseCheckpoints,

@@ -1,14 +1,14 @@
-// Proposals that come from nobody proven. An entry that cannot be read ends every member that applies it, at every start
-// again, so it must not get into the log. A member checks what it proposes itself.
+// Validates proposals from unverified senders. An undecodable entry makes every member that applies it exit, again on
+// every restart, so it must not enter the Raft log. A member validates its own proposals before it sends them.
 
 import { FatalError } from "../../../lib/fatal.ts";
 import type { Entry } from "../../../wire/raft.ts";
 import { readEntry } from "../../apply/entry.ts";
 
-/** Why the entries are not appended at `index`; undefined when they may be. */
+/** Returns why the entries must not be appended at `index`, or undefined if they are valid. */
 export function problemOfProposal(entries: readonly Entry[], index: number): string | undefined {
   for (const { type, data } of entries) {
-    // Members pass changes of the membership on by a stream.
+    // Members forward membership changes over a peer stream, never in a single request.
     if (type !== "EntryNormal") return "a change of the membership in a request";
     const problem = data.length === 0 ? "an empty entry" : problemOfEntry(data, index);
     if (problem !== undefined) return problem;

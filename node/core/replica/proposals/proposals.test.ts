@@ -8,34 +8,34 @@ import { RequestIds } from "./request-ids.ts";
 
 const applied: Outcome = { ok: true, revision: 2, applied: { case: "leaseRevoke" } };
 
-test("a proposal is answered once, by its own entry", () => {
+test("a proposal is completed once, by its own entry", () => {
   const proposals = new Proposals(10);
-  const answers: string[] = [];
-  proposals.add(1, 100, (outcome) => answers.push(`1 ${outcome.ok}`));
-  proposals.add(2, 100, (outcome) => answers.push(`2 ${outcome.ok}`));
+  const results: string[] = [];
+  proposals.add(1, 100, (outcome) => results.push(`1 ${outcome.ok}`));
+  proposals.add(2, 100, (outcome) => results.push(`2 ${outcome.ok}`));
   proposals.complete(2, applied);
   proposals.complete(2, applied);
   proposals.complete(3, applied);
-  assert.deepEqual(answers, ["2 true"]);
+  assert.deepEqual(results, ["2 true"]);
   assert.equal(proposals.count, 1);
 });
 
-test("only proposals whose time is over expire", () => {
+test("only proposals past their deadline expire", () => {
   const proposals = new Proposals(10);
-  const answers: string[] = [];
+  const results: string[] = [];
   for (const [id, deadlineMs] of [
     [1, 100],
     [2, 200],
   ] as const) {
-    proposals.add(id, deadlineMs, (outcome) => answers.push(`${id} ${outcome.ok ? "ok" : outcome.refusal}`));
+    proposals.add(id, deadlineMs, (outcome) => results.push(`${id} ${outcome.ok ? "ok" : outcome.refusal}`));
   }
   proposals.expire(150, (id, deadlineMs) => refused(id === 1 && deadlineMs === 100 ? "timeout" : "stopped"));
-  assert.deepEqual(answers, ["1 timeout"]);
+  assert.deepEqual(results, ["1 timeout"]);
   proposals.failAll(refused("stopped"));
-  assert.deepEqual(answers, ["1 timeout", "2 stopped"]);
+  assert.deepEqual(results, ["1 timeout", "2 stopped"]);
 });
 
-test("the bound is reported before anything is added", () => {
+test("isFull reports the limit, and adding beyond it fails an assertion", () => {
   const proposals = new Proposals(1);
   assert.equal(proposals.isFull, false);
   proposals.add(1, 0, () => {});
@@ -43,54 +43,54 @@ test("the bound is reported before anything is added", () => {
   assert.throws(() => proposals.add(2, 0, () => {}), /only while there is room/);
 });
 
-test("whatever the order of adding, answering and expiring, every request is answered once", () => {
+test("every request completes exactly once under random adds, completions and expiries", () => {
   const random = new SeededRandom(1);
   const proposals = new Proposals(20_000);
   const waiting = new Map<number, number>();
-  const answered: number[] = [];
+  const completed: number[] = [];
   let request = 0;
   for (let nowMs = 0; nowMs < 2_000; nowMs++) {
     for (let i = random.below(12); i > 0 && !proposals.isFull; i--) {
       request += 1 + random.below(3);
       const id = request;
       waiting.set(id, nowMs + 500);
-      proposals.add(id, nowMs + 500, () => answered.push(id));
+      proposals.add(id, nowMs + 500, () => completed.push(id));
     }
     for (let i = random.below(12); i > 0 && waiting.size > 0; i--) {
       const ids = [...waiting.keys()];
       const id = ids[random.below(4) > 0 ? 0 : random.below(ids.length)] as number;
       assert.equal(proposals.has(id), true);
       proposals.complete(id, applied);
-      assert.equal(answered.at(-1), id);
+      assert.equal(completed.at(-1), id);
       waiting.delete(id);
       assert.equal(proposals.has(id), false);
       proposals.complete(id, applied);
     }
     const due = [...waiting].filter(([, deadlineMs]) => deadlineMs <= nowMs).map(([id]) => id);
-    const before = answered.length;
+    const before = completed.length;
     assert.equal(
       proposals.expire(nowMs, () => refused("timeout")),
       due.length,
     );
-    assert.deepEqual(answered.slice(before), due);
+    assert.deepEqual(completed.slice(before), due);
     for (const id of due) waiting.delete(id);
     assert.equal(proposals.count, waiting.size);
   }
   proposals.failAll(refused("stopped"));
   assert.equal(proposals.count, 0);
-  assert.equal(new Set(answered).size, answered.length);
+  assert.equal(new Set(completed).size, completed.length);
 });
 
-test("a request added by an answer is not failed with the others", () => {
+test("failAll does not fail a request that a completion callback adds", () => {
   const proposals = new Proposals(10);
-  const answers: string[] = [];
-  proposals.add(1, 100, () => proposals.add(2, 100, () => answers.push("second")));
+  const results: string[] = [];
+  proposals.add(1, 100, () => proposals.add(2, 100, () => results.push("second")));
   proposals.failAll(refused("stopped"));
   assert.equal(proposals.count, 1);
-  assert.deepEqual(answers, []);
+  assert.deepEqual(results, []);
 });
 
-test("request ids of two members, and of one member after a restart, never meet", () => {
+test("request IDs do not collide between members or across a restart", () => {
   const member = nodeId(0x1234_5678_9abc_def0n);
   const first = new RequestIds(member, 1_700_000_000_000);
   const ids = new Set<bigint>();
@@ -106,9 +106,9 @@ test("request ids of two members, and of one member after a restart, never meet"
   assert.equal(first.wide(first.next()) >> 48n, 0xdef0n);
 });
 
-test("an id leads back to its request, on the member that made it", () => {
+test("only the member that generated an ID maps it back to a request number", () => {
   const member = nodeId(0x1234_5678_9abc_def0n);
-  // The second one runs over the end of its 48 bits.
+  // The second start time makes the IDs wrap around their 48 bits.
   for (const startMs of [1_700_000_000_000, 2 ** 40 - 1]) {
     const ids = new RequestIds(member, startMs);
     for (let i = 1; i <= 300; i++) {

@@ -1,23 +1,23 @@
-// Requests that wait for their entry to be applied, by the number of the request. Bounded: the oldest time out, and
-// when it is full a new one is turned away before anything was proposed.
+// The requests that wait for their entry to be applied, by request number. The set is bounded: the oldest requests time
+// out, and when it is full a new request is rejected before it is proposed.
 //
-// Numbers ascend, and requests are mostly answered in their order: a queue in plain arrays. Hot.
+// Numbers ascend and requests mostly complete in order, so this is a queue in plain arrays. It is on the hot path.
 
 import { assert } from "../../../lib/assert.ts";
 import type { Outcome } from "../../apply/outcome.ts";
 
 export type ProposalDone = (outcome: Outcome) => void;
 
-/** Answered requests at the front of the arrays that are dropped together. */
+/** Completed requests at the front of the arrays are dropped in batches of this size. */
 const dropCount = 4096;
 
 export class Proposals {
   readonly #countMax: number;
-  // Invariant: three arrays of one length; numbers ascend, and deadlines too, since every request waits equally long.
-  // Those before #first were answered, and so were those without `done`.
+  // Invariant: the three arrays have the same length. Numbers ascend, and so do deadlines, since all requests have the
+  // same timeout. Requests before #first are completed, and so are those without `done`.
   readonly #requests: number[] = [];
   readonly #deadlinesMs: number[] = [];
-  readonly #dones: (ProposalDone | undefined)[] = [];
+  readonly #callbacks: (ProposalDone | undefined)[] = [];
   #first = 0;
   #count = 0;
 
@@ -39,29 +39,29 @@ export class Proposals {
     assert(last < 0 || (this.#requests[last] as number) < request, "numbers of requests ascend", { request });
     this.#requests.push(request);
     this.#deadlinesMs.push(deadlineMs);
-    this.#dones.push(done);
+    this.#callbacks.push(done);
     this.#count++;
   }
 
-  /** True while somebody on this member waits for the request. */
+  /** True while a caller on this member waits for the request. */
   has(request: number): boolean {
     const position = this.#positionOf(request);
-    return position >= 0 && this.#dones[position] !== undefined;
+    return position >= 0 && this.#callbacks[position] !== undefined;
   }
 
-  /** Answers the request, once; nothing happens when nobody waits for it. */
+  /** Completes the request, at most once. Does nothing if no caller waits for it. */
   complete(request: number, outcome: Outcome): void {
     const position = this.#positionOf(request);
     if (position < 0) return;
-    const done = this.#dones[position];
+    const done = this.#callbacks[position];
     if (done === undefined) return;
-    this.#dones[position] = undefined;
+    this.#callbacks[position] = undefined;
     this.#count--;
-    if (position === this.#first) this.#passAnswered();
+    if (position === this.#first) this.#skipCompleted();
     done(outcome);
   }
 
-  /** Answers every request whose time is over with its own outcome, and tells how many there were. */
+  /** Completes every request past its deadline with `outcomeOf`, and returns their number. */
   expire(nowMs: number, outcomeOf: (request: number, deadlineMs: number) => Outcome): number {
     let count = 0;
     while (this.#count > 0) {
@@ -74,12 +74,12 @@ export class Proposals {
     return count;
   }
 
-  /** Answers everything that waits now. */
+  /** Completes all currently waiting requests with this outcome. */
   failAll(outcome: Outcome): void {
     for (const request of this.#requests.slice(this.#first)) this.complete(request, outcome);
   }
 
-  /** -1 for a request that was never added, or answered and dropped. */
+  /** Returns -1 for a request that was never added, or was completed and dropped. */
   #positionOf(request: number): number {
     const requests = this.#requests;
     let low = this.#first;
@@ -93,13 +93,13 @@ export class Proposals {
     return requests[low] === request ? low : -1;
   }
 
-  #passAnswered(): void {
+  #skipCompleted(): void {
     let first = this.#first;
-    while (first < this.#dones.length && this.#dones[first] === undefined) first++;
-    if (first === this.#dones.length || first >= dropCount) {
+    while (first < this.#callbacks.length && this.#callbacks[first] === undefined) first++;
+    if (first === this.#callbacks.length || first >= dropCount) {
       this.#requests.splice(0, first);
       this.#deadlinesMs.splice(0, first);
-      this.#dones.splice(0, first);
+      this.#callbacks.splice(0, first);
       first = 0;
     }
     this.#first = first;

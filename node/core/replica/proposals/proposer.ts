@@ -1,8 +1,9 @@
-// Puts requests into the log and waits for their entries. A request gets a number and is encoded; it waits here until
-// Raft takes it, and then until its entry is applied. Whoever asked is answered once: with the outcome, a refusal or a
-// timeout. The proposer must not know the log, nor what an entry does. Tested by the simulator.
+// Proposes requests and waits for their entries. A request is numbered and encoded; it waits here until Raft accepts
+// it, and then until its entry is applied. The caller is completed exactly once: with the outcome, a rejection or a
+// timeout. The proposer must not know the WAL or what an entry does. Tested by the simulator.
 //
-// Every put passes here, so nothing is made for a request but its entry: no closure and no object of its own.
+// Every put passes through here, so nothing is allocated per request except its entry: no closure and no wrapper
+// object.
 
 import { noNode } from "../../../lib/ids.ts";
 import { codecs } from "../../../wire/codecs.ts";
@@ -32,17 +33,15 @@ export interface ProposerParts {
   readonly isRunning: () => boolean;
 }
 
-/** Committed entries that wait to be applied: above this new proposals are turned away, as in etcd. */
+/** New proposals are rejected while more committed entries than this wait to be applied, as in etcd. */
 const applyLagMax = 5000;
-/** Requests of this member that wait at a time: far above what the streams of a busy member hold. */
+/** The maximum number of waiting requests, which is far above what the streams of a busy member hold. */
 const waitingCountMax = 100_000;
-/** Requests that wait for a leader, or for Raft to take more. */
+/** The maximum size of the requests that wait for a leader, or for Raft to accept more. */
 const unproposedBytesMax = 64 * 1024 * 1024;
-/**
- * Requests that go to Raft together without waiting for the turn to end: the log gets to work while more are decoded.
- */
-const proposedTogether = 250;
-/** Membership changes that wait for a leader: one at a time can be made. */
+/** A batch of this many requests is proposed immediately, so that the WAL can write while more requests are decoded. */
+const proposalBatchMax = 250;
+/** The maximum number of membership changes that wait for a leader. Raft accepts only one at a time. */
 const unproposedChangesMax = 64;
 
 export class Proposer {
@@ -52,10 +51,10 @@ export class Proposer {
   readonly #loop: RaftLoop;
   readonly #applyLoop: ApplyLoop;
   readonly #proposals = new Proposals(waitingCountMax);
-  /** Requests on their way to Raft: they go together, once a turn, as soon as there is a leader. */
+  /** Requests not yet passed to Raft. They are proposed as a batch per event loop iteration, once there is a leader. */
   readonly #unproposed = new Unproposed(unproposedBytesMax);
   readonly #unproposedChanges: { readonly request: number; readonly change: ConfChange }[] = [];
-  /** Membership changes that are applied, and that Raft does not know as applied yet. */
+  /** Membership changes that are applied, but not yet reported to Raft as applied. */
   #appliedChanges: { readonly request: number; readonly outcome: Outcome }[] = [];
 
   constructor(options: ReplicaOptions, parts: ProposerParts) {
@@ -66,13 +65,13 @@ export class Proposer {
     this.#applyLoop = parts.applyLoop;
   }
 
-  /** Requests that wait for their entry to be applied. */
+  /** The number of requests that wait for their entry to be applied. */
   get count(): number {
     return this.#proposals.count;
   }
 
-  /** As `Replica.propose`. */
-  propose(operation: Operation, done: ProposalDone, who: Requester): void {
+  /** See `Replica.propose`. */
+  propose(operation: Operation, done: ProposalDone, requester: Requester): void {
     if (!this.#parts.isRunning()) {
       done(refused("stopped"));
       return;
@@ -84,25 +83,25 @@ export class Proposer {
       return;
     }
     const request = this.#requestIds.next();
-    const data = this.#encode(request, operation, who);
+    const data = this.#encode(request, operation, requester);
     if (data.length > this.#options.requestBytesMax) {
       done(refused("requestTooLarge"));
       return;
     }
-    if (!this.#unproposed.hasRoom(data.length)) {
+    if (!this.#unproposed.hasSpace(data.length)) {
       done(refused("tooManyRequests"));
       return;
     }
     this.#await(request, done);
     this.#unproposed.push(request, data);
-    if (this.#unproposed.count % proposedTogether === 0) this.#loop.drive();
+    if (this.#unproposed.count % proposalBatchMax === 0) this.#loop.drive();
     else this.#loop.driveSoon();
   }
 
   /**
-   * Proposes what only a leader may decide, at this very moment: the request goes to Raft at once or not at all. If it
-   * waited, it would be forwarded to the next leader, with which clients have renewed what the request ends. It is
-   * asked for as root, as etcd does, so that members of both kinds carry it out.
+   * Proposes a decision that only the current leader may take: Raft accepts the request immediately or it fails. If it
+   * were queued, it could be forwarded to the next leader, where clients may have renewed the lease that it revokes. It
+   * is proposed as root, as in etcd, so that both etcd and etcdlike members apply it.
    */
   proposeAsLeader(operation: Operation, done: ProposalDone): void {
     const { rawNode } = this.#loop;
@@ -116,7 +115,7 @@ export class Proposer {
     this.#loop.driveSoon();
   }
 
-  /** As `Replica.proposeChange`. */
+  /** See `Replica.proposeChange`. */
   proposeChange(change: MembershipChange, done: ProposalDone): void {
     if (!this.#parts.isRunning()) {
       done(refused("stopped"));
@@ -132,42 +131,42 @@ export class Proposer {
     this.#loop.driveSoon();
   }
 
-  /** Gives Raft the requests that wait for it, if there is a leader to take them. */
+  /** Passes the queued requests to Raft, if there is a leader. */
   proposeWaiting(): void {
     if (this.#loop.leader === noNode) return;
     this.#proposeChanges();
     if (this.#unproposed.isEmpty) return;
-    // Requests that Raft does not take now stay here, and go with a later tick or time out.
+    // Requests that Raft drops now stay queued, and are retried on a later tick or time out.
     if (this.#loop.rawNode.proposeAll(this.#unproposed.entries) === "accepted") this.#unproposed.clear();
   }
 
-  /** True while somebody on this member waits for the request. The id comes as its two halves. */
+  /** True while a caller on this member waits for the request. The ID is passed as two 32-bit halves. */
   isAwaited(idLow: number, idHigh: number): boolean {
     const request = this.#requestIds.request(idLow, idHigh);
     return request !== undefined && this.#proposals.has(request);
   }
 
-  /** The request was applied: whoever waits for it on this member is answered. */
+  /** Completes the caller on this member, if any, that waits for the applied request. */
   onApplied(idLow: number, idHigh: number, outcome: Outcome): void {
     const request = this.#requestIds.request(idLow, idHigh);
     if (request !== undefined) this.#proposals.complete(request, outcome);
   }
 
-  /** The membership change was applied. `answerChanges` answers for it. */
+  /** Records an applied membership change. `completeChanges` completes its caller later. */
   onChangeApplied(changeId: bigint, outcome: Outcome): void {
     const request = this.#requestIds.requestOf(changeId);
     if (request !== undefined) this.#appliedChanges.push({ request, outcome });
   }
 
-  /** Answers for membership changes, once Raft knows that they are applied: it takes no further change before. */
-  answerChanges(): void {
+  /** Completes applied membership changes once Raft knows that they are applied; until then it drops the next change. */
+  completeChanges(): void {
     if (this.#appliedChanges.length === 0) return;
     const applied = this.#appliedChanges;
     this.#appliedChanges = [];
     for (const { request, outcome } of applied) this.#proposals.complete(request, outcome);
   }
 
-  /** Answers the requests whose time is over. */
+  /** Fails the requests that are past their deadline. */
   expire(): void {
     const expired = this.#proposals.expire(this.#options.clock.nowMs(), (request, deadlineMs) =>
       this.#timeout(request, deadlineMs),
@@ -175,7 +174,7 @@ export class Proposer {
     if (expired > 0) this.#options.metrics.proposalsFailed.increment(expired);
   }
 
-  /** Answers all waiting requests that the member stops. */
+  /** Fails all waiting requests because the member is stopping. */
   stop(): void {
     this.#proposals.failAll(refused("stopped"));
   }
@@ -185,7 +184,7 @@ export class Proposer {
     this.#proposals.add(request, deadlineMs, done);
   }
 
-  /** Drops a change whose request timed out meanwhile: it is not worth making any more. */
+  /** Proposes the queued membership changes, and drops those whose request has timed out meanwhile. */
   #proposeChanges(): void {
     while (true) {
       const first = this.#unproposedChanges[0];
@@ -197,7 +196,7 @@ export class Proposer {
   }
 
   #timeout(request: number, deadlineMs: number): Outcome {
-    if (this.#unproposed.takeBack(request)) return refused("notProposed");
+    if (this.#unproposed.withdraw(request)) return refused("notProposed");
     const { nodeId, network } = this.#options;
     const startedMs = deadlineMs - requestTimeoutMs(this.#options);
     const reason = timeoutReason(startedMs, {

@@ -1,5 +1,5 @@
-// Tells the cluster about this member, through the log: its name and client URLs, and as leader the cluster's version.
-// The member is ready to serve once these are known.
+// Publishes this member's name and client URLs through the Raft log and, on the leader, the cluster version. The member
+// is ready to serve once these are applied.
 
 import type { Clock } from "../../../lib/clock.ts";
 import { hexId, type NodeId } from "../../../lib/ids.ts";
@@ -17,12 +17,12 @@ export interface PublisherOptions {
   readonly logger: Logger;
   readonly retryMs: number;
   /**
-   * An entry of the present leader's term is applied. Before that, entries that were acknowledged in an earlier
-   * run may not even be known as committed, and a read would miss them.
+   * Says whether an entry of the current leader's term is applied. Before that, entries that were acknowledged before a
+   * restart may not even be known as committed, and a read would miss them.
    */
   readonly hasCaughtUp: () => boolean;
   readonly isLeader: () => boolean;
-  /** The version of a cluster of this member alone; with others it takes theirs to decide. */
+  /** The cluster version if this is the only member. With more members, the decision needs their versions too. */
   readonly ownVersion: () => string;
   readonly propose: (request: Partial<InternalRaftRequest>, done: (outcome: Outcome) => void) => void;
 }
@@ -45,7 +45,7 @@ export class Publisher {
     this.#isStopped = true;
   }
 
-  /** Called whenever something may have changed; proposes what is missing, one thing at a time. */
+  /** Proposes whatever is not published yet, one request at a time. Called whenever the state may have changed. */
   check(): void {
     const { members, nodeId, name, clientUrls, logger } = this.#options;
     if (this.#isWaiting || this.#isStopped || !this.#options.hasCaughtUp()) return;

@@ -1,8 +1,8 @@
-// Ids of requests in the log, laid out as etcd lays them out: 16 bits of the member, 40 bits of start time in
-// milliseconds, 8 bits of count that run over into the time. Two members never make the same id, and one member
-// not after a restart, because time has passed faster than ids were used.
+// Generates the request IDs in Raft entries, with etcd's layout: 16 bits of the member ID, 40 bits of start time in
+// milliseconds, and an 8-bit counter that overflows into the time. IDs do not collide between members, nor across a
+// restart, because time advances faster than IDs are used.
 //
-// On this member a request goes by its number since the start, which costs no bigint. Hot: every proposal passes here.
+// Within this member, a request is identified by its sequence number, which needs no bigint. This is on the hot path.
 
 import type { NodeId } from "../../../lib/ids.ts";
 
@@ -15,14 +15,14 @@ export class RequestIds {
   readonly #start: number;
   #last = 0;
 
-  /** `startMs`: wall-clock milliseconds at the start of the process; it reaches the log only inside ids. */
+  /** `startMs` is the wall-clock start time of the process. It enters the Raft log only as part of IDs. */
   constructor(member: NodeId, startMs: number) {
     this.#member = Number(BigInt.asUintN(16, member));
-    // Below 2^40 milliseconds times 2^8 fits into a number.
+    // 40 bits of milliseconds times 2^8 fit exactly into a number.
     this.#start = (Math.floor(startMs) % 2 ** 40) * 256;
   }
 
-  /** The number of a new request. */
+  /** Returns the sequence number for a new request. */
   next(): number {
     this.#last++;
     return this.#last;
@@ -48,7 +48,7 @@ export class RequestIds {
     return this.request(Number(bits & 0xffff_ffffn), Number(bits >> 32n));
   }
 
-  /** The number of this member's request with that id; undefined for an id of another member. */
+  /** Returns the sequence number of this member's request with that ID, or undefined for another member's ID. */
   request(low: number, high: number): number | undefined {
     if (high >>> 16 !== this.#member) return undefined;
     const count = (high & 0xffff) * two32 + low - this.#start;

@@ -14,19 +14,19 @@ const connected: TimeoutView = {
 };
 const startedMs = 50_000;
 
-test("the reason of a timeout is etcd's", () => {
+test("the reason for a timeout follows etcd's rules", () => {
   const cases: readonly [string, Partial<TimeoutView>, string][] = [
-    ["a leader with everybody", {}, "timeout"],
+    ["a leader connected to all peers", {}, "timeout"],
     ["a leader with one other", { activeSinceMs: (id) => (id === b ? 1 : undefined) }, "timeout"],
     ["a leader alone", { activeSinceMs: () => undefined }, "timeoutConnectionLost"],
     ["a leader whose connections are new", { activeSinceMs: () => startedMs + 1 }, "timeoutConnectionLost"],
-    ["a follower of a leader within reach", { leader: b }, "timeout"],
+    ["a follower of a reachable leader", { leader: b }, "timeout"],
     [
-      "a follower of one out of reach",
+      "a follower of an unreachable leader",
       { leader: b, activeSinceMs: () => undefined },
       "timeoutConnectionLost",
     ],
-    ["a member that has not read of any yet", { leader: noNode, memberIds: [] }, "timeout"],
+    ["a member that knows no members yet", { leader: noNode, memberIds: [] }, "timeout"],
     ["no leader", { leader: noNode, activeSinceMs: () => undefined }, "timeout"],
     ["an election just after the start", { leaderElectedMs: startedMs + 1999 }, "timeoutLeaderFailure"],
     ["an election long after", { leaderElectedMs: startedMs + 2001 }, "timeout"],

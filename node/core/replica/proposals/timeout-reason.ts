@@ -1,5 +1,5 @@
-// Why a request timed out, as far as the member can tell. Clients read it from the error's text, so the rules are
-// etcd's: was there an election while it waited, and was the member connected all the time.
+// Determines why a request timed out. Clients read the reason from the error text, so the rules are etcd's: whether an
+// election happened while the request waited, and whether the member was connected the whole time.
 
 import { assert } from "../../../lib/assert.ts";
 import { type NodeId, noNode } from "../../../lib/ids.ts";
@@ -9,12 +9,12 @@ export type TimeoutReason = "timeout" | "timeoutConnectionLost" | "timeoutLeader
 export interface TimeoutView {
   readonly nodeId: NodeId;
   readonly leader: NodeId;
-  /** When the leader was first seen; before any time when there never was one. */
+  /** When the leader was first seen, or negative infinity if there never was a leader. */
   readonly leaderElectedMs: number;
   readonly electionTimeoutMs: number;
-  /** All members, this one included. Empty on a member that has not read of its own addition yet: it never leads. */
+  /** All members, including this one. Empty until the member has applied its own addition, before which it never leads. */
   readonly memberIds: readonly NodeId[];
-  /** Undefined while the member is out of reach. */
+  /** Returns the time since which a member is connected, or undefined while it is unreachable. */
   readonly activeSinceMs: (id: NodeId) => number | undefined;
 }
 

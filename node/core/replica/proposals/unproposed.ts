@@ -1,9 +1,9 @@
-// Requests on their way to Raft: encoded, and waiting for the turn to end or for a leader. Bounded in bytes. One whose
-// time is over is never proposed: its client was told so.
+// A byte-bounded queue of encoded requests that wait for the end of the event loop iteration or for a leader. A request
+// that times out here is never proposed, because its client was told that it was not.
 
 export class Unproposed {
   readonly #bytesMax: number;
-  // Invariant: as long as each other, in the order of arrival; those before #first were taken back.
+  // Invariant: both arrays have the same length and are in arrival order. Requests before #first were withdrawn.
   #requests: number[] = [];
   #entries: Uint8Array[] = [];
   #first = 0;
@@ -21,24 +21,24 @@ export class Unproposed {
     return this.#entries.length - this.#first;
   }
 
-  /** In the order in which they go to Raft. */
+  /** The queued entries, in the order in which they are proposed. */
   get entries(): readonly Uint8Array[] {
     return this.#first === 0 ? this.#entries : this.#entries.slice(this.#first);
   }
 
-  /** A request that is alone is never turned away: its own limit is another one. */
-  hasRoom(bytes: number): boolean {
+  /** An empty queue accepts any request, because the size of a single request has a separate limit. */
+  hasSpace(bytes: number): boolean {
     return this.isEmpty || this.#bytes + bytes <= this.#bytesMax;
   }
 
-  // Hot.
+  // This is on the hot path.
   push(request: number, entry: Uint8Array): void {
     this.#requests.push(request);
     this.#entries.push(entry);
     this.#bytes += entry.length;
   }
 
-  /** Raft has taken all of them. */
+  /** Empties the queue after Raft has accepted all of its requests. */
   clear(): void {
     this.#requests = [];
     this.#entries = [];
@@ -47,10 +47,10 @@ export class Unproposed {
   }
 
   /**
-   * Takes back the request that expires now. Requests expire in the order of their arrival, so one that is here is
-   * the first. False: it is not here any more.
+   * Withdraws a request that has timed out. Requests time out in arrival order, so if it is still queued it is the
+   * first. Returns false if it is no longer queued.
    */
-  takeBack(request: number): boolean {
+  withdraw(request: number): boolean {
     if (this.#requests[this.#first] !== request) return false;
     this.#bytes -= this.#entries[this.#first]?.length ?? 0;
     this.#first++;

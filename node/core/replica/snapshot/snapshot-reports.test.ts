@@ -7,7 +7,7 @@ import { SnapshotReports } from "./snapshot-reports.ts";
 const one = nodeId(1n);
 const two = nodeId(2n);
 
-/** Its time passes when it is told to. */
+/** A clock that advances only when the test advances it. */
 class SteppedClock implements Clock {
   #nowMs = 0;
   readonly #timers = new Map<() => void, number>();
@@ -25,7 +25,7 @@ class SteppedClock implements Clock {
     assert.fail("nothing is deferred");
   }
 
-  pass(ms: number): void {
+  advance(ms: number): void {
     this.#nowMs += ms;
     for (const [fn, dueMs] of [...this.#timers]) {
       if (dueMs > this.#nowMs) continue;
@@ -37,53 +37,53 @@ class SteppedClock implements Clock {
 
 class Fixture {
   readonly clock = new SteppedClock();
-  readonly told: (readonly [NodeId, boolean])[] = [];
+  readonly reported: (readonly [NodeId, boolean])[] = [];
   readonly reports = new SnapshotReports({
     clock: this.clock,
-    report: (peer, ok) => this.told.push([peer, ok]),
+    report: (peer, ok) => this.reported.push([peer, ok]),
   });
 
-  /** How long the next failure of this peer waits, to 100 ms. */
-  waitOf(peer: NodeId): number {
-    const before = this.told.length;
+  /** Returns how long the report of this peer's next failure is delayed, to the nearest 100 ms. */
+  delayOf(peer: NodeId): number {
+    const before = this.reported.length;
     this.reports.failed(peer);
     let waitedMs = 0;
-    for (; this.told.length === before; waitedMs += 100) {
-      assert.ok(waitedMs < 60_000, "it is reported in the end");
-      this.clock.pass(100);
+    for (; this.reported.length === before; waitedMs += 100) {
+      assert.ok(waitedMs < 60_000, "the failure is reported eventually");
+      this.clock.advance(100);
     }
-    assert.deepEqual(this.told.at(-1), [peer, false]);
+    assert.deepEqual(this.reported.at(-1), [peer, false]);
     return waitedMs;
   }
 }
 
-test("failures in a row are reported later and later, up to a bound", () => {
+test("consecutive snapshot failures are reported with exponential backoff, up to a limit", () => {
   const fixture = new Fixture();
-  const waits = Array.from({ length: 9 }, () => fixture.waitOf(one));
+  const waits = Array.from({ length: 9 }, () => fixture.delayOf(one));
   assert.deepEqual(waits, [0, 200, 400, 800, 1600, 3200, 5000, 5000, 5000]);
 });
 
-test("success is reported at once, and the next failure too", () => {
+test("a success is reported immediately and resets the backoff", () => {
   const fixture = new Fixture();
-  for (let i = 0; i < 4; i++) fixture.waitOf(one);
+  for (let i = 0; i < 4; i++) fixture.delayOf(one);
   fixture.reports.succeeded(one);
-  assert.deepEqual(fixture.told.at(-1), [one, true]);
-  assert.equal(fixture.waitOf(one), 0);
+  assert.deepEqual(fixture.reported.at(-1), [one, true]);
+  assert.equal(fixture.delayOf(one), 0);
 });
 
-test("each peer has a row of its own", () => {
+test("each peer has its own backoff", () => {
   const fixture = new Fixture();
-  for (let i = 0; i < 4; i++) fixture.waitOf(one);
-  assert.equal(fixture.waitOf(two), 0);
-  assert.equal(fixture.waitOf(one), 1600);
+  for (let i = 0; i < 4; i++) fixture.delayOf(one);
+  assert.equal(fixture.delayOf(two), 0);
+  assert.equal(fixture.delayOf(one), 1600);
 });
 
-test("what is due is not reported once the leadership is over", () => {
+test("a pending failure report is dropped when the member loses leadership", () => {
   const fixture = new Fixture();
-  fixture.waitOf(one);
+  fixture.delayOf(one);
   fixture.reports.failed(one);
   fixture.reports.clear();
-  fixture.clock.pass(60_000);
-  assert.equal(fixture.told.length, 1);
-  assert.equal(fixture.waitOf(one), 0);
+  fixture.clock.advance(60_000);
+  assert.equal(fixture.reported.length, 1);
+  assert.equal(fixture.delayOf(one), 0);
 });

@@ -1,19 +1,19 @@
-// Tells Raft the outcome of the snapshots that this leader sends. Raft asks for the next one as soon as it hears that
-// one has failed, so a failure that comes again (a disk without room for the file, a follower that takes none) is
-// reported later each time. Success is reported at once.
+// Reports the outcome of this leader's snapshots to Raft. Raft sends the next snapshot as soon as it learns of a
+// failure, so repeated failures (a full disk, a follower that rejects snapshots) are reported with exponential backoff.
+// Success is reported immediately.
 
 import type { Clock, Timer } from "../../../lib/clock.ts";
 import type { NodeId } from "../../../lib/ids.ts";
 
 export interface SnapshotReportsOptions {
   readonly clock: Clock;
-  /** Tells Raft. One that is no leader any more, or waits for no snapshot of this peer, takes no notice. */
+  /** Reports to Raft, which ignores the report if it is no longer the leader or expects no snapshot for this peer. */
   readonly report: (peer: NodeId, ok: boolean, index?: number) => void;
 }
 
 /** The second failure in a row is reported after this delay; each further one waits twice as long. */
 const firstDelayMs = 200;
-/** Once there is room again, a follower waits no longer than this. */
+/** The maximum backoff, and so the longest that a follower waits once the cause is fixed. */
 const delayMsMax = 5_000;
 
 interface Failures {

@@ -47,7 +47,7 @@ function remove(store: Store, key: string): void {
   txn.end();
 }
 
-/** The records of the bucket `key` that belong to the snapshot, a few at a time, as they are flushed by then. */
+/** Yields the snapshot's records of the bucket `key` a few at a time, reading the backend's state at each step. */
 function* keyRecords(backend: Backend, { keyEnd }: SnapshotSource): Generator<readonly string[]> {
   let start: Uint8Array = emptyBytes;
   for (;;) {
@@ -67,7 +67,7 @@ function smallRecords(source: SnapshotSource, bucket: Bucket): (readonly [Uint8A
   return [...packedRecords(source.small.get(bucket) ?? emptyBytes)];
 }
 
-/** What the buckets hold when everything is read at once. */
+/** Reads all records of a bucket in one pass. */
 function contentOf(backend: Backend, bucket: "key" | "lease"): readonly string[] {
   const records: string[] = [];
   const cursor = backend.cursor(bucket, { start: emptyBytes });
@@ -76,7 +76,7 @@ function contentOf(backend: Backend, bucket: "key" | "lease"): readonly string[]
   return records;
 }
 
-test("a snapshot holds the moment it was opened at, whatever is written and compacted while it is read", () => {
+test("a snapshot holds the state at its opening, despite writes and compactions while it is read", () => {
   const { store, backend, lessor } = newStore();
   for (let i = 0; i < 30; i++) put(store, `key${i % 7}`, `value${i}`);
   assert.ok(store.compact(10).ok);
@@ -90,7 +90,7 @@ test("a snapshot holds the moment it was opened at, whatever is written and comp
   let isCopied = false;
   for (const records of keyRecords(backend, source)) {
     found.push(...records);
-    // Between any two parts the member goes on.
+    // The member keeps writing between any two parts.
     put(store, `key${found.length % 7}`, "later");
     if (!isCopied) isCopied = source.step({ recordsMax: 5, bytesMax: 1 << 20 });
     for (const id of [1n, 7n, 19n]) lessor.revoke(leaseId(id));
@@ -113,7 +113,7 @@ test("a snapshot holds the moment it was opened at, whatever is written and comp
   assert.equal(store.compaction.finishedRevision, store.compactRevision);
 });
 
-test("a snapshot opened while a compaction removes records never holds a put without the deletion behind it", () => {
+test("a snapshot opened during a compaction never holds a put without its later deletion", () => {
   for (let stepsBefore = 0; stepsBefore < 8; stepsBefore++) {
     const { store, backend } = newStore();
     for (let i = 0; i < 8; i++) put(store, `key${i}`, "value");
@@ -136,12 +136,12 @@ test("a snapshot opened while a compaction removes records never holds a put wit
   }
 });
 
-test("every small bucket is there, the empty ones too", () => {
+test("a snapshot includes every bucket other than key, even empty buckets", () => {
   const { store, backend } = newStore();
   assert.deepEqual([...new SnapshotSource(backend, store, state).small.keys()], smallBucketsByName);
 });
 
-test("index, term and configuration are those of the moment, not of the last flush", () => {
+test("a snapshot has the current index, term and configuration, not those of the last flush", () => {
   const { store, backend } = newStore();
   for (let i = 0; i < 3; i++) put(store, "key", "value");
   assert.ok(store.compact(3).ok);

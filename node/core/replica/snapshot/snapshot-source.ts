@@ -1,7 +1,7 @@
-// Everything that a snapshot of the member holds, as it is between two entries: etcd's buckets with index, term and
-// configuration of that very moment. The small buckets are copied in slices, each as it was. Of the bucket `key` nothing
-// at or below the current revision ever changes while compactions are held back, so whoever makes a file of it reads its
-// records later from the flushed store, while new ones are written behind them.
+// The content of a member's snapshot, taken between two entries: etcd's buckets with the index, term and configuration
+// at that point. The buckets other than `key` are copied in slices from a frozen view. In the bucket `key`, nothing at
+// or below the current revision changes while compaction is paused, so the writer of the snapshot file reads those
+// records later from the flushed store, while new records are appended after them.
 
 import { must } from "../../../lib/assert.ts";
 import { type Backend, type BackendReader, type Bucket, smallBucketsByName } from "../../../lib/backend.ts";
@@ -27,7 +27,7 @@ export class SnapshotSource {
   readonly #buckets: SmallBuckets;
   readonly #release: () => void;
 
-  /** Called between two entries. */
+  /** Must be called between two entries. */
   constructor(backend: Backend, store: Store, state: AppliedState) {
     this.state = state;
     this.revision = store.currentRevision;
@@ -44,12 +44,12 @@ export class SnapshotSource {
     return this.#buckets.step(limits);
   }
 
-  /** After the last slice, the records of every small bucket in order, in the form of `arena.ts`. */
+  /** After the last slice, the ordered records of every bucket other than `key`, in the format of `arena.ts`. */
   get small(): ReadonlyMap<Bucket, Uint8Array> {
     return new Map([...this.#arenas].map(([bucket, arena]) => [bucket, arena.packed()]));
   }
 
-  /** Lets compactions go on. */
+  /** Lets compaction resume. */
   close(): void {
     this.#buckets.close();
     this.#release();
@@ -61,8 +61,8 @@ export class SnapshotSource {
 }
 
 /**
- * Returns the records of `meta` in order. The stored index, term and configuration are those of the last flush; the
- * snapshot's are those of now.
+ * Returns the records of `meta` in order, with the current index, term and configuration in place of those that the
+ * last flush stored.
  */
 function metaOf(reader: BackendReader, state: AppliedState): readonly (readonly [string, Uint8Array])[] {
   const records = new Map<string, Uint8Array>();

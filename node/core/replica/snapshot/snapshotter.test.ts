@@ -49,7 +49,7 @@ class Fixture {
     );
   }
 
-  /** Appends entries of so many bytes up to `lastIndex`, and flushes the store there. */
+  /** Appends entries of `entryBytes` each up to `lastIndex`, and reports a flush at that index. */
   grow(lastIndex: number, entryBytes: number): void {
     for (let index = this.storage.lastIndex() + 1; index <= lastIndex; index++) {
       this.storage.append([{ type: "EntryNormal", term: 1, index, data: new Uint8Array(entryBytes) }]);
@@ -63,7 +63,7 @@ class Fixture {
   }
 }
 
-test("entries are kept by count while they are small", () => {
+test("small entries are retained by count", () => {
   const fixture = new Fixture();
   fixture.grow(1000, 10);
   assert.equal(fixture.saved.length, 0);
@@ -76,7 +76,7 @@ test("entries are kept by count while they are small", () => {
   assert.equal(fixture.storage.firstIndex(), 502);
 });
 
-test("entries that are large are kept by bytes, and bring the next snapshot forward", () => {
+test("large entries are retained by size, and trigger the next snapshot early", () => {
   const fixture = new Fixture();
   let bytesMax = 0;
   for (let index = 1; index <= 500; index++) {
@@ -89,7 +89,7 @@ test("entries that are large are kept by bytes, and bring the next snapshot forw
   assert.ok(fixture.storage.bytes >= 100 * kilobyte, `${fixture.storage.bytes} bytes`);
 });
 
-test("a log that was read at the start and is beyond the bound is cut with the first flush", () => {
+test("a Raft log that exceeds the byte limit at startup is compacted after the first flush", () => {
   const storage = new MemoryStorage();
   const entries = Array.from({ length: 99 }, (_, i) => ({
     ...{ type: "EntryNormal" as const, term: 1, index: i + 1 },
@@ -102,7 +102,7 @@ test("a log that was read at the start and is beyond the bound is cut with the f
   assert.ok(storage.bytes <= 100 * kilobyte, `${storage.bytes} bytes`);
 });
 
-test("one entry beyond the bound is kept until the store has it, and no longer", () => {
+test("a single entry above the byte limit is retained only until its snapshot is saved", () => {
   const fixture = new Fixture();
   fixture.grow(1, 500 * kilobyte);
   assert.equal(fixture.storage.firstIndex(), 1);
@@ -111,7 +111,7 @@ test("one entry beyond the bound is kept until the store has it, and no longer",
   assert.equal(fixture.storage.lastIndex(), 1);
 });
 
-test("nothing behind the snapshot is released, although it is beyond the bound by then", () => {
+test("entries after the snapshot index are retained even if they exceed the byte limit", () => {
   const fixture = new Fixture();
   fixture.grow(11, 10 * kilobyte);
   for (let index = 12; index <= 100; index++) fixture.grow(index, 10 * kilobyte);
@@ -120,7 +120,7 @@ test("nothing behind the snapshot is released, although it is beyond the bound b
   assert.equal(fixture.storage.firstIndex(), 12);
 });
 
-test("what a snapshot on its way needs is kept up to a bound, beyond which it is given up and said", () => {
+test("entries pinned for an in-flight snapshot are dropped with a warning above pinnedBytesMax", () => {
   const lines: string[] = [];
   const logger = { ...silentLogger, warn: (text: string) => lines.push(text) };
   const fixture = new Fixture({ logger, pinnedBytesMax: 500 * kilobyte });
@@ -138,7 +138,7 @@ test("what a snapshot on its way needs is kept up to a bound, beyond which it is
   unpin();
 });
 
-test("what a snapshot on its way needs is kept beyond the bound of other followers, until it is let go", () => {
+test("entries pinned for an in-flight snapshot are retained above catchupBytesMax until they are unpinned", () => {
   const fixture = new Fixture();
   fixture.grow(5, 10 * kilobyte);
   const unpin = fixture.snapshotter.pin(5);
@@ -156,7 +156,7 @@ test("what a snapshot on its way needs is kept beyond the bound of other followe
   assert.ok(fixture.storage.firstIndex() > 100, `${fixture.storage.firstIndex()}`);
 });
 
-test("nothing is released that Raft does not know to be applied", () => {
+test("entries are not released until Raft knows that they are applied", () => {
   const fixture = new Fixture();
   fixture.raftAppliedIndex = 3;
   for (let index = 1; index <= 50; index++) {
@@ -178,7 +178,7 @@ test("between snapshots, entries beyond the catch-up entries are released unless
   assert.equal(fixture.saved.length, 0);
 });
 
-test("released entries still bring the next snapshot forward, because a start reads them", () => {
+test("released entries still count towards the next snapshot, because a restart reads them from the WAL", () => {
   const fixture = new Fixture({ matchIndexes: () => [] });
   for (let index = 1; index <= 110; index++) {
     fixture.grow(index, 10 * kilobyte);
@@ -188,14 +188,14 @@ test("released entries still bring the next snapshot forward, because a start re
   assert.equal(fixture.saved.length, 10);
 });
 
-test("a member without others keeps 4 MiB of entries", () => {
+test("a single-member cluster retains 4 MiB of entries", () => {
   const fixture = new Fixture({ matchIndexes: () => [], catchupBytesMax: 64 << 20 });
   fixture.members = [{ id: nodeId(1), name: "a", peerUrls: [], clientUrls: [], isLearner: false }];
   fixture.grow(10, 1 << 20);
   assert.equal(fixture.storage.firstIndex(), 7);
 });
 
-test("a log that was too long to be read at the start gets one snapshot with the first flush", () => {
+test("a WAL that was too large to load at startup triggers one snapshot at the first flush", () => {
   const storage = new MemoryStorage();
   storage.append([{ type: "EntryNormal", term: 1, index: 1, data: new Uint8Array(0) }]);
   storage.compact(1);
@@ -210,7 +210,7 @@ test("a log that was too long to be read at the start gets one snapshot with the
   );
 });
 
-test("entries that stay after a flush no longer hold the buffers that they came in", () => {
+test("entries retained after a flush no longer reference their original buffers", () => {
   const fixture = new Fixture();
   const data = new Uint8Array(new ArrayBuffer(kilobyte), 0, 10).fill(7);
   fixture.storage.append([{ type: "EntryNormal", term: 1, index: 1, data }]);

@@ -1,7 +1,7 @@
-// The log's snapshots: every `snapshotCount` applied entries the `.snap` file and the log's snapshot record name a
-// position that the store holds durably; older segments go, and the log in memory keeps only what slow followers
-// may still ask for. Between two snapshots every flush releases the entries in memory that are beyond that and that no
-// follower lacks; etcd 3.6 compacts its log in memory between snapshots, too.
+// Raft log snapshots: every `snapshotCount` applied entries, the `.snap` file and the WAL's snapshot record are written
+// for an index that the store holds durably. Older WAL segments are released, and the Raft log in memory keeps only
+// what slow followers may still need. Between snapshots, every flush releases the in-memory entries beyond that window
+// that no follower lacks; etcd 3.6 also compacts its in-memory log between snapshots.
 
 import { utf8 } from "../../../lib/bytes.ts";
 import { hexId, type NodeId } from "../../../lib/ids.ts";
@@ -16,8 +16,8 @@ import type { LogStore } from "../log-store.ts";
 export interface AppliedState extends DurableState {
   readonly members: readonly Member[];
   readonly clusterVersion: string | undefined;
-  /** As in Members; 0 by default. */
-  readonly lowerings?: number;
+  /** How often the cluster version was lowered since this member started. Defaults to 0. */
+  readonly downgradeCount?: number;
 }
 
 export interface SnapshotterOptions {
@@ -28,76 +28,77 @@ export interface SnapshotterOptions {
   readonly snapshotCount: number;
   readonly catchupEntries: number;
   /**
-   * What the entries kept for slow followers may take. As much again comes at most until the next snapshot, and a
-   * follower that needs more gets a snapshot.
+   * The maximum size of the entries retained for slow followers. At most as much again accumulates until the next
+   * snapshot. A follower that needs older entries gets a snapshot.
    */
   readonly catchupBytesMax: number;
   /**
-   * What they may take while a snapshot is on its way. Beyond it the oldest go all the same, and the follower, which
-   * will miss them, is sent another snapshot.
+   * The maximum size of the retained entries while a snapshot is being sent. Above it the oldest entries are dropped
+   * anyway, and the follower that needs them is sent another snapshot.
    */
   readonly pinnedBytesMax: number;
   /**
-   * Up to where Raft knows that entries are applied. It learns that for many entries at once, so it may be far
-   * behind the store, and still reads those in between.
+   * Returns the applied index that Raft knows. Raft learns it in batches, so it may be far behind the store, and Raft
+   * still reads the entries in between.
    */
   readonly raftAppliedIndex: () => number;
-  /** Up to where each member has the log; empty unless this member leads. */
+  /** Returns each member's match index; empty unless this member is the leader. */
   readonly matchIndexes: () => readonly number[];
 }
 
-/** A member without others keeps only this much for one that may join. Beyond it, that one gets a snapshot. */
-const loneBytesMax = 4 * 1024 * 1024;
+/** A single-member cluster retains only this much for a member that may join. A joiner that needs more gets a snapshot. */
+const singleMemberBytesMax = 4 * 1024 * 1024;
 
-/** A line that operators and tests look for. */
+/** A log message that operators and tests search for. */
 export const savedSnapshot = "saved snapshot to disk";
 
 export class Snapshotter {
   readonly #options: SnapshotterOptions;
   #snapshotIndex: number;
   /**
-   * Of the entries in memory, what the last snapshot kept, less what was released since. So the bytes in memory exceed it
-   * by what came after that snapshot, which a start has to read. At the start all of them came after it.
+   * The bytes in memory that the last snapshot retained, minus those released since. The bytes in memory exceed it by
+   * the entries after that snapshot, which a restart must read. At startup, all entries are after the snapshot.
    */
   #keptBytes = 0;
   #isSaving = false;
-  #savedLowerings = 0;
-  /** Indexes behind which somebody still needs every entry. */
+  #savedDowngradeCount = 0;
+  /** Indexes after which every entry must stay in memory. */
   readonly #pins = new Set<{ readonly index: number }>();
 
   constructor(options: SnapshotterOptions, snapshotIndex: number) {
     this.#options = options;
     this.#snapshotIndex = snapshotIndex;
-    // Entries after the snapshot that are not in memory were too large to be read, so the next one is due at once.
+    // Entries after the snapshot that are not in memory were too large to load, so the next snapshot is due
+    // immediately.
     if (options.storage.firstIndex() > snapshotIndex + 1) this.#keptBytes = Number.NEGATIVE_INFINITY;
   }
 
-  /** The last entry that the newest snapshot holds. */
+  /** The index of the newest snapshot. */
   get index(): number {
     return this.#snapshotIndex;
   }
 
-  /** Keeps the entries behind `index` in memory until the returned function is called. */
+  /** Keeps the entries after `index` in memory until the returned function is called. */
   pin(index: number): () => void {
     const pin = { index };
     this.#pins.add(pin);
     return () => this.#pins.delete(pin);
   }
 
-  /** A snapshot was received, and the log begins behind it. */
+  /** Resets the state after a snapshot at `index` was received. The Raft log now begins after that index. */
   restart(index: number): void {
     this.#snapshotIndex = index;
     this.#keptBytes = this.#options.storage.bytes;
   }
 
-  /** The store holds `state` durably: saves a snapshot of it when enough came since the last one. */
+  /** Called when the store holds `state` durably. Saves a snapshot if enough entries have accumulated. */
   onFlushed(state: AppliedState): void {
     const { nodeId, log, storage, logger, snapshotCount } = this.#options;
     if (this.#isSaving) return;
     // A member of the lower version exits when it replays the entry that set the higher one, so no replay may include it.
-    const { lowerings = 0 } = state;
-    const isForced = lowerings > this.#savedLowerings && state.index > this.#snapshotIndex;
-    this.#savedLowerings = lowerings;
+    const { downgradeCount = 0 } = state;
+    const isForced = downgradeCount > this.#savedDowngradeCount && state.index > this.#snapshotIndex;
+    this.#savedDowngradeCount = downgradeCount;
     if (!isForced && !this.#isDue(state.index)) {
       this.#release(state);
       this.#pack(state);
@@ -133,9 +134,9 @@ export class Snapshotter {
   #lastUnneeded({ index, members }: AppliedState): number {
     const { storage, catchupEntries, catchupBytesMax, raftAppliedIndex } = this.#options;
     const pinned = [...this.#pins].map((pin) => pin.index);
-    const bytesMax = members.length === 1 ? Math.min(catchupBytesMax, loneBytesMax) : catchupBytesMax;
+    const bytesMax = members.length === 1 ? Math.min(catchupBytesMax, singleMemberBytesMax) : catchupBytesMax;
     const wanted = Math.max(index - catchupEntries, storage.indexBeforeLast(bytesMax));
-    // No further than the store, whatever came behind it meanwhile.
+    // Never release entries beyond the flushed index, even if more were appended meanwhile.
     return Math.min(wanted, index, raftAppliedIndex(), ...pinned);
   }
 
@@ -152,7 +153,7 @@ export class Snapshotter {
   #compact(state: AppliedState): void {
     const { storage, logger, raftAppliedIndex } = this.#options;
     this.#dropPins();
-    // The first entry always goes, as in etcd: a member that joins from now on begins with a snapshot.
+    // The first entry is always compacted, as in etcd, so a member that joins from now on starts from a snapshot.
     const compactIndex = Math.max(Math.min(1, raftAppliedIndex()), this.#lastUnneeded(state));
     if (storage.firstIndex() <= compactIndex) {
       storage.compact(compactIndex);
@@ -161,7 +162,7 @@ export class Snapshotter {
     this.#keptBytes = storage.bytes;
   }
 
-  /** The applied entries that stay are read again only for a follower that is behind. */
+  /** Packs the retained applied entries, which are read again only for a lagging follower. */
   #pack({ index }: AppliedState): void {
     const { storage, raftAppliedIndex } = this.#options;
     storage.pack(Math.min(index, raftAppliedIndex()));

@@ -1,5 +1,5 @@
-// The installation of a store that a leader sent: from its arrival, over Raft's decision, to its taking the place of what
-// this member had, between two entries. One at a time. Tested by the simulator.
+// Installs a snapshot (a whole store) from the leader, one at a time: it receives the store, lets Raft decide whether
+// to use it, and then replaces this member's store between two entries. Tested by the simulator.
 
 import { assert, must } from "../../../lib/assert.ts";
 import type { Engine, StoreGeneration } from "../../../lib/backend.ts";
@@ -37,15 +37,15 @@ export interface StoreInstallationParts {
   readonly flusher: Flusher;
   readonly snapshotter: Snapshotter;
   readonly isRunning: () => boolean;
-  /** Raft is given the message, and what it makes of it is handled at once: `install`, if it wants the store. */
+  /** Steps the MsgSnap and drives Raft synchronously, which calls `install` if Raft accepts the snapshot. */
   readonly offer: (message: Message) => void;
-  /** The log is durable up to this index, as what was committed. */
-  readonly onLogged: (index: number) => void;
-  /** To Raft here, and to other members. */
+  /** Reports that the WAL is durable and committed up to this index. */
+  readonly onSynced: (index: number) => void;
+  /** Delivers responses to the local Raft node and to peers. */
   readonly deliver: (responses: readonly Message[]) => void;
   readonly drive: () => void;
   readonly onRemoved: () => void;
-  /** Everything up to this index is applied. */
+  /** Called after the installation, with the new applied index. */
   readonly onInstalled: (index: number) => void;
 }
 
@@ -56,8 +56,8 @@ export class StoreInstallation {
         readonly index: number;
         readonly generation: StoreGeneration;
         isInstalling: boolean;
-        /** Responses about entries after the snapshot, held until it is installed. As many as a leader has in flight. */
-        readonly behind: Message[];
+        /** Responses about entries after the snapshot, held until it is installed. The inflight limit bounds them. */
+        readonly held: Message[];
       }
     | undefined;
 
@@ -65,21 +65,21 @@ export class StoreInstallation {
     this.#parts = parts;
   }
 
-  /** Raft has decided for a store, which takes the place of what this member has. */
-  get isUnderWay(): boolean {
+  /** True from when Raft accepts a snapshot until it has replaced this member's store. */
+  get isInProgress(): boolean {
     return this.#received?.isInstalling ?? false;
   }
 
-  /** A store arrived. It is installed when it is ahead of what this member has, and discarded otherwise. */
+  /** Handles a received store. It is installed if it is ahead of this member's state, and discarded otherwise. */
   receive(message: Message, generation: StoreGeneration): void {
     if (this.#received !== undefined) {
       generation.discard();
       return;
     }
     const index = must(message.snapshot, "a snapshot message has a snapshot").metadata.index;
-    this.#received = { index, generation, isInstalling: false, behind: [] };
+    this.#received = { index, generation, isInstalling: false, held: [] };
     this.#parts.offer(message);
-    // Raft had no use for it.
+    // Raft ignored the snapshot.
     if (this.#received?.isInstalling === false) {
       this.#received = undefined;
       generation.discard();
@@ -87,9 +87,9 @@ export class StoreInstallation {
   }
 
   /**
-   * Raft wants the store of this MsgStorageAppend, whose responses and `votes` leave behind it. The order that is safe at
-   * every crash: the store arrives whole and announced (see StoreGeneration); then the log begins anew behind the snapshot;
-   * then the store takes its place, between two entries.
+   * Installs the snapshot of this MsgStorageAppend, and then sends its responses and `votes`. This order is crash-safe:
+   * first the store is completely received and announced (see StoreGeneration), then the WAL restarts after the
+   * snapshot, and then the new store replaces the old one, between two entries.
    */
   install(message: Message, hardState: HardState, votes: readonly Message[]): void {
     const { log, storage, flusher, applyLoop, logger, snapshotter } = this.#parts;
@@ -107,7 +107,7 @@ export class StoreInstallation {
     applyLoop.hold();
     log.installSnapshot({ index, term, confState, data: snapshot.data }, hardState, () => {
       storage.applySnapshot(snapshot);
-      this.#parts.onLogged(index);
+      this.#parts.onSynced(index);
     });
     log.append({ hardState: undefined, entries: message.entries }, () => {
       storage.append(message.entries);
@@ -115,19 +115,19 @@ export class StoreInstallation {
         if (!this.#parts.isRunning()) return;
         this.#replace(received.generation, { index, term, confState });
         this.#received = undefined;
-        this.#parts.deliver([...message.responses, ...votes, ...received.behind]);
+        this.#parts.deliver([...message.responses, ...votes, ...received.held]);
         this.#parts.drive();
       });
     });
   }
 
   /**
-   * Raft hears of nothing behind a snapshot before it hears of the snapshot: while one is being installed, answers of the
-   * log wait for that. Those for entries before it come late then, which only repeats what it says. True: kept here.
+   * Holds WAL responses during an installation, because Raft must learn of the snapshot before any entry after it.
+   * Responses for earlier entries then arrive late, which only repeats what the snapshot says. Returns true if held.
    */
-  keepsBack(responses: readonly Message[]): boolean {
+  holdResponses(responses: readonly Message[]): boolean {
     if (this.#received?.isInstalling !== true) return false;
-    this.#received.behind.push(...responses);
+    this.#received.held.push(...responses);
     return true;
   }
 

@@ -1,4 +1,4 @@
-// A replica on a log that the test syncs: one that is alone in its cluster and leads it, or one of several.
+// Starts a replica on a WAL that the test syncs manually, either as a single-member leader or as one of several voters.
 
 import assert from "node:assert/strict";
 import { emptyBytes } from "../../../lib/bytes.ts";
@@ -15,11 +15,11 @@ import type { TurnClock } from "./turn-clock.ts";
 
 export const self = nodeId(1n);
 
-/** Notes what it is given, and syncs when it is told to. */
-export class HeldLog implements LogStore {
-  /** How many entries each call brought. */
+/** A fake WAL that records its appends, and completes them only when the test calls `sync`. */
+export class ManualWal implements LogStore {
+  /** The number of entries in each non-empty append. */
   readonly appended: number[] = [];
-  /** The commit index that each call brought. */
+  /** The commit index of each append. */
   readonly commits: (number | undefined)[] = [];
   #waiting: (() => void)[] = [];
 
@@ -29,12 +29,12 @@ export class HeldLog implements LogStore {
     if (done !== undefined) this.#waiting.push(done);
   }
 
-  /** How many calls wait for a sync. */
+  /** The number of appends that wait for a sync. */
   get waitingCount(): number {
     return this.#waiting.length;
   }
 
-  /** Answers the first `count` calls that wait. */
+  /** Completes the first `count` waiting appends. */
   sync(count = this.#waiting.length): void {
     for (const done of this.#waiting.splice(0, count)) done();
   }
@@ -49,10 +49,10 @@ export class HeldLog implements LogStore {
 }
 
 /** Starts the replica `self` in term 1, with a committed entry for each of the voters. */
-export function startedAmong(
+export function startReplica(
   voters: readonly NodeId[],
   clock: TurnClock,
-  log: HeldLog,
+  log: ManualWal,
   changes: Partial<ReplicaOptions> = {},
 ): Replica {
   const entries = voters.map((id, i): Entry => {
@@ -80,7 +80,7 @@ export function startedAmong(
       removePeer() {},
       activeSinceMs: () => undefined,
     },
-    onRemoved: () => assert.fail("nobody removes this member"),
+    onRemoved: () => assert.fail("this member is never removed"),
     clock,
     ...changes,
   });
@@ -92,12 +92,12 @@ export function startedAmong(
   return replica;
 }
 
-export function leaderOfItself(
+export function startSoleLeader(
   clock: TurnClock,
-  log: HeldLog,
+  log: ManualWal,
   changes: Partial<ReplicaOptions> = {},
 ): Replica {
-  const replica = startedAmong([self], clock, log, changes);
-  assert.ok(replica.isLeader, "a member alone leads");
+  const replica = startReplica([self], clock, log, changes);
+  assert.ok(replica.isLeader, "a single member becomes the leader");
   return replica;
 }

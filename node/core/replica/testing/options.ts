@@ -1,4 +1,4 @@
-// What replicas in tests have in common: nothing is logged or measured, and no timer of theirs is meant to ring.
+// Default options for replicas in tests: no logging, no metrics, and timers that are not expected to fire.
 
 import { silentLogger } from "../../../lib/log.ts";
 import { SeededRandom } from "../../../lib/random.ts";

@@ -1,4 +1,4 @@
-// A clock that stands still: its timers never ring, and what is deferred waits until the test ends the turn.
+// A frozen clock: its timers never fire, and deferred callbacks wait until the test ends the event loop iteration.
 
 import type { Clock, Timer } from "../../../lib/clock.ts";
 
@@ -31,7 +31,7 @@ export class TurnClock implements Clock {
     for (const fn of deferred) fn();
   }
 
-  /** Ends turns until nothing is left to do. */
+  /** Runs deferred callbacks until none are left. */
   runDeferred(): void {
     while (this.#deferred.length > 0) this.endTurn();
   }

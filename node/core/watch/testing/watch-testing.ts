@@ -139,7 +139,7 @@ export class PlainHistory implements WatchHistory {
   }
 }
 
-export interface WatchBed {
+export interface WatchHarness {
   readonly history: PlainHistory;
   readonly hub: WatchHub;
   /** Returns how often the hub has asked for a round of catching up. */
@@ -150,7 +150,10 @@ export interface WatchBed {
   sync(): void;
 }
 
-export function watchBed(options: Partial<WatchHubOptions> = {}, history = new PlainHistory()): WatchBed {
+export function watchHarness(
+  options: Partial<WatchHubOptions> = {},
+  history = new PlainHistory(),
+): WatchHarness {
   let wanted = 0;
   const hub = new WatchHub(
     { history, random: new SeededRandom(7), onSyncWanted: () => wanted++ },
@@ -220,6 +223,6 @@ function describeEvent(bytes: Uint8Array): string {
   return event.prevKv === undefined ? change : `${change} (was ${textOf(event.prevKv.value)})`;
 }
 
-export function open(bed: WatchBed, onReadable = () => {}): WatchStream {
-  return bed.hub.openStream(onReadable, 0);
+export function open(harness: WatchHarness, onReadable = () => {}): WatchStream {
+  return harness.hub.openStream(onReadable, 0);
 }
