@@ -1,9 +1,9 @@
-// Judges a data directory by all of its files: the WAL, the `.snap` files, etcd's `snap/db`, CURRENT and our stores. It
-// either finds the store that the member continues from, or rejects the directory with the files that are in conflict
-// and what to do. It runs before anything is repaired or removed. test/e2e/datadir has the table of combinations.
+// Validates a data directory using all of its files: the WAL, the `.snap` files, etcd's `snap/db`, CURRENT and our
+// stores. It either selects the store that the member starts from, or fails with an error that names the conflicting
+// files and the remedy. It runs before anything is repaired or removed. test/e2e/datadir has the table of combinations.
 //
-// Both stores are states of one log, so the one that has applied more entries counts, whichever program ran last. This
-// never loses an acknowledged write: entries that the store lacks are in the WAL.
+// etcd's store and ours derive from the same Raft log, so the one with the higher applied index wins, whichever program
+// ran last. This never loses an acknowledged write: entries that the store lacks are in the WAL.
 
 import { FatalError } from "../lib/fatal.ts";
 import { hexId } from "../lib/ids.ts";
@@ -14,14 +14,14 @@ import { readWal, walExists } from "../storage/wal/read.ts";
 import { hex16 } from "../storage/wal/segments.ts";
 import { readSnapFile, snapName } from "../storage/wal/snap-file.ts";
 import { checkTakeover, type EtcdStore, etcdStorePath, readEtcdStore, unreadable } from "./etcd-store.ts";
-import { hasWholeHistory, idsOf, misfitOf, type ReadLog } from "./store-fit.ts";
+import { findMismatch, hasWholeHistory, idsOf, type ReadLog } from "./store-fit.ts";
 import { isEmptyStore, type StoreSummary } from "./store-summary.ts";
 import { summaryOfGeneration } from "./stored-state.ts";
 
 export interface Place {
-  /** The folder `member`. */
+  /** The `member` directory. */
   readonly memberDir: string;
-  /** The folder of the WAL, when it is not `member/wal`. */
+  /** The WAL directory, if it is not `member/wal`. */
   readonly walDir?: string | undefined;
 }
 
@@ -30,12 +30,12 @@ export interface CheckedDataDir extends ReadLog {
   readonly own: StoreAtPath | undefined;
   /** `snap/db`; the error when it cannot be read and is not needed; undefined when there is no such file. */
   readonly etcdStore: EtcdStore | FatalError | undefined;
-  /** The store of a real etcd that has applied more than our own. */
+  /** A real etcd's store, if its applied index is higher than our store's. */
   readonly takeover: EtcdStore | undefined;
 }
 
 /** Reads a generation of our store. The default does it in this process, which must have locked the directory. */
-export type ReadGeneration = (memberDir: string, folder: string) => Promise<StoreSummary>;
+export type ReadGeneration = (memberDir: string, dir: string) => Promise<StoreSummary>;
 
 export type StoreAtPath = StoreSummary & { readonly path: string };
 
@@ -48,32 +48,31 @@ const putBack = `Put back the files that belong together. If they are lost, ${st
  * without a WAL, UNKNOWN_ENTRY for data of a newer version, and WAL_DAMAGED or STORE_DAMAGED for the other conflicts.
  */
 export async function checkDataDir(
-  place: Place,
+  paths: Place,
   readGeneration: ReadGeneration = summaryOfGeneration,
 ): Promise<CheckedDataDir | undefined> {
-  const { memberDir } = place;
+  const { memberDir } = paths;
   const etcdStore = etcdStoreAt(etcdStorePath(memberDir));
   const readOwn = async (snapshotIndex: number): Promise<StoreAtPath | undefined> => {
     const path = withAdvice(() => findLiveStore(memberDir, snapshotIndex));
     if (path === undefined) return undefined;
     return { ...(await readGeneration(memberDir, path).catch(throwWithAdvice)), path };
   };
-  if (!walExists(nodeDisk, walDirectory(place))) {
-    await checkNoData(place, etcdStore, readOwn);
+  if (!walExists(nodeDisk, walDirectory(paths))) {
+    await checkNoData(paths, etcdStore, readOwn);
     return undefined;
   }
   if (isReadable(etcdStore)) checkTakeover(etcdStore);
-  const log = withAdvice(() => readLog(place));
+  const log = withAdvice(() => readLog(paths));
   const own = await readOwn(log.snapshot.index);
   const ownIndex = own?.index ?? 0;
-  const theirs = withAdvice(() => receivedStore(memberDir, log, [own, etcdStore])) ?? etcdStore;
-  if (theirs instanceof FatalError && ownIndex === 0) throwWithAdvice(theirs);
-  const isTheirs =
-    isReadable(theirs) && (theirs.index > ownIndex || (ownIndex === 0 && !isEmptyStore(theirs)));
-  const takeover = isTheirs ? theirs : undefined;
-  const counting = takeover ?? own;
-  if (counting === undefined || isEmptyStore(counting)) checkReplayable(place, log);
-  else checkFit(place, log, counting, isTheirs ? own : isReadable(theirs) ? theirs : undefined);
+  const etcd = withAdvice(() => receivedStore(memberDir, log, [own, etcdStore])) ?? etcdStore;
+  if (etcd instanceof FatalError && ownIndex === 0) throwWithAdvice(etcd);
+  const usesEtcd = isReadable(etcd) && (etcd.index > ownIndex || (ownIndex === 0 && !isEmptyStore(etcd)));
+  const takeover = usesEtcd ? etcd : undefined;
+  const selected = takeover ?? own;
+  if (selected === undefined || isEmptyStore(selected)) checkReplayable(paths, log);
+  else checkMatch(paths, log, selected, usesEtcd ? own : isReadable(etcd) ? etcd : undefined);
   return { ...log, own, etcdStore, takeover };
 }
 
@@ -81,7 +80,7 @@ function isReadable<T>(store: T | FatalError | undefined): store is T {
   return store !== undefined && !(store instanceof FatalError);
 }
 
-/** etcd creates its file before it writes to it, so an empty one is the same as none. */
+/** etcd creates its file before it writes to it, so an empty file is treated as missing. */
 function etcdStoreAt(path: string): EtcdStore | FatalError | undefined {
   if ((nodeDisk.stat(path)?.bytes ?? 0) === 0) return undefined;
   try {
@@ -91,13 +90,13 @@ function etcdStoreAt(path: string): EtcdStore | FatalError | undefined {
   }
 }
 
-/** Without a WAL the member would start as a new, empty one. That is right only when the other files hold nothing. */
+/** Without a WAL the member would start as a new, empty member. That is safe only if the other files hold no data. */
 async function checkNoData(
-  place: Place,
+  paths: Place,
   etcdStore: EtcdStore | FatalError | undefined,
   readOwn: (snapshotIndex: number) => Promise<StoreAtPath | undefined>,
 ): Promise<void> {
-  const { memberDir } = place;
+  const { memberDir } = paths;
   const snapDir = snapDirectory(memberDir);
   const ownFiles = pathsIn(memberDir, /^(CURRENT|store-\d+)$/);
   const own = await readOwn(0).catch((error: unknown) => {
@@ -105,21 +104,21 @@ async function checkNoData(
     throw error;
   });
   const hasOwn = ownFiles.length > 0 && (own === undefined || !isEmptyStore(own));
-  const hasTheirs = etcdStore !== undefined && !(isReadable(etcdStore) && isEmptyStore(etcdStore));
+  const hasEtcd = etcdStore !== undefined && !(isReadable(etcdStore) && isEmptyStore(etcdStore));
   const files = [
     ...(hasOwn ? ownFiles : []),
-    ...(hasTheirs ? [etcdStorePath(memberDir)] : []),
+    ...(hasEtcd ? [etcdStorePath(memberDir)] : []),
     ...pathsIn(snapDir, /\.snap(\.db)?$/).slice(-1),
   ];
   if (files.length === 0) return;
-  const directory = walDirectory(place);
+  const directory = walDirectory(paths);
   const inside = walDirectory({ memberDir });
   const search = walExists(nodeDisk, inside)
     ? `There is one in ${inside}: start without --wal-dir, or move it`
     : "If the WAL is on another disk, mount it and check --wal-dir";
   const source = hasOwn ? memberDir.replace(/\/member$/, "") : etcdStorePath(memberDir);
   const lastResort =
-    hasOwn || hasTheirs
+    hasOwn || hasEtcd
       ? `. As a last resort, "etcdlike snapshot restore ${source} --skip-hash-check" creates a new cluster from the store`
       : "";
   throw new FatalError(
@@ -137,11 +136,11 @@ function pathsIn(directory: string, pattern: RegExp): readonly string[] {
 }
 
 /** Reads the WAL, and compares the `.snap` files with it. */
-function readLog(place: Place): ReadLog {
-  const directory = walDirectory(place);
-  const snapDir = snapDirectory(place.memberDir);
+function readLog(paths: Place): ReadLog {
+  const directory = walDirectory(paths);
+  const snapDir = snapDirectory(paths.memberDir);
   const reading = readWal(nodeDisk, directory);
-  const snapshot = startOfLog(nodeDisk, place.memberDir, reading);
+  const snapshot = startOfLog(nodeDisk, paths.memberDir, reading);
   const conflict = (file: string, what: string): FatalError =>
     new FatalError("WAL_DAMAGED", `${file} does not fit the WAL in ${directory}: ${what}`, { file });
 
@@ -155,8 +154,8 @@ function readLog(place: Place): ReadLog {
       `its members are ${inFile}, those in the WAL ${inWal}`,
     );
   }
-  // A crash can leave the file of a received snapshot without its record. But nobody sends one to a single member, and
-  // no leader would notice that such a member has lost the end of its WAL.
+  // A crash can leave a received snapshot's file without its WAL record. But a single-member cluster never receives a
+  // snapshot, and has no other leader that would notice that the member has lost the end of its WAL.
   for (const file of pathsIn(snapDir, /^[0-9a-f]{16}-[0-9a-f]{16}\.snap$/)) {
     const [term = 0, index = 0] = file.slice(-38, -5).split("-").map(numberOfHex);
     if (index <= reading.lastIndex) continue;
@@ -175,8 +174,8 @@ function numberOfHex(text: string): number {
 }
 
 /**
- * Returns a store that etcd received in a snapshot but had not put into place when it was stopped. In this case the log
- * begins after the snapshot, and the received store still has a file name of its own.
+ * Returns a store that etcd received in a snapshot but had not renamed to `snap/db` when it was stopped. In this case
+ * the WAL begins after the snapshot, and the received store is still named `INDEX.snap.db`.
  */
 function receivedStore(
   memberDir: string,
@@ -191,8 +190,8 @@ function receivedStore(
 }
 
 /** Without a store, the member applies the WAL from its first entry. */
-function checkReplayable(place: Place, log: ReadLog): void {
-  const { memberDir } = place;
+function checkReplayable(paths: Place, log: ReadLog): void {
+  const { memberDir } = paths;
   const { index } = log.snapshot;
   if (index === 0 && hasWholeHistory(log)) return;
   const why =
@@ -202,23 +201,23 @@ function checkReplayable(place: Place, log: ReadLog): void {
   throw new FatalError(
     "STORE_DAMAGED",
     `the store is missing or empty (neither ${memberDir}/CURRENT nor ${etcdStorePath(memberDir)} leads to any data), ` +
-      `but the WAL in ${walDirectory(place)} ${why}. ${putBack}`,
+      `but the WAL in ${walDirectory(paths)} ${why}. ${putBack}`,
     { file: `${memberDir}/CURRENT`, index },
   );
 }
 
-/** `other` is the store that has applied less. The message offers it when it fits the WAL. */
-function checkFit(place: Place, log: ReadLog, store: StoreAtPath, other: StoreAtPath | undefined): void {
-  const misfit = misfitOf(store, log);
-  if (misfit === undefined) return;
-  const isOtherUsable = other !== undefined && !isEmptyStore(other) && misfitOf(other, log) === undefined;
-  const current = store.path.endsWith("db") ? "" : ` and ${place.memberDir}/CURRENT`;
+/** `other` is the store with the lower applied index. The error suggests it if it matches the WAL. */
+function checkMatch(paths: Place, log: ReadLog, store: StoreAtPath, other: StoreAtPath | undefined): void {
+  const mismatch = findMismatch(store, log);
+  if (mismatch === undefined) return;
+  const isOtherUsable = other !== undefined && !isEmptyStore(other) && findMismatch(other, log) === undefined;
+  const current = store.path.endsWith("db") ? "" : ` and ${paths.memberDir}/CURRENT`;
   const advice = isOtherUsable
     ? `${other.path} does fit: to continue from it, move ${store.path}${current} out of the data directory`
     : putBack;
   throw new FatalError(
     "STORE_DAMAGED",
-    `${store.path} does not fit the WAL in ${walDirectory(place)}: the store ${misfit}. ${advice}`,
+    `${store.path} does not fit the WAL in ${walDirectory(paths)}: the store ${mismatch}. ${advice}`,
     { file: store.path, index: store.index },
   );
 }
@@ -231,7 +230,7 @@ function withAdvice<T>(read: () => T): T {
   }
 }
 
-/** The readers of single files say what is wrong with them. This adds what to do. */
+/** Appends the remedy to a file reader's error, which only says what is wrong with the file. */
 function throwWithAdvice(error: unknown): never {
   if (!(error instanceof FatalError) || !error.reason.endsWith("_DAMAGED")) throw error;
   const advice = `Put back the original file if it was moved or replaced; otherwise ${startOver}`;

@@ -1,5 +1,5 @@
-// Reads from a real etcd's store, `member/snap/db`, what decides whether this member can take it over: the entry that
-// was applied last, and versions with data that this program could not serve correctly.
+// Reads the metadata that decides whether this member can take over a real etcd's store, `member/snap/db`: the last
+// applied entry, and the storage and cluster versions, which may be too new for this program.
 
 import { downgradeCommand, isAboveHighest } from "../core/membership/cluster-version.ts";
 import { decodeConfState } from "../core/replica/durable-state.ts";
@@ -23,7 +23,7 @@ export interface EtcdStore extends StoreSummary {
   readonly clusterVersion: string | undefined;
 }
 
-/** Returns the path of etcd's store below the folder `member`. */
+/** Returns the path of etcd's store in the `member` directory. */
 export function etcdStorePath(memberPath: string): string {
   return `${memberPath}/snap/db`;
 }
@@ -59,7 +59,7 @@ export function withBolt<T>(disk: Disk, path: string, read: (reader: BoltReader)
 /** Returns the FatalError for a store of etcd that cannot be read or copied. */
 export function unreadable(path: string, error: unknown): FatalError {
   if (error instanceof FatalError) return error;
-  // A file that may not be read, for example, is not damaged.
+  // A system error, such as a denied permission, does not mean that the file is damaged.
   if (error instanceof Error && "syscall" in error) return fatalOfDisk(error, path);
   const text = error instanceof Error ? error.message : String(error);
   const what = error instanceof BoltError ? text : `it cannot be taken over: ${text}`;
@@ -67,8 +67,8 @@ export function unreadable(path: string, error: unknown): FatalError {
 }
 
 /**
- * Throws FatalError UNKNOWN_ENTRY when the store has a newer version than this program supports. The data are sound,
- * and another version of this program may be able to serve them.
+ * Throws FatalError UNKNOWN_ENTRY when the store has a newer version than this program supports. The data is intact,
+ * and another version of this program may be able to serve it.
  */
 export function checkTakeover(store: Pick<EtcdStore, "path" | "storageVersion" | "clusterVersion">): void {
   const { path } = store;
@@ -86,7 +86,7 @@ export function checkTakeover(store: Pick<EtcdStore, "path" | "storageVersion" |
   }
 }
 
-/** Checks a store from another member like `checkTakeover`. Throws an Error unless it has the index of its message. */
+/** Checks a store from another member like `checkTakeover`. Also throws unless its applied index equals `index`. */
 export function checkReceived(
   store: Parameters<typeof checkTakeover>[0] & { readonly index: number },
   index: number,

@@ -19,7 +19,7 @@ const term = 5;
 interface Given {
   readonly changes: readonly MembershipChange[];
   readonly commit: number;
-  /** A snapshot of this index, with this configuration. */
+  /** A Raft snapshot to save, with this index and configuration. */
   readonly snapshot?: { readonly index: number; readonly confState: ConfState };
 }
 
@@ -32,7 +32,7 @@ function confStateOf(voters: readonly NodeId[], learners: readonly NodeId[] = []
   return { voters, learners, votersOutgoing: [], learnersNext: [], autoLeave: false };
 }
 
-/** A log that holds one entry a change, and a plain one behind them. */
+/** Creates a WAL with one entry per membership change, followed by a normal entry. */
 function logWith(t: TestContext, { changes, commit, snapshot }: Given): LogOptions {
   const memberDir = scratchFolder(t);
   const options: LogOptions = { disk: nodeDisk, memberDir };
@@ -50,7 +50,7 @@ function logWith(t: TestContext, { changes, commit, snapshot }: Given): LogOptio
   return options;
 }
 
-/** What the log holds behind its commit before, as text, and its commit now. */
+/** Forces a new cluster, and returns the entries after the old commit index as text. */
 function forced(options: LogOptions, commit: number, stored?: DurableState): readonly string[] {
   const opened = forceNewCluster(options, openLog(options), stored, silentLogger);
   const { hardState, entries, snapshot } = opened.contents;
@@ -65,7 +65,7 @@ function textOf({ type, data }: Entry): string {
   return `${kind} ${id}`;
 }
 
-test("the others are removed in the order of their ids, learners too, and a change at the tail is dropped (R18)", (t) => {
+test("removes the other members in ID order, including learners, and drops an uncommitted membership change", (t) => {
   const changes = [member(self), member(third), member(second), member(learner, true), member(nodeId(7n))];
   const options = logWith(t, { changes, commit: 4 });
   assert.deepEqual(forced(options, 4), [
@@ -75,14 +75,14 @@ test("the others are removed in the order of their ids, learners too, and a chan
   ]);
 });
 
-test("a snapshot right before the end of what is committed says who is removed (R18)", (t) => {
+test("takes the members to remove from a snapshot at the commit index", (t) => {
   const changes = [member(self), member(second), member(learner, true), member(nodeId(7n))];
   const confState = confStateOf([self, second], [learner]);
   const options = logWith(t, { changes, commit: 3, snapshot: { index: 3, confState } });
   assert.deepEqual(forced(options, 3), ["ConfChangeRemoveNode 2", "ConfChangeRemoveNode 4"]);
 });
 
-test("what was removed or promoted before counts as it is now", (t) => {
+test("takes earlier removals and promotions into account", (t) => {
   const changes: MembershipChange[] = [
     ...[member(self), member(second), member(learner, true)],
     ...([
@@ -94,19 +94,19 @@ test("what was removed or promoted before counts as it is now", (t) => {
   assert.deepEqual(forced(options, 5), ["ConfChangeRemoveNode 4"]);
 });
 
-test("a store ahead of the commit that was synced counts", (t) => {
+test("uses the store's applied index when it is ahead of the synced commit index", (t) => {
   const changes = [member(self), member(second), member(third)];
   const options = logWith(t, { changes, commit: 1 });
   const stored = { index: 2, term, confState: confStateOf([self, second]) };
   assert.deepEqual(forced(options, 2, stored), ["ConfChangeRemoveNode 2"]);
 });
 
-test("a learner is promoted before the voters go", (t) => {
+test("promotes the local learner before it removes the voters", (t) => {
   const options = logWith(t, { changes: [member(second), member(self, true)], commit: 2 });
   assert.deepEqual(forced(options, 2), ["ConfChangeAddNode 1", "ConfChangeRemoveNode 2"]);
 });
 
-test("done again it changes nothing, and a cluster of one only loses what is not committed", (t) => {
+test("is idempotent, and a single-member cluster loses only uncommitted entries", (t) => {
   const options = logWith(t, { changes: [member(self)], commit: 1 });
   assert.deepEqual(forced(options, 1), ["empty"]);
   assert.deepEqual(forced(options, 1), ["empty"]);
@@ -118,7 +118,7 @@ test("done again it changes nothing, and a cluster of one only loses what is not
   assert.equal(entries[1]?.data.length, emptyBytes.length);
 });
 
-test("a member that was removed is refused", (t) => {
+test("rejects a member that was removed from the cluster", (t) => {
   const changes: MembershipChange[] = [member(self), member(second), { kind: "remove", id: self }];
   const options = logWith(t, { changes, commit: 3 });
   assert.throws(() => forced(options, 3), /member 1 is not in the configuration/);

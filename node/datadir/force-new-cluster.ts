@@ -1,7 +1,7 @@
-// `--force-new-cluster` turns the data of one member into a cluster of this member alone, when the others are lost for
-// good. Entries that are not committed are dropped, whoever proposed them. Then committed entries are appended to the
-// log: one that promotes this member, if it was a learner, and one that removes each other member, learners included.
-// Data, ids and revisions stay. Doing it again changes nothing.
+// `--force-new-cluster` turns one member's data into a single-member cluster, when the other members are permanently
+// lost. All uncommitted entries are dropped. Then committed entries are appended to the WAL: one that promotes this
+// member, if it was a learner, and one that removes each other member, learners included. Data, IDs and revisions are
+// preserved. The operation is idempotent.
 
 import { confChangeOf, type MembershipChange } from "../core/membership/change.ts";
 import type { DurableState } from "../core/replica/durable-state.ts";
@@ -15,8 +15,8 @@ import type { Entry } from "../wire/raft.ts";
 import { raftCodecs } from "../wire/raft-codec.ts";
 
 /**
- * Changes the log and returns it as it is then. `stored` is the last entry that the store has applied. Throws an Error
- * when the cluster has removed this member.
+ * Updates the WAL and returns it reopened. `stored` is the last entry that the store has applied. Throws an Error when
+ * the cluster has removed this member.
  */
 export function forceNewCluster(
   location: LogOptions,
@@ -34,7 +34,7 @@ export function forceNewCluster(
     return { type: "EntryConfChange", term, index: commit + 1 + at, data };
   });
   if (entries.length === 0 && last > commit) {
-    // This entry takes the place of the first one that is not committed, so all entries after that one no longer count.
+    // This entry overwrites the first uncommitted entry, which also discards all entries after it.
     entries.push({ type: "EntryNormal", term, index: commit + 1, data: emptyBytes });
   }
   log.warn("starting a new cluster that has only this member", {
@@ -56,7 +56,7 @@ export function forceNewCluster(
 
 type Role = "voter" | "learner";
 
-/** Returns the members and their roles as of the committed index. */
+/** Returns the members and their roles as of the commit index. */
 function rolesAt(
   { snapshot, entries }: LogContents,
   stored: DurableState | undefined,
@@ -89,7 +89,7 @@ function changesFor(self: NodeId, roles: ReadonlyMap<NodeId, Role>): MembershipC
   return [...changes, ...others.map((id) => ({ kind: "remove", id }) as const)];
 }
 
-/** Returns the member's term. The last committed entry may have a newer one than the HardState that was written. */
+/** Returns the member's term. The last committed entry may have a higher term than the stored HardState. */
 function termOf({ snapshot, entries, hardState }: LogContents, commit: number): number {
   const committed = entries[commit - snapshot.index - 1]?.term ?? snapshot.term;
   return Math.max(hardState.term, committed);

@@ -50,8 +50,8 @@ function memberRecord(id: NodeId, isLearner = false): Records {
   return { [hexId(id)]: utf8(encodeMember(member)) };
 }
 
-/** A directory of an etcd that has a store with these records. */
-function place(t: TestContext, buckets: Readonly<Record<string, Records>>) {
+/** Creates an etcd member directory whose store has these records. */
+function etcdDirWith(t: TestContext, buckets: Readonly<Record<string, Records>>) {
   const memberPath = scratchFolder(t);
   mkdirSync(`${memberPath}/snap`);
   const pages: Uint8Array[] = [];
@@ -98,26 +98,26 @@ function writeLog(memberDir: string, { count, term, last = [], snapshot }: Log):
   wal.close();
 }
 
-function checked({ memberPath }: ReturnType<typeof place>, log: Log): Promise<CheckedDataDir> {
+function checked({ memberPath }: ReturnType<typeof etcdDirWith>, log: Log): Promise<CheckedDataDir> {
   writeLog(memberPath, log);
   return checkDataDir({ memberDir: memberPath }).then((found) => must(found, "the directory has data"));
 }
 
-async function takenOver(at: ReturnType<typeof place>, log: Log): Promise<void> {
+async function takenOver(at: ReturnType<typeof etcdDirWith>, log: Log): Promise<void> {
   const found = await checked(at, log);
   assert.ok(found.takeover !== undefined);
   await takeOver(at.memberPath, planTakeover(found.takeover, found), silentLogger);
 }
 
-async function withEngine(memberPath: string, look: (engine: LmdbEngine) => void): Promise<void> {
+async function withEngine(memberPath: string, inspect: (engine: LmdbEngine) => void): Promise<void> {
   const engine = new LmdbEngine({ memberPath, onFatal: (error) => assert.fail(error) });
-  look(engine);
+  inspect(engine);
   await new Promise<void>((done) => engine.close(done));
 }
 
-test("members follow the configuration where etcd 3.5 forgot a promotion or a removal (R20)", async (t) => {
+test("aligns the stored members with Raft's configuration when etcd 3.5 missed a promotion or a removal", async (t) => {
   const members = { ...memberRecord(first), ...memberRecord(second, true), ...memberRecord(zombie) };
-  const at = place(t, { meta: metaAt(7, 3), members, key: {} });
+  const at = etcdDirWith(t, { meta: metaAt(7, 3), members, key: {} });
   await takenOver(at, logOf(9, 3));
   await withEngine(at.memberPath, (engine) => {
     const stored = engine.get("members", utf8(hexId(second)));
@@ -128,22 +128,22 @@ test("members follow the configuration where etcd 3.5 forgot a promotion or a re
   });
 });
 
-test("a store without term and configuration gets them from the log and the members", async (t) => {
+test("takes a missing term from the WAL and a missing configuration from the stored members", async (t) => {
   const { consistent_index: index } = metaAt(7, 3);
   const members = { ...memberRecord(first), ...memberRecord(second) };
-  const at = place(t, { meta: { consistent_index: index ?? emptyBytes }, members, key: {} });
+  const at = etcdDirWith(t, { meta: { consistent_index: index ?? emptyBytes }, members, key: {} });
   await takenOver(at, logOf(9, 4));
   await withEngine(at.memberPath, (engine) => {
     assert.deepEqual(readDurableState(engine), { index: 7, term: 4, confState });
   });
 });
 
-test("a store that the log does not fit to is refused and leaves nothing (W11)", async (t) => {
+test("rejects a store that does not match the WAL, and leaves the directory unchanged", async (t) => {
   for (const [meta, contents, text] of [
     [metaAt(7, 3), logOf(6, 3), /has applied index 7 of term 3, the log has no such entry/],
     [metaAt(7, 3), logOf(9, 4), /has applied index 7 of term 3, the log has term 4 there/],
   ] as const) {
-    const at = place(t, { meta, members: memberRecord(first), key: {} });
+    const at = etcdDirWith(t, { meta, members: memberRecord(first), key: {} });
     const db = readFileSync(`${at.memberPath}/snap/db`);
     await assert.rejects(takenOver(at, contents), (error) => {
       assert.ok(error instanceof FatalError && error.reason === "STORE_DAMAGED");
@@ -155,8 +155,8 @@ test("a store that the log does not fit to is refused and leaves nothing (W11)",
   }
 });
 
-test("the store that has applied more counts, whoever ran last", async (t) => {
-  const at = place(t, {
+test("uses the store with the higher applied index, regardless of which program ran last", async (t) => {
+  const at = etcdDirWith(t, {
     meta: metaAt(7, 3),
     members: memberRecord(first),
     key: {},
@@ -166,7 +166,7 @@ test("the store that has applied more counts, whoever ran last", async (t) => {
   const again = await checked(at, logOf(9, 3));
   assert.deepEqual([again.own?.index, again.takeover], [7, undefined]);
 
-  const later = place(t, {
+  const later = etcdDirWith(t, {
     meta: metaAt(9, 3),
     members: memberRecord(first),
     key: {},
@@ -179,15 +179,15 @@ test("the store that has applied more counts, whoever ran last", async (t) => {
     assert.equal(readDurableState(engine)?.index, 9);
   });
 
-  // One that cannot be read says nothing against ours, which the log is held against in any case.
+  // An unreadable snap/db does not invalidate our store, which is checked against the WAL in any case.
   writeFileSync(`${at.memberPath}/snap/db`, "no database");
   const last = await checked(at, logOf(9, 3));
   assert.deepEqual([last.own?.index, last.takeover], [9, undefined]);
 });
 
-test("newer versions are refused by name, and damage where there is nothing else", async (t) => {
-  const refused = async (buckets: Readonly<Record<string, Records>>, reason: string, text: RegExp) => {
-    const at = place(t, { members: memberRecord(first), key: {}, ...buckets });
+test("rejects a store with a newer version, naming the version, and a damaged store if there is no other", async (t) => {
+  const rejected = async (buckets: Readonly<Record<string, Records>>, reason: string, text: RegExp) => {
+    const at = etcdDirWith(t, { members: memberRecord(first), key: {}, ...buckets });
     await assert.rejects(checked(at, logOf(9, 3)), (error) => {
       assert.ok(error instanceof FatalError);
       assert.equal(error.reason, reason);
@@ -197,18 +197,18 @@ test("newer versions are refused by name, and damage where there is nothing else
   };
   const meta = metaAt(7, 3);
   const storageVersion = utf8("3.8.0");
-  await refused(
+  await rejected(
     { meta: { ...meta, storageVersion } },
     "UNKNOWN_ENTRY",
     /storage version 3\.8\.0, .*downgrade enable/,
   );
   const clusterVersion = utf8("4.0.0");
-  await refused({ meta, cluster: { clusterVersion } }, "UNKNOWN_ENTRY", /has cluster version 4\.0\.0/);
+  await rejected({ meta, cluster: { clusterVersion } }, "UNKNOWN_ENTRY", /has cluster version 4\.0\.0/);
   const broken = { ...meta, consistent_index: Uint8Array.of(1) };
-  await refused({ meta: broken }, "STORE_DAMAGED", /stored counter of 1 bytes, expected 8/);
+  await rejected({ meta: broken }, "STORE_DAMAGED", /stored counter of 1 bytes, expected 8/);
 });
 
-test("the configuration that etcdutl's restore left from the old cluster is replaced by that of the log", async (t) => {
+test("replaces the old cluster's configuration, which etcdutl's restore leaves, with the WAL's", async (t) => {
   const restored = { ...confState, voters: [first] };
   const snapshot = { index: 5, term: 3, confState: restored, data: emptyBytes };
   const data = raftCodecs.ConfChange.encode({
@@ -221,7 +221,7 @@ test("the configuration that etcdutl's restore left from the old cluster is repl
     [[], restored],
     [[{ type: "EntryConfChange", data }], confState],
   ] as const) {
-    const at = place(t, { meta: metaAt(7, 3), members: memberRecord(first), key: {} });
+    const at = etcdDirWith(t, { meta: metaAt(7, 3), members: memberRecord(first), key: {} });
     await takenOver(at, { count: 7, term: 3, snapshot, last });
     await withEngine(at.memberPath, (engine) =>
       assert.deepEqual(readDurableState(engine)?.confState, expected),
@@ -239,12 +239,12 @@ test("v2 keys, users and roles in a snapshot are rejected, unless the flag drops
   };
   const outcome = (path: string, skipsV2Check = false): string => {
     const data = utf8(JSON.stringify({ Root: tree("", ...path.split("/")) }));
-    let said = "accepted";
+    let result = "accepted";
     const warn = (): void => {
-      said = "warned";
+      result = "warned";
     };
     checkV2Snapshot(data, "a.snap", { skipsV2Check, log: { ...silentLogger, warn } });
-    return said;
+    return result;
   };
   for (const path of ["0/members/1", "1", "2/users", "2/enabled"]) assert.equal(outcome(path), "accepted");
   assert.throws(
@@ -257,7 +257,7 @@ test("v2 keys, users and roles in a snapshot are rejected, unless the flag drops
 });
 
 test("v2 requests after the snapshot are rejected, except those about members", async (t) => {
-  const at = place(t, { meta: metaAt(7, 3), members: memberRecord(first), key: {} });
+  const at = etcdDirWith(t, { meta: metaAt(7, 3), members: memberRecord(first), key: {} });
   const check = async (
     Method: string,
     Path: string,
@@ -281,13 +281,16 @@ test("v2 requests after the snapshot are rejected, except those about members", 
   }
 });
 
-test("a store with data is never left beside a new, empty WAL", async (t) => {
-  const { memberPath } = place(t, { meta: metaAt(7, 3), members: memberRecord(first), key: {} });
+test("rejects a store with data but no WAL instead of creating an empty WAL", async (t) => {
+  const { memberPath } = etcdDirWith(t, { meta: metaAt(7, 3), members: memberRecord(first), key: {} });
   await assert.rejects(checkDataDir({ memberDir: memberPath }), {
     reason: "DATA_LOST",
     message: /no write-ahead log in \S+\/wal, but the data directory has \S+\/snap\/db/,
   });
-  assert.equal(await checkDataDir({ memberDir: place(t, { meta: {}, key: {} }).memberPath }), undefined);
+  assert.equal(
+    await checkDataDir({ memberDir: etcdDirWith(t, { meta: {}, key: {} }).memberPath }),
+    undefined,
+  );
 });
 
 test("a store with the same index and term is rejected only when no entry explains its last change", async (t) => {
@@ -319,7 +322,7 @@ test("a store with the same index and term is rejected only when no entry explai
     ["no put at all", false, []],
   ];
   for (const [name, fits, last, buckets] of cases) {
-    const checking = checked(place(t, { ...stored, ...buckets }), { count: 7, term: 3, last });
+    const checking = checked(etcdDirWith(t, { ...stored, ...buckets }), { count: 7, term: 3, last });
     if (fits) await assert.doesNotReject(checking, name);
     else await assert.rejects(checking, /snap\/db does not fit the WAL .* another history/, name);
   }

@@ -1,11 +1,11 @@
-// Takes over the data directory of a real etcd. Its log stays in use, and its store is copied into a generation of
-// ours; the original store is only read, and is kept.
+// Takes over the data directory of a real etcd. Its WAL stays in use, and its store is copied into a new generation of
+// our store; the original store is only read, and is kept.
 //
 // check-data-dir.ts decides whether there is a store to take over. If a real etcd ran again after the takeover and its
 // store is ahead now, it is taken over again.
 //
-// After a crash there is either no generation of the import, and the next start repeats it, or the new generation is
-// live. Tested against directories of etcd 3.5, 3.6 and 3.7.
+// After a crash, either the imported generation is missing and the next start repeats the import, or the new generation
+// is live. Tested against directories of etcd 3.5, 3.6 and 3.7.
 
 import { Members } from "../core/membership/members.ts";
 import { writeDurableState } from "../core/replica/durable-state.ts";
@@ -25,11 +25,11 @@ export interface Takeover {
   readonly store: EtcdStore;
   /** The term of the store's last entry. */
   readonly term: number;
-  /** Undefined when it has to be made from the stored members. */
+  /** Undefined when it has to be derived from the stored members. */
   readonly confState: ConfState | undefined;
 }
 
-/** Takes from the WAL what the takeover needs of it. The store must fit the WAL. */
+/** Reads the term and configuration for the takeover from the WAL. The store must match the WAL. */
 export function planTakeover(store: EtcdStore, log: ReadLog): Takeover {
   const term = must(termInLog(log, store.index), "a store is taken over that does not fit the log");
   return { store, term, confState: configurationOf(store, log) };
@@ -37,7 +37,7 @@ export function planTakeover(store: EtcdStore, log: ReadLog): Takeover {
 
 /**
  * `etcdutl snapshot restore` leaves the configuration of the old cluster in the store, and etcd replaces it only at the
- * next membership change. So the stored one counts only when the entries after the snapshot can lead to it.
+ * next membership change. So the stored configuration is used only if the entries after the snapshot can produce it.
  */
 function configurationOf({ index, confState }: EtcdStore, log: ReadLog): ConfState | undefined {
   if (confState === undefined || log.snapshot.index === 0) return confState;
@@ -50,8 +50,8 @@ function configurationOf({ index, confState }: EtcdStore, log: ReadLog): ConfSta
 }
 
 /**
- * Makes a copy of etcd's store the live one. This process has locked `memberPath`, and no store in it is open. Rejects
- * with a FatalError, and has then changed nothing.
+ * Copies etcd's store into a new live generation. This process must have locked `memberPath`, and no store in it may be
+ * open. Rejects with a FatalError, in which case nothing has changed.
  */
 export async function takeOver(memberPath: string, takeover: Takeover, log: Logger): Promise<void> {
   const { store, term } = takeover;
@@ -66,7 +66,7 @@ export async function takeOver(memberPath: string, takeover: Takeover, log: Logg
           const members = new Members(backend);
           const confState = takeover.confState ?? confStateOf(members);
           alignMembers(members, confState, log);
-          // A right configuration is kept in etcd's bytes, because the hash over the whole store includes it.
+          // A correct configuration keeps etcd's exact encoding, because the hash of the whole store includes it.
           if (store.term === undefined || confState !== store.confState)
             writeDurableState(backend, { index: store.index, term, confState });
         },
@@ -96,8 +96,8 @@ function confStateOf(members: Members): ConfState {
 }
 
 /**
- * Makes the stored members agree with Raft's configuration, which was always right. etcd 3.5 kept the members in two
- * stores, and some of its releases did not write a promotion or a removal to this one.
+ * Aligns the stored members with Raft's configuration, which is authoritative. etcd 3.5 kept the members in both the v2
+ * store and the backend, and some of its releases did not write a promotion or a removal to the backend.
  */
 function alignMembers(members: Members, { voters, learners }: ConfState, log: Logger): void {
   for (const { id, isLearner } of members.list()) {

@@ -1,6 +1,6 @@
 // After a takeover, etcd's `member/snap/db` stays in the data directory but is no longer updated. Runbooks copy exactly
-// that file as a backup. The member says so in its log and in a note beside the file, and the commands that read bbolt
-// files ask here first. The file itself is never changed, so a copy that is alone elsewhere cannot be recognised.
+// that file as a backup. So the member logs a warning and writes a note beside the file, and commands that read bbolt
+// files check for staleness first. The file itself is never changed, so a copy without the note cannot be recognised.
 
 import { realpathSync } from "node:fs";
 import { basename, dirname } from "node:path";
@@ -19,11 +19,11 @@ export interface StaleStore {
   readonly memberDir: string;
   /** The last index that etcd's store has applied; undefined when there is no such store. */
   readonly index: number | undefined;
-  /** The index of the snapshot that the log starts from. */
+  /** The index of the snapshot that the WAL starts from. */
   readonly snapshotIndex: number;
 }
 
-/** Logs that etcd's store is stale, and keeps the note beside it. A note that cannot be written does not stop the start. */
+/** Logs that etcd's store is stale, and updates the note beside it. Failing to write the note does not fail startup. */
 export function noteStaleStore({ memberDir, index, snapshotIndex }: StaleStore, log: Logger): void {
   const path = etcdStorePath(memberDir);
   const note = `${dirname(path)}/${staleNoteName}`;
@@ -70,8 +70,8 @@ function notedIndex(directory: string): number | undefined {
 }
 
 /**
- * Judges a bbolt file without a checksum that has applied `index`. It is "current" when it is in a data directory that
- * etcd used last, and "unknown" when it was copied out of one without the note.
+ * Classifies a bbolt file that has no checksum and whose applied index is `index`. It is "current" when it is in a data
+ * directory that etcd used last, and "unknown" when it was copied out of a data directory without the note.
  */
 export function stalenessOf(path: string, index: number): "stale" | "current" | "unknown" {
   const directory = dirname(realpathSync(path));
@@ -86,11 +86,11 @@ export function stalenessOf(path: string, index: number): "stale" | "current" | 
   return isNoted ? "stale" : basename(memberDir) === "member" ? "current" : "unknown";
 }
 
-/** A store that cannot be read counts as ahead: its damage is the usual reason why somebody turns to the old file. */
+/** Treats an unreadable store as ahead of etcd's, because damage is the usual reason to fall back to the old file. */
 function ownIndexIn(memberDir: string): number {
   try {
-    const folder = findLiveStore(memberDir, 0);
-    return folder === undefined ? Number.POSITIVE_INFINITY : readStoreAside(folder).summary.index;
+    const dir = findLiveStore(memberDir, 0);
+    return dir === undefined ? Number.POSITIVE_INFINITY : readStoreAside(dir).summary.index;
   } catch (error) {
     if (!(error instanceof Error)) throw error;
     return Number.POSITIVE_INFINITY;

@@ -1,4 +1,4 @@
-// The child process of store-facts.ts. It prints the facts of the store of ours in the folder that it is given.
+// The child process of store-facts.ts. It prints the facts of the LMDB store in the given directory as JSON.
 
 import { ignoreSignals } from "../lib/ignore-signals.ts";
 import { Environment } from "../storage/lmdb/environment.ts";
@@ -15,9 +15,9 @@ try {
   process.exitCode = 1;
 }
 
-function readStore(folder: string): StoreReport {
-  const environment = new Environment(folder, { readOnly: true });
-  const reader = new StoreReader({ environment, file: folder, onFatal: () => {} });
+function readStore(dir: string): StoreReport {
+  const environment = new Environment(dir, { readOnly: true });
+  const reader = new StoreReader({ environment, file: dir, onFatal: () => {} });
   try {
     const contents = contentsOfBackend(reader);
     return { facts: factsOf(contents), summary: summaryOf(contents) };

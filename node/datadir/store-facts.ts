@@ -1,5 +1,5 @@
-// Collects facts about a store of ours or of etcd, in a form for people and scripts. A damaged file may make LMDB kill
-// the process that reads it, so a store of ours is read in a child process.
+// Collects facts about an LMDB store or etcd's bbolt store, for users and scripts. A damaged file can make LMDB crash
+// the process that reads it, so an LMDB store is read in a child process.
 
 import { spawnSync } from "node:child_process";
 import { fileURLToPath } from "node:url";
@@ -44,10 +44,10 @@ export interface StoreReport {
   readonly summary: StoreSummary;
 }
 
-/** Reads a store of ours without the lock of its data directory. Throws an Error that says why it cannot be read. */
-export function readStoreAside(folder: string): StoreReport {
+/** Reads an LMDB store without locking its data directory. Throws an Error that says why it cannot be read. */
+export function readStoreAside(dir: string): StoreReport {
   const file = fileURLToPath(siblingModule(import.meta.url, "store-facts-process"));
-  const result = spawnSync(process.execPath, [file, folder], { encoding: "utf8", maxBuffer: 1 << 26 });
+  const result = spawnSync(process.execPath, [file, dir], { encoding: "utf8", maxBuffer: 1 << 26 });
   if (result.error !== undefined) throw result.error;
   if (result.signal !== null)
     throw new Error(`the process that reads the store was ended by ${result.signal}`);

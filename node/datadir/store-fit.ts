@@ -1,6 +1,6 @@
-// Decides whether a store is a state of a WAL. Index and term alone do not show it: two clusters that were created with
-// the same flags have the same ids, and both write most of their entries in term 2. So members and the last change are
-// compared, too. A wrong rejection is an outage, so each rule rejects only what cannot be explained otherwise.
+// Checks that a store is the result of applying a WAL. Index and term alone do not prove it: two clusters created with
+// the same flags have the same IDs, and both write most of their entries in term 2. So the members and the last change
+// are also compared. A false rejection is an outage, so each rule rejects only an unexplainable mismatch.
 
 import { type ReadEntry, readEntry } from "../core/apply/entry.ts";
 import type { LogSnapshot } from "../core/replica/log-store.ts";
@@ -15,19 +15,19 @@ import type { StoreSummary } from "./store-summary.ts";
 
 export interface ReadLog {
   readonly reading: WalReading;
-  /** The snapshot that the log starts from. */
+  /** The snapshot that the WAL starts from. */
   readonly snapshot: LogSnapshot;
 }
 
-/** The last change is searched among this many entries, which bounds the time that a start spends on it. */
+/** The search for the store's last change covers at most this many entries, to bound the startup time. */
 const searchedEntriesMax = 1000;
 
-/** Returns how the store contradicts the WAL, as the rest of a sentence about the store; undefined when it fits. */
-export function misfitOf(store: StoreSummary, log: ReadLog): string | undefined {
-  return positionMisfit(store, log) ?? membersMisfit(store, log) ?? lastChangeMisfit(store, log);
+/** Describes how the store contradicts the WAL, as text that follows "the store"; undefined if they match. */
+export function findMismatch(store: StoreSummary, log: ReadLog): string | undefined {
+  return positionMismatch(store, log) ?? membersMismatch(store, log) ?? lastChangeMismatch(store, log);
 }
 
-/** True when the entries alone make the whole state. After a restore they do not: the keys came from the snapshot file. */
+/** True if replaying the entries rebuilds the whole state. False after a restore, whose keys came from a snapshot. */
 export function hasWholeHistory({ reading }: ReadLog): boolean {
   // A restore ends with a snapshot of term 1. No client writes in that term, since the first leader has term 2.
   const isRestored = reading.snapshots.some(
@@ -61,7 +61,7 @@ export function idsOf({ voters, learners }: ConfState): readonly NodeId[] {
   return [...voters, ...learners];
 }
 
-function positionMisfit({ index, term, lastChange }: StoreSummary, log: ReadLog): string | undefined {
+function positionMismatch({ index, term, lastChange }: StoreSummary, log: ReadLog): string | undefined {
   if (index === 0) return lastChange === "none" ? undefined : "has keys but no applied index";
   const logged = termInLog(log, index);
   if (logged !== undefined && (term ?? logged) === logged) return undefined;
@@ -73,21 +73,21 @@ function positionMisfit({ index, term, lastChange }: StoreSummary, log: ReadLog)
   return `${applied} no such entry: it ends at index ${log.reading.lastIndex}, so the WAL is older than the store or from another history`;
 }
 
-function membersMisfit({ index, memberIds }: StoreSummary, log: ReadLog): string | undefined {
+function membersMismatch({ index, memberIds }: StoreSummary, log: ReadLog): string | undefined {
   const own = hexId(log.reading.metadata.nodeId);
   if (index === 0 || memberIds.length === 0 || memberIds.includes(own)) return undefined;
-  // A member that has joined applies the entries from before its own addition first.
+  // A joining member first applies the entries that precede its own addition.
   const logged = [...idsOf(log.snapshot.confState), ...proposedChanges(log, index).added].map(hexId);
   if (memberIds.some((id) => logged.includes(id))) return undefined;
   return `is from another cluster: its members are ${memberIds.join(", ")}, but the WAL is that of member ${own}`;
 }
 
 /**
- * The store's last change was made by one of the applied entries, and no later entry changed a key. So it is a
- * contradiction when a put that must have succeeded follows every entry that could have made the change, or when the WAL
- * has the whole history and no such entry.
+ * One of the applied entries made the store's last change, and no later entry changed a key. So the store contradicts
+ * the WAL if a put that must have succeeded follows every entry that could have made that change, or if the WAL has the
+ * whole history and no such entry.
  */
-function lastChangeMisfit(store: StoreSummary, log: ReadLog): string | undefined {
+function lastChangeMismatch(store: StoreSummary, log: ReadLog): string | undefined {
   const { index, lastChange } = store;
   if (index === 0 || lastChange === "unknown") return undefined;
   const start = Math.max(1, index - searchedEntriesMax + 1);
@@ -107,14 +107,14 @@ function lastChangeMisfit(store: StoreSummary, log: ReadLog): string | undefined
 }
 
 /**
- * `put` succeeds unless authentication or an alarm is on. `gate` turns one of these on or off, so that the store does not
- * show whether earlier puts succeeded.
+ * A `put` entry succeeds unless authentication or an alarm is on. A `gate` entry turns either on or off, after which
+ * the store no longer shows whether earlier puts succeeded.
  */
 type Effect = "mayBeLastChange" | "put" | "gate" | "other";
 
 function effectOf(entry: Entry, store: StoreSummary): Effect {
   if (entry.type !== "EntryNormal") {
-    // etcd's --force-new-cluster may replace entries that its store has applied by removals of members.
+    // etcd's --force-new-cluster may overwrite entries that its store has applied with member removals.
     return entry.term === 1 ? "other" : "mayBeLastChange";
   }
   if (entry.data.length === 0) return "other";
@@ -139,7 +139,7 @@ function mayMakeLastChange(request: ReadEntry, { lastChange, memberIds }: StoreS
   if (typeof lastChange === "string") return false;
   const { put, txn, deleteRange, leaseRevoke } = request;
   if (lastChange.isDeletion) return (txn ?? deleteRange ?? leaseRevoke) !== undefined;
-  // With peers, a differing value is left to the comparison of hashes, which raises the CORRUPT alarm as etcd does.
+  // With peers, a differing value is left to the KV hash check, which raises the CORRUPT alarm as etcd does.
   const comparesValue = memberIds.length === 1;
   const matches = ({ key, value, ignoreValue }: PutRequest): boolean =>
     updateCrc32c(0, key) === lastChange.keyCrc &&

@@ -1,4 +1,4 @@
-// The few facts about a store, ours or etcd's, that show whether it belongs to a WAL (store-fit.ts).
+// Summarizes an LMDB or bbolt store with the few facts that show whether it matches a WAL (store-fit.ts).
 
 import { isTombstoneKey, mainOf } from "../core/mvcc/revision.ts";
 import { wholeRecords } from "../core/mvcc/unfinished.ts";
@@ -33,7 +33,7 @@ export interface LastChange {
 export interface StoreContents {
   /** Returns the records of a bucket by name. All of them are held in memory, so this is only for small buckets. */
   readonly small: (bucket: Bucket) => ReadonlyMap<string, Uint8Array>;
-  /** The last record of the bucket `key`. */
+  /** The last record of the `key` bucket. */
   readonly lastRecord: BoltRecord | undefined;
 }
 
@@ -74,7 +74,7 @@ export function summaryOf({ small, lastRecord }: StoreContents): StoreSummary {
   };
 }
 
-/** True for the store that a first start leaves when it is interrupted or fails. */
+/** True for an empty store, such as an interrupted or failed first start leaves. */
 export function isEmptyStore({ index, lastChange }: StoreSummary): boolean {
   return index === 0 && lastChange === "none";
 }

@@ -1,4 +1,4 @@
-// Reads from a store of ours before a member opens it.
+// Reads from the LMDB store before the member opens it.
 
 import { type DurableState, readDurableState } from "../core/replica/durable-state.ts";
 import type { Engine } from "../lib/backend.ts";
@@ -26,22 +26,22 @@ export function summaryOfGeneration(memberPath: string, generation: string): Pro
 
 /** Opens the live store, or the given complete generation, calls `read`, and closes the store again. */
 export async function withStore<T>(
-  place: { readonly memberPath: string; readonly generation?: string },
+  paths: { readonly memberPath: string; readonly generation?: string },
   read: (engine: Engine) => T,
 ): Promise<T> {
-  if (place.generation !== undefined) {
+  if (paths.generation !== undefined) {
     try {
-      readFormat(nodeStoreDisk, place.generation);
-      prepareGeneration(place.generation, nodeStoreDisk);
+      readFormat(nodeStoreDisk, paths.generation);
+      prepareGeneration(paths.generation, nodeStoreDisk);
     } catch (error) {
-      throw fatalOfDisk(error, place.generation);
+      throw fatalOfDisk(error, paths.generation);
     }
   }
   let failure: FatalError | undefined;
   const onFatal = (error: FatalError): void => {
     failure = error;
   };
-  const engine = new LmdbEngine({ ...place, onFatal });
+  const engine = new LmdbEngine({ ...paths, onFatal });
   let result: T;
   try {
     result = read(engine);

@@ -1,5 +1,5 @@
 // Finds data of etcd's v2 API, which 3.5 keeps in its `.snap` files and its WAL. Neither etcd 3.6 nor this program can
-// serve them, and our next snapshot would drop them. So they are rejected by the rules of etcd 3.6.
+// serve that data, and our next snapshot would drop it. So it is rejected by the same rules as in etcd 3.6.
 
 import { textOf } from "../lib/bytes.ts";
 import { FatalError } from "../lib/fatal.ts";
@@ -75,7 +75,7 @@ function customPaths(data: Uint8Array): readonly string[] {
     .map(({ Path = "" }) => clientPath(Path));
 }
 
-/** Data that are not a tree, such as empty ones, hold no keys. */
+/** Data that is not a JSON tree, such as an empty snapshot, holds no keys. */
 function rootOf(data: Uint8Array): V2Node | undefined {
   try {
     return (JSON.parse(textOf(data)) as { readonly Root?: V2Node } | null)?.Root;
@@ -90,7 +90,7 @@ function clientPath(path: string): string {
 }
 
 function v2RequestOf(data: Uint8Array): Request | undefined {
-  // A bare v2 request cannot be decoded in the newer form, because its method is not a message.
+  // A bare v2 request cannot be decoded as an InternalRaftRequest, because its Method field is not a message.
   for (const decode of [
     () => codecs.InternalRaftRequest.decode(data).v2,
     () => codecs.Request.decode(data),

@@ -9,7 +9,7 @@ import { FatalError } from "../lib/fatal.ts";
 import { type Logger, silentLogger } from "../lib/log.ts";
 import { openDataDir, restoringPath } from "./data-dir.ts";
 
-async function withFolder(body: (dataDir: string) => Promise<void>): Promise<void> {
+async function withTempDir(body: (dataDir: string) => Promise<void>): Promise<void> {
   const parent = mkdtempSync(join(tmpdir(), "etcdlike-data-"));
   try {
     await body(`${parent}/data`);
@@ -34,7 +34,7 @@ const nodeArguments = (dataDir: string, script: string): string[] => [
   dataDir,
 ];
 
-/** A process that holds the directory until it is killed. */
+/** Starts a process that holds the data directory's lock until it is killed. */
 async function holder(dataDir: string): Promise<ChildProcess> {
   const child = spawn(
     process.execPath,
@@ -49,8 +49,8 @@ async function holder(dataDir: string): Promise<ChildProcess> {
   return child;
 }
 
-test("the layout is created for its owner only", () =>
-  withFolder(async (dataDir) => {
+test("creates the directories and the lock file with owner-only permissions", () =>
+  withTempDir(async (dataDir) => {
     const opened = openDataDir(dataDir, silentLogger);
     assert.deepEqual(
       [opened.member, opened.wal, opened.snap],
@@ -63,8 +63,8 @@ test("the layout is created for its owner only", () =>
     opened.unlock();
   }));
 
-test("a second process is refused by name, until the first has ended, however it ends", () =>
-  withFolder(async (dataDir) => {
+test("rejects a second process, naming the lock file, until the first process is killed", () =>
+  withTempDir(async (dataDir) => {
     const child = await holder(dataDir);
     assert.throws(
       () => openDataDir(dataDir, silentLogger),
@@ -81,8 +81,8 @@ test("a second process is refused by name, until the first has ended, however it
     openDataDir(dataDir, silentLogger).unlock();
   }));
 
-test("the same process cannot open the directory twice, but again after unlocking", () =>
-  withFolder(async (dataDir) => {
+test("the same process can reopen the directory only after unlocking it", () =>
+  withTempDir(async (dataDir) => {
     const first = openDataDir(dataDir, silentLogger);
     assert.throws(() => openDataDir(dataDir, silentLogger), { name: "FatalError", reason: "LOCKED" });
     first.unlock();
@@ -90,7 +90,7 @@ test("the same process cannot open the directory twice, but again after unlockin
   }));
 
 test("taking the lock hides the warning about SQLite and no other", () =>
-  withFolder(async (dataDir) => {
+  withTempDir(async (dataDir) => {
     const { stdout, stderr } = spawnSync(process.execPath, nodeArguments(dataDir, holderScript), {
       encoding: "utf8",
     });
@@ -99,8 +99,8 @@ test("taking the lock hides the warning about SQLite and no other", () =>
     assert.doesNotMatch(stderr, /SQLite|[Ee]xperimental/);
   }));
 
-test("a directory that others may enter is warned about, and used", () =>
-  withFolder(async (dataDir) => {
+test("warns about a directory that other users can access, but still uses it", () =>
+  withTempDir(async (dataDir) => {
     const warnings: unknown[] = [];
     const log: Logger = {
       ...silentLogger,
@@ -118,14 +118,14 @@ test("a directory that others may enter is warned about, and used", () =>
     assert.equal(statSync(dataDir).mode & 0o777, 0o750);
   }));
 
-test("a directory in which a restore was cut short is refused, and left as it is", () =>
-  withFolder(async (dataDir) => {
+test("rejects a directory with an interrupted restore, and leaves it unchanged", () =>
+  withTempDir(async (dataDir) => {
     mkdirSync(restoringPath(dataDir), { recursive: true });
     assert.throws(() => openDataDir(dataDir, silentLogger), /shows that a restore did not finish/);
     assert.deepEqual(readdirSync(dataDir), ["member.restoring"]);
   }));
 
-test("a data directory that cannot be made is an I/O error", () => {
+test("reports an I/O error when the data directory cannot be created", () => {
   assert.throws(() => openDataDir("/dev/null/data", silentLogger), {
     name: "FatalError",
     reason: "IO_ERROR",

@@ -1,13 +1,13 @@
 // The data directory: its layout, its permissions, and the lock that keeps a second process out.
 //
 //   member/       CURRENT and store-<n>/ (lmdb/store-folder.ts)
-//   member/wal/   log segments
+//   member/wal/   WAL segments
 //   member/snap/  .snap files
 //   member/origin where the directory comes from (origin.ts)
 //   member/lock   locked for the life of the process
 //
 // LMDB does not keep a second process out, and Node has no flock. So SQLite opens an exclusive transaction on
-// member/lock. This takes a POSIX record lock, which the kernel releases however the process ends. The file stays
+// member/lock. This takes a POSIX record lock, which the kernel releases however the process exits. The file stays
 // empty. Closing any other descriptor of this file in the same process would release the lock, so nothing else may open
 // it.
 
@@ -29,7 +29,7 @@ export interface DataDir extends DataDirPaths {
   unlock(): void;
 }
 
-/** Returns the folder in which a restore builds the new member. Its last step renames the folder to `member`. */
+/** Returns the directory in which a restore builds the new member. The restore finally renames it to `member`. */
 export function restoringPath(dataDir: string): string {
   return `${dataDir}/member.restoring`;
 }
@@ -42,15 +42,15 @@ export function dataDirPaths(dataDir: string): DataDirPaths {
 /** All locks of this process. Without this reference, the garbage collector could close a lock that is still needed. */
 const held = new Set<DatabaseSync>();
 
-/** Creates missing folders and takes the lock. Throws FatalError LOCKED when another process holds it. */
+/** Creates missing directories and takes the lock. Throws FatalError LOCKED when another process holds it. */
 export function openDataDir(dataDir: string, log: Logger): DataDir {
   const paths = dataDirPaths(dataDir);
   const lockFile = `${paths.member}/lock`;
-  refuseHalfRestored(dataDir);
+  rejectPartialRestore(dataDir);
   try {
-    if (existsSync(dataDir)) warnIfWide(dataDir, log);
+    if (existsSync(dataDir)) warnIfPermissive(dataDir, log);
     for (const path of [dataDir, paths.member, paths.snap]) makeDirectory(nodeDisk, path);
-    // SQLite would create the file readable for everybody. An existing one may belong to another user of the group.
+    // SQLite would create the file world-readable. An existing file may belong to another user in the group.
     if (!existsSync(lockFile)) nodeDisk.close(nodeDisk.create(lockFile));
   } catch (error) {
     throw fatalOfSystemError(error as NodeJS.ErrnoException, dataDir);
@@ -64,8 +64,8 @@ export function openDataDir(dataDir: string, log: Logger): DataDir {
   return { ...paths, unlock };
 }
 
-/** Refuses a directory with an incomplete restore, in which a member would start new and empty. */
-function refuseHalfRestored(dataDir: string): void {
+/** Rejects a directory with an incomplete restore, in which a member would start new and empty. */
+function rejectPartialRestore(dataDir: string): void {
   const path = restoringPath(dataDir);
   if (existsSync(path)) {
     throw new Error(`${path} shows that a restore did not finish: empty ${dataDir} and restore again`);
@@ -73,10 +73,10 @@ function refuseHalfRestored(dataDir: string): void {
 }
 
 /**
- * Warns when others than the owner can access the directory. It is not refused, because orchestrators mount volumes
- * with access for a group.
+ * Warns when users other than the owner can access the directory. This is not an error, because orchestrators mount
+ * volumes with group access.
  */
-function warnIfWide(dataDir: string, log: Logger): void {
+function warnIfPermissive(dataDir: string, log: Logger): void {
   const mode = statSync(dataDir).mode & 0o777;
   if ((mode & 0o077) === 0) return;
   log.warn("check file permission", {

@@ -14,7 +14,7 @@ function failingToSync(code: string): Disk {
   };
 }
 
-test("a directory is created below a parent that may not be synced", (t) => {
+test("creates a directory even if syncing its parent is not permitted", (t) => {
   for (const code of ["EACCES", "EPERM", "EROFS"]) {
     const path = join(scratchFolder(t), "a", "b");
     makeDirectory(failingToSync(code), path);
@@ -22,7 +22,7 @@ test("a directory is created below a parent that may not be synced", (t) => {
   }
 });
 
-test("an error of the disk while the parent is synced is reported", (t) => {
+test("reports an I/O error from syncing the parent directory", (t) => {
   assert.throws(() => makeDirectory(failingToSync("EIO"), join(scratchFolder(t), "a")), { code: "EIO" });
 });
 

@@ -1,6 +1,6 @@
-// The port for the disk, with the synchronous calls that the log needs. The log worker calls it from its own thread.
+// The disk interface, with the synchronous operations that the WAL needs. The WAL worker calls it from its own thread.
 // The simulator provides a disk that loses everything that was not synced. Errors are those of node:fs, with a `code`.
-// Written data are durable only after `fdatasync` of the file, and names only after `fsyncDir`.
+// Written data is durable only after `fdatasync` of the file, and directory entries only after `fsyncDir`.
 
 import {
   closeSync,
@@ -34,7 +34,7 @@ export interface Disk {
   /** Creates a file for reading and writing, or empties an existing one. */
   create(path: string): DiskFile;
   close(file: DiskFile): void;
-  /** Reads from `position` on into `target`, and returns the number of bytes read, which is lower at the file's end. */
+  /** Reads into `target` from `position`, and returns the number of bytes read, which is lower at the end of the file. */
   pread(file: DiskFile, target: Uint8Array, position: number): number;
   /** Writes all of `bytes`. */
   pwrite(file: DiskFile, bytes: Uint8Array, position: number): void;
@@ -47,7 +47,7 @@ export interface Disk {
   /** Returns the sorted names in a directory. */
   readdir(path: string): string[];
   stat(path: string): DiskStat | undefined;
-  /** Makes the creation, renaming and removal of names in the directory durable. */
+  /** Makes file creations, renames and removals in the directory durable. */
   fsyncDir(path: string): void;
 }
 
@@ -104,7 +104,7 @@ export const nodeDisk: Disk = {
     try {
       fsyncSync(directory);
     } catch (error) {
-      // Some file systems, such as SMB shares and shared folders of virtual machines, cannot sync a directory.
+      // Some file systems, such as SMB shares and VM shared mounts, cannot sync a directory.
       if (!hasCode(error, ["EINVAL", "ENOTSUP", "ENOSYS"])) throw error;
     } finally {
       closeSync(directory);
@@ -112,12 +112,12 @@ export const nodeDisk: Disk = {
   },
 };
 
-/** Returns the same disk without its syncs, which are left to the kernel. A power cut then loses or destroys data. */
+/** Returns the same disk with syncs disabled. A power failure can then lose or corrupt data. */
 export function withoutSyncs<T extends Disk>(disk: T): T {
   return { ...disk, fdatasync() {}, fsyncDir() {} };
 }
 
-/** Returns the FatalError for a failed call of the disk. Throws any other error again. */
+/** Returns the FatalError for a failed disk operation. Rethrows any other error. */
 export function fatalOfDisk(error: unknown, path: string): FatalError {
   if (error instanceof Error && "code" in error) {
     return fatalOfSystemError(error as NodeJS.ErrnoException, path);
@@ -126,8 +126,8 @@ export function fatalOfDisk(error: unknown, path: string): FatalError {
 }
 
 /**
- * Creates a directory and its missing parents, durably. If the directory exists, its name may not be durable yet,
- * because the run that created it was interrupted. So its parent is synced in any case.
+ * Durably creates a directory and its missing parents. If the directory exists, its entry may not be durable yet,
+ * because the process that created it was interrupted. So its parent is synced in any case.
  */
 export function makeDirectory(disk: Disk, path: string): void {
   if (disk.stat(path) === undefined) {
@@ -138,8 +138,8 @@ export function makeDirectory(disk: Disk, path: string): void {
 }
 
 /**
- * Makes the name of `path` durable where the system allows it. The parent may belong to another user, who lets this
- * process enter but not read it, or lie on a read-only file system above a mount point. Errors of the disk are thrown.
+ * Makes the directory entry of `path` durable if permitted. The parent may belong to another user and be searchable but
+ * not readable, or be on a read-only file system above a mount point. Other disk errors are thrown.
  */
 export function syncParent(disk: Disk, path: string): void {
   try {

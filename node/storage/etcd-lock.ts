@@ -1,4 +1,4 @@
-// Finds out whether a real etcd has a data directory open. etcd locks every segment of its log that it may still need,
+// Finds out whether a real etcd has a data directory open. etcd locks every segment of its WAL that it may still need,
 // always including the newest, with an open-file lock on the whole file. SQLite's record locks conflict with such a
 // lock, so SQLite reports the file as busy exactly while etcd runs. When there is no lock, SQLite reads the file and
 // finds that it is not a database. Nothing is ever written to it.
@@ -8,7 +8,7 @@ import type { Disk } from "./disk.ts";
 import { isBusy, sqlite } from "./sqlite.ts";
 import { listSegments, segmentName } from "./wal/segments.ts";
 
-/** Throws FatalError LOCKED while another process has the log in this folder open in the way etcd does. */
+/** Throws FatalError LOCKED while another process has the WAL in this directory open in the way etcd does. */
 export function refuseWhileEtcdRuns(disk: Disk, walDirectory: string): void {
   const newest = listSegments(disk, walDirectory).at(-1);
   if (newest === undefined) return;

@@ -32,16 +32,16 @@ function fill(sort: ExternalSort, count: number, random: SeededRandom): string[]
   return [...entries].map(([key, value]) => `${key} ${value.toString("hex")}`).sort();
 }
 
-test("entries come out in order, from memory, from one merge and from several", (t) => {
-  const folder = scratchFolder(t);
+test("returns entries in order, whether sorted in memory, in one merge or in several merges", (t) => {
+  const dir = scratchFolder(t);
   const filesSeen = new Set<number>();
   for (const [seed, count] of [0, 1, 50, 400, 700, 1000, 5000].entries()) {
-    const sort = new ExternalSort(nodeDisk, `${folder}/runs`, memoryBytes);
+    const sort = new ExternalSort(nodeDisk, `${dir}/runs`, memoryBytes);
     const expected = fill(sort, count, new SeededRandom(seed));
     assert.deepEqual(drain(sort), expected, `${count} entries`);
-    filesSeen.add(readdirSync(folder).length);
+    filesSeen.add(readdirSync(dir).length);
     sort.close();
-    assert.deepEqual(readdirSync(folder), []);
+    assert.deepEqual(readdirSync(dir), []);
   }
   assert.deepEqual([...filesSeen], [0, 1]);
 });

@@ -44,7 +44,7 @@ export class ExternalSort {
   add(key: Uint8Array, value: Uint8Array): void {
     const bytes = headBytes + key.length + value.length;
     assert(bytes <= blockBytes - blockHeadBytes, "an entry is too large to be sorted", { bytes });
-    if (this.#used + bytes > this.#buffer.bytes.length) this.#makeRoom();
+    if (this.#used + bytes > this.#buffer.bytes.length) this.#growOrSpill();
     this.#offsets.push(this.#used);
     this.#used = this.#buffer.write(this.#used, key, value);
   }
@@ -54,10 +54,10 @@ export class ExternalSort {
     if (this.#runs.length === 0) return this.#takeBuffered();
     this.#writeRun(this.#takeBuffered());
     this.#buffer = new Block(0);
-    const runsAtOnce = Math.floor(this.#memoryBytes / blockBytes);
-    while (this.#runs.length > runsAtOnce)
-      this.#writeRun(this.#takeMerged(Math.min(runsAtOnce, this.#runs.length - runsAtOnce + 1)));
-    return this.#takeMerged(runsAtOnce);
+    const fanIn = Math.floor(this.#memoryBytes / blockBytes);
+    while (this.#runs.length > fanIn)
+      this.#writeRun(this.#takeMerged(Math.min(fanIn, this.#runs.length - fanIn + 1)));
+    return this.#takeMerged(fanIn);
   }
 
   /** Removes the temporary file. */
@@ -68,7 +68,7 @@ export class ExternalSort {
     this.#disk.unlink(this.#path);
   }
 
-  #makeRoom(): void {
+  #growOrSpill(): void {
     if (this.#used === 0) this.#buffer = new Block(this.#memoryBytes);
     else this.#writeRun(this.#takeBuffered());
   }
@@ -96,8 +96,8 @@ export class ExternalSort {
   #takeMerged(count: number): SortedEntries {
     const file = must(this.#file, "runs were merged without their file");
     const read = (block: Block, position: number): void => {
-      const isWhole = this.#disk.pread(file, block.bytes, position) === blockBytes;
-      if (!isWhole || block.view.getUint32(0) !== crc32(block.bytes.subarray(4)))
+      const isComplete = this.#disk.pread(file, block.bytes, position) === blockBytes;
+      if (!isComplete || block.view.getUint32(0) !== crc32(block.bytes.subarray(4)))
         throw new Error(`${this.#path} is damaged at offset ${position}`);
     };
     return new Merge(this.#runs.splice(0, count).map((run) => new RunReader(run, read)));
@@ -128,7 +128,7 @@ export class ExternalSort {
   }
 }
 
-/** Memory that holds entries, each of which is named by its offset. */
+/** A buffer of entries, each of which is identified by its offset. */
 class Block {
   readonly bytes: Uint8Array;
   readonly view: DataView;

@@ -1,5 +1,5 @@
-// The file member/origin, by which a continuous archive tells a restore of its cluster from an unrelated cluster with the same
-// IDs. A restore writes it; any other member creates it when an archiver or an undo first asks. The member itself needs nothing in it.
+// The member/origin file lets a continuous archive distinguish a restore of its cluster from an unrelated cluster with the same
+// IDs. A restore writes it; otherwise the first request from an archiver or an undo creates it. The member does not use it.
 
 import { randomBytes } from "node:crypto";
 import { readFile, writeFile } from "node:fs/promises";

@@ -4,7 +4,7 @@ import { createRequire } from "node:module";
 
 const sqliteBusy = 5;
 
-/** Says whether SQLite failed because another process holds the lock. */
+/** Reports whether SQLite failed because another process holds the lock. */
 export function isBusy(error: unknown): boolean {
   return (error as { errcode?: number }).errcode === sqliteBusy;
 }

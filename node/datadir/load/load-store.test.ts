@@ -50,7 +50,7 @@ function applyHistory(store: Store, random: SeededRandom, txnCount: number): voi
     random.below(10) === 0
       ? (oddKeys[random.below(oddKeys.length)] as Uint8Array)
       : utf8(`key${random.below(300)}`);
-  // The one long key is never deleted, so its tables have the same numbers in both stores.
+  // The single very long key is never deleted, so its index tables get the same numbers in both stores.
   for (let i = 0; i < txnCount; i++) {
     const txn = store.beginWrite();
     for (let n = random.below(3); n >= 0; n--) {

@@ -26,16 +26,16 @@ export interface StoreSource {
 }
 
 export interface LoadOptions {
-  /** Says which records of the small buckets are copied; the default is all. */
+  /** Selects which records of the small buckets are copied; the default is all. */
   readonly isCopied?: (bucket: Bucket, name: string) => boolean;
   /** Called after every few MiB. The load fails when it rejects. */
   readonly onProgress?: () => Promise<void>;
-  /** Adds the records that belong to the new store alone, after everything else was copied. */
+  /** Adds the records that are specific to the new store, after everything else was copied. */
   readonly complete: (backend: Backend, records: RecordImport) => void;
 }
 
 /**
- * Writes the store into the empty folder `generation`, and resolves when it is synced and closed. Rejects with the error of
+ * Writes the store into the empty directory `generation`, and resolves when it is synced and closed. Rejects with the error of
  * the source, with an Error that names a record that cannot be decoded, or with a FatalError when the disk fails.
  */
 export async function loadStore(

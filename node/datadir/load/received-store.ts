@@ -7,9 +7,9 @@ import { siblingModule } from "../../lib/sibling-module.ts";
 import type { FromReceivedWorker, ReceivedWorkerData } from "./received-worker.ts";
 
 /**
- * Resolves when the generation's folder holds the whole store, on disk. Rejects with an Error when something is wrong with
- * the snapshot. Rejects with a FatalError when the member cannot continue, because the snapshot has data that this version
- * must not serve, or because the disk has failed. The thread has ended by then.
+ * Resolves when the complete store is on disk in the generation's directory. Rejects with an Error when the snapshot is
+ * invalid. Rejects with a FatalError when the member cannot continue, because the snapshot has data that this version
+ * must not serve, or because the disk has failed. The thread has exited by then.
  */
 export function buildReceivedStore(workerData: ReceivedWorkerData): Promise<void> {
   const module = siblingModule(import.meta.url, "received-worker");

@@ -1,5 +1,5 @@
-// The thread that builds a store from another member's bbolt file, while the main thread keeps answering the leader. The
-// result is a complete store on disk, or an error.
+// The thread that builds a store from another member's bbolt file, while the main thread keeps responding to the
+// leader. The result is a complete store on disk, or an error.
 
 import { parentPort, workerData } from "node:worker_threads";
 import { dataVersionOf, hasStorageVersion } from "../../core/membership/cluster-version.ts";
@@ -17,7 +17,7 @@ import { loadStore } from "./load-store.ts";
 export interface ReceivedWorkerData {
   /** The path of the received bbolt file. */
   readonly file: string;
-  /** The folder of the new generation, which is empty. */
+  /** The directory of the new generation, which is empty. */
   readonly generation: string;
   /** The leader's description of the snapshot. */
   readonly state: DurableState;
@@ -25,7 +25,7 @@ export interface ReceivedWorkerData {
 
 export type FromReceivedWorker =
   | { readonly kind: "built" }
-  /** With a reason, the member cannot continue. Without one, only this snapshot is rejected. */
+  /** If `reason` is set, the failure is fatal to the member. Otherwise only this snapshot is rejected. */
   | { readonly kind: "failed"; readonly text: string; readonly reason: FatalReason | undefined };
 
 const port = must(parentPort ?? undefined, "this file must run as a worker thread");
@@ -33,10 +33,10 @@ const { file, generation, state } = workerData as ReceivedWorkerData;
 const what = "the store of a snapshot from another member";
 
 build().then(
-  () => answer({ kind: "built" }),
+  () => respond({ kind: "built" }),
   (error: unknown) => {
     const text = error instanceof Error ? error.message : String(error);
-    answer({ kind: "failed", text, reason: error instanceof FatalError ? error.reason : undefined });
+    respond({ kind: "failed", text, reason: error instanceof FatalError ? error.reason : undefined });
   },
 );
 
@@ -58,6 +58,6 @@ async function build(): Promise<void> {
   }
 }
 
-function answer(message: FromReceivedWorker): void {
+function respond(message: FromReceivedWorker): void {
   port.postMessage(message);
 }

@@ -1,6 +1,6 @@
-// Bulk loads the bucket `key` and the key index of a new store. The records arrive in revision order, which is the order of
-// their bucket, so their pages are written at once. Their index entries are sorted by user key, on disk if necessary, and
-// become the two index trees at the end. It is tested against a store that applied the same history.
+// Bulk loads the `key` bucket and the key index of a new store. The records arrive in revision order, which is the
+// order of their bucket, so their pages are written immediately. Their index entries are sorted by user key, on disk if
+// necessary, and become the two index trees at the end. It is tested against a store that applied the same history.
 
 import { fdatasync } from "node:fs";
 import { promisify } from "node:util";
@@ -31,16 +31,16 @@ import { dataFileName, Environment } from "../../storage/lmdb/environment.ts";
 import { fatalOfStoreError } from "../../storage/lmdb/errors.ts";
 import { KeyValueScan } from "../../wire/hot-kv.ts";
 
-/** The file is synced after every so many bytes, so that a sync of the WAL never waits for much of it. */
+/** The file is synced at this interval, so that a WAL sync never waits behind a large amount of unsynced data. */
 const syncBytes = fitToMemory(16 * mebibyte);
 const sortBytes = fitToMemory(8 * mebibyte);
 const seeds = { key: seedOf("key"), index: seedOf("index"), history: seedOf("index_history") };
 const sync = promisify(fdatasync);
 
-/** A record for which the caller still has to write something. */
+/** A record whose lease attachment or index entry the caller still has to write. */
 export interface RemainingRecord {
   readonly recordKey: Uint8Array;
-  /** The key has to be attached to its lease. Without this, the key is very long and is not in the index yet. */
+  /** The lease to attach the key to. If absent, the key is very long and has no index entry yet. */
   readonly attachment?: { readonly lease: LeaseId; readonly key: Uint8Array };
 }
 
@@ -50,7 +50,7 @@ export class RevisionLoad {
   readonly #onProgress: (() => Promise<void>) | undefined;
   readonly #file: BulkFile;
   readonly #records: TreeWriter;
-  /** Every version under the key that it would have in `index_history`: by user key, and the newest first. */
+  /** Every key version, under its `index_history` key: sorted by user key, newest first. */
   readonly #versions: ExternalSort;
   readonly #longKeys: ExternalSort;
   readonly #attachments: ExternalSort;
@@ -60,24 +60,24 @@ export class RevisionLoad {
   /** The sync that runs while more pages are written. It resolves with its error, if any. */
   #syncing: Promise<unknown> | undefined;
 
-  private constructor(folder: string, onProgress: (() => Promise<void>) | undefined) {
-    this.#path = `${folder}/${dataFileName}`;
+  private constructor(dir: string, onProgress: (() => Promise<void>) | undefined) {
+    this.#path = `${dir}/${dataFileName}`;
     this.#onProgress = onProgress;
     this.#file = new BulkFile(nodeDisk, this.#path);
     this.#records = this.#file.tree("key");
-    this.#versions = new ExternalSort(nodeDisk, `${folder}/versions.tmp`, sortBytes);
-    this.#longKeys = new ExternalSort(nodeDisk, `${folder}/long-keys.tmp`, sortBytes / 8);
-    this.#attachments = new ExternalSort(nodeDisk, `${folder}/attachments.tmp`, sortBytes / 2);
+    this.#versions = new ExternalSort(nodeDisk, `${dir}/versions.tmp`, sortBytes);
+    this.#longKeys = new ExternalSort(nodeDisk, `${dir}/long-keys.tmp`, sortBytes / 8);
+    this.#attachments = new ExternalSort(nodeDisk, `${dir}/attachments.tmp`, sortBytes / 2);
   }
 
-  /** Creates an empty store in the empty folder. */
-  static async begin(folder: string, onProgress?: () => Promise<void>): Promise<RevisionLoad> {
+  /** Creates an empty store in the empty directory. */
+  static async begin(dir: string, onProgress?: () => Promise<void>): Promise<RevisionLoad> {
     try {
-      const environment = new Environment(folder);
+      const environment = new Environment(dir);
       await new Promise<void>((done) => environment.close(done));
-      return new RevisionLoad(folder, onProgress);
+      return new RevisionLoad(dir, onProgress);
     } catch (error) {
-      throw fatalOfStoreError(error, folder);
+      throw fatalOfStoreError(error, dir);
     }
   }
 

@@ -53,7 +53,7 @@ function numbered(count: number, valueBytes: (i: number) => number): [Uint8Array
   ]);
 }
 
-test("what is written is read back: empty, small, deep and overflowing buckets", () => {
+test("round-trips empty, small, deep and overflowing buckets", () => {
   const content: Content = [
     ["a", []],
     ["deep", numbered(40_000, () => 20)],
@@ -65,7 +65,7 @@ test("what is written is read back: empty, small, deep and overflowing buckets",
   assert.deepEqual(hexOf(read(bytes)), hexOf(content));
 });
 
-test("the last key of a bucket is found, whatever its shape", () => {
+test("finds the last key of an empty, a small and a deep bucket", () => {
   const bytes = write([
     ["a", []],
     ["deep", numbered(40_000, () => 20)],
@@ -78,7 +78,7 @@ test("the last key of a bucket is found, whatever its shape", () => {
   assert.equal(reader.lastRecord("none")?.key, undefined);
 });
 
-test("a record fills a page to its last byte, and one byte more goes over", () => {
+test("a record can fill a page exactly, and one more byte adds an overflow page", () => {
   for (const valueBytes of [4096 - 16 - 16 - 1, 4096 - 16 - 16]) {
     const content: Content = [["b", [[utf8("k"), new Uint8Array(valueBytes).fill(7)]]]];
     const bytes = write(content);
@@ -87,13 +87,13 @@ test("a record fills a page to its last byte, and one byte more goes over", () =
   }
 });
 
-test("FNV-1a gives its published values", () => {
+test("FNV-1a matches its published test vectors", () => {
   assert.equal(fnv1a64(utf8("")), 0xcbf29ce484222325n);
   assert.equal(fnv1a64(utf8("a")), 0xaf63dc4c8601ec8cn);
   assert.equal(fnv1a64(utf8("foobar")), 0x85944171f73967e8n);
 });
 
-test("either meta page is enough, and the newer of two counts", () => {
+test("reads a file with one damaged meta page, and rejects a file with two", () => {
   const content: Content = [["b", numbered(3, () => 5)]];
   for (const page of [0, 1]) {
     const bytes = write(content);
@@ -113,7 +113,7 @@ test("a meta record of another page size is read", () => {
 });
 
 test("an inline bucket is read", () => {
-  // Page 2 is the root bucket's leaf: one bucket, whose only leaf of one record stands in its value.
+  // Page 2 is the root bucket's leaf. It holds one bucket, whose single-record leaf is inlined in its value.
   const inline = new Uint8Array(16 + 16 + 2);
   const inlineView = new DataView(inline.buffer);
   inlineView.setUint16(8, 2, true);
@@ -140,7 +140,7 @@ test("an inline bucket is read", () => {
   assert.deepEqual(hexOf(read(bytes)), [["name", [["6b", "76"]]]]);
 });
 
-test("a file that is cut short or empty is refused", () => {
+test("rejects a truncated or empty file", () => {
   const bytes = write([["b", numbered(1000, () => 50)]]);
   assert.throws(
     () => read(bytes.subarray(0, bytes.length - 1)),
@@ -150,7 +150,7 @@ test("a file that is cut short or empty is refused", () => {
   assert.throws(() => read(new Uint8Array(100)), /invalid database/);
 });
 
-test("a branch that leads back to itself ends in an error", () => {
+test("rejects a branch page that points to itself", () => {
   const bytes = write([["b", numbered(1000, () => 50)]]);
   const view = new DataView(bytes.buffer);
   let branches = 0;
@@ -163,19 +163,19 @@ test("a branch that leads back to itself ends in an error", () => {
   assert.throws(() => read(bytes), /page \d+ is used twice/);
 });
 
-test("bytes flipped anywhere end in a BoltError or change what is read, and never in anything else", () => {
+test("random bit flips never cause an error other than BoltError", () => {
   const random = new SeededRandom(7);
-  const sound = write([
+  const intact = write([
     ["a", numbered(3, () => 5)],
     ["b", numbered(400, (i) => (i === 100 ? 9000 : 30))],
   ]);
-  let refused = 0;
+  let rejected = 0;
   const rounds = isFull ? 3000 : 600;
   for (let round = 0; round < rounds; round++) {
-    const bytes = sound.slice();
+    const bytes = intact.slice();
     const flips = 1 + random.below(3);
     for (let i = 0; i < flips; i++) {
-      // Mostly in the heads of pages, where the numbers are.
+      // Half of the flips hit the page headers, which hold the counts and offsets.
       const page = random.below(bytes.length / 4096);
       const at = page * 4096 + random.below(random.below(2) === 0 ? 64 : 4096);
       bytes[at] = (bytes[at] as number) ^ (1 << random.below(8));
@@ -184,13 +184,13 @@ test("bytes flipped anywhere end in a BoltError or change what is read, and neve
       read(bytes);
     } catch (error) {
       assert.ok(error instanceof BoltError, String(error));
-      refused++;
+      rejected++;
     }
   }
-  assert.ok(refused > rounds / 6, `refused ${refused}`);
+  assert.ok(rejected > rounds / 6, `rejected ${rejected}`);
 });
 
-test("the pages of a file are counted from the sizes of its records alone", () => {
+test("PageCounter predicts a file's page count from the record sizes alone", () => {
   const random = new SeededRandom(11);
   for (let round = 0; round < 40; round++) {
     const valueBytesMax = 2 ** random.below(15);

@@ -1,12 +1,12 @@
 // The file format of bbolt, in which etcd keeps its store and sends its snapshots. This file has only its structure and
 // constants.
 //
-// A file consists of pages of one size. Pages 0 and 1 each hold a meta record; the one with the higher transaction id
-// and a correct checksum counts. Every other page has a header of 16 bytes and is a branch, a leaf or a freelist.
-// Content that does not fit into one page continues in the pages after it, which have no header. A bucket is a B+tree:
+// A file consists of equally sized pages. Pages 0 and 1 each hold a meta record; the one with the higher transaction ID
+// and a correct checksum is used. Every other page has a header of 16 bytes and is a branch, a leaf or a freelist.
+// Content that does not fit into one page continues in overflow pages, which have no header. A bucket is a B+tree:
 // leaves hold records, and branches hold the first key of each child. The records of the root bucket are the other
 // buckets. Such a record has 16 bytes with the page of the bucket's root; when that is zero, the bucket's only leaf
-// follows. All integers are little-endian.
+// follows inline. All integers are little-endian.
 
 export const magic = 0xed0cdaed;
 const formatVersion = 2;
@@ -16,19 +16,19 @@ export const pageHeaderBytes = 16;
 /** The size of the element that describes a record or a child of a branch. All elements precede keys and values. */
 export const elementBytes = 16;
 export const bucketHeaderBytes = 16;
-/** The flag of a leaf's record that is a bucket. */
+/** Marks a leaf record as a bucket. */
 export const bucketFlag = 1;
 
 export const pageFlags = { branch: 0x01, leaf: 0x02, meta: 0x04, freelist: 0x10 } as const;
 
 export const metaBytes = 64;
 const metaChecksumOffset = 56;
-/** This in place of a freelist's page means that there is none. A program that writes finds the free pages itself. */
+/** The freelist page number of a file without a freelist. bbolt then finds the free pages itself before writing. */
 const noFreelist = 0xffff_ffff_ffff_ffffn;
 
 export interface Meta {
   readonly pageBytes: number;
-  /** The page with the root of the root bucket. */
+  /** The root page of the root bucket. */
   readonly rootPage: number;
   /** The number of pages in the file. */
   readonly pages: number;
@@ -72,12 +72,12 @@ export function decodeMeta(bytes: Uint8Array): Meta | undefined {
     pages: Number(view.getBigUint64(40, true)),
     transactionId: Number(view.getBigUint64(48, true)),
   };
-  const isSound =
+  const isValid =
     isPageSize(meta.pageBytes) && Number.isSafeInteger(meta.pages) && Number.isSafeInteger(meta.rootPage);
-  return isSound ? meta : undefined;
+  return isValid ? meta : undefined;
 }
 
-/** Says whether a page size is possible. bbolt uses the page size of the machine, which is a power of two. */
+/** Reports whether a page size is possible. bbolt uses the page size of the machine, which is a power of two. */
 function isPageSize(bytes: number): boolean {
   return bytes >= 1024 && bytes <= 65_536 && (bytes & (bytes - 1)) === 0;
 }

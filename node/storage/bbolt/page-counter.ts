@@ -5,7 +5,7 @@
 import { defaultPageBytes, elementBytes, pageHeaderBytes } from "./format.ts";
 import { branchCountMin, leafCountMin, metaPages } from "./writer.ts";
 
-/** A page that is being filled. The level above will hold its first key, so the size of that key is kept. */
+/** A page that is being filled. Its parent will hold its first key, so the size of that key is kept. */
 interface Level {
   count: number;
   bytes: number;

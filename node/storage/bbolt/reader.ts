@@ -21,12 +21,12 @@ import {
 /** The source of the file's bytes. */
 export interface ByteSource {
   readonly bytes: number;
-  /** Reads from `position` on into `target`, and returns the number of bytes read, which is lower at the file's end. */
+  /** Reads into `target` from `position`, and returns the number of bytes read, which is lower at the end of the file. */
   read(target: Uint8Array, position: number): number;
 }
 
 export interface BoltRecord {
-  /** Nothing changes these arrays later. They share their memory with other records, so copy what you keep for long. */
+  /** These arrays are never modified. They share memory with other records, so copy them before retaining them. */
   readonly key: Uint8Array;
   readonly value: Uint8Array;
 }
@@ -157,7 +157,7 @@ export class BoltReader {
     return page;
   }
 
-  /** A read that begins where the last one ended, or a little further, is twice as large as that one. */
+  /** Reads ahead: a read that starts at or shortly after the end of the previous read is twice as large. */
   #readPages(number: number, count: number): Uint8Array {
     const { pages, pageBytes } = this.#meta;
     if (number < 2 || number >= pages)
@@ -179,7 +179,7 @@ export class BoltReader {
 const readAheadBytesMax = 64 * 1024;
 /** This is far above what any file needs, because a branch has dozens of children. */
 const depthMax = 64;
-/** bbolt limits values to this size, and so the length of a page with its continuation. */
+/** bbolt's maximum value size, which also bounds the length of a page with its overflow pages. */
 const runBytesMax = 2 ** 31;
 
 /** The pages that a walk has read. */
@@ -223,12 +223,12 @@ function readMeta(source: ByteSource): Meta {
 const metaPositions = [0, 1024, 2048, 4096, 8192, 16_384, 32_768, 65_536];
 const magicBytes = Buffer.from(Uint32Array.of(magic).buffer);
 
-/** Says whether a page begins as a meta page does. */
+/** Reports whether a page starts with the magic number of a meta page. */
 export function hasBoltMagic(page: Uint8Array): boolean {
   return magicBytes.equals(page.subarray(pageHeaderBytes, pageHeaderBytes + magicBytes.length));
 }
 
-/** Returns what a file is instead of a bbolt file, to follow "the file is"; undefined for one, even if it is damaged. */
+/** Describes a non-bbolt file, as text that follows "the file is". Undefined for a bbolt file, even a damaged one. */
 export function notBoltReason(source: ByteSource): string | undefined {
   const read = (position: number, count: number): Buffer => {
     const bytes = Buffer.alloc(count);
@@ -236,7 +236,7 @@ export function notBoltReason(source: ByteSource): string | undefined {
   };
   const head = read(0, headBytes);
   const kind = fileKindOf(head);
-  // An archive may hold a bbolt file at just the position of a meta page.
+  // An archive may contain a bbolt file at exactly the offset of a meta page.
   if (kind?.packing === undefined && metaPositions.some((at) => hasBoltMagic(read(at, metaBytes))))
     return undefined;
   const expected = "an etcd snapshot";
@@ -302,7 +302,7 @@ function childOf({ view }: Page, i: number): number {
   return pageNumber(view, pageHeaderBytes + i * elementBytes + 8);
 }
 
-/** Returns a page number. A value above 2^53 loses precision, but it stays too large for any file and is refused. */
+/** Returns a page number. A value above 2^53 loses precision, but it stays too large for any file and is rejected. */
 function pageNumber(view: DataView, offset: number): number {
   return view.getUint32(offset, true) + view.getUint32(offset + 4, true) * 2 ** 32;
 }

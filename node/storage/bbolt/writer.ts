@@ -1,7 +1,7 @@
-// Writes a bbolt file from sorted records, bottom-up. A full leaf is written at once, and only its first key and page
-// number are kept, in the branch above. So one open page per level is in memory, whatever the size of the file. The
-// pages come out in the order of their numbers, from page 2 on. The two meta pages come first in the file but are made
-// last, because they hold the number of all pages.
+// Writes a bbolt file from sorted records, bottom-up. A full leaf is written immediately, and only its first key and
+// page number are kept, in its parent branch. So one open page per level is in memory, whatever the size of the file.
+// Pages are emitted in order, starting at page 2. The two meta pages come first in the file but are built last, because
+// they hold the total page count.
 //
 // This file knows nothing of etcd's buckets or of files. It is tested by reading the result back, and by bbolt's own
 // check.
@@ -23,7 +23,7 @@ export const metaPagesBytes = metaPages * defaultPageBytes;
 /** bbolt accepts keys up to this size. */
 const keyBytesMax = 32_768;
 
-/** A page takes at least so many records or children, whatever their size. A branch needs two children to be useful. */
+/** The minimum number of records or children in a page, regardless of size. A branch needs two children to be useful. */
 export const leafCountMin = 1;
 export const branchCountMin = 2;
 
@@ -39,7 +39,7 @@ class OpenPage {
     this.isLeaf = isLeaf;
   }
 
-  hasRoomFor(bytes: number): boolean {
+  hasSpaceFor(bytes: number): boolean {
     const countMin = this.isLeaf ? leafCountMin : branchCountMin;
     return this.keys.length < countMin || this.bytes + elementBytes + bytes <= defaultPageBytes;
   }
@@ -117,7 +117,7 @@ export class BoltWriter {
     );
     this.#lastKey = key;
     const leaf = must(this.#levels[0], "a record was added before a bucket was begun");
-    if (!leaf.hasRoomFor(key.length + value.length)) this.#close(0);
+    if (!leaf.hasSpaceFor(key.length + value.length)) this.#close(0);
     leaf.addRecord(key, value);
   }
 
@@ -152,7 +152,7 @@ export class BoltWriter {
   #addChild(level: number, key: Uint8Array, page: number): void {
     this.#levels[level] ??= new OpenPage(false);
     const branch = must(this.#levels[level], "no page is open at this level");
-    if (!branch.hasRoomFor(key.length)) this.#close(level);
+    if (!branch.hasSpaceFor(key.length)) this.#close(level);
     branch.addChild(key, page);
   }
 

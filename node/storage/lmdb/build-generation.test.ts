@@ -27,7 +27,7 @@ async function contentOf(memberPath: string): Promise<string | undefined> {
   const value = engine.get("meta", key);
   const other = engine.get("lease", utf8("other"));
   await closed(engine);
-  assert.deepEqual(other, value, "a store is there as a whole or not at all");
+  assert.deepEqual(other, value, "the store is complete or absent");
   return value === undefined ? undefined : textOf(value);
 }
 
@@ -39,16 +39,16 @@ async function finish(memberPath: string): Promise<void> {
 for (const before of [undefined, "before"])
   test(`a crash at any step leaves ${before === undefined ? "no store" : "the store before"} or the built one`, async () => {
     const seen = new Set<string | undefined>();
-    // In the short form, the two tests share the steps between them.
+    // Unless the full suite runs, each of the two tests covers every other step.
     const [first, stride] = isFull ? [0, 1] : [before === undefined ? 0 : 1, 2];
     for (let changesMax = first; ; changesMax += stride) {
       const memberPath = newMemberPath();
       if (before !== undefined) await buildGeneration(memberPath, filling(before));
-      let isWhole = false;
+      let isComplete = false;
       try {
         const disk = crashingDisk(changesMax);
         await buildGeneration(memberPath, filling("built", disk), disk);
-        isWhole = true;
+        isComplete = true;
       } catch (error) {
         assert.ok(error instanceof Crash, String(error));
       }
@@ -56,17 +56,17 @@ for (const before of [undefined, "before"])
       seen.add(content);
       const stores = readdirSync(memberPath).filter((name) => name.startsWith("store-"));
       assert.equal(stores.length, content === undefined ? 0 : 1, stores.join());
-      // Whatever was left, it can be done again.
+      // The build can be repeated, whatever the crash left behind.
       await buildGeneration(memberPath, filling("again"));
       assert.equal(await contentOf(memberPath), "again");
       await finish(memberPath);
-      if (isWhole) break;
+      if (isComplete) break;
       assert.ok(changesMax < 100, "a build has few steps");
     }
     assert.deepEqual([...seen], [before, "built"]);
   });
 
-test("a store that cannot be filled leaves the live one and nothing else", async () => {
+test("a failed build leaves the live store unchanged and removes the new generation", async () => {
   const memberPath = newMemberPath();
   await buildGeneration(memberPath, filling("before"));
   const failing = async (engine: Engine): Promise<void> => {

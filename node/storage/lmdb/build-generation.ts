@@ -1,6 +1,6 @@
-// Builds a complete store from another source than the log: a snapshot, or the store of another program. The store
-// grows as a generation beside the live one, and becomes live in one step when everything in it is on disk. If the
-// process ends before that, the live store is unchanged, and the next start removes the incomplete folder.
+// Builds a complete store from a source other than the WAL: a snapshot, or another program's store. The store is
+// written as a new generation beside the live one, and becomes live atomically once all of it is on disk. If the
+// process exits before that, the live store is unchanged, and the next start removes the incomplete directory.
 
 import { dirname } from "node:path";
 import type { Engine } from "../../lib/backend.ts";
@@ -9,29 +9,29 @@ import { LmdbEngine, type LmdbEngineOptions } from "./engine.ts";
 import { nodeStoreDisk, type StoreDisk, StoreFolder } from "./store-folder.ts";
 
 /**
- * Makes a new generation, has `build` write the store into its empty folder, and makes it live. This process must have
- * locked `memberPath`, and no store in it may be open. Rejects with the error of `build`; the live generation is then
- * unchanged.
+ * Creates a new generation, calls `build` to write the store into its empty directory, and makes it live. This process
+ * must have locked `memberPath`, and no store in it may be open. Rejects with the error of `build`; the live generation
+ * is then unchanged.
  */
 export async function buildGeneration(
   memberPath: string,
   build: (generation: string) => Promise<void>,
   disk: StoreDisk = nodeStoreDisk,
 ): Promise<void> {
-  const folder = new StoreFolder(memberPath, disk);
-  const generation = folder.begin();
+  const dir = new StoreFolder(memberPath, disk);
+  const generation = dir.begin();
   try {
     await build(generation);
   } catch (error) {
-    folder.removeDead(generation);
+    dir.removeDead(generation);
     throw error;
   }
-  folder.publish(generation);
+  dir.publish(generation);
 }
 
 /**
- * Opens a generation that is not live for `work`, which resolves after its last flush, and closes it again. Rejects with
- * the error of `work` or with the engine's FatalError.
+ * Opens a generation that is not live, runs `work` on it, and closes it. `work` must resolve after its last flush.
+ * Rejects with the error of `work` or with the engine's FatalError.
  */
 export async function withGeneration(
   generation: string,
@@ -44,7 +44,7 @@ export async function withGeneration(
     hasFailed = true;
     failure.reject(error);
   };
-  // A failed read also throws, and then nobody awaits this promise.
+  // A failed read also throws, which would leave this promise's rejection unhandled.
   failure.promise.catch(() => {});
   const engine = new LmdbEngine({ memberPath: dirname(generation), generation, disk, syncs, onFatal });
   try {

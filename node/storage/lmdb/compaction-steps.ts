@@ -1,10 +1,10 @@
-// Tells which steps of a compaction a flush makes durable. Only failpoints ask for it.
+// Determines which compaction steps a flush makes durable. Only failpoints need this.
 
 import { buckets } from "../../lib/backend.ts";
 import { utf8 } from "../../lib/bytes.ts";
 import { ArenaReader } from "../../lib/collections/arena.ts";
 
-/** In the order in which they belong to one compaction, as etcd's failpoints name them. */
+/** The steps in the order of one compaction, named as in etcd's failpoints. */
 const compactionStepNames = ["CommitScheduledCompact", "CommitBatch", "SetFinishedCompact"] as const;
 export type CompactionStep = (typeof compactionStepNames)[number];
 
@@ -17,7 +17,7 @@ export function compactionSteps(arena: Uint8Array): readonly CompactionStep[] {
   const found = new Set<CompactionStep>();
   const reader = new ArenaReader(arena);
   while (reader.next()) {
-    // Nothing but a compaction removes records of revisions.
+    // Only a compaction deletes from the `key` bucket.
     if (reader.bucketNumber === keyBucket && reader.isDelete) found.add("CommitBatch");
     if (reader.bucketNumber !== metaBucket) continue;
     const key = reader.bytes.subarray(reader.keyStart, reader.keyEnd);

@@ -13,15 +13,15 @@ const recordCount = 400;
 const value = (n: number): string => `value-${String(n).padStart(5, "0")}-`.padEnd(300, "x");
 const key = (n: number): string => `key-${String(n).padStart(5, "0")}`;
 
-/** A whole store, and a copy of it to damage. */
-let whole: string;
+/** An intact store, and a copy of it to damage. */
+let intact: string;
 let copy: string;
 let pristine: Buffer;
 
 before(async () => {
-  whole = newMemberPath();
+  intact = newMemberPath();
   copy = `${newMemberPath()}/member`;
-  const engine = openEngine(whole);
+  const engine = openEngine(intact);
   for (let start = 0; start < recordCount; start += 100) {
     const numbers = Array.from({ length: 100 }, (_, i) => start + i);
     await flushed(
@@ -31,11 +31,11 @@ before(async () => {
   }
   await flushed(engine, [put("index", "big", "b".repeat(50_000))]);
   await closed(engine);
-  pristine = readFileSync(`${whole}/store-1/data.mdb`);
+  pristine = readFileSync(`${intact}/store-1/data.mdb`);
 });
 
 after(() => {
-  rmSync(whole, { recursive: true });
+  rmSync(intact, { recursive: true });
   rmSync(copy, { recursive: true });
 });
 
@@ -43,9 +43,9 @@ function dataFile(): string {
   return `${copy}/store-1/data.mdb`;
 }
 
-/** A fresh copy of the whole store, with its data file as given. */
+/** Resets the copy to the intact store, with `data` as its data file. */
 function restore(data: Uint8Array): void {
-  cpSync(whole, copy, { recursive: true });
+  cpSync(intact, copy, { recursive: true });
   writeFileSync(dataFile(), data);
 }
 
@@ -59,7 +59,7 @@ function fatalOf(work: () => unknown): FatalError {
   throw new assert.AssertionError({ message: "it did not fail" });
 }
 
-test("a truncated file is refused with file and offset, before LMDB maps it", () => {
+test("a truncated file is rejected with file and offset, before LMDB maps it", () => {
   const sizes = [0, 1, 23, 24, 160, pageBytes - 1, pageBytes, pageBytes + 100, 2 * pageBytes, 3 * pageBytes];
   sizes.push(Math.floor(pristine.length / 2), pristine.length - 3 * pageBytes);
   for (const size of sizes) {
@@ -69,11 +69,11 @@ test("a truncated file is refused with file and offset, before LMDB maps it", ()
     assert.equal(error.reason, "STORE_DAMAGED", `${size}: ${error.message}`);
     assert.equal(error.details.file, dataFile());
     assert.ok((error.details.offset ?? Number.NaN) <= size, `${size}: offset ${error.details.offset}`);
-    assert.equal(statSync(dataFile()).size, size, "a refused file is left as it is");
+    assert.equal(statSync(dataFile()).size, size, "a rejected file is left unchanged");
   }
 });
 
-test("an empty or missing file is no new store", () => {
+test("an empty or missing data file is reported as damage, not treated as a new store", () => {
   restore(new Uint8Array(0));
   assert.equal(fatalOf(() => openEngine(copy)).reason, "STORE_DAMAGED");
   rmSync(dataFile());
@@ -82,7 +82,7 @@ test("an empty or missing file is no new store", () => {
   assert.match(error.message, /data\.mdb is missing/);
 });
 
-test("damage in either meta page is refused with its offset", () => {
+test("damage in either meta page is rejected with its offset", () => {
   const fields: [string, number, number][] = [
     ["page flags", 18, 0x01],
     ["magic", 24, 0xff],
@@ -107,7 +107,7 @@ test("damage in either meta page is refused with its offset", () => {
   }
 });
 
-test("X2: a meta page that LMDB left behind when its write failed is passed over, and only where it is the older one", async () => {
+test("ignores a meta page left by a failed LMDB write, but only if it is the older of the two", async () => {
   const transactionAt = (page: number): bigint => pristine.readBigUInt64LE(page * pageBytes + 152);
   const newest = transactionAt(0) > transactionAt(1) ? 0 : 1;
   const withRoot = (page: number): Buffer => {
@@ -119,9 +119,9 @@ test("X2: a meta page that LMDB left behind when its write failed is passed over
   restore(withRoot(newest));
   assert.match(fatalOf(() => openEngine(copy)).message, /meta page . has root page/);
   restore(pristine);
-  const whole = openEngine(copy);
-  const records = recordsOf(whole, "key", { start: new Uint8Array(0) });
-  await closed(whole);
+  const intact = openEngine(copy);
+  const records = recordsOf(intact, "key", { start: new Uint8Array(0) });
+  await closed(intact);
   restore(withRoot(1 - newest));
   const engine = openEngine(copy);
   assert.ok(records.length > 0);
@@ -129,14 +129,14 @@ test("X2: a meta page that LMDB left behind when its write failed is passed over
   await closed(engine);
 });
 
-test("zeros or noise in place of the file are refused", () => {
+test("rejects a data file that is filled with zeros or another constant byte", () => {
   for (const fill of [0x00, 0xff, 0x5a]) {
     restore(Buffer.alloc(pristine.length, fill));
     assert.equal(fatalOf(() => openEngine(copy)).reason, "STORE_DAMAGED");
   }
 });
 
-test("a flipped bit in a record is reported and raised, by get and by cursor, and never returned", async () => {
+test("get and cursors report and throw on a flipped bit in a record, and never return the record", async () => {
   const n = 123;
   const at = pristine.lastIndexOf(value(n));
   assert.ok(at > 0);
@@ -162,7 +162,7 @@ test("a flipped bit in a record is reported and raised, by get and by cursor, an
   }
 });
 
-test("a flipped bit in a key does not pass as another record", async () => {
+test("a record with a corrupted key fails its checksum", async () => {
   const damaged = Buffer.from(pristine);
   const at = pristine.lastIndexOf(key(123) + value(123));
   assert.ok(at > 0);
@@ -173,7 +173,7 @@ test("a flipped bit in a key does not pass as another record", async () => {
   await closed(engine);
 });
 
-test("a flipped bit in a value of several pages is found", async () => {
+test("detects corruption in a value that spans several pages", async () => {
   const at = pristine.lastIndexOf("b".repeat(50_000));
   assert.ok(at > 0);
   const damaged = Buffer.from(pristine);
@@ -184,7 +184,7 @@ test("a flipped bit in a value of several pages is found", async () => {
   await closed(engine);
 });
 
-test("the walk names a damaged record, and passes a whole store", () => {
+test("probeStore names a damaged record and accepts an intact store", () => {
   restore(pristine);
   assert.equal(probeStore(`${copy}/store-1`), undefined);
   const damaged = Buffer.from(pristine);
@@ -193,8 +193,8 @@ test("the walk names a damaged record, and passes a whole store", () => {
   assert.match(probeStore(`${copy}/store-1`) ?? "", /bucket key, key 6b65792d3030303037: the checksum is/);
 });
 
-test("a file that ends before pages that are free is whole", async () => {
-  // The meta page says one page more than the file has, and nothing refers to that page.
+test("accepts a file that lacks only free pages at its end", async () => {
+  // The meta page claims one more page than the file has, and nothing refers to that page.
   const longer = Buffer.from(pristine);
   const newest = longer.readBigUInt64LE(152) > longer.readBigUInt64LE(pageBytes + 152) ? 0 : pageBytes;
   const lastPage = longer.readBigUInt64LE(newest + 144);
@@ -206,7 +206,7 @@ test("a file that ends before pages that are free is whole", async () => {
   await closed(engine);
 });
 
-test("failures of LMDB and the file system have their reasons, and other errors pass on", () => {
+test("maps LMDB and file system errors to fatal reasons, and rethrows other errors", () => {
   const cases: [number | string, string][] = [
     [28, "DISK_FULL"],
     [122, "DISK_FULL"],
@@ -225,7 +225,7 @@ test("failures of LMDB and the file system have their reasons, and other errors 
   assert.throws(() => fatalOfStoreError(bug, "data.mdb"), bug);
 });
 
-test("an I/O error is a full disk when there was no room for the flush", () => {
+test("reports an I/O error as a full disk when the flush exceeded the free space", () => {
   const error = Object.assign(new Error("failed"), { code: 5 });
   const reason = (availableBytes: number): string =>
     fatalOfFailedWrite(error, "data.mdb", { flushBytes: 5_000_000, availableBytes }).reason;

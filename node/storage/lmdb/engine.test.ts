@@ -39,7 +39,7 @@ testEngineContract("lmdb", async () => {
   };
 });
 
-test("files of a store are for their owner only", async () => {
+test("creates store files with owner-only permissions", async () => {
   const memberPath = newMemberPath();
   await closed(openEngine(memberPath));
   for (const name of ["CURRENT", "store-1/FORMAT", "store-1/data.mdb", "store-1/lock.mdb"]) {
@@ -49,7 +49,7 @@ test("files of a store are for their owner only", async () => {
   await walkAndRemove(memberPath);
 });
 
-test("the greatest key of a bucket is found in a store that was closed", async () => {
+test("lastKeyOf finds a bucket's last key in a closed store", async () => {
   const memberPath = newMemberPath();
   const engine = openEngine(memberPath);
   await flushed(engine, [put("key", "a", "1"), put("key", "b", "2"), put("meta", "c", "3")]);
@@ -61,7 +61,7 @@ test("the greatest key of a bucket is found in a store that was closed", async (
   await walkAndRemove(memberPath);
 });
 
-test("FORMAT keeps earlier versions out while index changes are postponed, also in a defragmented store", async () => {
+test("FORMAT is 2.0 while the store has postponed index changes, including after a defragmentation", async () => {
   const memberPath = newMemberPath();
   const engine = openEngine(memberPath);
   const format = (): string => readFileSync(`${memberPath}/${liveStore(memberPath)}/FORMAT`, "utf8");
@@ -89,7 +89,7 @@ function liveStore(memberPath: string): string {
   return readFileSync(`${memberPath}/CURRENT`, "utf8").trim();
 }
 
-test("the size leaves out what an empty store takes", async () => {
+test("the reported size excludes the pages of an empty store", async () => {
   const memberPath = newMemberPath();
   const engine = openEngine(memberPath);
   const file = `${memberPath}/store-1/data.mdb`;
@@ -104,7 +104,7 @@ test("the size leaves out what an empty store takes", async () => {
   await walkAndRemove(memberPath);
 });
 
-test("revision keys are appended in any mixture with older ones and deletes", async () => {
+test("appends revision keys correctly when a flush also rewrites and deletes older keys", async () => {
   const memberPath = newMemberPath();
   let engine = openEngine(memberPath);
   const key = (n: number): string => `rev-${String(n).padStart(6, "0")}`;
@@ -117,7 +117,7 @@ test("revision keys are appended in any mixture with older ones and deletes", as
       batch.push(put("key", key(next), `${round}`));
       next++;
     }
-    // Compaction deletes old keys, and an old one may be written again; the newest goes in one round too.
+    // Compaction deletes old keys, and an old key may be written again. One round also deletes the previous newest key.
     for (const old of [next - 51 - round, next - 55, round === 5 ? next - 51 : -1]) {
       if (old < 0 || !expected.delete(key(old))) continue;
       batch.push({ bucket: "key" as Bucket, key: utf8(key(old)), value: undefined });
@@ -138,7 +138,7 @@ test("revision keys are appended in any mixture with older ones and deletes", as
   await walkAndRemove(memberPath);
 });
 
-test("after kill -9 at any moment the store holds one whole flush, not older than the last one reported", async () => {
+test("after kill -9 the store holds only complete flushes, including the last acknowledged flush", async () => {
   const memberPath = newMemberPath();
   for (let round = 0; round < 3; round++) {
     const child = spawn(process.execPath, [
@@ -166,7 +166,7 @@ test("after kill -9 at any moment the store holds one whole flush, not older tha
   await walkAndRemove(memberPath);
 });
 
-test("an engine that was started needs no further thread, also after it has installed a store", async () => {
+test("a started engine spawns no more threads, even after it installs a store", async () => {
   const memberPath = newMemberPath();
   const engine = openEngine(memberPath);
   await engine.start();
@@ -211,7 +211,7 @@ test("once the store is open, the calling thread neither writes nor syncs", asyn
   await walkAndRemove(memberPath);
 });
 
-test("a generation that cannot be created fails the defragmentation or the transfer, and not the engine", async () => {
+test("failing to create a generation fails the defragmentation or snapshot transfer, but not the engine", async () => {
   const memberPath = newMemberPath();
   const engine = openEngine(memberPath);
   engine.discardGeneration(await engine.beginGeneration());
@@ -225,23 +225,23 @@ test("a generation that cannot be created fails the defragmentation or the trans
   await walkAndRemove(memberPath);
 });
 
-test("a store whose folder is gone fails as a disk does", async () => {
+test("a flush fails with IO_ERROR when the store's directory is gone", async () => {
   const memberPath = newMemberPath();
   const fatal = await new Promise<FatalError>((resolve) => {
     const engine = new LmdbEngine({ memberPath, onFatal: resolve });
     void flushed(engine, [put("key", "a", "1")]).then(() => {
       renameSync(memberPath, `${memberPath}-gone`);
-      engine.flush([put("key", "b", "1")], () => assert.fail("it was written nowhere"));
+      engine.flush([put("key", "b", "1")], () => assert.fail("the flush must not complete"));
     });
   });
   assert.equal(fatal.reason, "IO_ERROR");
   rmSync(`${memberPath}-gone`, { recursive: true });
 });
 
-test("a flush that fails ends the process with its reason and leaves the flushes before it", async () => {
+test("a failed flush makes the process exit with its reason, and earlier flushes survive", async () => {
   const memberPath = newMemberPath();
   await closed(openEngine(memberPath));
-  // In blocks of 512 or 1024 bytes, depending on the shell: some flushes fit in either case.
+  // ulimit counts blocks of 512 or 1024 bytes, depending on the shell. Some flushes fit in either case.
   const script = new URL("./testing/test-flusher.ts", import.meta.url).pathname;
   const command = `ulimit -f 1500; exec "${process.execPath}" "${script}" "${memberPath}"`;
   const { stdout, stderr, status } = spawnSync("sh", ["-c", command], { encoding: "utf8" });

@@ -35,28 +35,28 @@ import { type StoreDisk, StoreFolder } from "./store-folder.ts";
 import { StoreThread } from "./store-thread.ts";
 import type { Prepared, WrittenFlush } from "./store-worker.ts";
 
-/** A larger buffer is not kept for the next flush, because so many bytes in a tenth of a second are rare. */
+/** A larger buffer is not kept for the next flush, because flushes of that size are rare. */
 const spareBytesMax = 16 << 20;
 
 export interface LmdbEngineOptions {
-  /** The folder member/, which this process has locked. */
+  /** The `member` directory, which this process has locked. */
   readonly memberPath: string;
   /** Called at most once, with the reason why the engine has failed. It never flushes or reads again. */
   readonly onFatal: (error: FatalError) => void;
-  /** Called after every flush with the time that its parts took. */
+  /** Called after every flush with the duration of each phase. */
   readonly onPhases?: (phases: FlushPhases) => void;
-  /** The disk for opening and reading the store. The worker writes to the real one. */
+  /** The disk for opening and reading the store. The worker always writes to the real disk. */
   readonly disk?: StoreDisk;
   /** False for `--unsafe-no-fsync`: a flush is then done when it is written. */
   readonly syncs?: boolean;
-  /** The folder of a generation that is still being built. The engine opens it instead of the live one. */
+  /** The directory of a generation that is still being built. The engine opens it instead of the live one. */
   readonly generation?: string;
 }
 
 export interface FlushPhases {
-  /** The time to put the operations into the form in which the worker gets them. */
+  /** The time to serialize the operations for the worker. */
   readonly orderMs: number;
-  /** The time to put them into pages. */
+  /** The time to insert the operations into pages. */
   readonly fillMs: number;
   /** The time to write and sync the pages. */
   readonly writeMs: number;
@@ -64,7 +64,7 @@ export interface FlushPhases {
 
 export interface StorePages {
   readonly path: string;
-  /** Holds the state of the last finished flush, until it is released. */
+  /** Holds a read view as of the last finished flush, until it is released. */
   hold(): HeldPages;
   /** Makes the engine fail, because the file cannot be read or is damaged. */
   fail(error: FatalError): void;
@@ -78,7 +78,7 @@ export class LmdbEngine implements Engine {
   readonly #memberPath: string;
   readonly #disk: StoreDisk;
   readonly #syncs: boolean;
-  /** Undefined while the engine has only read. */
+  /** Undefined until the engine first needs to write. */
   #thread: StoreThread | undefined;
   #open: OpenStore;
   #overhead: MaintenanceOverhead;
@@ -104,15 +104,15 @@ export class LmdbEngine implements Engine {
     this.#memberPath = memberPath;
     this.#disk = disk;
     this.#syncs = syncs;
-    const folder =
+    const dir =
       generation ?? orFatal(memberPath, () => liveGeneration(new StoreFolder(memberPath, disk), disk, syncs));
-    this.#open = this.#openStore(folder);
+    this.#open = this.#openStore(dir);
     this.#overhead = new MaintenanceOverhead(sizeOf(disk, this.#open));
   }
 
   /** Starts the worker ahead of the first flush. Resolves when it has opened the store. */
   start(): Promise<void> {
-    return new Promise((resolve) => this.#worker().ask({ kind: "open", folder: this.#open.folder }, resolve));
+    return new Promise((resolve) => this.#worker().send({ kind: "open", dir: this.#open.dir }, resolve));
   }
 
   get(bucket: Bucket, key: Uint8Array): Uint8Array | undefined {
@@ -145,7 +145,7 @@ export class LmdbEngine implements Engine {
     this.#defragmentation?.onFlushBegins();
     const store = this.#open;
     const recordPath = this.#defragmentation?.recordPath;
-    this.#worker().ask({ kind: "write", folder: store.folder, ...flush, recordPath }, (written) =>
+    this.#worker().send({ kind: "write", dir: store.dir, ...flush, recordPath }, (written) =>
       this.#onWritten(store, written),
     );
   }
@@ -175,8 +175,8 @@ export class LmdbEngine implements Engine {
   }
 
   /**
-   * The pages of the live store, for a thread that reads the file itself. It may hold each state only for a short time.
-   * When another store becomes live, an open file stays as it was.
+   * The pages of the live store, for a thread that reads the file directly. It may hold each view only briefly. When
+   * another store becomes live, an already open file stays unchanged.
    */
   get pages(): StorePages {
     const { file, reader } = this.#open;
@@ -184,23 +184,23 @@ export class LmdbEngine implements Engine {
     return { path: file, hold: () => overhead.watch(reader.hold()), fail: (error) => this.#fail(error) };
   }
 
-  /** Creates the folder of a new generation and resolves with its path. The caller fills it, then announces or discards it. */
+  /** Creates the directory of a new generation and resolves with its path. The caller fills it, then announces or discards it. */
   beginGeneration(): Promise<string> {
-    return folderOf((done) => this.#worker().ask({ kind: "begin" }, done));
+    return dirOf((done) => this.#worker().send({ kind: "begin" }, done));
   }
 
   /**
    * Marks a generation as complete, and announces it as the store of the snapshot at `index` (see StoreGeneration). The
    * caller has written, synced and closed its files. `hasPostponed` is as in FlushBatch.
    */
-  async announceGeneration(folder: string, index: number, hasPostponed = false): Promise<StoreGeneration> {
-    await folderOf((done) => this.#worker().ask({ kind: "announce", folder, index, hasPostponed }, done));
-    return new LmdbGeneration(folder, () => this.discardGeneration(folder));
+  async announceGeneration(dir: string, index: number, hasPostponed = false): Promise<StoreGeneration> {
+    await dirOf((done) => this.#worker().send({ kind: "announce", dir, index, hasPostponed }, done));
+    return new LmdbGeneration(dir, () => this.discardGeneration(dir));
   }
 
-  /** The next start removes what an engine that is closing leaves. */
-  discardGeneration(folder: string): void {
-    if (!this.#isClosing) this.#worker().ask({ kind: "discard", folder });
+  /** Does nothing while the engine is closing; the next start removes the generation instead. */
+  discardGeneration(dir: string): void {
+    if (!this.#isClosing) this.#worker().send({ kind: "discard", dir });
   }
 
   install(generation: StoreGeneration): void {
@@ -209,8 +209,8 @@ export class LmdbEngine implements Engine {
     assert(!this.#isClosing, "the engine was used after it was closed");
     this.#cancelDefragmentation();
     failpoints.active?.reach("applyBeforeOpenSnapshot");
-    // Until CURRENT is durable, the announcement makes the next start choose this store.
-    this.#worker().ask({ kind: "publish", folder: generation.path });
+    // Until CURRENT is durable, the INSTALL file makes the next start choose this store.
+    this.#worker().send({ kind: "publish", dir: generation.path });
     this.#switchTo(generation.path);
     failpoints.active?.reach("applyAfterOpenSnapshot");
   }
@@ -223,18 +223,18 @@ export class LmdbEngine implements Engine {
       return;
     }
     const neededBytes = this.#usedBytes + buckets.length * pageBytes + reserveBytes;
-    const availableBytes = availableBytesAt(this.#open.folder);
+    const availableBytes = availableBytesAt(this.#open.dir);
     if (availableBytes < neededBytes) {
       done({ ok: false, reason: "noSpace", neededBytes, availableBytes });
       return;
     }
     const due: DueDefragmentation = { done, target: undefined };
     this.#defragmentationDue = due;
-    this.#worker().ask({ kind: "begin" }, (begun) => {
+    this.#worker().send({ kind: "begin" }, (begun) => {
       if (this.#defragmentationDue !== due) {
-        if (begun.ok) this.#worker().ask({ kind: "discard", folder: begun.folder });
+        if (begun.ok) this.#worker().send({ kind: "discard", dir: begun.dir });
       } else if (begun.ok) {
-        due.target = begun.folder;
+        due.target = begun.dir;
         this.#beginDefragmentationIfDue();
       } else {
         this.#defragmentationDue = undefined;
@@ -248,7 +248,7 @@ export class LmdbEngine implements Engine {
     if (due?.target === undefined || this.#onFlushed !== undefined) return;
     this.#defragmentationDue = undefined;
     this.#defragmentation = new Defragmentation({
-      source: this.#open.folder,
+      source: this.#open.dir,
       target: due.target,
       hold: this.pages.hold,
       usedBytes: this.#usedBytes,
@@ -264,15 +264,15 @@ export class LmdbEngine implements Engine {
   #endDefragmentation(end: DefragmentationEnd, done: (outcome: DefragmentOutcome) => void): void {
     const { target } = must(this.#defragmentation, "a defragmentation ended that was not running");
     this.#defragmentation = undefined;
-    if (end.kind === "whole") {
-      this.#worker().ask({ kind: "replaceLive", folder: target }, () => done({ ok: true }));
+    if (end.kind === "complete") {
+      this.#worker().send({ kind: "replaceLive", dir: target }, () => done({ ok: true }));
       this.#switchTo(target, this.size());
       return;
     }
     if (end.kind === "damaged") {
       this.#fail(new FatalError("STORE_DAMAGED", end.text, { file: this.#open.file }));
     }
-    this.#worker().ask({ kind: "removeDead", folder: target }, () =>
+    this.#worker().send({ kind: "removeDead", dir: target }, () =>
       done(
         end.kind === "interrupted"
           ? { ok: false, reason: "interrupted" }
@@ -290,32 +290,32 @@ export class LmdbEngine implements Engine {
   #cancelDefragmentation(): void {
     const due = this.#defragmentationDue;
     this.#defragmentationDue = undefined;
-    if (due?.target !== undefined) this.#worker().ask({ kind: "discard", folder: due.target });
+    if (due?.target !== undefined) this.#worker().send({ kind: "discard", dir: due.target });
     due?.done({ ok: false, reason: "interrupted" });
     this.#defragmentation?.cancel();
   }
 
-  /** Opens the store in a folder, which the worker is making live, and closes the previous one. */
-  #switchTo(folder: string, defragmented?: EngineSize): void {
+  /** Opens the store in a directory that the worker is making live, and closes the previous store. */
+  #switchTo(dir: string, defragmented?: EngineSize): void {
     const before = this.#open;
-    this.#open = this.#openStore(folder);
+    this.#open = this.#openStore(dir);
     this.#overhead = new MaintenanceOverhead(sizeOf(this.#disk, this.#open), defragmented);
     this.#closingCount++;
     this.#closeStore(before, () => {
-      this.#worker().ask({ kind: "removeDead", folder: before.folder });
+      this.#worker().send({ kind: "removeDead", dir: before.dir });
       this.#closingCount--;
       this.#closeIfDue();
     });
   }
 
-  #closeStore({ folder, reader, environment }: OpenStore, done: () => void): void {
+  #closeStore({ dir, reader, environment }: OpenStore, done: () => void): void {
     const closeHere = (): void => {
       reader.close();
       environment.close(done);
     };
-    // The worker handles its requests in order, so a flush under way is finished first.
+    // The worker handles its requests in order, so a flush in progress is finished first.
     if (this.#thread === undefined) setImmediate(closeHere);
-    else this.#thread.ask({ kind: "close", folder }, closeHere);
+    else this.#thread.send({ kind: "close", dir }, closeHere);
   }
 
   close(done: () => void): void {
@@ -332,15 +332,15 @@ export class LmdbEngine implements Engine {
     this.#closeStore(this.#open, () => (this.#thread === undefined ? done() : this.#thread.end(done)));
   }
 
-  #openStore(folder: string): OpenStore {
-    const file = `${folder}/${dataFileName}`;
-    const environment = orFatal(folder, () => new Environment(folder, { syncs: this.#syncs }));
+  #openStore(dir: string): OpenStore {
+    const file = `${dir}/${dataFileName}`;
+    const environment = orFatal(dir, () => new Environment(dir, { syncs: this.#syncs }));
     const disk = this.#disk;
     const reader = orFatal(
-      folder,
+      dir,
       () => new StoreReader({ environment, file, disk, onFatal: (error) => this.#fail(error) }),
     );
-    return { folder, file, environment, reader };
+    return { dir, file, environment, reader };
   }
 
   #worker(): StoreThread {
@@ -359,7 +359,7 @@ export class LmdbEngine implements Engine {
   }
 }
 
-/** A defragmentation that was requested. It begins when its folder exists and no flush is under way. */
+/** A defragmentation that was requested. It begins when its directory exists and no flush is in progress. */
 interface DueDefragmentation {
   readonly done: (outcome: DefragmentOutcome) => void;
   target: string | undefined;
@@ -373,15 +373,15 @@ interface Flush {
 
 /** The objects that belong to one open generation. */
 interface OpenStore {
-  readonly folder: string;
+  readonly dir: string;
   readonly file: string;
   readonly environment: Environment;
   readonly reader: StoreReader;
 }
 
-function folderOf(ask: (done: (prepared: Prepared) => void) => void): Promise<string> {
+function dirOf(send: (done: (prepared: Prepared) => void) => void): Promise<string> {
   return new Promise((resolve, reject) => {
-    ask((prepared) => (prepared.ok ? resolve(prepared.folder) : reject(new Error(prepared.text))));
+    send((prepared) => (prepared.ok ? resolve(prepared.dir) : reject(new Error(prepared.text))));
   });
 }
 

@@ -2,36 +2,36 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { crc32 } from "node:zlib";
 import { SeededRandom } from "../../lib/random.ts";
-import { faultOf, faultOfNode, seal, seedOf, trailerBytes } from "./envelope.ts";
+import { checkNode, checkRecord, seal, seedOf, trailerBytes } from "./envelope.ts";
 import { headerBytes, leafFlag, nodeBytesMax, nodeHeadBytes, Page } from "./pages/page.ts";
 import { pageBytes } from "./pages/page-size.ts";
 
 const keyBytes = 17;
 
-/** Returns what is wrong with a record once it is a node of a leaf. */
-function faultInLeaf(record: Uint8Array, seed: number): string | undefined {
+/** Places a record in a leaf page and returns its corruption message, if any. */
+function checkInLeaf(record: Uint8Array, seed: number): string | undefined {
   const bytes = Buffer.alloc(pageBytes);
   bytes.writeUInt16LE(leafFlag, 18);
   bytes.writeUInt32LE(record.length - keyBytes, headerBytes);
   bytes.writeUInt16LE(keyBytes, headerBytes + 6);
   bytes.set(record, headerBytes + nodeHeadBytes);
-  return faultOfNode(new Page(0, bytes, 0), headerBytes, seed);
+  return checkNode(new Page(0, bytes, 0), headerBytes, seed);
 }
 
-test("a record of any length has zlib's checksum, and a changed bit is found", () => {
+test("the checksum matches zlib's at any record length, and detects a flipped bit", () => {
   const random = new SeededRandom(1);
   const seed = seedOf("key");
   for (const length of [17, 128, 129, 511, 512, 529, 1_553, 3_000, 70_000]) {
     const bytes = Buffer.alloc(length + trailerBytes).map(() => random.below(256));
     seal(bytes, 0, length, seed);
     assert.equal(new DataView(bytes.buffer).getUint32(length, true), crc32(bytes.subarray(0, length), seed));
-    const faults = (): (string | undefined)[] => [
-      faultOf(bytes.subarray(0, keyBytes), bytes.subarray(keyBytes), bytes.length - keyBytes, seed),
-      ...(length < nodeBytesMax ? [faultInLeaf(bytes, seed)] : []),
+    const problems = (): (string | undefined)[] => [
+      checkRecord(bytes.subarray(0, keyBytes), bytes.subarray(keyBytes), bytes.length - keyBytes, seed),
+      ...(length < nodeBytesMax ? [checkInLeaf(bytes, seed)] : []),
     ];
-    for (const fault of faults()) assert.equal(fault, undefined);
+    for (const problem of problems()) assert.equal(problem, undefined);
     const at = random.below(length);
     bytes[at] = (bytes[at] as number) ^ (1 << random.below(8));
-    for (const fault of faults()) assert.match(fault ?? "", /^the checksum is/);
+    for (const problem of problems()) assert.match(problem ?? "", /^the checksum is/);
   }
 });

@@ -1,10 +1,10 @@
-// The form of a stored value: its bytes unchanged, followed by a trailer. LMDB does not detect damage, so every read
-// checks the trailer before the value is used.
+// The format of a stored value: its bytes unchanged, followed by a trailer. LMDB does not detect corruption, so every
+// read checks the trailer before the value is used.
 //
 //   value ... | checksum, 4 bytes little-endian | flags, 1 byte | format, 1 byte
 //
 // The checksum is the CRC-32 of key and value, seeded with the bucket, flags and format. So a record that appears under
-// another key or in another bucket is also refused. The format is last, so that the trailer of a later format can have
+// another key or in another bucket is also rejected. The format is last, so that the trailer of a later format can have
 // another length. The flags are reserved for compression and encryption; 0 is the only value so far.
 
 import { crc32 } from "node:zlib";
@@ -15,7 +15,7 @@ import { crcTables, updateCrc } from "../../lib/crc-tables.ts";
 import { updateCrc32 } from "../../lib/native-crc.ts";
 import type { Page } from "./pages/page.ts";
 
-/** Changes that wait for a flush have this much room after each value. */
+/** The write buffer reserves this many bytes after each value, so the trailer can be written in place. */
 export const trailerBytes = roomBytes;
 const format = 1;
 const flags = 0;
@@ -30,7 +30,7 @@ export function seedOf(bucket: Bucket): number {
 }
 
 /**
- * Writes the trailer of a record in `bytes`, which consists of the key, the value and room for the trailer. The key
+ * Writes the trailer of a record in `bytes`, which consists of the key, the value and space for the trailer. The key
  * starts at `start`, and the value ends at `end`.
  */
 export function seal(bytes: Uint8Array, start: number, end: number, seed: number): void {
@@ -46,44 +46,44 @@ export function seal(bytes: Uint8Array, start: number, end: number, seed: number
   bytes[end + 5] = format;
 }
 
-/** Returns what is wrong with a stored value, or undefined. Only the first `length` bytes are the value. */
-export function faultOf(
+/** Describes a stored value's corruption; undefined if it is intact. Only the first `length` bytes are the value. */
+export function checkRecord(
   key: Uint8Array,
   bytes: Uint8Array,
   length: number,
   seed: number,
 ): string | undefined {
-  const fault = faultOfTrailer(bytes, 0, length);
-  if (fault !== undefined) return fault;
+  const problem = checkTrailer(bytes, 0, length);
+  if (problem !== undefined) return problem;
   const end = length - trailerBytes;
-  // `bytes.subarray` would fail here, because the package overrides `length` on its buffer.
+  // `bytes.subarray` would fail here, because the `lmdb` package overrides `length` on its buffer.
   const value = new Uint8Array(bytes.buffer, bytes.byteOffset, end);
-  return faultOfChecksum(updateCrc32(crc32(key, seed), value), bytes, end);
+  return checkChecksum(updateCrc32(crc32(key, seed), value), bytes, end);
 }
 
-/** Does the same as `faultOf` for a node whose value is in its page. This runs for every record of a range. */
-export function faultOfNode(page: Page, node: number, seed: number): string | undefined {
+/** Does the same as `checkRecord` for a node whose value is in its page. This runs for every record of a range. */
+export function checkNode(page: Page, node: number, seed: number): string | undefined {
   const { bytes } = page;
   const start = page.keyStart(node);
   const valueEnd = page.valueEnd(node);
-  const fault = faultOfTrailer(bytes, page.keyEnd(node), valueEnd);
-  if (fault !== undefined) return fault;
+  const problem = checkTrailer(bytes, page.keyEnd(node), valueEnd);
+  if (problem !== undefined) return problem;
   const end = valueEnd - trailerBytes;
   const checksum =
     end - start <= shortBytesMax
       ? checksumOf(bytes, start, end, seed)
       : updateCrc32(seed, page.view(start, end));
-  return faultOfChecksum(checksum, bytes, end);
+  return checkChecksum(checksum, bytes, end);
 }
 
-function faultOfTrailer(bytes: Uint8Array, start: number, end: number): string | undefined {
+function checkTrailer(bytes: Uint8Array, start: number, end: number): string | undefined {
   if (end - start < trailerBytes) return `a record of ${end - start} bytes is too short for its envelope`;
   if (bytes[end - 1] !== format) return `the envelope has format ${bytes[end - 1]}, expected ${format}`;
   if (bytes[end - 2] !== flags) return `the envelope has the unknown flags ${bytes[end - 2]}`;
   return undefined;
 }
 
-function faultOfChecksum(computed: number, bytes: Uint8Array, at: number): string | undefined {
+function checkChecksum(computed: number, bytes: Uint8Array, at: number): string | undefined {
   const stored =
     ((bytes[at] as number) |
       ((bytes[at + 1] as number) << 8) |
@@ -94,7 +94,7 @@ function faultOfChecksum(computed: number, bytes: Uint8Array, at: number): strin
   return `the checksum is ${computed.toString(16)}, but ${stored.toString(16)} was stored`;
 }
 
-/** Up to this length the tables are faster than a call of native code (measured: 40 bytes 0.05 us against 0.3 us). */
+/** Up to this length, table lookups are faster than a native call (measured for 40 bytes: 0.05 us against 0.3 us). */
 const shortBytesMax = 128;
 
 const tables = crcTables(0xedb8_8320);

@@ -6,11 +6,11 @@
 //   succeed.
 // - noSync is on only for --unsafe-no-fsync, because a power cut would destroy the file.
 // - useWritemap is off, because with it a full disk would cause a SIGBUS.
-// - mapSize (mapping.ts) exceeds most stores. It takes addresses and no memory. Without it, the package maps the file anew each
+// - mapSize (mapping.ts) exceeds most stores. It takes only address space. Without it, the package remaps the file each
 //   time it has doubled and keeps the older mappings, so that every page counts up to twice as resident memory.
 // - compression is off, because our own flags say how a record is encoded, and they are checked first.
 //
-// All environments of one folder in one process share one native environment. So a worker can write while the main
+// All environments of one directory in one process share one native environment. So a worker can write while the main
 // thread reads.
 
 import { open } from "lmdb";
@@ -25,13 +25,13 @@ export const keyBytesMax = 4026;
 export const dataFileName = "data.mdb";
 export const lockFileName = "lock.mdb";
 
-/** By default the package refuses the 13th named database. */
+/** By default the `lmdb` package allows only 12 named databases. */
 const databasesMax = 64;
 const readersMax = 126;
 
 /** A read transaction. Pages that are freed after it began are not used again until `done` is called. */
 export interface ReadTransaction {
-  /** Adds a user of the transaction, so that it needs one more call of `done` to end. */
+  /** Increments the transaction's reference count, so that ending it takes one more call of `done`. */
   use(): void;
   done(): void;
 }
@@ -67,7 +67,7 @@ export interface Database {
   getBinaryFast(key: Uint8Array, options: ReadOptions): Uint8Array | undefined;
   readonly lastSize: number;
   getRange(options: RangeOptions): { [Symbol.iterator](): DatabaseIterator };
-  /** Must be called in a write transaction. Returns false when LMDB refuses the key; throws for any other failure. */
+  /** Must be called in a write transaction. Returns false when LMDB rejects the key; throws for any other failure. */
   putSync(key: Uint8Array, value: Uint8Array, options?: { readonly append: boolean }): boolean;
   /** Returns false when there was no such key. */
   removeSync(key: Uint8Array): boolean;
@@ -93,7 +93,7 @@ interface RootDatabase {
 
 export interface EnvironmentOptions {
   readonly readOnly?: boolean;
-  /** False leaves syncing to the kernel. The first environment on a folder decides this for all. */
+  /** False disables fsync. The first environment opened on a directory sets this for all later ones. */
   readonly syncs?: boolean;
 }
 
@@ -101,13 +101,13 @@ export interface EnvironmentOptions {
 export interface PageUse {
   readonly pages: number;
   readonly bucketsWithPages: number;
-  /** The number of pages with large values of the bucket `key`. */
+  /** The number of pages with large values of the `key` bucket. */
   readonly overflowPages: number;
 }
 
 const { copy } = Buffer.prototype;
 
-/** Keys are stored as they are. A key that is read is copied into an array of its own. */
+/** Keys are stored unchanged. A key that is read is copied into a new array. */
 const keyEncoder = {
   writeKey(key: Uint8Array, target: Uint8Array, start: number): number {
     target.set(key, start);
@@ -120,28 +120,28 @@ const keyEncoder = {
   },
 };
 
-/** Values are stored as they are. A range returns the package's own buffer, which the next step overwrites. */
+/** Values are stored unchanged. A range returns the `lmdb` package's shared buffer, which the next step overwrites. */
 const encoder = {
   encode: (value: Uint8Array): Uint8Array => value,
   decode: (bytes: Uint8Array, length: number): VolatileBytes => ({ bytes, length }),
 };
 
 /**
- * An open environment with all buckets. It throws the package's errors, whose `code` is LMDB's or errno's number, and
- * those of mapping.ts.
+ * An open environment with all buckets. It throws the errors of mapping.ts and of the `lmdb` package, whose `code` is
+ * an LMDB error number or an errno.
  */
 export class Environment {
   readonly #file: string;
   readonly #root: RootDatabase;
   readonly #databases: ReadonlyMap<Bucket, Database>;
 
-  constructor(folder: string, options: EnvironmentOptions = {}) {
+  constructor(dir: string, options: EnvironmentOptions = {}) {
     const readOnly = options.readOnly ?? false;
-    this.#file = `${folder}/${dataFileName}`;
-    prepareFiles({ dataFile: this.#file, lockFile: `${folder}/${lockFileName}` }, readOnly);
-    // Some options are missing in the package's declarations: permissionsMode and the custom encoder.
+    this.#file = `${dir}/${dataFileName}`;
+    prepareFiles({ dataFile: this.#file, lockFile: `${dir}/${lockFileName}` }, readOnly);
+    // Some options are missing in the `lmdb` package's declarations: permissionsMode and the custom encoder.
     const rootOptions = {
-      path: folder,
+      path: dir,
       noSubdir: false,
       readOnly,
       maxDbs: databasesMax,
@@ -157,7 +157,7 @@ export class Environment {
     const databases = new Map<Bucket, Database>();
     for (const name of buckets) {
       const database = this.#root.openDB(name, { keyEncoder, encoder });
-      assert(database !== undefined, "the store has no database for a bucket", { name, folder });
+      assert(database !== undefined, "the store has no database for a bucket", { name, folder: dir });
       databases.set(name, database);
     }
     this.#databases = databases;
@@ -180,12 +180,12 @@ export class Environment {
 
   /** Begins a read transaction that sees the newest write transaction. */
   beginRead(): ReadTransaction {
-    // Without this reset, the package may return a transaction that it began earlier in this turn of the event loop.
+    // Without this reset, the `lmdb` package may return a transaction that it began earlier in this turn of the event loop.
     this.#root.resetReadTxn();
     return this.#root.useReadTransaction();
   }
 
-  /** Returns the pages in use as of the newest transaction. Without one, the package returns whatever is in memory. */
+  /** Returns the pages in use as of the newest transaction. Outside a transaction, the counts are arbitrary. */
   readPageUse(): PageUse {
     const transaction = this.beginRead();
     const use = this.pageUse();
@@ -215,7 +215,7 @@ export class Environment {
 /** Returns the last key of a bucket, or undefined when it is empty. */
 export function lastKeyOf(environment: Environment, bucket: Bucket): Uint8Array | undefined {
   const transaction = environment.beginRead();
-  // Without an `end`, the package returns nothing for a reversed range.
+  // Without an `end`, the `lmdb` package returns nothing for a reversed range.
   const range = { transaction, reverse: true, end: emptyBytes, inclusiveEnd: true };
   const records = environment.database(bucket).getRange(range)[Symbol.iterator]();
   const first = records.next();

@@ -3,7 +3,7 @@
 import { statfsSync } from "node:fs";
 import type { Bucket } from "../../lib/backend.ts";
 import { FatalError, type FatalReason, fatalOfSystemError } from "../../lib/fatal.ts";
-import type { PageFault } from "./pages/page.ts";
+import type { PageError } from "./pages/page.ts";
 import { pageBytes } from "./pages/page-size.ts";
 
 const noSpace = 28; // ENOSPC
@@ -19,7 +19,7 @@ const damageCodes: ReadonlySet<number> = new Set([
   -30782, // transaction must abort
 ]);
 
-/** Returns the FatalError for an error. An error of neither LMDB nor the file system is a bug, and is thrown again. */
+/** Converts an LMDB or file system error to a FatalError. Any other error is a bug, and is rethrown. */
 export function fatalOfStoreError(error: unknown, file: string): FatalError {
   if (error instanceof FatalError) return error;
   if (error instanceof Error && "code" in error) {
@@ -32,7 +32,7 @@ export function fatalOfStoreError(error: unknown, file: string): FatalError {
 }
 
 /** Returns the FatalError for a damaged page. */
-export function fatalOfPage({ message, page }: PageFault, file: string): FatalError {
+export function fatalOfPage({ message, page }: PageError, file: string): FatalError {
   return new FatalError("STORE_DAMAGED", `${file}: ${message}`, { file, offset: page * pageBytes });
 }
 
@@ -55,8 +55,8 @@ export function availableBytesAt(path: string): number {
 }
 
 /**
- * Returns the FatalError for a failed write. When a full disk cuts a write short, LMDB reports a plain I/O error; the
- * space that is left shows which of the two it was.
+ * Returns the FatalError for a failed write. LMDB reports a short write on a full disk as a plain I/O error, so the
+ * remaining free space is used to distinguish DISK_FULL from IO_ERROR.
  */
 export function fatalOfFailedWrite(error: unknown, file: string, space: WriteSpace): FatalError {
   const fatal = fatalOfStoreError(error, file);
@@ -65,14 +65,14 @@ export function fatalOfFailedWrite(error: unknown, file: string, space: WriteSpa
   return new FatalError("DISK_FULL", text, fatal.details, error);
 }
 
-/** LMDB's own codes are negative numbers, those of the system are positive. */
+/** LMDB's own codes are negative, and errno values are positive. */
 function reasonOf(code: number): FatalReason {
   if (code === noSpace || code === quotaExceeded) return "DISK_FULL";
   return damageCodes.has(code) ? "STORE_DAMAGED" : "IO_ERROR";
 }
 
-/** Returns the error for a record whose envelope is wrong. `fault` says how. */
-export function fatalOfRecord(file: string, bucket: Bucket, key: Uint8Array, fault: string): FatalError {
-  const text = `${file}: bucket ${bucket}, key ${Buffer.from(key).toString("hex")}: ${fault}`;
+/** Returns the error for a record that fails its trailer check. `problem` describes the failure. */
+export function fatalOfRecord(file: string, bucket: Bucket, key: Uint8Array, problem: string): FatalError {
+  const text = `${file}: bucket ${bucket}, key ${Buffer.from(key).toString("hex")}: ${problem}`;
   return new FatalError("STORE_DAMAGED", text, { file });
 }

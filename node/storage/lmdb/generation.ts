@@ -1,4 +1,4 @@
-// Finds or makes the generation that an engine opens, and stands for one that waits to be installed.
+// Finds or creates the store generation that an engine opens. LmdbGeneration is a generation that awaits installation.
 
 import type { StoreGeneration } from "../../lib/backend.ts";
 import { FatalError } from "../../lib/fatal.ts";
@@ -19,39 +19,38 @@ export class LmdbGeneration implements StoreGeneration {
 }
 
 /** Returns the path of the live generation after checking that it is safe to open. No environment on it may be open. */
-export function liveGeneration(storeFolder: StoreFolder, disk: StoreDisk, syncs: boolean): string {
-  const live = storeFolder.livePath ?? createGeneration(storeFolder, syncs);
+export function liveGeneration(storeDir: StoreFolder, disk: StoreDisk, syncs: boolean): string {
+  const live = storeDir.livePath ?? createGeneration(storeDir, syncs);
   prepareGeneration(live, disk);
   return live;
 }
 
 /** Checks that a complete generation is safe to open, and throws a FatalError if not. No environment on it may be open. */
-export function prepareGeneration(folder: string, disk: StoreDisk): void {
-  const file = `${folder}/${dataFileName}`;
+export function prepareGeneration(dir: string, disk: StoreDisk): void {
+  const file = `${dir}/${dataFileName}`;
   if (disk.stat(file) === undefined) {
     throw new FatalError("STORE_DAMAGED", `${file} is missing`, { file });
   }
   const dataFile = readDataFile(disk, file);
   if (dataFile.isShort) {
-    const fault = faultOfFreeList(disk, file, dataFile) ?? probeStore(folder);
-    if (fault !== undefined) {
-      const text = `${file} ends at byte ${dataFile.fileBytes}, before its last page: ${fault}`;
+    const problem = faultOfFreeList(disk, file, dataFile) ?? probeStore(dir);
+    if (problem !== undefined) {
+      const text = `${file} ends at byte ${dataFile.fileBytes}, before its last page: ${problem}`;
       throw new FatalError("STORE_DAMAGED", text, { file, offset: dataFile.fileBytes });
     }
     extendDataFile(disk, file, dataFile);
   }
-  // The lock file holds reader slots and lock states, also of dead processes. LMDB recognizes those by their process
-  // id, but in a container every process has the same one. A slot that is left behind would keep free pages from being
-  // used again.
-  const lockFile = `${folder}/${lockFileName}`;
+  // The lock file holds reader slots and lock states, including those of dead processes. LMDB detects dead processes by
+  // PID, but in a container every run has the same PID. A stale slot would prevent free pages from being reused.
+  const lockFile = `${dir}/${lockFileName}`;
   if (disk.stat(lockFile) !== undefined) disk.unlink(lockFile);
 }
 
 /** Creates a store with all buckets and without records. */
-function createGeneration(storeFolder: StoreFolder, syncs: boolean): string {
-  const path = storeFolder.begin();
+function createGeneration(storeDir: StoreFolder, syncs: boolean): string {
+  const path = storeDir.begin();
   const environment = new Environment(path, { syncs });
-  storeFolder.publish(path);
+  storeDir.publish(path);
   environment.close(() => {});
   return path;
 }

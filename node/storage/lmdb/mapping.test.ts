@@ -1,4 +1,4 @@
-// A store that grows is mapped into memory once: each older mapping would count its pages again as resident memory.
+// A growing store must be mapped only once, because each older mapping would count its pages again as resident memory.
 import assert from "node:assert/strict";
 import { mkdtempSync, readFileSync, rmSync, statSync } from "node:fs";
 import { tmpdir } from "node:os";
@@ -8,31 +8,31 @@ import { scratchFolder } from "../../lib/testing/scratch.ts";
 import { dataFileName, Environment, lockFileName } from "./environment.ts";
 import { fitMapping } from "./mapping.ts";
 
-test("the file stays mapped once while it grows", async () => {
-  const folder = mkdtempSync(join(tmpdir(), "mapping-"));
+test("the data file keeps a single memory mapping while it grows", async () => {
+  const dir = mkdtempSync(join(tmpdir(), "mapping-"));
   try {
-    const environment = new Environment(folder);
+    const environment = new Environment(dir);
     const database = environment.database("key");
     for (let i = 0; i < 8; i++) {
       environment.write(() => database.putSync(Uint8Array.of(i), new Uint8Array(1 << 20).fill(i)));
     }
     const maps = readFileSync("/proc/self/maps", "utf8").split("\n");
-    assert.equal(maps.filter((line) => line.endsWith(join(folder, dataFileName))).length, 1);
+    assert.equal(maps.filter((line) => line.endsWith(join(dir, dataFileName))).length, 1);
     await new Promise<void>((resolve) => environment.close(resolve));
   } finally {
-    rmSync(folder, { recursive: true, force: true });
+    rmSync(dir, { recursive: true, force: true });
   }
 });
 
-test("the lock file has no sparse pages, which a full disk could not provide", async (t) => {
-  const folder = scratchFolder(t);
-  const environment = new Environment(folder);
-  const { size, blocks } = statSync(join(folder, lockFileName));
+test("the lock file is fully allocated, so writing to it cannot fail on a full disk", async (t) => {
+  const dir = scratchFolder(t);
+  const environment = new Environment(dir);
+  const { size, blocks } = statSync(join(dir, lockFileName));
   await new Promise<void>((resolve) => environment.close(resolve));
   assert.ok(blocks * 512 >= size, `${blocks} blocks for ${size} bytes`);
 });
 
-test("under an address space limit a mapping holds the store, and leaves space for another if it can", () => {
+test("under an address space limit, the mapping covers the store and leaves space for a second store if possible", () => {
   const gib = 2 ** 30;
   const mapGib = (storeGib: number, limitGib: number): number =>
     fitMapping(

@@ -1,6 +1,6 @@
-// Makes sure that LMDB can map a store's files before it tries. The `lmdb` package uses freed memory after a failed
-// open and a null pointer after a failed remap, and a write to a sparse page on a full disk raises SIGBUS. Each of them
-// would kill the process without a reason. Tested here, and with real limits and full disks in test/e2e/hosts.
+// Checks in advance that LMDB can map a store's files. The `lmdb` package uses freed memory after a failed open and a
+// null pointer after a failed remap, and a write to a sparse page on a full disk raises SIGBUS. Each would crash the
+// process without an error message. Tested here, and with real limits and full disks in test/e2e/hosts.
 
 import {
   closeSync,
@@ -20,11 +20,11 @@ import { pageBytes } from "./pages/page-size.ts";
 
 const gibibyte = 2 ** 30;
 
-/** etcd maps as much at first. A store that grows beyond it is mapped anew. */
+/** The same as etcd's initial mmap size. A store that outgrows it is remapped. */
 const usualMapBytes = 10 * gibibyte;
 /** Stores leave this much address space to threads, heaps and buffers. */
 const spareBytes = gibibyte;
-/** This holds LMDB's header and more than the 126 reader slots of 64 bytes. */
+/** Large enough for LMDB's header and its 126 reader slots of 64 bytes. */
 const lockFileBytes = 16 * 1024;
 
 const limitBytes = addressSpaceLimitBytes();
@@ -38,7 +38,7 @@ export interface AddressSpace {
 
 /** Returns the size of the mapping for a store's data file. Throws ADDRESS_SPACE_FULL when the store does not fit. */
 export function mapBytesFor(file: string): number {
-  // Environments on one folder share their mapping.
+  // Environments on one directory share their mapping.
   if (limitBytes === undefined || isMapped(file)) return usualMapBytes;
   const storeBytes = statSync(file, { throwIfNoEntry: false })?.size ?? 0;
   return fitMapping({ file, storeBytes }, { limitBytes, inUseBytes: addressSpaceInUseBytes() });
@@ -49,7 +49,7 @@ interface Store {
   readonly storeBytes: number;
 }
 
-/** A store takes half of the free address space, so that a defragmentation or a received snapshot can map another one. */
+/** A store takes half of the free address space, leaving the rest for a defragmented copy or a received snapshot. */
 export function fitMapping({ file, storeBytes }: Store, space: AddressSpace): number {
   const neededBytes = afterOneWrite(storeBytes);
   const freeBytes = requireFree(file, neededBytes, space);
@@ -100,7 +100,7 @@ export function prepareFiles({ dataFile, lockFile }: StoreFiles, isReadOnly: boo
   createLockFile(lockFile, isReadOnly);
   if (isReadOnly || statSync(dataFile).size > 0) return;
   try {
-    // LMDB writes two meta pages into an empty file. This tries whether the disk takes them.
+    // LMDB writes two meta pages into an empty file. This checks that the disk has space for them.
     writeFileSync(dataFile, new Uint8Array(2 * pageBytes));
   } finally {
     truncateSync(dataFile);
@@ -114,7 +114,7 @@ export function createLockFile(lockFile: string, isReadOnly: boolean): void {
     writeFileSync(lockFile, new Uint8Array(lockFileBytes), { flag: "wx", mode: 0o600 });
   } catch (error) {
     const { code, syscall } = error as NodeJS.ErrnoException;
-    // LMDB reads without a lock file where it may not create one.
+    // LMDB can read without a lock file if it is not permitted to create one.
     if (code === "EEXIST" || (isReadOnly && (code === "EROFS" || code === "EACCES"))) return;
     if (syscall === "write") rmSync(lockFile);
     throw error;

@@ -1,4 +1,4 @@
-// The child process of probe.ts. It reads every record of the store in the folder that it is given.
+// The child process of probe.ts. It reads every record of the store in the directory that is its argument.
 
 import { ignoreSignals } from "../../lib/ignore-signals.ts";
 import { walkStore } from "./walk.ts";

@@ -1,5 +1,5 @@
 // Reads records from an environment in one read transaction. The checksum of every value is checked before the value is
-// returned; for a damaged one an error is reported and thrown.
+// returned; a mismatch is reported to `onFatal` and thrown.
 //
 // The reader can also read whole pages without the `lmdb` package. This is faster for ranges in key order, and for
 // single keys that are close together. It is possible only when no other thread writes while a read transaction begins.
@@ -10,7 +10,7 @@ import { compareBytes, emptyBytes } from "../../lib/bytes.ts";
 import { Slab } from "../../lib/collections/slab.ts";
 import { FatalError } from "../../lib/fatal.ts";
 import type { Disk } from "../disk.ts";
-import { faultOf, seedOf, trailerBytes } from "./envelope.ts";
+import { checkRecord, seedOf, trailerBytes } from "./envelope.ts";
 import type {
   Database,
   DatabaseIterator,
@@ -21,7 +21,7 @@ import type {
 import { fatalOfPage, fatalOfRecord, fatalOfStoreError } from "./errors.ts";
 import { type Meta, readDataFile } from "./pages/data-file.ts";
 import { valueOfNode } from "./pages/node-value.ts";
-import { type Page, PageFault } from "./pages/page.ts";
+import { type Page, PageError } from "./pages/page.ts";
 import { BucketTree, TreeFile, type TreeWalk } from "./pages/tree.ts";
 
 const { copy } = Buffer.prototype;
@@ -30,7 +30,7 @@ export interface ReaderOptions {
   readonly environment: Environment;
   /** The path of the store's file, for error messages. */
   readonly file: string;
-  /** Called with the error before that is thrown. */
+  /** Called with an error before it is thrown. */
   readonly onFatal: (error: FatalError) => void;
   /** The disk from which pages of `file` are read. Set it only if nothing is written while readers begin or renew. */
   readonly disk?: Disk;
@@ -45,7 +45,7 @@ export class StoreReader implements BackendReader {
   readonly #environment: Environment;
   readonly #file: string;
   readonly #onFatal: (error: FatalError) => void;
-  /** Its blocks take values of up to 8 KiB, as most objects of Kubernetes are. */
+  /** The slab's blocks hold values of up to 8 KiB, which covers most Kubernetes objects. */
   readonly #values = new Slab(64 * 1024);
   readonly #disk: Disk | undefined;
   readonly #treeFile: TreeFile | undefined;
@@ -82,7 +82,7 @@ export class StoreReader implements BackendReader {
     }
   }
 
-  /** Returns the state that reads see now, for another thread. Its pages stay unchanged until `release`. */
+  /** Returns the current read view, for another thread. Its pages stay unchanged until `release`. */
   hold(): HeldPages {
     const { meta } = must(this.#treeFile, "the reader does not read pages itself");
     const transaction = this.#transaction;
@@ -143,7 +143,7 @@ export class StoreReader implements BackendReader {
     const reverse = range.reverse ?? false;
     if (this.#treeFile !== undefined && !reverse) return this.#treeCursor(this.#treeFile, bucket, range);
     const transaction = this.#open();
-    // For a reversed range, the package starts at the upper end, and inclusive and exclusive bounds change places.
+    // For a reversed range, the `lmdb` package starts at the upper end, and inclusive and exclusive bounds change places.
     const options: RangeOptions = reverse
       ? {
           transaction,
@@ -199,23 +199,23 @@ export class StoreReader implements BackendReader {
 
   /** Returns a copy of the value without its trailer. */
   #checked(bucket: Bucket, key: Uint8Array, bytes: Uint8Array, length: number): Uint8Array {
-    const fault = faultOf(key, bytes, length, seedOf(bucket));
-    if (fault === undefined) return this.#copy(bytes, length - trailerBytes);
-    throw this.#damage(bucket, key, fault);
+    const problem = checkRecord(key, bytes, length, seedOf(bucket));
+    if (problem === undefined) return this.#copy(bytes, length - trailerBytes);
+    throw this.#damage(bucket, key, problem);
   }
 
-  #damage(bucket: Bucket, key: Uint8Array, fault: string): FatalError {
-    return this.#fatal(fatalOfRecord(this.#file, bucket, key, fault));
+  #damage(bucket: Bucket, key: Uint8Array, problem: string): FatalError {
+    return this.#fatal(fatalOfRecord(this.#file, bucket, key, problem));
   }
 
-  /** Returns the FatalError for an error. One that was reported before is not reported again. */
+  /** Converts an error to a FatalError and reports it, unless it already is one. */
   #fatalOfPages(error: unknown): FatalError {
     if (error instanceof FatalError) return error;
-    if (!(error instanceof PageFault)) return this.#fatal(fatalOfStoreError(error, this.#file));
+    if (!(error instanceof PageError)) return this.#fatal(fatalOfStoreError(error, this.#file));
     return this.#fatal(fatalOfPage(error, this.#file));
   }
 
-  /** Copies the first `length` bytes. `bytes.length` cannot be trusted, because the package overrides it. */
+  /** Copies the first `length` bytes. `bytes.length` cannot be trusted, because the `lmdb` package overrides it. */
   #copy(bytes: Uint8Array, length: number): Uint8Array {
     const target = this.#values.take(length);
     copy.call(bytes, target, 0, 0, length);
@@ -253,7 +253,7 @@ class LmdbCursor implements Cursor {
     }
     if (step.done === true) return false;
     const { key, value } = step.value;
-    // The value is checked and copied at once, because any later read overwrites the package's buffer.
+    // The value is checked and copied now, because any later read overwrites the `lmdb` package's buffer.
     this.#value = this.#checks.check(key, value.bytes, value.length);
     this.#key = key;
     return true;

@@ -3,9 +3,9 @@ import { nodeStoreDisk, type StoreDisk } from "./store-folder.ts";
 
 /**
  * The file system for a member that is serving clients. Freeing the blocks of a store takes hundreds of milliseconds
- * for every GiB, and removing its folder has to wait for that. So only the names are removed at once. The blocks are
- * freed in the thread pool when the last handle is closed, and the folder is removed there, too. The next start removes
- * what a crash or an error leaves.
+ * per GiB, and removing its directory has to wait for that. So files are only unlinked synchronously. The blocks are
+ * freed in the thread pool when the last handle is closed, and the directory is removed there, too. The next start
+ * removes any leftovers of a crash or an error.
  */
 export const runningDisk: StoreDisk = {
   ...nodeStoreDisk,

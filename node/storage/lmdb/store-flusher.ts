@@ -1,5 +1,5 @@
-// Writes flushes into the live store and keeps what goes with its file: the format, the room for the next flush, and the
-// size that is reported. It runs in the store worker.
+// Writes flushes into the live store, and maintains its FORMAT file, the length of its data file, and its reported
+// size. It runs in the store worker.
 
 import type { EngineSize } from "../../lib/backend.ts";
 import { failpoints } from "../../lib/failpoints.ts";
@@ -26,15 +26,15 @@ export class StoreFlusher {
   readonly #waste: OverflowWaste;
   readonly #format: FormatKeeper;
 
-  /** Only one flusher of a folder may be in use. */
-  constructor(folder: string, environment: Environment) {
-    this.#file = `${folder}/${dataFileName}`;
+  /** Only one flusher of a directory may be in use. */
+  constructor(dir: string, environment: Environment) {
+    this.#file = `${dir}/${dataFileName}`;
     this.#writer = new StoreWriter(environment);
     this.#waste = new OverflowWaste(environment, readDataFile(nodeDisk, this.#file).fileBytes);
-    this.#format = new FormatKeeper(nodeDisk, folder);
+    this.#format = new FormatKeeper(nodeDisk, dir);
   }
 
-  /** Returns when the flush is durable. Throws the package's errors, and must not be used again after one. */
+  /** Returns when the flush is durable. Throws the `lmdb` package's errors, and must not be used again after one. */
   write(arena: Uint8Array, hasPostponed: boolean): FlushedStore {
     const points = failpoints.active;
     const steps = points === undefined ? [] : compactionSteps(arena);

@@ -15,7 +15,7 @@ import { FatalError } from "../../lib/fatal.ts";
 import { finishInstall, nodeStoreDisk, type StoreDisk, StoreFolder } from "./store-folder.ts";
 import { Crash, crashingDisk } from "./testing/crashing-disk.ts";
 
-function withFolder(body: (path: string) => void): void {
+function withTempDir(body: (path: string) => void): void {
   const path = mkdtempSync(join(tmpdir(), "etcdlike-store-folder-"));
   try {
     body(path);
@@ -24,41 +24,41 @@ function withFolder(body: (path: string) => void): void {
   }
 }
 
-/** Runs `steps` on a disk that crashes before its nth change, for every n, and `check` after each. Returns the count. */
+/** For every n, runs `steps` on a disk that crashes before its nth change, then runs `check`. Returns the step count. */
 function crashAtEveryStep(options: {
   prepare: (path: string) => void;
   steps: (path: string, disk: StoreDisk) => void;
   check: (path: string) => void;
 }): number {
   for (let changesMax = 0; ; changesMax++) {
-    let isWhole = false;
-    withFolder((path) => {
+    let isComplete = false;
+    withTempDir((path) => {
       options.prepare(path);
       try {
         options.steps(path, crashingDisk(changesMax));
-        isWhole = true;
+        isComplete = true;
       } catch (error) {
         assert.ok(error instanceof Crash, String(error));
       }
       options.check(path);
     });
-    if (isWhole) return changesMax;
+    if (isComplete) return changesMax;
   }
 }
 
-/** Makes a further generation that holds `text` and makes it live. */
-function switchTo(folder: StoreFolder, disk: StoreDisk, text: string): string {
-  const path = folder.begin();
+/** Creates a new generation that holds `text` and makes it live. */
+function switchTo(dir: StoreFolder, disk: StoreDisk, text: string): string {
+  const path = dir.begin();
   const file = disk.create(`${path}/data.mdb`);
   disk.pwrite(file, Buffer.from(text), 0);
   disk.fdatasync(file);
   disk.close(file);
-  folder.publish(path);
+  dir.publish(path);
   return path;
 }
 
-function contentOf(folder: StoreFolder): string | undefined {
-  return folder.livePath === undefined ? undefined : readFileSync(`${folder.livePath}/data.mdb`, "utf8");
+function contentOf(dir: StoreFolder): string | undefined {
+  return dir.livePath === undefined ? undefined : readFileSync(`${dir.livePath}/data.mdb`, "utf8");
 }
 
 function storesIn(path: string): string[] {
@@ -67,20 +67,20 @@ function storesIn(path: string): string[] {
     .sort();
 }
 
-test("a crash at any step of the first start leaves no store or a whole one", () => {
+test("a crash at any step of the first start leaves no store or a complete store", () => {
   const seen = new Set<string | undefined>();
   const count = crashAtEveryStep({
     prepare: () => {},
     steps: (path, disk) => switchTo(new StoreFolder(path, disk), disk, "one"),
     check: (path) => {
-      const folder = new StoreFolder(path);
-      const content = contentOf(folder);
+      const dir = new StoreFolder(path);
+      const content = contentOf(dir);
       seen.add(content);
       assert.ok(content === undefined || content === "one", content);
       assert.deepEqual(storesIn(path), content === undefined ? [] : ["store-1"]);
       assert.equal(existsSync(`${path}/CURRENT`), content !== undefined);
-      // Whatever was left, the next start is a normal one.
-      if (content === undefined) switchTo(folder, nodeStoreDisk, "again");
+      // The next start succeeds, whatever the crash left behind.
+      if (content === undefined) switchTo(dir, nodeStoreDisk, "again");
       assert.equal(contentOf(new StoreFolder(path)), content ?? "again");
     },
   });
@@ -88,8 +88,8 @@ test("a crash at any step of the first start leaves no store or a whole one", ()
   assert.ok(count > 10, `${count} steps`);
 });
 
-test("the names of a generation's files are durable before the file that calls it whole has one", () =>
-  withFolder((path) => {
+test("syncs a generation's directory before it creates FORMAT, which marks the generation complete", () =>
+  withTempDir((path) => {
     const calls: string[] = [];
     const disk: StoreDisk = {
       ...nodeStoreDisk,
@@ -97,9 +97,9 @@ test("the names of a generation's files are durable before the file that calls i
         calls.push(`create ${file}`);
         return nodeStoreDisk.create(file);
       },
-      fsyncDir: (folder) => {
-        calls.push(`sync ${folder}`);
-        nodeStoreDisk.fsyncDir(folder);
+      fsyncDir: (dir) => {
+        calls.push(`sync ${dir}`);
+        nodeStoreDisk.fsyncDir(dir);
       },
     };
     const store = switchTo(new StoreFolder(path, disk), disk, "one");
@@ -114,19 +114,19 @@ test("a crash at any step of a switch leaves the old store or the new one", () =
       switchTo(new StoreFolder(path), nodeStoreDisk, "old");
     },
     steps: (path, disk) => {
-      const folder = new StoreFolder(path, disk);
-      const before = folder.livePath;
-      switchTo(folder, disk, "new");
+      const dir = new StoreFolder(path, disk);
+      const before = dir.livePath;
+      switchTo(dir, disk, "new");
       assert.ok(before !== undefined);
-      folder.removeDead(before);
+      dir.removeDead(before);
     },
     check: (path) => {
-      const folder = new StoreFolder(path);
-      const content = contentOf(folder);
+      const dir = new StoreFolder(path);
+      const content = contentOf(dir);
       seen.add(content);
       assert.deepEqual(storesIn(path), [content === "old" ? "store-1" : "store-2"]);
       assert.equal(existsSync(`${path}/CURRENT.tmp`), false);
-      assert.equal(existsSync(folder.begin()), true);
+      assert.equal(existsSync(dir.begin()), true);
     },
   });
   assert.deepEqual(seen, new Set(["old", "new"]));
@@ -134,19 +134,19 @@ test("a crash at any step of a switch leaves the old store or the new one", () =
 
 const receivedIndex = 1200;
 
-/** Makes a whole generation that is announced, as an installation does before the log takes the snapshot in. */
-function announceReceived(folder: StoreFolder, disk: StoreDisk): string {
-  const path = folder.begin();
+/** Creates a complete generation and announces it in INSTALL, as happens before the WAL records the snapshot. */
+function announceReceived(dir: StoreFolder, disk: StoreDisk): string {
+  const path = dir.begin();
   const file = disk.create(`${path}/data.mdb`);
   disk.pwrite(file, Buffer.from("received"), 0);
   disk.fdatasync(file);
   disk.close(file);
-  folder.seal(path);
-  folder.announce(path, receivedIndex);
+  dir.seal(path);
+  dir.announce(path, receivedIndex);
   return path;
 }
 
-/** Stands for the log: it holds the snapshot from this step on. */
+/** Simulates the WAL recording the snapshot. */
 function logSnapshot(path: string, disk: StoreDisk): void {
   disk.close(disk.create(`${path}/logged`));
 }
@@ -155,27 +155,27 @@ function loggedIndex(path: string): number {
   return existsSync(`${path}/logged`) ? receivedIndex : 0;
 }
 
-test("W4: a crash at any step of an installation leaves the old store while the log does, and the received one after", () => {
+test("a crash during a snapshot install leaves the old store until the WAL has the snapshot, and the received store after", () => {
   const seen = new Set<string | undefined>();
   crashAtEveryStep({
     prepare: (path) => {
       switchTo(new StoreFolder(path), nodeStoreDisk, "old");
     },
     steps: (path, disk) => {
-      const folder = new StoreFolder(path, disk);
-      const before = folder.livePath;
-      const received = announceReceived(folder, disk);
+      const dir = new StoreFolder(path, disk);
+      const before = dir.livePath;
+      const received = announceReceived(dir, disk);
       logSnapshot(path, disk);
-      folder.publish(received);
+      dir.publish(received);
       assert.ok(before !== undefined);
-      folder.removeDead(before);
+      dir.removeDead(before);
     },
     check: (path) => {
       const expected = loggedIndex(path) === 0 ? "old" : "received";
       finishInstall(path, loggedIndex(path));
-      const folder = new StoreFolder(path);
-      seen.add(contentOf(folder));
-      assert.equal(contentOf(folder), expected);
+      const dir = new StoreFolder(path);
+      seen.add(contentOf(dir));
+      assert.equal(contentOf(dir), expected);
       assert.deepEqual(storesIn(path), [expected === "old" ? "store-1" : "store-2"]);
       assert.equal(existsSync(`${path}/INSTALL`), false);
     },
@@ -183,13 +183,13 @@ test("W4: a crash at any step of an installation leaves the old store while the 
   assert.deepEqual(seen, new Set(["old", "received"]));
 });
 
-test("a crash at any step of ending an installation at the next start changes nothing of its outcome", () => {
+test("a crash at any step of finishInstall does not change its outcome", () => {
   for (const isLogged of [false, true]) {
     crashAtEveryStep({
       prepare: (path) => {
-        const folder = new StoreFolder(path);
-        switchTo(folder, nodeStoreDisk, "old");
-        announceReceived(folder, nodeStoreDisk);
+        const dir = new StoreFolder(path);
+        switchTo(dir, nodeStoreDisk, "old");
+        announceReceived(dir, nodeStoreDisk);
         if (isLogged) logSnapshot(path, nodeStoreDisk);
       },
       steps: (path, disk) => {
@@ -205,17 +205,17 @@ test("a crash at any step of ending an installation at the next start changes no
   }
 });
 
-test("W8: a defragmentation that ends while a received store is announced leaves it announced", () =>
-  withFolder((path) => {
-    const folder = new StoreFolder(path);
-    switchTo(folder, nodeStoreDisk, "old");
-    const received = announceReceived(folder, nodeStoreDisk);
-    const copy = folder.begin();
+test("finishing a defragmentation keeps the pending install of a received store", () =>
+  withTempDir((path) => {
+    const dir = new StoreFolder(path);
+    switchTo(dir, nodeStoreDisk, "old");
+    const received = announceReceived(dir, nodeStoreDisk);
+    const copy = dir.begin();
     writeFileSync(`${copy}/data.mdb`, "old, written anew");
-    folder.seal(copy);
-    folder.replaceLive(copy);
-    assert.equal(contentOf(folder), "old, written anew");
-    // The log took the snapshot in, and the process ended there.
+    dir.seal(copy);
+    dir.replaceLive(copy);
+    assert.equal(contentOf(dir), "old, written anew");
+    // The WAL recorded the snapshot, and then the process exited.
     assert.equal(finishInstall(path, receivedIndex), receivedIndex);
     assert.equal(finishInstall(path, receivedIndex), undefined);
     const next = new StoreFolder(path);
@@ -223,32 +223,32 @@ test("W8: a defragmentation that ends while a received store is announced leaves
     assert.deepEqual(storesIn(path), ["store-2"]);
   }));
 
-test("discarding a generation leaves the announcement of another", () =>
-  withFolder((path) => {
-    const folder = new StoreFolder(path);
-    switchTo(folder, nodeStoreDisk, "old");
-    announceReceived(folder, nodeStoreDisk);
-    folder.discard(folder.begin());
+test("discarding a generation keeps the pending install of another generation", () =>
+  withTempDir((path) => {
+    const dir = new StoreFolder(path);
+    switchTo(dir, nodeStoreDisk, "old");
+    announceReceived(dir, nodeStoreDisk);
+    dir.discard(dir.begin());
     assert.equal(finishInstall(path, receivedIndex), receivedIndex);
     assert.equal(contentOf(new StoreFolder(path)), "received");
   }));
 
-test("an announced store that is older than the log's snapshot does not become live", () =>
-  withFolder((path) => {
-    const folder = new StoreFolder(path);
-    switchTo(folder, nodeStoreDisk, "own");
-    announceReceived(folder, nodeStoreDisk);
+test("a received store that is older than the WAL's snapshot does not become live", () =>
+  withTempDir((path) => {
+    const dir = new StoreFolder(path);
+    switchTo(dir, nodeStoreDisk, "own");
+    announceReceived(dir, nodeStoreDisk);
     assert.equal(finishInstall(path, receivedIndex + 1), undefined);
     assert.equal(contentOf(new StoreFolder(path)), "own");
     assert.deepEqual(storesIn(path), ["store-1"]);
   }));
 
-test("an INSTALL that names nothing is refused by name", () =>
-  withFolder((path) => {
+test("rejects a malformed INSTALL file, naming the file", () =>
+  withTempDir((path) => {
     switchTo(new StoreFolder(path), nodeStoreDisk, "old");
     writeFileSync(`${path}/INSTALL`, "../elsewhere 7\n");
-    const refused = { reason: "STORE_DAMAGED", message: /INSTALL names no generation and index/ };
-    assert.throws(() => finishInstall(path, 7), refused);
+    const rejected = { reason: "STORE_DAMAGED", message: /INSTALL names no generation and index/ };
+    assert.throws(() => finishInstall(path, 7), rejected);
     assert.equal(existsSync(`${path}/INSTALL`), true);
   }));
 
@@ -273,27 +273,27 @@ test("a crash at any step of removing leftovers keeps the live store", () => {
   });
 });
 
-test("a path is never used twice by one process", () =>
-  withFolder((path) => {
-    const folder = new StoreFolder(path);
-    const paths = ["a", "b", "c"].map((text) => switchTo(folder, nodeStoreDisk, text));
-    for (const dead of paths.slice(0, 2)) folder.removeDead(dead);
+test("a process never reuses a generation's path", () =>
+  withTempDir((path) => {
+    const dir = new StoreFolder(path);
+    const paths = ["a", "b", "c"].map((text) => switchTo(dir, nodeStoreDisk, text));
+    for (const dead of paths.slice(0, 2)) dir.removeDead(dead);
     assert.deepEqual(
       paths.map((used) => used.slice(path.length)),
       ["/store-1", "/store-2", "/store-3"],
     );
-    assert.equal(folder.begin(), `${path}/store-4`);
-    assert.equal(contentOf(folder), "c");
+    assert.equal(dir.begin(), `${path}/store-4`);
+    assert.equal(contentOf(dir), "c");
   }));
 
 test("the live store cannot be removed", () =>
-  withFolder((path) => {
-    const folder = new StoreFolder(path);
-    const live = switchTo(folder, nodeStoreDisk, "live");
-    assert.throws(() => folder.removeDead(live), { name: "AssertionFailure" });
+  withTempDir((path) => {
+    const dir = new StoreFolder(path);
+    const live = switchTo(dir, nodeStoreDisk, "live");
+    assert.throws(() => dir.removeDead(live), { name: "AssertionFailure" });
   }));
 
-test("what cannot be trusted is refused by name and left as it is", () => {
+test("rejects an invalid CURRENT or FORMAT, naming the file, and changes nothing", () => {
   const cases: [string, (path: string) => void, string, RegExp][] = [
     [
       "a newer format",
@@ -337,7 +337,7 @@ test("what cannot be trusted is refused by name and left as it is", () => {
     ],
   ];
   for (const [label, damage, reason, message] of cases) {
-    withFolder((path) => {
+    withTempDir((path) => {
       switchTo(new StoreFolder(path), nodeStoreDisk, "data");
       damage(path);
       const before = readdirSync(path, { recursive: true });
@@ -356,24 +356,24 @@ test("what cannot be trusted is refused by name and left as it is", () => {
   }
 });
 
-test("a later minor format is accepted", () =>
-  withFolder((path) => {
+test("accepts a newer minor format version", () =>
+  withTempDir((path) => {
     switchTo(new StoreFolder(path), nodeStoreDisk, "data");
     writeFileSync(`${path}/store-1/FORMAT`, "etcdlike-store 1.9\n");
     assert.equal(contentOf(new StoreFolder(path)), "data");
   }));
 
-test("a dead generation that is gone by the time it would be removed is no error", () =>
-  withFolder((path) => {
+test("tolerates an obsolete generation that disappears just before its removal", () =>
+  withTempDir((path) => {
     const first = new StoreFolder(path);
     const dead = switchTo(first, nodeStoreDisk, "old");
     switchTo(first, nodeStoreDisk, "new");
-    // A store that this process closed a moment ago had its folder emptied, and the thread pool removes it only now.
+    // This process has just closed a store and emptied its directory, which the thread pool removes only now.
     const disk: StoreDisk = {
       ...nodeStoreDisk,
-      readdir: (folder) => {
-        if (folder === dead) rmSync(dead, { recursive: true });
-        return nodeStoreDisk.readdir(folder);
+      readdir: (dir) => {
+        if (dir === dead) rmSync(dead, { recursive: true });
+        return nodeStoreDisk.readdir(dir);
       },
     };
     assert.equal(contentOf(new StoreFolder(path, disk)), "new");

@@ -1,15 +1,15 @@
-// Manages the generations of the store in the folder member/, and which of them is live.
+// Manages the store generations in the `member` directory, and tracks which generation is live.
 //
 //   CURRENT        "store-3\n": the live generation
-//   store-3/FORMAT "etcdlike-store 1.0\n": written last, so a folder that has it is complete (store-format.ts)
+//   store-3/FORMAT "etcdlike-store 1.0\n": written last, so a directory that has it is complete (store-format.ts)
 //   store-3/       LMDB's files
-//   INSTALL        "store-4 1200\n": store-4 becomes live if the log's newest snapshot has index 1200
+//   INSTALL        "store-4 1200\n": store-4 becomes live if the WAL's newest snapshot has index 1200
 //
 // A generation is built beside the live one. It is complete when FORMAT is written, and becomes live when CURRENT is
-// replaced, by one rename. A crash can leave one of these states: a folder that is incomplete or that CURRENT does not
-// name, which is removed; a complete folder without CURRENT, which is the very first one and becomes live; or the
-// finished switch. The numbers only grow. A path is never used again while an environment on an older folder may be
-// open, since LMDB finds its locks by path.
+// replaced, by one rename. A crash can leave one of these states: a directory that is incomplete or that CURRENT does
+// not name, which is removed; a complete directory without CURRENT, which is the first generation and becomes live; or
+// the finished switch. Generation numbers only grow. A path is never reused while an environment on an older directory
+// may be open, since LMDB finds its locks by path.
 
 import { rmdirSync } from "node:fs";
 import { dirname } from "node:path";
@@ -23,16 +23,16 @@ const currentName = "CURRENT";
 const installName = "INSTALL";
 
 export interface StoreDisk extends Disk {
-  /** Removes an empty directory, at once or soon after. */
+  /** Removes an empty directory, possibly asynchronously. */
   rmdir(path: string): void;
 }
 
 export const nodeStoreDisk: StoreDisk = { ...nodeDisk, rmdir: (path) => rmdirSync(path) };
 
 /**
- * Completes an installation that a crash has interrupted. The announced generation becomes live when the log holds its
- * snapshot; otherwise it is removed later, with the other dead ones. This must be called before the store is opened,
- * with the folder locked. Returns the index of the snapshot whose store becomes live.
+ * Completes a snapshot install that a crash interrupted. The generation announced in INSTALL becomes live if the WAL
+ * has its snapshot; otherwise it is removed later, with the other obsolete generations. Call this before the store is
+ * opened, with the directory locked. Returns the index of the snapshot whose store becomes live.
  */
 export function finishInstall(
   path: string,
@@ -41,8 +41,8 @@ export function finishInstall(
 ): number | undefined {
   const announced = announcedIn(path, disk);
   if (announced === undefined) return undefined;
-  // Once the log holds the snapshot, it lacks the entries that the older store would need to catch up.
-  // A newer snapshot is the member's own: it had caught up by itself, and Raft had no use for the announced store.
+  // Once the WAL has the snapshot, it lacks the entries that the older store would need to catch up.
+  // A newer snapshot in the WAL is a local one: the member had caught up, and Raft did not use the announced store.
   const isLogged = loggedSnapshotIndex === announced.index;
   if (isLogged) writeWhole(disk, path, currentName, utf8(`${announced.generation}\n`));
   disk.unlink(`${path}/${installName}`);
@@ -64,7 +64,7 @@ function announcedIn(
 }
 
 /**
- * Returns the folder of the generation that is live after `finishInstall`, or undefined when there is none. Unlike
+ * Returns the directory of the generation that is live after `finishInstall`, or undefined when there is none. Unlike
  * StoreFolder it changes nothing, so that a directory which is then rejected keeps all of its generations.
  */
 export function findLiveStore(
@@ -134,7 +134,7 @@ function onlyCompleteIn(path: string, disk: Disk): number | undefined {
 
 /** Marks a generation as complete. Its files must be complete and synced. */
 export function sealGeneration(disk: Disk, path: string, format?: StoreFormat): void {
-  // Names may become durable in any order. FORMAT says that the other files are complete, so their names come first.
+  // Directory entries become durable in any order. FORMAT marks the other files complete, so they are synced first.
   disk.fsyncDir(path);
   writeFormat(disk, path, format);
   disk.fsyncDir(dirname(path));
@@ -146,7 +146,7 @@ export class StoreFolder {
   #live: number | undefined;
   #last: number;
 
-  /** Finds the live generation and removes dead ones. The folder must be locked, and no environment in it open. */
+  /** Finds the live generation and removes obsolete ones. The directory must be locked, with no environment open. */
   constructor(path: string, disk: StoreDisk = nodeStoreDisk) {
     this.#disk = disk;
     this.#path = path;
@@ -167,12 +167,12 @@ export class StoreFolder {
     if (disk.stat(temporary) !== undefined) disk.unlink(temporary);
   }
 
-  /** The folder of the live generation; undefined when there has never been one. */
+  /** The directory of the live generation; undefined when there has never been one. */
   get livePath(): string | undefined {
     return this.#live === undefined ? undefined : this.#pathOf(this.#live);
   }
 
-  /** Creates the empty folder of a new generation, which is not live yet, and returns its path. */
+  /** Creates the empty directory of a new generation, which is not live yet, and returns its path. */
   begin(): string {
     this.#last++;
     const path = this.#pathOf(this.#last);
@@ -184,7 +184,7 @@ export class StoreFolder {
   publish(path: string): void {
     this.seal(path);
     this.#makeLive(this.#numberOf(path));
-    this.#removeIntent(path);
+    this.#removeInstallFile(path);
   }
 
   /** Marks a generation as complete, unless it is marked already. Its files must be complete and synced. */
@@ -192,19 +192,19 @@ export class StoreFolder {
     if (this.#disk.stat(`${path}/${formatName}`) === undefined) sealGeneration(this.#disk, path, format);
   }
 
-  /** Makes a sealed generation with the same records the live one. An announced generation stays announced. */
+  /** Makes a sealed copy of the live generation live. A pending INSTALL file is kept. */
   replaceLive(path: string): void {
     this.#makeLive(this.#numberOf(path));
   }
 
-  /** Records durably that a sealed generation becomes live once the log holds the snapshot of this index. */
+  /** Writes INSTALL, which durably records that a sealed generation becomes live once the WAL has this snapshot. */
   announce(path: string, index: number): void {
     writeWhole(this.#disk, this.#path, installName, utf8(`store-${this.#numberOf(path)} ${index}\n`));
   }
 
   /** Removes a generation that never became live. Its environment must be closed. */
   discard(path: string): void {
-    this.#removeIntent(path);
+    this.#removeInstallFile(path);
     this.#remove(this.#numberOf(path));
   }
 
@@ -214,8 +214,8 @@ export class StoreFolder {
     return generation;
   }
 
-  /** The announcement of another generation stays, because that one may be halfway installed. */
-  #removeIntent(path: string): void {
+  /** Keeps an INSTALL file that names another generation, which may be partly installed. */
+  #removeInstallFile(path: string): void {
     if (`${this.#path}/${announcedIn(this.#path, this.#disk)?.generation}` !== path) return;
     this.#disk.unlink(`${this.#path}/${installName}`);
     this.#disk.fsyncDir(this.#path);
@@ -237,7 +237,7 @@ export class StoreFolder {
     this.#live = generation;
   }
 
-  /** Removes a generation. FORMAT goes first, so that a half-removed generation never looks complete. */
+  /** Removes a generation. FORMAT is deleted first, so that a half-removed generation never looks complete. */
   #remove(generation: number): void {
     const path = this.#pathOf(generation);
     const names = this.#namesIn(path);
@@ -251,7 +251,7 @@ export class StoreFolder {
     this.#disk.rmdir(path);
   }
 
-  /** Returns undefined for a folder that is gone by now: a disk may remove one a while after it was asked to. */
+  /** Returns undefined if the directory no longer exists, since `rmdir` may be asynchronous. */
   #namesIn(path: string): string[] | undefined {
     try {
       return this.#disk.readdir(path);

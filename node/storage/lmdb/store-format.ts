@@ -1,7 +1,7 @@
-// The file FORMAT of a store, which says which versions of this program can read it. While changes of the key index
-// wait outside their places, the format is 2.0, and otherwise 1.0. So an earlier version refuses a store in which it
-// would find old versions of keys, and opens it as soon as the changes are in their places. Stopping a member is enough
-// for that.
+// A store's FORMAT file, which says which versions of this program can read the store. The format is 2.0 while the
+// store has key index updates that are not merged into the index yet (postponed changes), and 1.0 otherwise. So an
+// earlier release rejects a store in which it would find stale key versions, and opens it once the updates are merged.
+// Stopping a member merges them.
 
 import { textOf, utf8 } from "../../lib/bytes.ts";
 import { FatalError } from "../../lib/fatal.ts";
@@ -17,9 +17,9 @@ export function formatOf({ hasPostponed }: { readonly hasPostponed: boolean }): 
   return hasPostponed ? postponing : plain;
 }
 
-/** Durably writes the format into the folder of a store. */
-export function writeFormat(disk: Disk, folder: string, format: StoreFormat = plain): void {
-  writeWhole(disk, folder, formatName, contentOf(format));
+/** Durably writes the format into the directory of a store. */
+export function writeFormat(disk: Disk, dir: string, format: StoreFormat = plain): void {
+  writeWhole(disk, dir, formatName, contentOf(format));
 }
 
 function contentOf(format: StoreFormat): Uint8Array {
@@ -27,8 +27,8 @@ function contentOf(format: StoreFormat): Uint8Array {
 }
 
 /** Throws a FatalError for a format that this version does not know. */
-export function readFormat(disk: Disk, folder: string): StoreFormat {
-  const file = `${folder}/${formatName}`;
+export function readFormat(disk: Disk, dir: string): StoreFormat {
+  const file = `${dir}/${formatName}`;
   const text = textOf(readWhole(disk, file) ?? new Uint8Array(0));
   const major = /^etcdlike-store ([0-9]{1,9})\.[0-9]{1,9}\n$/.exec(text)?.[1];
   if (major === undefined) {
@@ -37,22 +37,22 @@ export function readFormat(disk: Disk, folder: string): StoreFormat {
   }
   const format = Number(major);
   if (format === plain || format === postponing) return format;
-  // This is not damage: another version of this program wrote the store. Replacing the member would lose good data.
+  // This is not corruption: another version of this program wrote the store. Replacing the member would lose good data.
   const message = `${file} says store format ${major}, but this version supports only ${plain} and ${postponing}`;
   throw new FatalError("UNKNOWN_ENTRY", message, { file });
 }
 
-/** Keeps the file FORMAT right while flushes are written. */
+/** Keeps the FORMAT file up to date while flushes are written. */
 export class FormatKeeper {
   readonly #disk: Disk;
-  readonly #folder: string;
+  readonly #dir: string;
   #format: StoreFormat;
 
-  constructor(disk: Disk, folder: string) {
+  constructor(disk: Disk, dir: string) {
     this.#disk = disk;
-    this.#folder = folder;
+    this.#dir = dir;
     // A store that is still being built has no such file yet.
-    this.#format = disk.stat(`${folder}/${formatName}`) === undefined ? plain : readFormat(disk, folder);
+    this.#format = disk.stat(`${dir}/${formatName}`) === undefined ? plain : readFormat(disk, dir);
   }
 
   /** Must be called before a flush after which the store has postponed changes. */
@@ -67,7 +67,7 @@ export class FormatKeeper {
 
   #change(format: StoreFormat): void {
     if (format === this.#format) return;
-    writeFormat(this.#disk, this.#folder, format);
+    writeFormat(this.#disk, this.#dir, format);
     this.#format = format;
   }
 }

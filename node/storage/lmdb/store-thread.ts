@@ -1,5 +1,5 @@
-// The main thread's side of the store worker. Requests are carried out in order, so a flush that is submitted after a
-// switch of generations is written after CURRENT is durable. The engine has only a few requests under way at a time.
+// The main thread's side of the store worker. Requests are executed in order, so a flush that is submitted after a
+// generation switch is written after CURRENT is durable. The engine has only a few requests in flight at a time.
 
 import { Worker } from "node:worker_threads";
 import { must } from "../../lib/assert.ts";
@@ -13,15 +13,15 @@ import type {
   StoreWorkerData,
   ToStoreWorker,
 } from "./store-worker.ts";
-import { Turn } from "./turn.ts";
+import { ExitLock } from "./turn.ts";
 
-/** A transaction takes tens of milliseconds. If the disk takes longer than this, it will not finish either. */
+/** How long process exit waits for a transaction. One takes tens of milliseconds, so a longer wait means a hung disk. */
 const exitWaitMs = 10_000;
 
 export interface StoreThreadOptions {
   readonly memberPath: string;
   readonly syncs: boolean;
-  /** The worker has failed. No callback of a request runs after this. */
+  /** Called when the worker has failed. No request callback runs after this. */
   readonly onFatal: (error: FatalError) => void;
 }
 
@@ -35,24 +35,24 @@ export class StoreThread {
   #lastId = 0;
 
   constructor({ memberPath, syncs, onFatal }: StoreThreadOptions) {
-    const turn = new Turn();
+    const lock = new ExitLock();
     this.#onFatal = onFatal;
     this.#worker = new Worker(siblingModule(import.meta.url, "store-worker"), {
       name: "store",
       resourceLimits: smallYoungGeneration,
-      workerData: { memberPath, turnMemory: turn.memory, syncs } satisfies StoreWorkerData,
+      workerData: { memberPath, lockMemory: lock.memory, syncs } satisfies StoreWorkerData,
     });
     this.#worker.on("message", (message: FromStoreWorker) => this.#onMessage(message));
-    // Only a bug leads here, since failures of LMDB and the disk arrive as messages.
+    // Only a bug causes this event, since LMDB and disk failures arrive as messages.
     this.#worker.on("error", (error) => {
       throw error;
     });
-    this.#onExit = () => turn.end(exitWaitMs);
+    this.#onExit = () => lock.end(exitWaitMs);
     process.on("exit", this.#onExit);
   }
 
-  /** The memory of a flush moves to the worker, and comes back in the result. */
-  ask<const R extends StoreRequest>(request: R, done: (result: ResultOf<R>) => void = () => {}): void {
+  /** Sends a request to the worker. A flush's buffer is transferred to the worker and returned in the result. */
+  send<const R extends StoreRequest>(request: R, done: (result: ResultOf<R>) => void = () => {}): void {
     const id = ++this.#lastId;
     this.#waiting.set(id, done);
     this.#worker.ref();
@@ -62,7 +62,7 @@ export class StoreThread {
 
   /** Calls `done` when the worker has finished its requests and exited. Its stores must be closed. */
   end(done: () => void): void {
-    // No request has this id, so the process stays alive until the exit.
+    // No request has this ID, so the entry keeps the process alive until the worker exits.
     this.#waiting.set(0, done);
     this.#worker.ref();
     this.#worker.once("exit", () => {
@@ -74,7 +74,7 @@ export class StoreThread {
 
   #onMessage(message: FromStoreWorker): void {
     if (message.kind === "failed") {
-      // The worker does nothing more, so the exit has nothing to wait for.
+      // The worker has stopped working, so process exit need not wait for it.
       process.off("exit", this.#onExit);
       this.#worker.unref();
       this.#onFatal(new FatalError(message.reason, message.message, message.details));
@@ -83,7 +83,7 @@ export class StoreThread {
     const done = must(this.#waiting.get(message.id), "the store worker responded to an unknown request");
     this.#waiting.delete(message.id);
     if (this.#waiting.size === 0) this.#worker.unref();
-    // `ask` has tied the type of the result to that of the request.
+    // The signature of `send` ties the result type to the request type.
     done(message.result as never);
   }
 }

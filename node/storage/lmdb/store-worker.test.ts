@@ -5,17 +5,17 @@ import { test } from "node:test";
 import { Worker } from "node:worker_threads";
 import { scratchFolder } from "../../lib/testing/scratch.ts";
 import type { StoreWorkerData, ToStoreWorker } from "./store-worker.ts";
-import { Turn } from "./turn.ts";
+import { ExitLock } from "./turn.ts";
 
-test("a worker that has failed does not hold up an exit that began for another reason", async (t) => {
+test("a failed worker does not block a process exit that began for another reason", async (t) => {
   const file = `${scratchFolder(t)}/file`;
   writeFileSync(file, "");
-  const turn = new Turn();
-  const workerData: StoreWorkerData = { memberPath: file, turnMemory: turn.memory, syncs: true };
+  const lock = new ExitLock();
+  const workerData: StoreWorkerData = { memberPath: file, lockMemory: lock.memory, syncs: true };
   const worker = new Worker(new URL("./store-worker.ts", import.meta.url), { workerData });
   t.after(() => worker.terminate());
-  worker.postMessage({ id: 1, request: { kind: "open", folder: `${file}/store` } } satisfies ToStoreWorker);
+  worker.postMessage({ id: 1, request: { kind: "open", dir: `${file}/store` } } satisfies ToStoreWorker);
   const [{ kind }] = await once(worker, "message");
   assert.equal(kind, "failed");
-  assert.ok(turn.take(), "the turn is free");
+  assert.ok(lock.take(), "the lock is free");
 });

@@ -1,5 +1,5 @@
-// The thread that writes to the store and to the folders of its generations. It handles requests in order and responds to
-// each one when it is durable. After the first failure it responds to nothing more.
+// The thread that writes to the store and to its generation directories. It handles requests in order and responds to
+// each one when it is durable. After the first failure it stops responding.
 
 import { parentPort, workerData } from "node:worker_threads";
 import { must, never } from "../../lib/assert.ts";
@@ -13,37 +13,37 @@ import { runningDisk } from "./running-disk.ts";
 import { type FlushedStore, StoreFlusher } from "./store-flusher.ts";
 import { StoreFolder } from "./store-folder.ts";
 import { formatOf } from "./store-format.ts";
-import { Turn, type TurnMemory } from "./turn.ts";
+import { ExitLock, type ExitLockMemory } from "./turn.ts";
 
 export interface StoreWorkerData {
   readonly memberPath: string;
-  readonly turnMemory: TurnMemory;
+  readonly lockMemory: ExitLockMemory;
   readonly syncs: boolean;
 }
 
 interface WriteRequest {
   readonly kind: "write";
-  readonly folder: string;
+  readonly dir: string;
   readonly arena: Uint8Array<ArrayBuffer>;
   /** As in FlushBatch. */
   readonly hasPostponed: boolean;
-  /** The file in which a defragmentation needs this flush, too. */
+  /** During a defragmentation, the file in which this flush must also be recorded. */
   readonly recordPath: string | undefined;
 }
 
-/** `folder` is that of a generation. The requests for generations are the methods of StoreFolder. */
+/** `dir` is a generation's directory. The generation requests correspond to the methods of StoreFolder. */
 export type StoreRequest =
   | WriteRequest
   | { readonly kind: "begin" }
   | {
       readonly kind: "announce";
-      readonly folder: string;
+      readonly dir: string;
       readonly index: number;
       readonly hasPostponed: boolean;
     }
   | {
       readonly kind: "open" | "close" | "publish" | "replaceLive" | "discard" | "removeDead";
-      readonly folder: string;
+      readonly dir: string;
     };
 
 export interface WrittenFlush extends FlushedStore {
@@ -58,7 +58,7 @@ export interface WrittenFlush extends FlushedStore {
 
 /** The outcome of a step towards a new generation. A failure leaves the live store usable. */
 export type Prepared =
-  | { readonly ok: true; readonly folder: string }
+  | { readonly ok: true; readonly dir: string }
   | { readonly ok: false; readonly text: string };
 
 export type ResultOf<R extends StoreRequest> = R extends WriteRequest
@@ -84,42 +84,42 @@ interface OpenStore {
 }
 
 const port = must(parentPort ?? undefined, "this file must run as a worker thread");
-const { memberPath, turnMemory, syncs } = workerData as StoreWorkerData;
-const turn = new Turn(turnMemory);
+const { memberPath, lockMemory, syncs } = workerData as StoreWorkerData;
+const lock = new ExitLock(lockMemory);
 const recorder = new FlushRecorder(nodeDisk);
 const stores = new Map<string, OpenStore>();
-let storeFolder: StoreFolder | undefined;
+let storeDir: StoreFolder | undefined;
 
-turn.giveBack();
+lock.release();
 
 port.on("message", (message: ToStoreWorker) => {
   if (message === "end") {
     port.close();
     return;
   }
-  if (!turn.take()) return;
+  if (!lock.take()) return;
   try {
-    carryOut(message.id, message.request);
+    execute(message.id, message.request);
   } catch (error) {
     fail(error, message.request);
   } finally {
-    turn.giveBack();
+    lock.release();
   }
 });
 
-function carryOut(id: number, request: StoreRequest): void {
+function execute(id: number, request: StoreRequest): void {
   const respond = (result?: WrittenFlush | Prepared, transfer: ArrayBuffer[] = []): void =>
     port.postMessage({ kind: "done", id, result } satisfies FromStoreWorker, transfer);
   switch (request.kind) {
     case "open":
-      opened(request.folder);
+      opened(request.dir);
       respond();
       return;
     case "write":
       respond(write(request), [request.arena.buffer]);
       return;
     case "close":
-      close(request.folder, () => respond());
+      close(request.dir, () => respond());
       return;
     case "begin":
       respond(prepare(() => generations().begin()));
@@ -131,7 +131,7 @@ function carryOut(id: number, request: StoreRequest): void {
     case "replaceLive":
     case "discard":
     case "removeDead":
-      generations()[request.kind](request.folder);
+      generations()[request.kind](request.dir);
       respond();
       return;
     default:
@@ -139,61 +139,61 @@ function carryOut(id: number, request: StoreRequest): void {
   }
 }
 
-function opened(folder: string): OpenStore {
-  const known = stores.get(folder);
+function opened(dir: string): OpenStore {
+  const known = stores.get(dir);
   if (known !== undefined) return known;
-  const environment = new Environment(folder, { syncs });
-  const store = { environment, flusher: new StoreFlusher(folder, environment) };
-  stores.set(folder, store);
+  const environment = new Environment(dir, { syncs });
+  const store = { environment, flusher: new StoreFlusher(dir, environment) };
+  stores.set(dir, store);
   return store;
 }
 
-function write({ folder, arena, hasPostponed, recordPath }: WriteRequest): WrittenFlush {
-  const flushed = opened(folder).flusher.write(arena, hasPostponed);
+function write({ dir, arena, hasPostponed, recordPath }: WriteRequest): WrittenFlush {
+  const flushed = opened(dir).flusher.write(arena, hasPostponed);
   return { ...flushed, recorded: recorder.record(recordPath, arena), spare: arena.buffer };
 }
 
-function close(folder: string, done: () => void): void {
+function close(dir: string, done: () => void): void {
   recorder.record(undefined);
-  const store = stores.get(folder);
-  stores.delete(folder);
+  const store = stores.get(dir);
+  stores.delete(dir);
   if (store === undefined) done();
   else store.environment.close(done);
 }
 
-/** The first call comes before any new generation is begun, so it finds none that it would take for a leftover. */
+/** The first call precedes the creation of any generation, so it cannot mistake a new generation for a leftover. */
 function generations(): StoreFolder {
-  storeFolder ??= new StoreFolder(memberPath, syncs ? runningDisk : withoutSyncs(runningDisk));
-  return storeFolder;
+  storeDir ??= new StoreFolder(memberPath, syncs ? runningDisk : withoutSyncs(runningDisk));
+  return storeDir;
 }
 
-function announce({ folder, index, hasPostponed }: Extract<StoreRequest, { kind: "announce" }>): string {
+function announce({ dir, index, hasPostponed }: Extract<StoreRequest, { kind: "announce" }>): string {
   // Otherwise the main thread would write this file when it opens the store.
-  createLockFile(`${folder}/${lockFileName}`, false);
-  generations().seal(folder, formatOf({ hasPostponed }));
-  generations().announce(folder, index);
-  return folder;
+  createLockFile(`${dir}/${lockFileName}`, false);
+  generations().seal(dir, formatOf({ hasPostponed }));
+  generations().announce(dir, index);
+  return dir;
 }
 
 function prepare(step: () => string): Prepared {
   try {
-    return { ok: true, folder: step() };
+    return { ok: true, dir: step() };
   } catch (error) {
     return { ok: false, text: fatalOfStoreError(error, memberPath).message };
   }
 }
 
-/** Reports a failure of LMDB or the disk as the last response. Any other exception is a bug and ends the process. */
+/** Reports an LMDB or disk failure as the last response. Any other exception is a bug and crashes the process. */
 function fail(error: unknown, request: StoreRequest): void {
   const isOfStore = request.kind === "open" || request.kind === "write";
-  const file = isOfStore ? `${request.folder}/${dataFileName}` : memberPath;
+  const file = isOfStore ? `${request.dir}/${dataFileName}` : memberPath;
   const flushBytes = request.kind === "write" ? request.arena.length : 0;
   const space = { flushBytes, availableBytes: availableBytesAt(memberPath) };
   const { reason, message, details } = fatalOfFailedWrite(error, file, space);
-  // On a full disk the log may have failed first, and then the exit waits for the turn already.
-  turn.giveBack();
+  // On a full disk the WAL may have failed first, in which case the exit handler is already waiting for the lock.
+  lock.release();
   port.postMessage({ kind: "failed", reason, message, details } satisfies FromStoreWorker);
-  // LMDB has written the text of this error beyond the end of its memory. The process ends now, and until then this thread
-  // must not free any memory, which could end it earlier and without its reason.
+  // LMDB has overrun its buffer while writing this error's text. The process is about to exit, and until then this
+  // thread must not free any memory, which could crash the process before it reports the reason.
   Atomics.wait(new Int32Array(new SharedArrayBuffer(4)), 0, 0);
 }

@@ -1,19 +1,19 @@
-// Coordinates the exit of the process with a worker that writes, through shared memory. When a process exits, its
-// workers are stopped wherever they are. If one is stopped inside a transaction, it keeps LMDB's locks, and the exit
-// hangs on them. So the exit takes the turn first: it waits for the current transaction, and prevents the next one.
+// A shared-memory lock that coordinates process exit with a writing worker. When a process exits, its workers are
+// stopped wherever they are. A worker stopped inside a transaction keeps LMDB's locks, and the exit hangs on them. So
+// the exit handler takes this lock first: it waits for the current transaction, and prevents the next one.
 
 const busy = 0;
 const idle = 1;
 const ended = 2;
 
-export type TurnMemory = SharedArrayBuffer;
+export type ExitLockMemory = SharedArrayBuffer;
 
-export class Turn {
-  readonly memory: TurnMemory;
+export class ExitLock {
+  readonly memory: ExitLockMemory;
   readonly #state: Int32Array;
 
-  /** The worker has the turn from the start, because it opens the environment. */
-  constructor(memory: TurnMemory = new SharedArrayBuffer(4)) {
+  /** The worker holds the lock initially, because it opens the environment. */
+  constructor(memory: ExitLockMemory = new SharedArrayBuffer(4)) {
     this.memory = memory;
     this.#state = new Int32Array(memory);
   }
@@ -24,7 +24,7 @@ export class Turn {
   }
 
   /** The worker calls this after a transaction, and when it has started. */
-  giveBack(): void {
+  release(): void {
     Atomics.store(this.#state, 0, idle);
     Atomics.notify(this.#state, 0);
   }

@@ -7,9 +7,9 @@ import { Environment } from "./environment.ts";
 import { StoreReader } from "./reader.ts";
 
 /** Throws the FatalError of the first damaged record. Calls `done` with the number of records in each bucket. */
-export function walkStore(folder: string, done: (counts: ReadonlyMap<Bucket, number>) => void): void {
-  const environment = new Environment(folder, { readOnly: true });
-  const reader = new StoreReader({ environment, file: folder, onFatal: () => {} });
+export function walkStore(dir: string, done: (counts: ReadonlyMap<Bucket, number>) => void): void {
+  const environment = new Environment(dir, { readOnly: true });
+  const reader = new StoreReader({ environment, file: dir, onFatal: () => {} });
   const counts = new Map<Bucket, number>();
   try {
     for (const bucket of buckets) {

@@ -9,7 +9,7 @@ import { seal, seedOf, trailerBytes } from "./envelope.ts";
 import { type Database, type Environment, keyBytesMax, lastKeyOf, type PageUse } from "./environment.ts";
 import { type OverflowPages, overflowPagesOf } from "./pages/overflow-waste.ts";
 
-/** Values up to this size have no pages of their own. */
+/** Values up to this size never need overflow pages. */
 const overflowBytesMin = 4000;
 const append = { append: true };
 const appendBucketNumber = buckets.indexOf("key");
@@ -17,8 +17,8 @@ const appendBucketNumber = buckets.indexOf("key");
 export class StoreWriter {
   readonly #environment: Environment;
   /**
-   * A key that is not below any key of the `key` bucket. Revision keys ascend, and appending those above it fills the
-   * pages completely and costs half as much.
+   * An upper bound of the keys in the `key` bucket. Revision keys ascend, so greater keys can use LMDB's append mode,
+   * which fills the pages completely and costs half as much.
    */
   #lastRevisionKey: Uint8Array;
 
@@ -33,7 +33,7 @@ export class StoreWriter {
   }
 
   /**
-   * Applies all operations of the arena durably, or none of them. In the second case it throws the package's error, and
+   * Applies all operations of the arena durably, or none of them. In the second case it throws the `lmdb` package's error, and
    * the writer must not be used again. Returns the pages that the buckets use afterwards.
    */
   write(arena: Uint8Array): PageUse {
@@ -56,9 +56,9 @@ export class StoreWriter {
     return use;
   }
 
-  /** The pages that large values of the last flush have got for themselves. */
+  /** The overflow pages that the last flush wrote. */
   get overflow(): OverflowPages {
-    return { count: this.#overflowCount, roomBytes: this.#overflowWasteBytes };
+    return { count: this.#overflowCount, unusedBytes: this.#overflowWasteBytes };
   }
 
   #apply(reader: ArenaReader): void {
@@ -93,12 +93,12 @@ export class StoreWriter {
         : database.putSync(key, value);
       assert(isStored, "LMDB refused to store a record", { bucketNumber });
       if (bucketNumber === appendBucketNumber && value.length > overflowBytesMin) {
-        const { count, roomBytes } = overflowPagesOf(key.length, value.length);
+        const { count, unusedBytes } = overflowPagesOf(key.length, value.length);
         this.#overflowCount += count;
-        this.#overflowWasteBytes += roomBytes;
+        this.#overflowWasteBytes += unusedBytes;
       }
     }
-    // This copy keeps the arena from living as long as the writer.
+    // Copy the key, so that the writer does not retain the whole arena.
     this.#lastRevisionKey = this.#lastRevisionKey.slice();
   }
 

@@ -7,25 +7,25 @@ import { ReceivedFile } from "./received-file.ts";
 
 const mebibyte = 1024 * 1024;
 
-test("a file that would not fit with its store is refused by its size, before anything is written", async (t) => {
-  const folder = scratchFolder(t);
+test("rejects an announced snapshot before writing if the file and its store would not fit on the disk", async (t) => {
+  const dir = scratchFolder(t);
   const free = async (): Promise<number> => spareBytes + 1999;
-  await assert.rejects(ReceivedFile.create(folder, "file", 1000, free), {
+  await assert.rejects(ReceivedFile.create(dir, "file", 1000, free), {
     code: "ENOSPC",
     message:
       `a snapshot from another member needs 2000 bytes and a reserve of ${spareBytes}, ` +
-      `but only ${spareBytes + 1999} bytes are free in ${folder}`,
+      `but only ${spareBytes + 1999} bytes are free in ${dir}`,
   });
-  assert.deepEqual(readdirSync(folder), []);
-  const file = await ReceivedFile.create(folder, "file", 999, free);
+  assert.deepEqual(readdirSync(dir), []);
+  const file = await ReceivedFile.create(dir, "file", 999, free);
   await file.abort();
-  assert.deepEqual(readdirSync(folder), []);
+  assert.deepEqual(readdirSync(dir), []);
 });
 
-test("a file whose size nobody announced stops where the reserve begins", async (t) => {
-  const folder = scratchFolder(t);
+test("stops writing a snapshot of unknown size when only the disk reserve is left", async (t) => {
+  const dir = scratchFolder(t);
   let freeBytes = spareBytes + 40 * mebibyte;
-  const file = await ReceivedFile.create(folder, "file", undefined, async () => freeBytes);
+  const file = await ReceivedFile.create(dir, "file", undefined, async () => freeBytes);
   const write = async (): Promise<void> => {
     freeBytes -= mebibyte;
     await file.write(new Uint8Array(mebibyte));
@@ -39,27 +39,27 @@ test("a file whose size nobody announced stops where the reserve begins", async 
   );
   assert.ok(freeBytes > spareBytes - 16 * mebibyte, "it is noticed early");
   await file.abort();
-  assert.deepEqual(readdirSync(folder), []);
+  assert.deepEqual(readdirSync(dir), []);
 });
 
-test("a whole file is there until it is removed, and needs room for its store", async (t) => {
-  const folder = scratchFolder(t);
+test("keeps a complete file until it is removed, and requires free space for its store", async (t) => {
+  const dir = scratchFolder(t);
   let freeBytes = spareBytes + 10;
-  const file = await ReceivedFile.create(folder, "file", undefined, async () => freeBytes);
+  const file = await ReceivedFile.create(dir, "file", undefined, async () => freeBytes);
   await file.write(Uint8Array.of(1, 2, 3));
   await file.finish();
   assert.deepEqual([...readFileSync(file.path)], [1, 2, 3]);
   await file.remove();
-  assert.deepEqual(readdirSync(folder), []);
+  assert.deepEqual(readdirSync(dir), []);
 
-  const other = await ReceivedFile.create(folder, "other", undefined, async () => freeBytes);
+  const other = await ReceivedFile.create(dir, "other", undefined, async () => freeBytes);
   await other.write(new Uint8Array(11));
   freeBytes = spareBytes;
   await assert.rejects(other.finish(), /the store of a snapshot from another member needs 11 bytes/);
   await other.remove();
 });
 
-test("small pieces are gathered before they are written, and all are there in order at the end", async (t) => {
+test("buffers small writes, and stores all bytes in order", async (t) => {
   const file = await ReceivedFile.create(scratchFolder(t), "file", undefined);
   const sizes = new Set<number>();
   const pieces: Uint8Array[] = [];

@@ -1,4 +1,4 @@
-// A store's pages are copied while it is written, travel in pieces of any size, and become a store again.
+// Copies a store's pages during concurrent writes, transfers them in chunks of any size, and rebuilds the store.
 
 import assert from "node:assert/strict";
 import { closeSync, openSync, readFileSync, statSync, writeSync } from "node:fs";
@@ -20,7 +20,7 @@ import { StoreFiles } from "./store-file.ts";
 
 const pieceBytes = 16 * pageBytes;
 
-/** Cuts bytes into chunks of any size from nothing to several pages. */
+/** Splits bytes into chunks of random size, from empty to several pages. */
 function chunksOf(random: SeededRandom, bytes: Uint8Array): Uint8Array[] {
   const chunks: Uint8Array[] = [];
   for (let at = 0; at < bytes.length; at += chunks.at(-1)?.length ?? 0)
@@ -48,7 +48,7 @@ function contentOf(reader: BackendReader): unknown {
   });
 }
 
-/** Long keys make deep trees. Runs of deletions merge pages, and some values have pages of their own. */
+/** Long keys make deep trees. Runs of deletions merge pages, and some values need overflow pages. */
 function changes(random: SeededRandom, count: number): EngineOperation[] {
   const operations = new Map<string, EngineOperation>();
   while (operations.size < count) {
@@ -78,7 +78,7 @@ async function allPages(engine: LmdbEngine): Promise<Uint8Array> {
   return concatBytes(pieces);
 }
 
-test("the copy is the store as it was kept, whatever is written meanwhile, and LMDB can change it", async (t) => {
+test("the copy equals the store at the final view despite concurrent writes, and LMDB can write to it", async (t) => {
   for (const [seed, count] of [1, 800, 800].entries()) {
     const random = new SeededRandom(seed);
     const [source, target] = [startStore(t), startStore(t)];
@@ -96,8 +96,8 @@ test("the copy is the store as it was kept, whatever is written meanwhile, and L
       },
     });
     t.after(() => file.close());
-    const folder = await target.beginGeneration();
-    const pages = await ReceivedPages.create(folder, 0);
+    const dir = await target.beginGeneration();
+    const pages = await ReceivedPages.create(dir, 0);
     for (let piece = await file.next(); piece !== undefined; piece = await file.next(true)) {
       const cut = random.below(piece.length);
       for (const part of [piece.slice(0, cut), piece.slice(cut)]) await pages.write(chunksOf(random, part));
@@ -106,7 +106,7 @@ test("the copy is the store as it was kept, whatever is written meanwhile, and L
     file.close();
     await pages.finish();
     assert.deepEqual(readStoreFile(nodeDisk, pages.path, contentOf), expected);
-    target.install(await target.announceGeneration(folder, 1));
+    target.install(await target.announceGeneration(dir, 1));
     assert.deepEqual(contentOf(target), expected);
     // With a wrong list of free pages, these writes would overwrite records.
     const more = Array.from({ length: 300 }, (_, i) => put("alarm", `${i}`, "v".repeat(30 * i)));
@@ -142,10 +142,10 @@ test("the sender's file does not grow with the duration of a copy, and free page
   assert.ok((await allPages(source)).length < 1_000_000);
 });
 
-test("a copy ends when the store is defragmented", async (t) => {
+test("a copy fails when the store is defragmented", async (t) => {
   const source = startStore(t);
   await flushed(source, changes(new SeededRandom(1), 300));
-  const onCaughtUp = (): Promise<void> => assert.fail("the copy went on");
+  const onCaughtUp = (): Promise<void> => assert.fail("the copy continued");
   const file = new StoreFiles(() => source.pages).openPages({ estimatedBytes: 0, pieceBytes, onCaughtUp });
   await file.next();
   await defragmented(source);
@@ -155,7 +155,7 @@ test("a copy ends when the store is defragmented", async (t) => {
   );
 });
 
-test("a copy that has its last view is completed, also when the store is defragmented", async (t) => {
+test("a copy that holds its final view completes even if the store is defragmented", async (t) => {
   const source = startStore(t);
   const random = new SeededRandom(1);
   await flushed(source, changes(random, 300));
@@ -197,7 +197,7 @@ test("a damaged record is not copied, and makes the sender fail", async () => {
   }
 });
 
-test("pages that are not a whole store are rejected", async (t) => {
+test("rejects pages that do not form a complete store", async (t) => {
   const source = startStore(t);
   await flushed(source, [put("key", "00000001", "v".repeat(20_000))]);
   const whole = await allPages(source);

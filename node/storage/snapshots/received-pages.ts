@@ -1,6 +1,6 @@
 // Writes the pages that another etcdlike member sends (lmdb/pages/page-copy.ts) into the file of a new generation. The
-// stream is nothing but whole pages, cut into pieces anywhere. Each page begins with its own number, except the further
-// pages of a large value, whose count is in the first one. A later version of a page replaces an earlier one.
+// stream contains only whole pages, split into pieces at any offset. Each page begins with its number, except a large
+// value's overflow pages after the first, which holds their count. A later version of a page replaces an earlier one.
 
 import { type FileHandle, open } from "node:fs/promises";
 import { mebibyte } from "../../lib/memory-limit.ts";
@@ -8,18 +8,18 @@ import { nodeDisk } from "../disk.ts";
 import { checkFreeSpace } from "../free-space.ts";
 import { dataFileName } from "../lmdb/environment.ts";
 import { readDataFile } from "../lmdb/pages/data-file.ts";
-import { pageBuffer, placeOfPage } from "../lmdb/pages/page.ts";
+import { pageBuffer, pageExtent } from "../lmdb/pages/page.ts";
 import { pageBytes } from "../lmdb/pages/page-size.ts";
 
-/** The file is synced after so many pages, so that no sync of a WAL on the same disk waits for more of them. */
+/** The file is synced after this many pages, so that a WAL sync on the same disk never waits behind more. */
 const syncPages = mebibyte / pageBytes;
-/** A file of so many pages has 8 TiB. */
+/** A file of this many pages has 8 TiB. */
 const pagesMax = 2 ** 30;
 const what = "a snapshot from another member";
 
 export class ReceivedPages {
   readonly path: string;
-  readonly #folder: string;
+  readonly #dir: string;
   readonly #handle: FileHandle;
   /** The beginning of a page whose end has not arrived. */
   #partial = pageBuffer(1);
@@ -32,21 +32,21 @@ export class ReceivedPages {
   #writing: Promise<unknown> | undefined;
   #syncing: Promise<unknown> | undefined;
 
-  private constructor(folder: string, handle: FileHandle) {
-    this.path = `${folder}/${dataFileName}`;
-    this.#folder = folder;
+  private constructor(dir: string, handle: FileHandle) {
+    this.path = `${dir}/${dataFileName}`;
+    this.#dir = dir;
     this.#handle = handle;
   }
 
-  /** Creates the file in the empty folder of a generation. Rejects when the announced bytes would not fit on the disk. */
-  static async create(folder: string, announcedBytes: number): Promise<ReceivedPages> {
-    await checkFreeSpace(folder, { what, wantedBytes: announcedBytes });
-    return new ReceivedPages(folder, await open(`${folder}/${dataFileName}`, "wx", 0o600));
+  /** Creates the file in the empty directory of a generation. Rejects when the announced bytes would not fit on the disk. */
+  static async create(dir: string, announcedBytes: number): Promise<ReceivedPages> {
+    await checkFreeSpace(dir, { what, wantedBytes: announcedBytes });
+    return new ReceivedPages(dir, await open(`${dir}/${dataFileName}`, "wx", 0o600));
   }
 
   /**
-   * Takes the chunks of the next piece, and resolves when the piece before is written. Rejects for an impossible page, with the system's
-   * error, and when only the reserve is left on the disk.
+   * Queues the chunks of the next piece, and resolves when the previous piece is written. Rejects on an invalid page
+   * number, on a system error, and when only the reserve is left on the disk.
    */
   async write(piece: readonly Uint8Array[]): Promise<void> {
     const pages = this.#pagesOf(piece);
@@ -82,7 +82,7 @@ export class ReceivedPages {
     const pages = new Map<number, Uint8Array>();
     for (const page of this.#wholePages(piece)) {
       if (this.#missing === 0) {
-        const { number, count } = placeOfPage(page);
+        const { number, count } = pageExtent(page);
         if (count === 0 || number + count > pagesMax)
           throw new Error(
             `the store has ${count} pages from page ${number} on, expected some below page ${pagesMax}`,
@@ -125,7 +125,7 @@ export class ReceivedPages {
       if (this.#unsyncedPages > 0) continue;
       await succeeded(this.#syncing);
       this.#syncing = errorOf(this.#handle.datasync());
-      await checkFreeSpace(this.#folder, { what, wantedBytes: 0 });
+      await checkFreeSpace(this.#dir, { what, wantedBytes: 0 });
     }
   }
 

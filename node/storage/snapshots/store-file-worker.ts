@@ -1,6 +1,6 @@
-// The thread that reads the live store while that is being sent: as a bbolt file, or as LMDB's pages. The main thread keeps
-// the state that it reads (a view) in place until the next answer only, so this never delays writes for long. A bbolt file
-// begins with the number of its pages, so a first pass counts them; it reads only the sizes of records.
+// The thread that reads the live store while it is sent as a snapshot: as a bbolt file, or as LMDB's pages. The main
+// thread holds the read view only until this thread's next response, so this never delays writes for long. A bbolt file
+// begins with its page count, so a first pass counts the pages; it reads only the sizes of records.
 
 import { createHash } from "node:crypto";
 import { parentPort, workerData } from "node:worker_threads";
@@ -19,7 +19,7 @@ import { seedOf, trailerBytes } from "../lmdb/envelope.ts";
 import { fatalOfPage, fatalOfStoreError } from "../lmdb/errors.ts";
 import type { Meta } from "../lmdb/pages/data-file.ts";
 import { valueOfNode } from "../lmdb/pages/node-value.ts";
-import { PageFault } from "../lmdb/pages/page.ts";
+import { PageError } from "../lmdb/pages/page.ts";
 import { PageCopy } from "../lmdb/pages/page-copy.ts";
 import { BucketTree, TreeFile, type TreeWalk } from "../lmdb/pages/tree.ts";
 
@@ -33,7 +33,7 @@ export interface StoreFileWorkerData {
 
 interface BoltContent {
   readonly format: "bbolt";
-  /** The end of the bucket `key` for this snapshot. Records from this key on were written later. */
+  /** The end of the `key` bucket for this snapshot. Records from this key on were written later. */
   readonly keyEnd: Uint8Array;
   /** The records of each of the other buckets, in the form of `arena.ts`. */
   readonly small: ReadonlyMap<Bucket, Uint8Array>;
@@ -45,7 +45,7 @@ interface PagesContent {
   readonly pieceBytes: number;
 }
 
-/** Asks the thread to work until it has an answer. It may read the store at this view until then. */
+/** Asks the thread to work until it has a response. It may read the store at this view until then. */
 export interface ToStoreFileWorker {
   readonly meta: Meta;
   /** The memory of a piece that was sent already, to be used for another piece. */
@@ -53,9 +53,9 @@ export interface ToStoreFileWorker {
 }
 
 export type FromStoreFileWorker =
-  /** The thread has nothing yet and must be asked again. This lets the main thread release the view. */
+  /** The thread has no output yet and needs another request. This lets the main thread release the view. */
   | { readonly kind: "working" }
-  /** Few pages are left to copy. All further requests must have one view, which is the state of the copy. */
+  /** Few pages are left to copy. All further requests must use the same view, which the finished copy will equal. */
   | { readonly kind: "caughtUp" }
   | { readonly kind: "counted"; readonly fileBytes: number }
   | { readonly kind: "piece"; readonly bytes: Uint8Array<ArrayBuffer> }
@@ -69,16 +69,16 @@ export type FromStoreFileWorker =
     };
 
 const boltPieceBytes = mebibyte;
-/** The last pass over the pages follows one that has copied less than this, or this many passes. */
+/** The last pass starts once a pass has copied fewer bytes than this, or after `passesMax` passes. */
 const caughtUpBytes = 16 * mebibyte;
 const passesMax = 8;
-/** The number of records that are counted in one go, which takes a few milliseconds. */
-const countedAtOnce = 50_000;
+/** The number of records that are counted per batch, which takes a few milliseconds. */
+const countBatchSize = 50_000;
 
 const port = must(parentPort ?? undefined, "this file must run as a worker thread");
 const { file, path, content } = workerData as StoreFileWorkerData;
 
-/** A walk over the bucket `key`. It can stop in one view and go on in the next. */
+/** A walk over the `key` bucket. It can pause in one view and resume in the next. */
 class KeyWalk {
   readonly #file: TreeFile;
   readonly #tree: BucketTree;
@@ -109,7 +109,7 @@ class KeyWalk {
   valueOf({ page, node }: TreeWalk): Uint8Array {
     const value = valueOfNode(this.#file, this.#seed, page, node);
     if (typeof value !== "string") return value;
-    throw new PageFault(page.number, `has a damaged record of the bucket key: ${value}`);
+    throw new PageError(page.number, `has a damaged record of the bucket key: ${value}`);
   }
 }
 
@@ -117,8 +117,8 @@ function keyOf({ page, node }: TreeWalk): Uint8Array {
   return page.key(node);
 }
 
-/** Yields all answers. After each one the main thread sends a request with the next view. */
-type Answers = Generator<FromStoreFileWorker, void>;
+/** Yields all responses. After each response the main thread sends a request with the next view. */
+type Responses = Generator<FromStoreFileWorker, void>;
 
 /** Collects bytes in memory that can be passed to the main thread. */
 class Piece {
@@ -149,27 +149,27 @@ class Piece {
   }
 }
 
-function* pages(tree: TreeFile, { pieceBytes }: PagesContent): Answers {
+function* pages(tree: TreeFile, { pieceBytes }: PagesContent): Responses {
   const piece = new Piece(pieceBytes);
-  // The copy ends a piece only after it has passed its size, and it begins the next with the path to a leaf.
+  // The copy ends a piece only after exceeding the size, and starts the next piece by rereading the path to a leaf.
   const copy = new PageCopy(tree, piece.add, pieceBytes - (pieceBytes >>> 3));
   let copiedBytes = Number.POSITIVE_INFINITY;
-  const answer = (): FromStoreFileWorker => {
+  const response = (): FromStoreFileWorker => {
     copiedBytes += piece.bytes;
     return piece.bytes === 0 ? { kind: "working" } : { kind: "piece", bytes: piece.take() };
   };
   for (let pass = 0; pass < passesMax && copiedBytes > caughtUpBytes; pass++) {
     copiedBytes = 0;
-    for (const _ of copy.pass()) yield answer();
-    yield answer();
+    for (const _ of copy.pass()) yield response();
+    yield response();
   }
   yield { kind: "caughtUp" };
-  for (const _ of copy.lastPass()) yield answer();
-  yield answer();
+  for (const _ of copy.lastPass()) yield response();
+  yield response();
   yield { kind: "ended" };
 }
 
-function* boltFile(tree: TreeFile, { keyEnd, small }: BoltContent): Answers {
+function* boltFile(tree: TreeFile, { keyEnd, small }: BoltContent): Responses {
   const counter = new PageCounter();
   for (const name of etcdBucketsByName) {
     counter.beginBucket();
@@ -184,7 +184,7 @@ function* boltFile(tree: TreeFile, { keyEnd, small }: BoltContent): Answers {
   const piece = new Piece(boltPieceBytes);
   piece.add(firstPages(pageCount));
   const writer = new BoltWriter(piece.add);
-  const answer = (): FromStoreFileWorker => {
+  const response = (): FromStoreFileWorker => {
     const bytes = piece.take();
     digest.update(bytes);
     return { kind: "piece", bytes };
@@ -199,33 +199,33 @@ function* boltFile(tree: TreeFile, { keyEnd, small }: BoltContent): Answers {
       writer.add(keyOf(at), walk.valueOf(at));
       return true;
     };
-    while (walk.run(add)) yield answer();
+    while (walk.run(add)) yield response();
   }
   const first = writer.finish();
   assert(
     compareBytes(first, firstPages(pageCount)) === 0,
     "the two passes over the store found different records",
   );
-  yield answer();
+  yield response();
   yield { kind: "ended", digest: digest.digest() };
 }
 
-/** Returns at least so many bytes of memory for the next piece. */
+/** Returns at least this many bytes of memory for the next piece. */
 function bufferOf(length: number): ArrayBuffer {
   const given = spare;
   spare = undefined;
   return given !== undefined && given.byteLength >= length ? given : new ArrayBuffer(length + (length >>> 3));
 }
 
-function* countKeys(walk: KeyWalk, counter: PageCounter): Answers {
-  let left = countedAtOnce;
+function* countKeys(walk: KeyWalk, counter: PageCounter): Responses {
+  let left = countBatchSize;
   const count = ({ page, node }: TreeWalk): boolean => {
     if (left-- === 0) return false;
     counter.add(page.keyEnd(node) - page.keyStart(node), page.valueBytes(node) - trailerBytes);
     return true;
   };
   while (walk.run(count)) {
-    left = countedAtOnce;
+    left = countBatchSize;
     yield { kind: "working" };
   }
 }
@@ -233,23 +233,23 @@ function* countKeys(walk: KeyWalk, counter: PageCounter): Answers {
 const garbage = new GarbageLimit();
 let tree: TreeFile | undefined;
 let spare: ArrayBuffer | undefined;
-let work: Answers | undefined;
+let work: Responses | undefined;
 
 port.on("message", ({ meta, spare: given }: ToStoreFileWorker) => {
   spare = given ?? spare;
-  const answer = nextAnswer(meta);
-  port.postMessage(answer, answer.kind === "piece" ? [answer.bytes.buffer] : []);
+  const response = nextResponse(meta);
+  port.postMessage(response, response.kind === "piece" ? [response.bytes.buffer] : []);
   garbage.check();
 });
 
-function nextAnswer(meta: Meta): FromStoreFileWorker {
+function nextResponse(meta: Meta): FromStoreFileWorker {
   try {
     if (tree === undefined) tree = new TreeFile(nodeDisk, file, meta);
     else tree.renew(meta);
     work ??= content.format === "bbolt" ? boltFile(tree, content) : pages(tree, content);
     return must(work.next().value ?? undefined, "a piece was requested after the end of the file");
   } catch (error) {
-    const fatal = error instanceof PageFault ? fatalOfPage(error, path) : fatalOfStoreError(error, path);
+    const fatal = error instanceof PageError ? fatalOfPage(error, path) : fatalOfStoreError(error, path);
     const { reason, message, details } = fatal;
     return { kind: "failed", reason, message, details };
   }

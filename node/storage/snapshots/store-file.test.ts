@@ -23,7 +23,7 @@ function record(n: number, bytes: number): EngineOperation {
   return put("key", keyOf(n), `${n}`.padEnd(bytes, "v"));
 }
 
-/** What a snapshot of the records below `count` is made from. */
+/** Returns the source for a snapshot of the first `count` records. */
 function sourceOf(count: number): Parameters<StoreFiles["open"]>[0] {
   return {
     keyEnd: utf8(keyOf(count)),
@@ -45,7 +45,7 @@ async function startStore(t: TestContext, onFatal?: (error: FatalError) => void)
   return engine;
 }
 
-test("the file holds what was flushed when it was opened, whatever is written while it is sent", async (t) => {
+test("the file holds the records flushed before it was opened, despite concurrent writes", async (t) => {
   const engine = await startStore(t);
   const random = new SeededRandom(5);
   const sizes = [0, 20, 300, 3_000, 9_000, 70_000];
@@ -60,7 +60,7 @@ test("the file holds what was flushed when it was opened, whatever is written wh
   let next = count;
   for (let piece = await file.next(); piece !== undefined; piece = await file.next()) {
     pieces.push(piece);
-    // Pages that were read before are written again, and then the whole store is another file.
+    // Overwrites pages that were already read, and then replaces the store's file by a defragmentation.
     await flushed(engine, [record(next++, 5_000), put("index", keyOf(next), "x")]);
     if (pieces.length === 2) assert.deepEqual(await defragmented(engine), { ok: true });
   }
@@ -92,7 +92,7 @@ test("the file holds what was flushed when it was opened, whatever is written wh
   );
 });
 
-test("memory of a piece that its caller is done with serves for a later one", async (t) => {
+test("reuses the buffer of a piece that the caller has released", async (t) => {
   const engine = await startStore(t);
   const count = 2_000;
   await flushed(
@@ -105,14 +105,14 @@ test("memory of a piece that its caller is done with serves for a later one", as
   let last: Uint8Array | undefined;
   for (let piece = await file.next(); piece !== undefined; piece = await file.next(true)) {
     hash.update(piece);
-    assert.ok(last === undefined || last.length === 0, "the piece before it was given back");
+    assert.ok(last === undefined || last.length === 0, "the previous buffer was transferred");
     last = piece;
   }
   file.close();
   assert.deepEqual(file.digest, new Uint8Array(hash.digest()));
 });
 
-test("an empty store has a file too", async (t) => {
+test("an empty store produces a snapshot file", async (t) => {
   const engine = await startStore(t);
   const file = await new StoreFiles(() => engine.pages).open({ keyEnd: utf8("z"), small: new Map() }, never);
   const piece = await file?.next();
@@ -121,7 +121,7 @@ test("an empty store has a file too", async (t) => {
   file?.close();
 });
 
-test("a file that is closed in its middle leaves no thread, and no view of the store", async (t) => {
+test("closing a file partway stops its thread and fails further reads", async (t) => {
   const engine = await startStore(t);
   await flushed(
     engine,
@@ -135,12 +135,12 @@ test("a file that is closed in its middle leaves no thread, and no view of the s
   }, /the snapshot was ended/);
 });
 
-test("a file that nobody wants any more is not begun", async (t) => {
+test("opening a canceled snapshot returns no file", async (t) => {
   const engine = await startStore(t);
   assert.equal(await new StoreFiles(() => engine.pages).open(sourceOf(1), () => true), undefined);
 });
 
-test("a damaged record ends the engine, and is in no file", async (t) => {
+test("a damaged record fails the engine and is not sent", async (t) => {
   const fatal: FatalError[] = [];
   const engine = await startStore(t, (error) => fatal.push(error));
   await flushed(

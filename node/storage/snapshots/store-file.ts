@@ -1,6 +1,6 @@
-// Provides the live store piece by piece, for clients and for members that are too far behind: as etcd's bbolt file, or as
-// LMDB's pages. A separate thread makes the pieces while they are being sent. The main thread passes them on, and keeps
-// the pages that the thread reads in place for the time of one piece.
+// Streams the live store in pieces, for clients and for members that are too far behind: as etcd's bbolt file, or as
+// LMDB's pages. A separate thread builds the pieces while they are being sent. The main thread forwards them, and holds
+// a read view for the thread while it builds one piece.
 
 import { close } from "node:fs";
 import { Worker } from "node:worker_threads";
@@ -29,8 +29,8 @@ export class StoreFiles implements SnapshotFiles {
     const thread = new StoreFileThread(this.#pages(), { format: "bbolt", keyEnd, small });
     try {
       while (!isCancelled()) {
-        const answer = await thread.ask();
-        if (answer.kind === "counted") return new StoreFile(thread, answer.fileBytes, async () => {});
+        const response = await thread.request();
+        if (response.kind === "counted") return new StoreFile(thread, response.fileBytes, async () => {});
       }
     } catch (error) {
       thread.end();
@@ -67,47 +67,47 @@ export class StoreFiles implements SnapshotFiles {
 interface PagesOptions {
   readonly estimatedBytes: number;
   readonly pieceBytes: number;
-  /** Called when little is left to copy. It must call `keep` once: the copy becomes what the engine holds at that moment. */
+  /** Called when little is left to copy. It must call `keep` once, which fixes the copy at the engine's current state. */
   readonly onCaughtUp: (keep: () => void) => Promise<void>;
 }
 
 class StoreFile implements SnapshotFile {
   readonly bytes: number;
   readonly #thread: StoreFileThread;
-  readonly #onAnswer: (answer: FromStoreFileWorker) => Promise<void>;
-  /** The next piece, which is requested before the caller asks for it. */
-  #coming: Promise<FromStoreFileWorker>;
+  readonly #onResponse: (response: FromStoreFileWorker) => Promise<void>;
+  /** The prefetched next piece. */
+  #prefetched: Promise<FromStoreFileWorker>;
   #digest: Uint8Array | undefined;
   /** The piece that the caller got last. */
-  #given: Uint8Array<ArrayBuffer> | undefined;
+  #lastPiece: Uint8Array<ArrayBuffer> | undefined;
 
-  /** The thread gets its next request when `onAnswer` has resolved. */
+  /** The thread gets its next request when `onResponse` has resolved. */
   constructor(
     thread: StoreFileThread,
     bytes: number,
-    onAnswer: (answer: FromStoreFileWorker) => Promise<void>,
+    onResponse: (response: FromStoreFileWorker) => Promise<void>,
   ) {
     this.#thread = thread;
-    this.#onAnswer = onAnswer;
+    this.#onResponse = onResponse;
     this.bytes = bytes;
-    this.#coming = thread.ask();
-    this.#coming.catch(() => {});
+    this.#prefetched = thread.request();
+    this.#prefetched.catch(() => {});
   }
 
   async next(isLastFree = false): Promise<Uint8Array | undefined> {
     for (;;) {
-      const answer = await this.#coming;
-      if (answer.kind === "ended") {
-        this.#digest = answer.digest;
+      const response = await this.#prefetched;
+      if (response.kind === "ended") {
+        this.#digest = response.digest;
         return undefined;
       }
-      await this.#onAnswer(answer);
-      const isPiece = answer.kind === "piece";
-      this.#coming = this.#thread.ask(isPiece && isLastFree ? this.#given?.buffer : undefined);
-      this.#coming.catch(() => {});
+      await this.#onResponse(response);
+      const isPiece = response.kind === "piece";
+      this.#prefetched = this.#thread.request(isPiece && isLastFree ? this.#lastPiece?.buffer : undefined);
+      this.#prefetched.catch(() => {});
       if (!isPiece) continue;
-      this.#given = answer.bytes;
-      return answer.bytes;
+      this.#lastPiece = response.bytes;
+      return response.bytes;
     }
   }
 
@@ -126,7 +126,7 @@ class StoreFileThread {
   readonly #pages: StorePages;
   readonly #worker: Worker;
   #reject: (error: Error) => void = () => {};
-  #resolve: (answer: FromStoreFileWorker) => void = () => {};
+  #resolve: (response: FromStoreFileWorker) => void = () => {};
   #release: () => void = () => {};
   #kept: HeldPages | undefined;
   #hasEnded = false;
@@ -135,8 +135,8 @@ class StoreFileThread {
     this.#pages = pages;
     const file = nodeDisk.open(pages.path, "readOnly");
     this.#worker = startWorker({ file, path: pages.path, content });
-    this.#worker.on("message", (answer: FromStoreFileWorker) => this.#onAnswer(answer));
-    // Only a bug leads here, since the thread reports all other errors as answers.
+    this.#worker.on("message", (response: FromStoreFileWorker) => this.#onResponse(response));
+    // Only a bug causes this event, since the thread reports all other errors as responses.
     this.#worker.on("error", (error) => {
       throw error;
     });
@@ -144,10 +144,10 @@ class StoreFileThread {
   }
 
   /**
-   * Asks the thread for its next answer. `spare` is memory for that answer; it is transferred and cannot be used
-   * afterwards. Rejects when the store cannot be read, and when the thread was ended.
+   * Requests the thread's next response. `spare` is a buffer for that response; it is transferred and cannot be used
+   * afterwards. Rejects when the store cannot be read, and after `end`.
    */
-  ask(spare?: ArrayBuffer): Promise<FromStoreFileWorker> {
+  request(spare?: ArrayBuffer): Promise<FromStoreFileWorker> {
     return new Promise((resolve, reject) => {
       if (this.#hasEnded) throw new Error(ended);
       this.#resolve = resolve;
@@ -161,7 +161,7 @@ class StoreFileThread {
     });
   }
 
-  /** Makes all further requests use the store's current view. Throws when the thread was ended. */
+  /** Makes all further requests use the store's current view. Throws after `end`. */
   keepView(): void {
     if (this.#hasEnded) throw new Error(ended);
     this.#kept = this.#pages.hold();
@@ -172,26 +172,26 @@ class StoreFileThread {
     void this.#worker.terminate();
   }
 
-  #onAnswer(answer: FromStoreFileWorker): void {
-    this.#letGo();
-    if (answer.kind !== "failed") {
-      this.#resolve(answer);
+  #onResponse(response: FromStoreFileWorker): void {
+    this.#releaseView();
+    if (response.kind !== "failed") {
+      this.#resolve(response);
       return;
     }
-    const error = new FatalError(answer.reason, answer.message, answer.details);
+    const error = new FatalError(response.reason, response.message, response.details);
     this.#pages.fail(error);
     this.#reject(error);
   }
 
   #onExit(file: DiskFile): void {
-    this.#letGo();
+    this.#releaseView();
     this.#kept?.release();
     // If the store was replaced meanwhile, this close frees its blocks, which waits for the disk.
     close(file, () => {});
     this.#reject(new Error(ended));
   }
 
-  #letGo(): void {
+  #releaseView(): void {
     this.#release();
     this.#release = () => {};
   }

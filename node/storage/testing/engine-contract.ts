@@ -40,7 +40,7 @@ export function testEngineContract(name: string, open: () => Promise<EngineUnder
       }
     }));
 
-  test(`${name}: a flush shows all of its operations, and nothing before it is done`, () =>
+  test(`${name}: a flush applies all of its operations, and none is visible before it completes`, () =>
     withEngine(open, async ({ engine, isDeferred }) => {
       const done = flushed(engine, [
         put("key", "a", "1"),
@@ -57,7 +57,7 @@ export function testEngineContract(name: string, open: () => Promise<EngineUnder
       assert.deepEqual(recordsOf(engine, "key", { start: new Uint8Array(0) }), [["b", "3"]]);
     }));
 
-  test(`${name}: a flush of nothing is done like any other`, () =>
+  test(`${name}: an empty flush completes normally`, () =>
     withEngine(open, async ({ engine }) => {
       await flushed(engine, []);
       await flushed(engine, [put("key", "a", "1")]);
@@ -65,7 +65,7 @@ export function testEngineContract(name: string, open: () => Promise<EngineUnder
       assert.deepEqual(engine.get("key", utf8("a")), utf8("1"));
     }));
 
-  test(`${name}: values of any length and content come back`, () =>
+  test(`${name}: values of any length and content round-trip`, () =>
     withEngine(open, async ({ engine }) => {
       const random = new SeededRandom(3);
       const lengths = [0, 1, 7, 300, 4000, 4090, 8180, 8192, 20_000, 1_500_000];
@@ -90,7 +90,7 @@ export function testEngineContract(name: string, open: () => Promise<EngineUnder
       cursor.close();
     }));
 
-  test(`${name}: what a read returned stays as it was after later reads and flushes`, () =>
+  test(`${name}: later reads and flushes do not modify previously returned keys and values`, () =>
     withEngine(open, async ({ engine }) => {
       await flushed(engine, [put("key", "a", "first"), put("key", "b", "second")]);
       const first = engine.get("key", utf8("a"));
@@ -153,7 +153,7 @@ export function testEngineContract(name: string, open: () => Promise<EngineUnder
       assert.deepEqual(seen, ["adaaaddd", "bcbbbccc", "cbcccbbb", "dadddaaa"]);
     }));
 
-  test(`${name}: random flushes read as a plain map does, and after a reopen too`, () =>
+  test(`${name}: reads match a plain map after random flushes, and after reopening`, () =>
     withEngine(open, async ({ engine, reopen }) => {
       const random = new SeededRandom(11);
       const model: Model = new Map(buckets.map((bucket) => [bucket, new Map()]));
@@ -170,7 +170,7 @@ export function testEngineContract(name: string, open: () => Promise<EngineUnder
       }
     }));
 
-  test(`${name}: the size in use never exceeds the size, and both start at next to nothing`, () =>
+  test(`${name}: the size in use never exceeds the size, and both start near zero`, () =>
     withEngine(open, async ({ engine }) => {
       const empty = engine.size();
       assert.ok(empty.sizeInUseBytes <= empty.sizeBytes && empty.sizeBytes <= 8192, JSON.stringify(empty));
@@ -190,7 +190,7 @@ export function testEngineContract(name: string, open: () => Promise<EngineUnder
       assert.ok(emptied.sizeBytes >= full.sizeBytes, JSON.stringify({ full, emptied }));
     }));
 
-  test(`${name}: closing waits for the flush under way`, () =>
+  test(`${name}: closing waits for the flush in progress`, () =>
     withEngine(open, async ({ engine, reopen }) => {
       let isFlushed = false;
       engine.flush([put("key", "a", "1")], () => {
@@ -201,7 +201,7 @@ export function testEngineContract(name: string, open: () => Promise<EngineUnder
       assert.deepEqual(again.get("key", utf8("a")), utf8("1"));
     }));
 
-  test(`${name}: a defragmentation changes no record, and reads and flushes go on meanwhile`, () =>
+  test(`${name}: a defragmentation changes no record, and allows concurrent reads and flushes`, () =>
     withEngine(open, async ({ engine, reopen }) => {
       const random = new SeededRandom(17);
       const model: Model = new Map(buckets.map((bucket) => [bucket, new Map()]));
@@ -216,7 +216,7 @@ export function testEngineContract(name: string, open: () => Promise<EngineUnder
       for (let round = 0; round < 3; round++) {
         for (let i = 0; i < 10; i++) await flushSome();
         let outcome: DefragmentOutcome | undefined;
-        // The defragmentation is requested while a flush is under way.
+        // The defragmentation is requested while a flush is in progress.
         const flushing = flushSome();
         engine.defragment((ended) => {
           outcome = ended;
@@ -234,7 +234,7 @@ export function testEngineContract(name: string, open: () => Promise<EngineUnder
       compareWithModel(await reopen(), model, random);
     }));
 
-  test(`${name}: a defragmentation gives back the room of what was deleted`, () =>
+  test(`${name}: a defragmentation reclaims the space of deleted records`, () =>
     withEngine(open, async ({ engine, reopen }) => {
       const records = Array.from({ length: 2000 }, (_, i) => put("key", `k${10_000 + i}`, "v".repeat(1000)));
       await flushed(engine, records);
@@ -253,7 +253,7 @@ export function testEngineContract(name: string, open: () => Promise<EngineUnder
       assert.equal(recordsOf(await reopen(), "key", { start: new Uint8Array(0) }).length, 200);
     }));
 
-  test(`${name}: a generation that is installed takes the place of every record, for reads, flushes and the next start`, () =>
+  test(`${name}: installing a store generation replaces all records, for reads, flushes and after reopening`, () =>
     withEngine(open, async ({ engine, build, reopen }) => {
       await flushed(engine, [put("key", "a", "old"), put("meta", "a", "old"), put("lease", "a", "old")]);
       const generation = await build([put("key", "a", "new"), put("key", "b", "new")]);
@@ -275,14 +275,14 @@ export function testEngineContract(name: string, open: () => Promise<EngineUnder
       assert.equal(again.get("meta", utf8("a")), undefined);
     }));
 
-  test(`${name}: a generation that is discarded leaves nothing`, () =>
+  test(`${name}: discarding a store generation leaves the live store unchanged`, () =>
     withEngine(open, async ({ engine, build, reopen }) => {
       await flushed(engine, [put("key", "a", "old")]);
       (await build([put("key", "a", "new")])).discard();
       assert.deepEqual((await reopen()).get("key", utf8("a")), utf8("old"));
     }));
 
-  test(`${name}: W7: generations installed one behind the other, each while the one before is being closed`, () =>
+  test(`${name}: store generations can be installed back to back, while the previous store is still closing`, () =>
     withEngine(open, async ({ engine, build, reopen }) => {
       await flushed(engine, [put("key", "a", "0")]);
       for (let i = 1; i <= 4; i++) {
@@ -298,7 +298,7 @@ export function testEngineContract(name: string, open: () => Promise<EngineUnder
       assert.deepEqual((await reopen()).get("key", utf8("a")), utf8("6"));
     }));
 
-  test(`${name}: W8: a generation that is installed during a defragmentation wins`, () =>
+  test(`${name}: a store generation installed during a defragmentation takes precedence`, () =>
     withEngine(open, async ({ engine, build, isDeferred, reopen }) => {
       await flushed(
         engine,
@@ -322,7 +322,7 @@ export function testEngineContract(name: string, open: () => Promise<EngineUnder
       assert.deepEqual(again.get("meta", utf8("m")), utf8("30"));
     }));
 
-  test(`${name}: one defragmentation at a time, and closing ends it`, () =>
+  test(`${name}: only one defragmentation runs at a time, and closing the engine interrupts it`, () =>
     withEngine(open, async ({ engine, isDeferred, reopen }) => {
       await flushed(engine, [put("key", "a", "1")]);
       const first = defragmented(engine);
@@ -344,7 +344,7 @@ async function withEngine(
   try {
     await body(subject);
   } catch (error) {
-    // What a failed test leaves cannot always be closed, and its own error is the one to report.
+    // The engine cannot always be closed after a failed test, and the test's error is the one to report.
     await subject.finish().catch(() => {});
     throw error;
   }

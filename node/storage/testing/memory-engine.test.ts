@@ -45,7 +45,7 @@ test("a crash during a flush leaves the state before it or after it", async () =
   assert.deepEqual(kept.get("meta", utf8("applied")), utf8("2"));
 });
 
-test("an image does not change with the engine that it was taken from or given to", async () => {
+test("an image is unaffected by writes to the engines that it was taken from or loaded into", async () => {
   const engine = new MemoryEngine();
   await flushed(engine, [put("key", "a", "1")]);
   const image = engine.image();
@@ -55,7 +55,7 @@ test("an image does not change with the engine that it was taken from or given t
   assert.deepEqual(recordsOf(new MemoryEngine({ image }), "key", { start: utf8("") }), [["a", "1"]]);
 });
 
-test("operations that are out of order or not grouped are refused", () => {
+test("operations that are out of order or not grouped are rejected", () => {
   const engine = new MemoryEngine();
   const nothing = () => {};
   const outOfOrder = [put("key", "b", ""), put("key", "a", "")];

@@ -84,7 +84,7 @@ export class MemoryEngine implements Engine {
     this.#sizeInUseBytes = size.sizeInUseBytes;
   }
 
-  /** Only the size changes, since there is no file to write anew. */
+  /** Only the size changes, since there is no file to rewrite. */
   defragment(done: (outcome: DefragmentOutcome) => void): void {
     assert(!this.#isClosed, "the engine was used after it was closed");
     if (this.#defragmenting !== undefined) {
@@ -124,19 +124,19 @@ export class MemoryEngine implements Engine {
     else this.#onIdle = done;
   }
 
-  /** True while a flush is under way. */
+  /** True while a flush is in progress. */
   get isFlushing(): boolean {
     return this.#underWay !== undefined;
   }
 
-  /** Returns what a crash would leave now if the current flush did not reach the disk. */
+  /** Returns the state after a crash in which the current flush did not reach the disk. */
   image(): MemoryImage {
     const records = new Map<Bucket, SortedMap<Uint8Array>>();
     for (const [bucket, map] of this.#records) records.set(bucket, map.snapshot());
     return { records, size: this.size() };
   }
 
-  /** Returns what a crash would leave now if the current flush reached the disk, and only its completion was lost. */
+  /** Returns the state after a crash in which the current flush reached the disk but was not acknowledged. */
   imageWithFlushUnderWay(): MemoryImage {
     if (this.#underWay === undefined) return this.image();
     const copy = new MemoryEngine({ image: this.image() });
@@ -204,7 +204,7 @@ class MemoryCursor implements Cursor {
   close(): void {}
 }
 
-/** Checks the order of operations that the port demands, so that every test of a caller checks it. */
+/** Asserts the order of operations that the Engine interface requires, so that every test of a caller checks it. */
 function assertOrder(batch: readonly EngineOperation[]): void {
   const finished = new Set<Bucket>();
   let previous: EngineOperation | undefined;

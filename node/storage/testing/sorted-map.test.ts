@@ -32,10 +32,10 @@ function modelRange(
   return reverse ? found.reverse() : found;
 }
 
-test("sort keys order and equal as the bytes do", () => {
+test("sort keys compare in the same order as their bytes", () => {
   const random = new SeededRandom(1);
   for (let i = 0; i < 2000; i++) {
-    // Long keys that begin alike are compared in another way.
+    // Long keys with a common prefix take a different comparison path.
     const start = new Uint8Array(random.below(2) * random.below(200));
     const a = concatBytes([start, randomKey(random)]);
     const b = concatBytes([start, randomKey(random)]);
@@ -105,7 +105,7 @@ test("ascending, descending and scattered inserts of many keys keep the order", 
   }
 });
 
-test("a snapshot and the map it came from change apart", () => {
+test("a snapshot and its source map change independently", () => {
   const random = new SeededRandom(7);
   const maps: { map: SortedMap<number>; model: Model }[] = [{ map: new SortedMap(), model: new Map() }];
   for (let step = 0; step < 6000; step++) {
@@ -131,7 +131,7 @@ test("a snapshot and the map it came from change apart", () => {
   }
 });
 
-test("a cursor refuses to go on after a write", () => {
+test("a cursor throws when it is used after a write", () => {
   const map = new SortedMap<number>();
   map.set("a", 1);
   map.set("b", 2);
@@ -141,7 +141,7 @@ test("a cursor refuses to go on after a write", () => {
   assert.throws(() => cursor.next(), { name: "AssertionFailure" });
 });
 
-test("a sort key leads back to its bytes", () => {
+test("a sort key converts back to its bytes", () => {
   const key = Uint8Array.of(0xff, 0x00, 0x80);
   assert.deepEqual(bytesOfSortKey(sortKeyOf(key)), key);
 });

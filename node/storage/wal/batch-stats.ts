@@ -1,11 +1,11 @@
-// Carries the size and times of a batch from the log worker to the main thread in shared memory. The answer can then be a
-// number, and cloning an object would cost a sixth of the whole exchange between the threads.
+// Passes a batch's size and timings from the WAL worker to the main thread in shared memory. The response can then be a
+// plain number; cloning an object would cost a sixth of the round trip between the threads.
 
-/** What the log has written with one call. */
+/** The size and timings of one WAL write. */
 export interface WrittenBatch {
   readonly bytes: number;
   readonly writeSeconds: number;
-  /** Undefined when nobody had asked for a sync. */
+  /** Undefined when no sync was requested. */
   readonly syncSeconds: number | undefined;
 }
 
@@ -23,7 +23,7 @@ export class BatchStats {
     this.#isFull = new Int32Array(memory, this.#stats.byteLength, 1);
   }
 
-  /** Returns false while the stats of the batch before were not taken. */
+  /** Returns false if the previous batch's stats have not been taken yet. */
   put({ bytes, writeSeconds, syncSeconds }: WrittenBatch): boolean {
     if (Atomics.load(this.#isFull, 0) === 1) return false;
     this.#stats[0] = bytes;

@@ -19,7 +19,7 @@ function read(disk: Disk, span: WalSpan, afterFirstStep = () => {}): readonly En
   }
 }
 
-test("only the entries that stayed are read, across segments and from any index", () => {
+test("skips overwritten entries, across segments and from any start index", () => {
   for (let seed = 0; seed < 100; seed++) {
     const random = new SeededRandom(seed);
     const { disk, wal } = newLog();
@@ -42,7 +42,7 @@ test("only the entries that stayed are read, across segments and from any index"
   }
 });
 
-test("an entry that is larger than a block is read, also from a segment that is deleted meanwhile", () => {
+test("reads an entry larger than a block, even if its segment is deleted during the read", () => {
   const { disk, wal } = newLog();
   const log = [entry(1), entry(2, 700_000), entry(3), entry(4)];
   for (const one of log) {
@@ -69,7 +69,7 @@ test("uncommitted entries from before a leader's snapshot are never read", () =>
   assert.deepEqual(read(disk, { start: 5, lastIndex: 5, lastTerm: 2 }), [entry(5, 20, 2)]);
 });
 
-test("a damaged record is not passed on", () => {
+test("does not return a damaged record", () => {
   const { disk, wal } = newLog();
   appendSynced(wal, [entry(1), entry(2), entry(3)]);
   const bytes = must(disk.files().get(lastSegment(wal)), "the segment is there");

@@ -94,7 +94,7 @@ function* blocksOf(disk: Disk, segments: readonly OpenSegment[]): Generator<read
   }
 }
 
-/** The terms of the consecutive entries that the records so far have left in the log. */
+/** The terms of the consecutive entries that remain in the Raft log after the records read so far. */
 class Terms {
   /** The first entry of each term, in ascending order. */
   #starts: { readonly index: number; readonly term: number }[] = [];
@@ -104,11 +104,11 @@ class Terms {
     return index > this.#lastIndex ? undefined : this.#starts.findLast((one) => one.index <= index)?.term;
   }
 
-  /** Returns true when the log has reached the last entry of the span. */
+  /** Returns true when the WAL has reached the last entry of the span. */
   add(record: WalItem, { lastIndex, lastTerm }: WalSpan): boolean {
     const { index, term } = record;
     if (!("data" in record)) {
-      // A snapshot that does not match the log came from the leader, and the entries before it may be uncommitted.
+      // A snapshot that does not match the WAL came from the leader, and the entries before it may be uncommitted.
       if (index >= (this.#starts[0]?.index ?? 0) && this.of(index) !== term) this.#starts = [];
       return false;
     }

@@ -10,17 +10,17 @@ import { createLog, type LogOptions, logExists, openLog, saveSnapshot, walOption
 import { entry, hardState, logOptions, metadata, snapshotAt } from "./testing/log.ts";
 import { Wal } from "./wal.ts";
 
-/** What a client could have been told, and what may be there at most. */
+/** The state that must survive a crash, and the entries that may survive it. */
 interface Model {
-  /** By index: the synced entry, and those appended at its place since. */
+  /** By index: the synced entry, and the entries appended at that index since. */
   readonly appended: Map<number, Entry[]>;
   syncedIndex: number;
   syncedCommit: number;
-  /** Of the newest snapshot whose saving finished. */
+  /** The index of the newest completely saved snapshot. */
   snapshotIndex: number;
 }
 
-/** Runs until the power goes. Returns whether it did. */
+/** Runs until it finishes or the power is cut. Returns true if the power was cut. */
 function runsToPowerCut(run: () => void): boolean {
   try {
     run();
@@ -64,7 +64,7 @@ function noteSynced(model: Model, wal: Wal): void {
   }
 }
 
-test("a creation interrupted at any call leaves no log or a whole one", () => {
+test("a power cut at any disk operation during creation leaves no WAL or a complete WAL", () => {
   const random = new SeededRandom(3);
   for (let call = 0; ; call++) {
     const disk = new SimDisk();
@@ -79,7 +79,7 @@ test("a creation interrupted at any call leaves no log or a whole one", () => {
   }
 });
 
-/** A segment cut, a snapshot and a release, with some entries around each. */
+/** Cuts a segment, saves a snapshot and releases old segments, with appends in between. */
 function scenario(options: LogOptions, model: Model): void {
   const wal = new Wal(walOptions(options), createLog(options, metadata).position);
   for (let index = 1; index <= 16; index++) {
@@ -97,7 +97,7 @@ function scenario(options: LogOptions, model: Model): void {
   }
 }
 
-test("W3, W4, W5: power cut at every call of appends, cuts, snapshots and releases keeps everything synced", () => {
+test("synced data survives a power cut at any disk operation of appends, segment cuts, snapshots and releases", () => {
   const random = new SeededRandom(17);
   for (let call = 0; ; call++) {
     let wasCut = false;
@@ -133,15 +133,15 @@ test("random appends, overwrites, syncs, snapshots, kills and power cuts lose no
     const model: Model = { appended: new Map(), syncedIndex: 0, syncedCommit: 0, snapshotIndex: 0 };
     let { position } = createLog(options, metadata);
     let term = 1;
-    for (let life = 0; life < 8; life++) {
+    for (let run = 0; run < 8; run++) {
       const wal = new Wal(walOptions(options), position);
       disk.cutPowerAfter(random.below(60));
-      runsToPowerCut(() => live(wal, { random, options, model, term }));
+      runsToPowerCut(() => runProcess(wal, { random, options, model, term }));
       if (random.below(4) === 0) disk.kill();
       else disk.crash(random);
-      const log = expectKept(options, model, `seed ${seed} life ${life}`);
+      const log = expectKept(options, model, `seed ${seed} life ${run}`);
       position = log.position;
-      // What was read is durable from now on, also where no sync had been asked for.
+      // Everything that was read is now durable, even if it was never explicitly synced.
       const { entries, snapshot, hardState: state } = log.contents;
       for (const each of entries) model.appended.set(each.index, [each]);
       model.syncedIndex = snapshot.index + entries.length;
@@ -152,15 +152,15 @@ test("random appends, overwrites, syncs, snapshots, kills and power cuts lose no
   }
 });
 
-interface Life {
+interface ProcessRun {
   readonly random: SeededRandom;
   readonly options: LogOptions;
   readonly model: Model;
   readonly term: number;
 }
 
-/** One process: random steps until the power goes. */
-function live(wal: Wal, { random, options, model, term }: Life): void {
+/** Simulates one process: random steps until the power is cut. */
+function runProcess(wal: Wal, { random, options, model, term }: ProcessRun): void {
   let commit = Math.max(wal.hardState.commit, model.syncedCommit);
   for (let step = 0; step < 200; step++) {
     const kind = random.below(10);

@@ -1,8 +1,7 @@
-// Combines the records of a log to its current content: the newest HardState, the snapshot records, and the entries
-// that were not overwritten. A snapshot record above the committed index does not count, so the valid ones are known
-// only when everything is read. Until then, only the position of each entry in its segment is kept, because most
-// entries are never needed. The log of a real etcd can be larger than the memory of this member, so the segments are not
-// kept either.
+// Folds the WAL's records into its current content: the newest HardState, the snapshot records, and the entries that
+// were not overwritten. A snapshot record above the commit index is ignored, so the valid snapshots are known only when
+// everything is read. Until then, only the position of each entry in its segment is kept, because most entries are
+// never needed. A real etcd's WAL can be larger than this member's memory, so the segments are not kept either.
 
 import { must } from "../../lib/assert.ts";
 import { emptyBytes, equalBytes } from "../../lib/bytes.ts";
@@ -16,30 +15,30 @@ import { type Frame, recordTypes } from "./frame.ts";
 export const emptyHardState: HardState = { term: 0, vote: noNode, commit: 0 };
 
 /**
- * The data of entries are copied into blocks, which can be freed one by one as the log is compacted. Of a log that is
- * much larger than what remains then, the blocks are so large that the C library gives each back to the system.
+ * Entry data is copied into blocks, which are freed one by one as the Raft log is compacted. A very long log, most of
+ * which will be compacted, uses blocks so large that malloc returns each freed block to the operating system.
  */
 const blockBytes = { usual: 256 * 1024, ofLongLog: 33 * 1024 * 1024 } as const;
 const longLogBytes = 128 * 1024 * 1024;
 
 export class LogFold {
-  /** The encoded metadata, which are the same in every segment. */
+  /** The encoded metadata, which is the same in every segment. */
   metadata: Uint8Array = emptyBytes;
   hardState: HardState = emptyHardState;
   readonly snapshots: WalSnapshot[] = [];
   /** The index before the first entry. */
   baseIndex: number;
-  /** The term at `baseIndex`; undefined when the log does not have it. */
+  /** The term at `baseIndex`; undefined when the WAL does not have it. */
   #baseTerm: number | undefined;
   /**
-   * One element for each entry, from `baseIndex + 1` on: the position of its segment in the log, its start and end there,
+   * One element for each entry, from `baseIndex + 1` on: the position of its segment in the WAL, its start and end there,
    * and its term.
    */
   readonly #segments: number[] = [];
   readonly #starts: number[] = [];
   readonly #ends: number[] = [];
   readonly #terms: number[] = [];
-  /** A snapshot that replaces everything before it, as soon as a later record proves that it counts. */
+  /** A snapshot that replaces everything before it, as soon as a later record proves that it is valid. */
   #replacement: WalSnapshot | undefined;
   /** The position of the segment that the next records are from. */
   #segment = -1;
@@ -55,12 +54,12 @@ export class LogFold {
     return this.baseIndex + this.#terms.length;
   }
 
-  /** The term at `lastIndex`. Undefined when the log has no entry and no record of the term before its first one. */
+  /** The term at `lastIndex`. Undefined when the WAL has no entry and no record of the term before its first one. */
   get lastTerm(): number | undefined {
     return this.termOf(this.lastIndex);
   }
 
-  /** Says that the next records are from the next segment. */
+  /** Signals that the following records come from the next segment. */
   beginSegment(): void {
     this.#segment++;
   }
@@ -113,7 +112,7 @@ export class LogFold {
     return entries;
   }
 
-  /** Yields the entries in `[start, end)` that the log has. Their data are views, valid until the next one is taken. */
+  /** Yields the entries in `[start, end)` that the WAL has. Each entry's data is valid only until the next step. */
   *scan(start: number, end: number, load: (segment: number) => Uint8Array): Generator<Entry> {
     let loaded = -1;
     let segment = emptyBytes;
@@ -143,7 +142,7 @@ export class LogFold {
     return undefined;
   }
 
-  /** Adds an entry. At a start this runs for every entry of the log, so it decodes only term and index. */
+  /** Adds an entry. At a start this runs for every entry of the WAL, so it decodes only term and index. */
   #addEntry(bytes: Uint8Array, start: number, end: number): string | undefined {
     const { term, index } = this.#readPosition(bytes, start, end);
     if (this.#replacement !== undefined) this.#replace();
@@ -182,7 +181,7 @@ export class LogFold {
   /**
    * Adds a snapshot record. If the log does not have the entry at its index, or has it with another term, the snapshot
    * was received from a leader and replaces the log. The HardState that commits such a snapshot follows its record.
-   * Without that HardState, a crash has interrupted the installation, and the record does not count.
+   * Without that HardState, a crash interrupted the installation, and the record is ignored.
    */
   #addSnapshot(snapshot: WalSnapshot): void {
     this.snapshots.push(snapshot);
@@ -213,7 +212,7 @@ export class LogFold {
     this.#terms.length = count;
   }
 
-  /** Returns undefined where the log does not say it. */
+  /** Returns undefined if the WAL has no term for this index. */
   termOf(index: number): number | undefined {
     if (index === this.baseIndex) return this.#baseTerm;
     return this.#terms[index - this.baseIndex - 1];

@@ -1,4 +1,4 @@
-// Collects frames that are to be written to the disk, and computes the running crc on the way.
+// Buffers frames for the next write, and computes the running crc as they are added.
 
 import { copyWithCrc32c, updateCrc32c } from "../../lib/crc32c.ts";
 import { numberSize } from "../../wire/int64.ts";
@@ -9,8 +9,8 @@ const initialBytes = 1 << 16;
 /** A buffer that grew past this is dropped after use, so that one large batch does not pin memory. */
 const keptBytesMax = 8 << 20;
 /**
- * The assumed crc while a frame's data are placed. Most values have some of their top bits set, so their varints have
- * the same length as this one.
+ * The crc that is assumed when a frame's data is positioned. Most crcs have some of their top bits set, so their
+ * varints have the same length as this value's.
  */
 const crcLikely = 0xffff_ffff;
 
@@ -80,8 +80,8 @@ export class FrameBuffer {
   }
 
   /**
-   * Makes room for a frame and returns the likely position of its data. The position depends on the length of the crc,
-   * which is known only after the data.
+   * Reserves space for a frame and returns the likely position of its data. The position depends on the length of the
+   * crc, which is known only after the data is copied.
    */
   #reserve(type: number, dataBytes: number): number {
     this.#grow(frameBytes(recordBytes(type, crcLikely, dataBytes)));

@@ -3,12 +3,12 @@
 // padding, its top byte holds 0x80 plus the number of padding bytes. A length field of zero means that nothing was
 // written here yet.
 //
-// The crc of a record is the running CRC-32C over the data of all records of the log, including its own. Records of
+// The crc of a record is the running CRC-32C over the data of all records of the WAL, including its own. Records of
 // type crc hold the running value without adding to it; etcd writes one at the start of every segment.
 //
 // We also use the crc record for *sync marks*. A sync mark has the sequence number of its segment and its own offset as
-// data, which etcd ignores. It is written only when everything before it is durable. So a mark after a damaged place
-// proves that this place had been durable (torn.ts).
+// data, which etcd ignores. It is written only when everything before it is durable. So a mark after a damaged offset
+// proves that the bytes at this offset had been durable (torn.ts).
 
 import { updateCrc32c } from "../../lib/crc32c.ts";
 import { numberSize, writeNumber } from "../../wire/int64.ts";
@@ -69,12 +69,12 @@ export function markData(sequence: number, offset: number): Uint8Array {
   return data;
 }
 
-/** Every sync has a mark, and a DataView would make V8 move the small array out of its heap. */
+/** Avoids a DataView, which would make V8 move the small array off its heap. This runs for every sync mark. */
 function writeLittleEndian(zeros: Uint8Array, offset: number, value: number): void {
   for (let at = offset, rest = value; rest > 0; at++, rest = Math.floor(rest / 256)) zeros[at] = rest % 256;
 }
 
-/** The position of a record's data in a frame that was read. One object is used for a whole log. */
+/** The position of a record's data in a frame that was read. One object is used for a whole WAL. */
 export class Frame {
   type = 0;
   /** The crc in the record. `checkedCrc` compares it with the running value. */
@@ -160,7 +160,7 @@ export function checkedCrc(crc: number, bytes: Uint8Array, frame: Frame): number
   return frame.crc === expected ? expected : undefined;
 }
 
-/** Says whether the record at `offset` of a segment is a sync mark for exactly this place. */
+/** Reports whether the record at `offset` of a segment is a sync mark for exactly this segment and offset. */
 export function isMark(bytes: Uint8Array, frame: Frame, sequence: number, offset: number): boolean {
   if (frame.type !== recordTypes.crc || frame.dataEnd - frame.dataStart !== markDataBytes) return false;
   const view = new DataView(bytes.buffer, bytes.byteOffset + frame.dataStart, markDataBytes);

@@ -1,5 +1,5 @@
-// The main loop of the log worker. It takes all queued commands, writes them with one call, syncs once, and then
-// answers everybody who was waiting. While a sync runs, the next batch collects in the queue. This is group commit.
+// The main loop of the WAL worker. It takes all queued commands, writes them with one system call, syncs once, and then
+// completes all waiting requests. While a sync runs, the next batch collects in the queue. This is group commit.
 
 import { type MessagePort, parentPort, receiveMessageOnPort } from "node:worker_threads";
 import { assert, must } from "../../lib/assert.ts";
@@ -17,14 +17,14 @@ import { WalEnd, type WalEndMemory } from "./wal-end.ts";
 /** The data with which the worker is started. */
 export interface LogWorkerData {
   readonly memory: QueueMemory;
-  /** Each thread leaves the end of the log here for the other. */
+  /** Shared memory in which the two threads exchange the WAL's write position. */
   readonly endMemory: WalEndMemory;
   readonly statsMemory: SharedArrayBuffer;
   readonly memberDir: string;
   readonly walDir: string | undefined;
   readonly segmentBytes: number;
   readonly position: WalPosition;
-  /** False leaves syncing to the kernel. */
+  /** False disables fsync. */
   readonly syncs: boolean;
 }
 
@@ -34,12 +34,12 @@ export interface LargeCommand {
   readonly body: Uint8Array;
 }
 
-export type LogAnswer =
-  /** The `request` of a batch that is done, whose stats are in BatchStats. */
+export type LogResponse =
+  /** The last request ID of a finished batch, whose stats are in BatchStats. */
   | number
   | (WrittenBatch & {
       readonly kind: "done";
-      /** All requests up to this one are answered. */
+      /** All requests up to this ID are complete. */
       readonly request: number;
       /** Undefined when no `.snap` file was written. */
       readonly snapTimes: SnapTimes | undefined;
@@ -50,17 +50,17 @@ export type LogAnswer =
       readonly message: string;
       readonly details: FatalDetails;
     }
-  /** The first answer, unless the log cannot be opened. */
+  /** The first response, unless the WAL cannot be opened. */
   | { readonly kind: "started" };
 
-/** A batch of this size is written at once, so that its first entries need not wait for all others. */
+/** A batch is written as soon as it reaches this size, so that its first entries need not wait for all others. */
 const batchBytesMax = 8 << 20;
 
-/** Runs the loop in a worker thread. It returns when the log is closed, or after it has reported a failure. */
+/** Runs the loop in a worker thread. It returns when the WAL is closed, or after it has reported a failure. */
 export function runLogLoop(data: LogWorkerData, disk: Disk): void {
   assert(parentPort !== null, "the log loop must run in a worker thread");
   const port = parentPort;
-  const post = (answer: LogAnswer) => port.postMessage(answer);
+  const post = (response: LogResponse) => port.postMessage(response);
   try {
     const loop = new LogLoop(data, disk, port);
     post({ kind: "started" });
@@ -93,7 +93,7 @@ class LogLoop {
     this.#stats = new BatchStats(data.statsMemory);
   }
 
-  run(post: (answer: LogAnswer) => void): void {
+  run(post: (response: LogResponse) => void): void {
     while (!this.#isClosing) {
       this.#request = 0;
       this.#snapTimes = undefined;
@@ -126,14 +126,14 @@ class LogLoop {
     this.#wal.close();
   }
 
-  /** Waits for commands. The main thread may write to the log meanwhile. */
+  /** Waits for commands. The main thread may write to the WAL meanwhile. */
   #sleep(): void {
     this.#wal.handOver(this.#end);
     this.#queue.wait();
     this.#wal.takeOver(this.#end);
   }
 
-  /** Appends the queued commands to the log, and returns their number. */
+  /** Appends the queued commands to the WAL, and returns their number. */
   #takeBatch(): number {
     const queue = this.#queue;
     let count = 0;
@@ -141,15 +141,15 @@ class LogLoop {
       count++;
       if (queue.kind === commandKinds.entry)
         this.#wal.appendEntryFrom(queue.number, queue.view, queue.bodyStart, queue.bodyEnd);
-      else if (!this.#carryOut(queue.kind, queue.number, queue.body)) break;
+      else if (!this.#execute(queue.kind, queue.number, queue.body)) break;
     }
-    // The room must be free before the answer is sent, because the receiver may have waited for it.
+    // Free the ring space before responding, because the main thread may be waiting to refill the ring.
     queue.free();
     return count;
   }
 
-  /** Carries out a command. Returns false when the batch must end after it. */
-  #carryOut(kind: number, number: number, body: Uint8Array): boolean {
+  /** Executes a command. Returns false when the batch must end after it. */
+  #execute(kind: number, number: number, body: Uint8Array): boolean {
     switch (kind) {
       case commandKinds.entry:
         this.#wal.appendEncodedEntry(number, body);
@@ -177,7 +177,7 @@ class LogLoop {
           "a large command is missing from the message port",
         );
         const large = received.message as LargeCommand;
-        return this.#carryOut(number, large.number, large.body);
+        return this.#execute(number, large.number, large.body);
       }
       default:
         assert(false, "unknown command", { kind });

@@ -8,7 +8,7 @@ function queueOf(ringBytes: number): readonly [QueueSender, QueueReceiver] {
   return [new QueueSender(memory), new QueueReceiver(memory)];
 }
 
-test("commands that are taken as they come use only the beginning of the ring", () => {
+test("commands that are consumed immediately use only the start of the ring", () => {
   const [sender, receiver] = queueOf(1 << 20);
   for (let number = 0; number < 1000; number++) {
     assert.equal(sender.put(commandKinds.entry, number, 3000), 16);
@@ -19,7 +19,7 @@ test("commands that are taken as they come use only the beginning of the ring", 
   }
 });
 
-test("commands arrive whole and in order, however often the queue runs empty or full", () => {
+test("commands arrive intact and in order, however often the queue becomes empty or full", () => {
   const random = new SeededRandom(1);
   const [sender, receiver] = queueOf(1024);
   const bodies: Uint8Array[] = [];
@@ -32,7 +32,7 @@ test("commands arrive whole and in order, however often the queue runs empty or 
       if (offset < 0) continue;
       sender.bytes.set(body, offset);
       bodies.push(body);
-    } else if (choice === 2) sender.show();
+    } else if (choice === 2) sender.expose();
     else if (choice === 3) receiver.free();
     else if (receiver.next()) {
       assert.deepEqual([receiver.number, receiver.body.slice()], [taken, bodies[taken]]);

@@ -1,11 +1,11 @@
-// The queue between the main thread and the log worker: commands in a ring of shared memory. One thread adds commands
-// and the other takes them, without locks. A command has a head of 16 bytes (kind, length of the body, one number) and
-// a body that is padded to eight bytes. It never wraps around the end of the ring. Positions count units of 8 bytes,
-// modulo 2^32. Whenever the queue is empty, the next command goes to the beginning of the ring, so that the ring takes only
-// as much memory as has ever waited at a time.
+// The queue between the main thread and the WAL worker: a ring buffer of commands in shared memory. One thread adds
+// commands and the other takes them, without locks. A command has a 16-byte header (kind, body length, one number) and
+// a body that is padded to 8 bytes. It never wraps around the end of the ring. Positions count units of 8 bytes, modulo
+// 2^32. Whenever the queue is empty, the next command goes to the start of the ring, so that the ring's resident memory
+// is only the largest backlog so far.
 //
-// Only the thread that has the turn writes to the log. The worker has it from when it wakes until it sleeps again. While
-// it sleeps with an empty queue, and before it has started, the main thread may take the turn for a moment.
+// Only the thread that holds the write lock writes to the WAL. The worker holds it whenever it is awake. While it
+// sleeps with an empty queue, and before it has started, the main thread may briefly take the lock.
 
 import { assert } from "../../lib/assert.ts";
 
@@ -16,7 +16,7 @@ export const commandKinds = {
   entry: 1,
   /** The body is a raftpb.HardState. */
   hardState: 2,
-  /** The number is the request to answer; the same holds for `snapshot` and `install`. */
+  /** The number is the ID of the request to complete; the same holds for `snapshot` and `install`. */
   sync: 3,
   /** The body is the release index as a float64, then a raftpb.Snapshot. */
   snapshot: 4,
@@ -31,13 +31,13 @@ const unitBytes = 8;
 const headBytes = 16;
 const publishedSlot = 0;
 const consumedSlot = 1;
-const turnSlot = 2;
-/** The position that stands at the beginning of the ring. It changes only while the queue is empty. */
+const lockSlot = 2;
+/** The position that maps to the start of the ring. It changes only while the queue is empty. */
 const originSlot = 3;
 const controlBytes = 16;
 
-/** The thread that may write to the log. Memory begins with zeros, so the worker has the first turn. */
-const turns = { worker: 0, nobody: 1, main: 2 } as const;
+/** The holder of the WAL write lock. Shared memory starts zeroed, so the worker holds the lock first. */
+const holders = { worker: 0, none: 1, main: 2 } as const;
 
 export interface QueueMemory {
   readonly control: SharedArrayBuffer;
@@ -87,7 +87,7 @@ export class QueueSender {
     return this.#bytes;
   }
 
-  /** Makes room for a command and writes its head. Returns the offset for the body, or -1 when the ring is full. */
+  /** Reserves space for a command and writes its header. Returns the offset for the body, or -1 when the ring is full. */
   put(kind: number, number: number, bodyBytes: number): number {
     const units = commandUnits(bodyBytes);
     const queued = (this.#position - Atomics.load(this.#control, consumedSlot)) | 0;
@@ -103,27 +103,27 @@ export class QueueSender {
     return start * unitBytes + headBytes;
   }
 
-  /** Makes all commands visible to the worker. It takes them soon if it is awake, and sleeps on otherwise. */
-  show(): void {
+  /** Makes all commands visible to the worker without waking it. If it is awake, it takes them soon. */
+  expose(): void {
     Atomics.store(this.#control, publishedSlot, this.#position);
   }
 
   /** Makes all commands visible to the worker, and wakes it. */
   publish(): void {
-    this.show();
+    this.expose();
     Atomics.notify(this.#control, publishedSlot);
   }
 
-  /** Takes the turn to write to the log. Returns false while the worker has something to do. */
-  takeTurn(): boolean {
-    // The order matters: once the worker has taken the last command, it keeps the turn until it is done with it.
+  /** Tries to take the WAL write lock. Returns false while the worker is busy. */
+  tryLock(): boolean {
+    // The order matters: once the worker has taken the last command, it keeps the lock until it has executed it.
     if (Atomics.load(this.#control, consumedSlot) !== this.#position) return false;
-    return Atomics.compareExchange(this.#control, turnSlot, turns.nobody, turns.main) === turns.nobody;
+    return Atomics.compareExchange(this.#control, lockSlot, holders.none, holders.main) === holders.none;
   }
 
-  giveTurnBack(): void {
-    Atomics.store(this.#control, turnSlot, turns.nobody);
-    Atomics.notify(this.#control, turnSlot);
+  unlock(): void {
+    Atomics.store(this.#control, lockSlot, holders.none);
+    Atomics.notify(this.#control, lockSlot);
   }
 
   #writeHead(unit: number, kind: number, number: number, bodyBytes: number): void {
@@ -134,7 +134,7 @@ export class QueueSender {
   }
 }
 
-/** The side of the worker. It shows one command at a time; bodies are valid until `free`. */
+/** The worker's side. It exposes one command at a time; bodies are valid until `free`. */
 export class QueueReceiver {
   /** The memory of the ring. */
   readonly view: DataView;
@@ -160,7 +160,7 @@ export class QueueReceiver {
     return this.#bytes.subarray(this.bodyStart, this.bodyEnd);
   }
 
-  /** Gives the room of all taken commands back to the sender. Their bodies must not be read any more. */
+  /** Returns the space of all taken commands to the sender. Their bodies must not be read any more. */
   free(): void {
     Atomics.store(this.#control, consumedSlot, this.#position);
   }
@@ -190,20 +190,20 @@ export class QueueReceiver {
   }
 
   /**
-   * Sleeps until something is published. Call this only when `next` has returned false. The worker has no turn
-   * meanwhile.
+   * Sleeps until something is published. Call this only when `next` has returned false. The worker releases the write
+   * lock while it sleeps.
    */
   wait(): void {
-    Atomics.store(this.#control, turnSlot, turns.nobody);
+    Atomics.store(this.#control, lockSlot, holders.none);
     Atomics.wait(this.#control, publishedSlot, this.#published);
-    // The main thread may have taken the turn meanwhile.
-    while (Atomics.compareExchange(this.#control, turnSlot, turns.nobody, turns.worker) !== turns.nobody) {
-      Atomics.wait(this.#control, turnSlot, turns.main);
+    // The main thread may have taken the lock meanwhile.
+    while (Atomics.compareExchange(this.#control, lockSlot, holders.none, holders.worker) !== holders.none) {
+      Atomics.wait(this.#control, lockSlot, holders.main);
     }
   }
 }
 
-/** Returns where in a ring of so many units the command at a position stands. */
+/** Maps a position to its unit offset in a ring of `units` units. */
 function unitOf(position: number, control: Int32Array, units: number): number {
   return ((position - (control[originSlot] as number)) >>> 0) % units;
 }

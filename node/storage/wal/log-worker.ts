@@ -1,4 +1,4 @@
-// The log worker's thread. It calls the disk synchronously, so neither libuv's pool nor the main thread can delay it.
+// The WAL worker's thread. It calls the disk synchronously, so neither libuv's pool nor the main thread can delay it.
 
 import { workerData } from "node:worker_threads";
 import { nodeDisk, withoutSyncs } from "../disk.ts";

@@ -7,7 +7,7 @@ import { nodeDisk, withoutSyncs } from "../disk.ts";
 import { createLog, openLog, walOptions } from "./open-log.ts";
 import { Wal } from "./wal.ts";
 
-test("of a long log, only the entries that the store lacks are read into memory", (t) => {
+test("loads only the entries that the store has not applied when the WAL is long", (t) => {
   const location = { disk: withoutSyncs(nodeDisk), memberDir: scratchFolder(t), segmentBytes: 8 * mebibyte };
   const { position } = createLog(location, { nodeId: nodeId(1), clusterId: 7n });
   const wal = new Wal(walOptions(location), position);

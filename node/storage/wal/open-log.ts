@@ -1,4 +1,4 @@
-// Opens a member's log, which consists of the write-ahead log in `wal/` and the `.snap` files in `snap/`. It finds the
+// Opens a member's stored Raft log, which consists of the WAL in `wal/` and the `.snap` files in `snap/`. It finds the
 // newest snapshot that is valid in both, and the entries after it.
 
 import type { LogContents, LogSnapshot } from "../../core/replica/log-store.ts";
@@ -24,9 +24,9 @@ import { createWal, type Wal, type WalOptions, type WalPosition } from "./wal.ts
 
 export interface LogOptions {
   readonly disk: Disk;
-  /** The folder `member`, which contains `wal` and `snap`. */
+  /** The `member` directory, which contains `wal` and `snap`. */
   readonly memberDir: string;
-  /** The folder of the segments when it is not `member/wal`; set by etcd's flag `--wal-dir`. */
+  /** The WAL directory, if it is not `member/wal`; set by etcd's flag `--wal-dir`. */
   readonly walDir?: string | undefined;
   readonly segmentBytes?: number;
 }
@@ -34,7 +34,7 @@ export interface LogOptions {
 export interface OpenedLog {
   readonly contents: LogContents;
   readonly position: WalPosition;
-  /** The torn tail that was removed after the last durable record, for a log line; undefined without one. */
+  /** Describes the torn tail that was removed after the last durable record, for logging; undefined if there was none. */
   readonly repaired: { readonly file: string; readonly offset: number; readonly what: string } | undefined;
 }
 
@@ -49,7 +49,7 @@ export function logExists(options: LogOptions): boolean {
   return walExists(options.disk, walDirectory(options));
 }
 
-/** Creates the log of a new member. Throws FatalError. */
+/** Creates the WAL of a new member. Throws FatalError. */
 export function createLog(options: LogOptions, metadata: WalMetadata): OpenedLog {
   makeSnapDirectory(options);
   const position = createWal(walOptions(options), metadata);
@@ -59,9 +59,9 @@ export function createLog(options: LogOptions, metadata: WalMetadata): OpenedLog
 }
 
 /**
- * Reads and checks the log, and prepares it for writing. Throws FatalError, and has then changed nothing. `appliedIndex` is
- * an entry that the store is known to hold: the data up to there may be left out, see `LogContents.omittedIndex`.
- * A caller that has read the log already passes its `reading`.
+ * Reads and checks the WAL, and prepares it for writing. Throws FatalError, in which case nothing has changed.
+ * `appliedIndex` is an entry that the store is known to hold: entry data up to it may be omitted, see
+ * `LogContents.omittedIndex`. A caller that has already read the WAL passes its `reading`.
  */
 export function openLog(
   options: LogOptions,
@@ -91,7 +91,7 @@ function makeSnapDirectory({ disk, memberDir }: LogOptions): void {
   }
 }
 
-/** Returns the content of a log without changing anything. Throws FatalError. */
+/** Returns the content of a WAL without changing anything. Throws FatalError. */
 export function contentsOf(
   disk: Disk,
   memberDir: string,
@@ -109,7 +109,7 @@ export function contentsOf(
   };
 }
 
-/** Returns the snapshot that the log starts from, and checks that no committed entry is missing. Throws FatalError. */
+/** Returns the snapshot that the WAL starts from, and checks that no committed entry is missing. Throws FatalError. */
 export function startOfLog(disk: Disk, memberDir: string, reading: WalReading): LogSnapshot {
   const { hardState, lastIndex } = reading;
   const snapshot = newestSnapshot(disk, memberDir, reading);
@@ -123,7 +123,7 @@ export function startOfLog(disk: Disk, memberDir: string, reading: WalReading): 
   return snapshot;
 }
 
-/** A real etcd takes snapshots by the number of entries alone, so gigabytes of applied ones may follow its last. */
+/** etcd triggers snapshots by entry count alone, so gigabytes of applied entries may follow its last snapshot. */
 const appliedBytesMax = fitToMemory(64 * mebibyte);
 
 function entriesOf(
@@ -142,8 +142,8 @@ function entriesOf(
 }
 
 /**
- * Returns the newest snapshot that has a record at or below the committed index and a valid file. An older one is used
- * when the log still has every entry after it.
+ * Returns the newest snapshot that has a record at or below the commit index and a valid file. An older one is used
+ * when the WAL still has every entry after it.
  */
 function newestSnapshot(disk: Disk, memberDir: string, reading: WalReading): LogSnapshot {
   const { firstIndex, lastIndex, hardState } = reading;
@@ -158,7 +158,7 @@ function newestSnapshot(disk: Disk, memberDir: string, reading: WalReading): Log
     const file = `${directory}/${snapName(record)}`;
     problem ??= new FatalError("WAL_DAMAGED", `${file}: ${snap.what}`, { file, index: record.index });
   }
-  // A log that still has its first entry needs no snapshot, even if its first snapshot record was released.
+  // A WAL that still has its first entry needs no snapshot, even if its first snapshot record was released.
   if (firstIndex === 1) return noSnapshot;
   const file = reading.end.file;
   const message = `${file}: the log starts at index ${firstIndex}, and there is no snapshot of the entries before it`;
@@ -192,8 +192,8 @@ export function saveSnapshot(
 }
 
 /**
- * Makes a snapshot durable that was received from a leader and replaces the whole log. The HardState that commits it
- * must follow its record, because the record counts only from then on.
+ * Durably saves a snapshot that was received from a leader and replaces the whole log. The HardState that commits it
+ * must follow its record, because the record is valid only from then on.
  */
 export function installSnapshot(
   wal: Wal,

@@ -1,4 +1,4 @@
-// Reads a log from its folder without changing anything. It verifies the whole chain of segments, and returns their
+// Reads a WAL from its directory without changing anything. It verifies the whole chain of segments, and returns their
 // combined content and the position at which writing continues. Damage is reported as a FatalError with file and byte
 // offset. A torn tail (torn.ts) is only reported; repair.ts removes it.
 
@@ -15,18 +15,18 @@ import { isTorn, lastNonZero } from "./torn.ts";
 
 interface WalFacts {
   readonly hardState: HardState;
-  /** All snapshot records in the order of writing. Those above the committed index do not count. */
+  /** All snapshot records in the order of writing. Records above the commit index are not valid. */
   readonly snapshots: readonly WalSnapshot[];
   readonly firstIndex: number;
   readonly lastIndex: number;
-  /** The term of the entry at `lastIndex`; undefined when the log does not say it. */
+  /** The term of the entry at `lastIndex`; undefined if the WAL has no record of it. */
   readonly lastTerm: number | undefined;
 }
 
 export interface WalReading extends WalFacts {
   readonly metadata: WalMetadata;
   readonly segments: readonly Segment[];
-  /** Returns all entries from `index` on, which must be at least `firstIndex`. Their data are copies. */
+  /** Returns all entries from `index` on, which must be at least `firstIndex`. Their data is copied. */
   entriesFrom(index: number): Entry[];
   /** As in LogFold. At most one segment is in memory, however many entries there are. */
   scan(start: number, end: number): Iterable<Entry>;
@@ -50,12 +50,12 @@ export interface WalEnd {
   readonly torn: string | undefined;
 }
 
-/** Says whether the folder holds a log. A folder that an interrupted creation has left does not. */
+/** Reports whether the directory holds a WAL. The leftovers of an interrupted creation are not a WAL. */
 export function walExists(disk: Disk, directory: string): boolean {
   return listSegments(disk, directory).length > 0;
 }
 
-/** Reads the log. Throws FatalError: WAL_DAMAGED, or IO_ERROR when a file cannot be read. */
+/** Reads the WAL. Throws FatalError: WAL_DAMAGED, or IO_ERROR when a file cannot be read. */
 export function readWal(disk: Disk, directory: string): WalReading {
   const segments = listSegments(disk, directory);
   const fold = new LogFold(segments[0]?.firstIndex ?? 0);
@@ -81,14 +81,14 @@ export function readWal(disk: Disk, directory: string): WalReading {
   };
 }
 
-/** The content of a log up to its end, or up to the first damage. */
+/** The content of a WAL up to its end, or up to the first damage. */
 export interface WalSurvey extends WalFacts {
   /** Undefined when even the metadata cannot be read. */
   readonly metadata: WalMetadata | undefined;
   readonly damage: FatalError | undefined;
 }
 
-/** Reads a log that may be damaged, up to the first damage. Changes nothing. */
+/** Reads a WAL that may be damaged, up to the first damage. Changes nothing. */
 export function surveyWal(disk: Disk, directory: string): WalSurvey {
   const segments = listSegments(disk, directory);
   const fold = new LogFold(segments[0]?.firstIndex ?? 0);
@@ -131,7 +131,7 @@ function readSegments(
     }
     const { bytes, contentEnd: lastContent } = loader.load(file);
     fold.beginSegment();
-    if (crc !== undefined && end !== undefined && goesOnFromElsewhere(bytes, crc)) {
+    if (crc !== undefined && end !== undefined && hasCrcMismatch(bytes, crc)) {
       const before = `${directory}/${segmentName(must(segments[i - 1], "there is no segment before this one"))}`;
       throw damage(before, end.offset, "missing records");
     }
@@ -153,10 +153,10 @@ function readSegments(
   return must(end, "the log has no segments");
 }
 
-/** Blocks of a segment are compared with this. */
+/** Used to detect all-zero blocks in a segment. */
 const zeros = new Uint8Array(256 * 1024);
 
-/** Every segment has at least these frames: it gets its name when its crc and metadata records are durable. */
+/** Every segment has at least this many frames: it gets its final name when its crc and metadata records are durable. */
 const headFrames = 2;
 
 interface SegmentStart {
@@ -173,7 +173,7 @@ interface SegmentStop {
   readonly frames: number;
   /** The offset of the last sync mark; undefined when there is none. */
   readonly markOffset: number | undefined;
-  /** Describes the fault at `offset`; undefined at a regular end. */
+  /** Describes the corruption at `offset`; undefined at a regular end. */
   readonly what: string | undefined;
 }
 
@@ -192,7 +192,7 @@ function readRecords(bytes: Uint8Array, start: SegmentStart): SegmentStop {
     if ((frames === 0 && type !== recordTypes.crc) || (frames === 1 && type !== recordTypes.metadata)) {
       throw damage(file, offset, `an unexpected record of type ${type} in the head of the segment`);
     }
-    // The oldest segment tells the initial crc of the chain, because the segments before it were deleted.
+    // The oldest segment seeds the crc chain, because the segments before it were deleted.
     const isSeed = frames === 0 && start.crc === undefined;
     const next = isSeed ? frame.crc : checkedCrc(crc, bytes, frame);
     if (next === undefined) return stop("a record with a wrong checksum");
@@ -214,8 +214,8 @@ function readRecords(bytes: Uint8Array, start: SegmentStart): SegmentStop {
   }
 }
 
-/** Says whether a segment is valid but continues from another crc. Then the previous segment has lost its end. */
-function goesOnFromElsewhere(bytes: Uint8Array, crc: number): boolean {
+/** Reports whether a segment is valid but continues from another crc. Then the previous segment has lost its end. */
+function hasCrcMismatch(bytes: Uint8Array, crc: number): boolean {
   const seed = new Frame();
   if (readFrame(bytes, 0, seed) !== "frame" || seed.type !== recordTypes.crc || seed.crc === crc)
     return false;
@@ -249,7 +249,7 @@ class SegmentLoader {
     return this.#held;
   }
 
-  /** Frees the memory at once. The garbage collector would do it some segments later. */
+  /** Frees the memory immediately. The garbage collector would free it only several segments later. */
   free(): void {
     this.#held?.bytes.buffer.transfer(0);
     this.#held = undefined;

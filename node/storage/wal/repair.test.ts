@@ -5,7 +5,7 @@ import { SeededRandom } from "../../lib/random.ts";
 import { openLog } from "./open-log.ts";
 import { appendSynced, entry, hardState, newLog, reopened } from "./testing/log.ts";
 
-test("what a failed sync left in the page cache is written again before it counts as durable", () => {
+test("rewrites the data that a failed sync left in the page cache before treating it as durable", () => {
   const { disk, options, wal } = newLog();
   appendSynced(wal, [entry(1), entry(2)]);
   wal.appendEntry(entry(3));

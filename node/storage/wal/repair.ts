@@ -1,8 +1,8 @@
-// Prepares a log for writing after it was read. It removes temporary files, replaces a torn tail by zeros, and makes
-// everything durable that was read. The latter is needed because the data may have come from the page cache, after a
-// process that ended before its sync or whose sync failed. After a failed sync the kernel treats the pages as clean,
-// and no later sync writes them (fsyncgate). So everything after the last sync mark is written again. This runs only
-// after the log was accepted, so a refused log stays unchanged.
+// Prepares a WAL for writing after it was read. It removes temporary files, zeroes a torn tail, and makes everything
+// that was read durable. The latter is needed because the data may have come from the page cache, after a process that
+// exited before its sync or whose sync failed. After a failed sync the kernel treats the pages as clean, and no later
+// sync writes them (fsyncgate). So everything after the last sync mark is written again. This runs only after the WAL
+// was accepted, so a rejected WAL stays unchanged.
 
 import { must } from "../../lib/assert.ts";
 import { type Disk, fatalOfDisk } from "../disk.ts";
@@ -12,7 +12,7 @@ import type { WalPosition } from "./wal.ts";
 
 const zeros = new Uint8Array(1 << 20);
 
-/** Repairs the log and returns where writing continues. Throws FatalError. */
+/** Repairs the WAL and returns where writing continues. Throws FatalError. */
 export function repairWal(disk: Disk, directory: string, reading: WalReading): WalPosition {
   const last = must(reading.segments.at(-1), "the log has no segments");
   const path = `${directory}/${segmentName(last)}`;

@@ -22,7 +22,7 @@ export function hex16(value: number): string {
   return value.toString(16).padStart(16, "0");
 }
 
-/** Returns the segments in a folder, oldest first; the list is empty when there is no such folder. */
+/** Returns the segments in a directory, oldest first; the list is empty when there is no such directory. */
 export function listSegments(disk: Disk, directory: string): Segment[] {
   if (disk.stat(directory) === undefined) return [];
   const segments: Segment[] = [];

@@ -1,6 +1,6 @@
-// Writes and syncs small appends on the main thread of a member without peers, while the log worker sleeps. With few calls
-// in flight, waking a thread and being woken by it costs several times as much as the write. The main thread only writes
-// where the file is prepared; all other work on the log, such as new segments, stays with the worker.
+// Writes and syncs small appends on the main thread of a member without peers, while the WAL worker sleeps. With few
+// requests in flight, the round trip to the worker thread costs several times as much as the write. The main thread
+// only writes to preallocated space; all other WAL work, such as creating segments, stays with the worker.
 
 import type { LogAppend } from "../../core/replica/log-store.ts";
 import { raftCodecs } from "../../wire/raft-codec.ts";
@@ -11,15 +11,15 @@ import { FrameBuffer } from "./frame-buffer.ts";
 import { segmentName } from "./segments.ts";
 import { WalEnd, type WalEndMemory } from "./wal-end.ts";
 
-/** With more entries at a time it is better to go on with other calls while the worker writes. */
+/** With more entries than this, it is better to handle other requests while the worker writes. */
 const entriesMax = 8;
 const bytesMax = 128 * 1024;
-/** Nothing else happens during a sync here, so a disk that usually takes longer is left to the worker. */
+/** A sync here blocks the main thread, so the worker is used if syncs take longer than this on average. */
 const syncSecondsMax = 0.001;
-/** After a write and sync that took longer than this, everything is left to the worker for a while. */
+/** After a write and sync that took longer than this, all appends go to the worker for `backoffMs`. */
 const hangMs = 20;
-const restMs = 60_000;
-/** The weight of the newest sync in the average is one of so many parts. */
+const backoffMs = 60_000;
+/** The newest sync has a weight of 1/N in the moving average. */
 const syncsInAverage = 8;
 
 export class SmallAppends {
@@ -29,30 +29,30 @@ export class SmallAppends {
   readonly #frames = new FrameBuffer(0);
   /** The moving average of the time of a sync, on either thread. */
   #syncSeconds = 0;
-  #restsUntilMs = 0;
+  #backoffUntilMs = 0;
 
   constructor(disk: Disk, directory: string) {
     this.#disk = disk;
     this.#directory = directory;
   }
 
-  /** The memory in which the worker leaves the end of the log. */
+  /** The shared memory in which the worker stores the WAL's write position. */
   get endMemory(): WalEndMemory {
     return this.#end.memory;
   }
 
-  /** Whether the append is one to write here while the worker sleeps. */
-  suits(append: LogAppend): boolean {
-    return this.#syncSeconds <= syncSecondsMax && !this.#rests && isSmall(append);
+  /** Whether the append qualifies for a write on the main thread while the worker sleeps. */
+  qualifies(append: LogAppend): boolean {
+    return this.#syncSeconds <= syncSecondsMax && !this.#isBackingOff && isSmall(append);
   }
 
-  get #rests(): boolean {
-    return this.#restsUntilMs > 0 && performance.now() < this.#restsUntilMs;
+  get #isBackingOff(): boolean {
+    return this.#backoffUntilMs > 0 && performance.now() < this.#backoffUntilMs;
   }
 
   /**
-   * Writes the append, and syncs it if `syncs` is set. The caller has the turn. Returns undefined, with nothing written,
-   * where the file has no prepared room for it. Throws a FatalError when the disk fails.
+   * Writes the append, and syncs it if `syncs` is set. The caller must hold the write lock. Returns undefined, with
+   * nothing written, if the file lacks preallocated space. Throws a FatalError when the disk fails.
    */
   write({ entries, hardState }: LogAppend, syncs: boolean): WrittenBatch | undefined {
     const end = this.#end;
@@ -60,7 +60,7 @@ export class SmallAppends {
     end.load();
     frames.clear();
     frames.crc = end.crc;
-    // A mark says that everything before it is durable.
+    // A sync mark asserts that everything before it is durable.
     if (!end.isDirty) frames.addMark(end.segment.sequence, end.offset);
     for (const entry of entries) frames.addEncoded(recordTypes.entry, raftCodecs.Entry, entry);
     if (hardState !== undefined) frames.addEncoded(recordTypes.state, raftCodecs.HardState, hardState);
@@ -73,7 +73,7 @@ export class SmallAppends {
       return at;
     });
     const endedAt = performance.now();
-    this.#restsUntilMs = endedAt - startedAt > hangMs ? endedAt + restMs : 0;
+    this.#backoffUntilMs = endedAt - startedAt > hangMs ? endedAt + backoffMs : 0;
     const syncSeconds = syncs ? (endedAt - writtenAt) / 1000 : undefined;
     if (syncSeconds !== undefined) this.onSynced(syncSeconds);
     end.offset += frames.length;
@@ -97,13 +97,13 @@ export class SmallAppends {
     }
   }
 
-  /** Tells what a sync of the log took, also one of the worker. */
+  /** Records the duration of a WAL sync on either thread. */
   onSynced(seconds: number): void {
     this.#syncSeconds += (seconds - this.#syncSeconds) / syncsInAverage;
   }
 }
 
-/** The bytes of entries are counted roughly. */
+/** Counts only the entries' data, so the size is approximate. */
 function isSmall({ entries }: LogAppend): boolean {
   if (entries.length > entriesMax) return false;
   let bytes = 0;

@@ -1,6 +1,6 @@
 // Reads and writes `.snap` files. Their names are `member/snap/%016x-%016x.snap`, with term and index. A file holds a
-// CRC-32C and a raftpb.Snapshot, whose data are the v2 membership document, so the files stay small. It is written
-// before the snapshot record in the log, and counts only together with that record.
+// CRC-32C and a raftpb.Snapshot, whose data is the v2 membership document, so the files stay small. It is written
+// before the snapshot record in the WAL, and is valid only together with that record.
 
 import type { LogSnapshot } from "../../core/replica/log-store.ts";
 import { updateCrc32c } from "../../lib/crc32c.ts";

@@ -12,7 +12,7 @@ import { appendSynced, entry, lastSegment, logOptions, newLog, reopened } from "
 import { lastNonZero } from "./torn.ts";
 
 const sectorBytes = 512;
-/** Odd, so that the short form meets every position within the 8 bytes to which frames are aligned. */
+/** The step is odd, so that the quick run covers every offset within the 8-byte frame alignment. */
 const stepBytes = isFull ? 1 : 11;
 
 interface Tail {
@@ -24,13 +24,13 @@ interface Tail {
   /** Where the last, unsynced batch starts and ends. */
   readonly start: number;
   readonly end: number;
-  /** Where its first entry's frame starts, behind the batch's sync mark. */
+  /** The offset of the batch's first entry frame, after its sync mark. */
   readonly record: number;
-  /** What was synced before it. */
+  /** The entries that were synced before the batch. */
   readonly synced: readonly Entry[];
 }
 
-/** Five synced batches, then one unsynced of the given entries. */
+/** Writes five synced batches, then one unsynced batch with the given entries. */
 function logWithTail(tail: readonly Entry[]): Tail {
   const { disk, options, wal } = newLog(8192);
   const synced = [1, 2, 3, 4, 5].map((index) => entry(index, 150));
@@ -50,7 +50,7 @@ function nextOffset({ record, end }: Tail, offset: number): number {
   return offset + (offset < record + 24 || offset >= end - 2 * stepBytes ? 1 : stepBytes);
 }
 
-/** Opening repairs: everything synced is there, the rest is gone, and the log can be written to. */
+/** Asserts that opening repairs the WAL: synced entries survive, the torn tail is removed, and appends work. */
 function expectRepaired(log: Tail, damaged: Uint8Array, what: string): void {
   log.disk.plant(log.path, damaged);
   const { wal, log: opened } = reopened(log.options);
@@ -63,7 +63,7 @@ function expectRepaired(log: Tail, damaged: Uint8Array, what: string): void {
   assert.equal(openLog(log.options).repaired, undefined, what);
 }
 
-function expectRefused(log: Tail, path: string, damaged: Uint8Array, offsetMax: number): void {
+function expectRejected(log: Tail, path: string, damaged: Uint8Array, offsetMax: number): void {
   log.disk.plant(path, damaged);
   const before = log.disk.files();
   assert.throws(
@@ -72,14 +72,14 @@ function expectRefused(log: Tail, path: string, damaged: Uint8Array, offsetMax: 
       assert.ok(error instanceof FatalError, String(error));
       assert.equal(error.reason, "WAL_DAMAGED");
       assert.equal(error.details.file, path);
-      assert.ok(must(error.details.offset, "the offset is told") <= offsetMax, error.message);
+      assert.ok(must(error.details.offset, "the error has an offset") <= offsetMax, error.message);
       return true;
     },
   );
   assert.deepEqual(log.disk.files(), before);
 }
 
-test("W1: a last record cut off at any byte is dropped, and nothing before it", () => {
+test("drops a last record that is truncated at any byte, and keeps all earlier records", () => {
   const log = logWithTail([entry(6, 1200)]);
   for (let cut = log.start; cut < log.end; cut = nextOffset(log, cut)) {
     expectRepaired(log, log.bytes.slice(0, cut), `file cut at ${cut}`);
@@ -87,7 +87,7 @@ test("W1: a last record cut off at any byte is dropped, and nothing before it", 
   }
 });
 
-test("W1: a last record that lost a sector anywhere is dropped", () => {
+test("drops a last record that lost a sector at any offset", () => {
   const log = logWithTail([entry(6, 1200)]);
   for (let offset = log.start; offset < log.end; offset = nextOffset(log, offset)) {
     const sector = Math.floor(offset / sectorBytes) * sectorBytes;
@@ -97,7 +97,7 @@ test("W1: a last record that lost a sector anywhere is dropped", () => {
   }
 });
 
-test("W1: a last record with random bytes from any offset on is dropped", () => {
+test("drops a last record that has random bytes from any offset on", () => {
   const random = new SeededRandom(11);
   const log = logWithTail([entry(6, 1200)]);
   for (let offset = log.record; offset < log.end; offset = nextOffset(log, offset)) {
@@ -110,7 +110,7 @@ test("W1: a last record with random bytes from any offset on is dropped", () => 
   }
 });
 
-test("an unsynced batch that lost any one sector is dropped from there on, though later records arrived", () => {
+test("truncates an unsynced batch at a lost sector, even if later records reached the disk", () => {
   const tail = [6, 7, 8, 9].map((index) => entry(index, 700));
   const log = logWithTail(tail);
   const sectors = Math.ceil(log.end / sectorBytes);
@@ -125,12 +125,12 @@ test("an unsynced batch that lost any one sector is dropped from there on, thoug
   }
 });
 
-test("a changed byte in an unsynced batch is damage when a later record is sound", () => {
+test("rejects a changed byte in an unsynced batch when a later record is intact", () => {
   const log = logWithTail([entry(6, 700), entry(7, 700)]);
-  expectRefused(log, log.path, log.bytes.with(log.start + 10, 0xff), log.start);
+  expectRejected(log, log.path, log.bytes.with(log.start + 10, 0xff), log.start);
   const offset = log.start + 200;
   const damaged = log.bytes.with(offset, (log.bytes[offset] as number) ^ 1);
-  expectRefused(log, log.path, damaged, offset);
+  expectRejected(log, log.path, damaged, offset);
 });
 
 /** Three segments of committed entries, then one unsynced record. */
@@ -151,7 +151,7 @@ function committedLog(): { log: Tail; segments: Map<string, { bytes: Uint8Array;
   return { log, segments };
 }
 
-test("W2: every flipped sector of a committed region is refused with file and offset, and nothing is changed", () => {
+test("rejects any flipped sector in committed records with file and offset, and changes nothing", () => {
   const { log, segments } = committedLog();
   assert.ok(segments.size >= 3);
   for (const [path, { bytes, end }] of segments) {
@@ -159,21 +159,21 @@ test("W2: every flipped sector of a committed region is refused with file and of
       const start = sector * sectorBytes;
       const stop = Math.min(end, start + sectorBytes);
       const flipped = bytes.map((byte, i) => (i >= start && i < stop ? byte ^ 0xff : byte));
-      expectRefused(log, path, flipped, stop);
+      expectRejected(log, path, flipped, stop);
     }
     log.disk.plant(path, bytes);
   }
   openLog(log.options);
 });
 
-test("every single flipped bit of a committed record is refused", () => {
+test("every single flipped bit of a committed record is rejected", () => {
   const random = new SeededRandom(5);
   const { log, segments } = committedLog();
   for (const [path, { bytes, end }] of segments) {
     for (let offset = 0; offset < end; offset += stepBytes) {
       const damaged = bytes.with(offset, (bytes[offset] as number) ^ (1 << random.below(8)));
       log.disk.plant(path, damaged);
-      // A changed head of a segment may be told as the end of the one before.
+      // A corrupted segment header may be reported as missing records in the previous segment.
       assert.throws(
         () => openLog(log.options),
         { name: "FatalError", reason: "WAL_DAMAGED" },
@@ -184,19 +184,19 @@ test("every single flipped bit of a committed record is refused", () => {
   }
 });
 
-test("W2: every lost sector of a committed region is refused", () => {
+test("rejects any lost sector in committed records", () => {
   const { log, segments } = committedLog();
   for (const [path, { bytes, end }] of segments) {
     const contentEnd = Math.min(end, lastNonZero(bytes, 0));
     for (let start = 0; start < contentEnd; start += sectorBytes) {
       const stop = Math.min(start + sectorBytes, contentEnd);
-      expectRefused(log, path, bytes.slice().fill(0, start, stop), stop);
+      expectRejected(log, path, bytes.slice().fill(0, start, stop), stop);
     }
     log.disk.plant(path, bytes);
   }
 });
 
-test("W1: huge lengths are refused in the middle and dropped at the end, without allocation", () => {
+test("rejects a huge record length mid-WAL and drops it at the tail, without allocating that length", () => {
   for (const length of [0xffff_ffff, 0x7fff_ffff, 1 << 30]) {
     const log = logWithTail([entry(6, 1200)]);
     const atTail = log.bytes.slice();
@@ -204,11 +204,11 @@ test("W1: huge lengths are refused in the middle and dropped at the end, without
     expectRepaired(log, atTail, `length ${length} at the end`);
     const inMiddle = log.bytes.slice();
     new DataView(inMiddle.buffer).setUint32(0, length, true);
-    expectRefused(log, log.path, inMiddle, 0);
+    expectRejected(log, log.path, inMiddle, 0);
   }
 });
 
-test("in a log without sync marks a torn place with sound records behind it is refused", () => {
+test("without sync marks, rejects a torn region that is followed by intact records", () => {
   const log = logWithTail([entry(6, 700), entry(7, 700), entry(8, 700)]);
   const { disk } = log;
   const unmarked = withoutMarks(log.bytes);
@@ -216,7 +216,7 @@ test("in a log without sync marks a torn place with sound records behind it is r
   const { contents } = openLog(logOptions(disk, 8192));
   assert.equal(contents.entries.length, 8);
   const middle = Math.floor(lastNonZero(unmarked, 0) / 2 / sectorBytes) * sectorBytes;
-  expectRefused(log, log.path, unmarked.slice().fill(0, middle, middle + sectorBytes), middle + sectorBytes);
+  expectRejected(log, log.path, unmarked.slice().fill(0, middle, middle + sectorBytes), middle + sectorBytes);
 });
 
 /** The same frames without the sync marks, which the chain of checksums does not need. */
@@ -237,7 +237,7 @@ function withoutMarks(bytes: Uint8Array): Uint8Array {
   return result;
 }
 
-test("the end of the content is found at any alignment", () => {
+test("lastNonZero finds the end of the content at any alignment", () => {
   for (let length = 0; length < 40; length++) {
     for (let start = 0; start <= length; start++) {
       for (let last = -1; last < length; last++) {

@@ -1,46 +1,46 @@
-// Decides whether a log is torn or damaged, when its last segment cannot be read to its end. A torn log is repaired, a
-// damaged one is refused.
+// Decides whether a WAL is torn or damaged, when its last segment cannot be read to its end. A torn WAL is repaired,
+// and a damaged WAL is rejected.
 //
 // A power cut can do the following. Everything up to the last finished sync is there. Of the batch written after it,
 // any subset of sectors is there; the others still read as the zeros that were in the file before, or are beyond its
 // end. Only such a *torn tail* may be removed, because nothing in it was ever acknowledged. Everything else is damage,
-// which is refused and left as it is.
+// which is rejected and left as it is.
 //
 // Let P be the first place in the last segment that does not read as a record of the chain:
-// 1. There is a sync mark after P. Then P was durable when the mark was written, and the log is damaged.
-// 2. The log has sync marks, and the frame at P has lost a sector: its length field is zero, or its part of some 512
-//    aligned bytes is. Then everything after P is the last, unsynced batch, and the log is torn, whatever else of it
+// 1. There is a sync mark after P. Then P was durable when the mark was written, and the WAL is damaged.
+// 2. The WAL has sync marks, and the frame at P has lost a sector: its length field is zero, or its part of some 512
+//    aligned bytes is. Then everything after P is the last, unsynced batch, and the WAL is torn, whatever else of it
 //    has arrived.
-// 3. A frame after P still reads as a record. A power cut would have left zeros at P, so the log is damaged. In a log
-//    without marks, as etcd writes it, this rule also refuses what might have been a torn batch.
-// 4. Nothing after P can be read. The log is torn.
+// 3. A frame after P still reads as a record. A power cut would have left zeros at P, so the WAL is damaged. In a WAL
+//    without marks, as etcd writes it, this rule also rejects what might have been a torn batch.
+// 4. Nothing after P can be read. The WAL is torn.
 //
-// If a log was never written to again, no reader can tell its last synced batch from an unsynced one. For an
-// acknowledged entry, this doubt ends when the HardState that commits it was written.
+// If a WAL was never written to again, no reader can distinguish its last synced batch from an unsynced batch. For an
+// acknowledged entry, this ambiguity ends when the HardState that commits it is written.
 
 import { raftCodecs } from "../../wire/raft-codec.ts";
 import { Frame, frameAlignment, frameEnd, isMark, readFrame, recordTypes } from "./frame.ts";
 
 const sectorBytes = 512;
 
-/** The place at which reading failed, and what was found before it. */
-export interface BadPlace {
+/** The position at which reading failed, and whether a sync mark precedes it. */
+export interface BadPosition {
   readonly sequence: number;
   readonly offset: number;
-  /** True when the segment has a sync mark before this place. */
+  /** True when the segment has a sync mark before this position. */
   readonly hasMarks: boolean;
 }
 
-export function isTorn(bytes: Uint8Array, place: BadPlace): boolean {
-  const contentEnd = lastNonZero(bytes, place.offset);
+export function isTorn(bytes: Uint8Array, position: BadPosition): boolean {
+  const contentEnd = lastNonZero(bytes, position.offset);
   const frame = new Frame();
   let hasReadableFrame = false;
-  for (let at = place.offset + frameAlignment; at < contentEnd; at += frameAlignment) {
+  for (let at = position.offset + frameAlignment; at < contentEnd; at += frameAlignment) {
     if (!isPlausible(bytes, at, frame)) continue;
-    if (isMark(bytes, frame, place.sequence, at)) return false;
+    if (isMark(bytes, frame, position.sequence, at)) return false;
     hasReadableFrame = true;
   }
-  if (place.hasMarks && lostSector(bytes, place.offset)) return true;
+  if (position.hasMarks && lostSector(bytes, position.offset)) return true;
   return !hasReadableFrame;
 }
 
@@ -64,7 +64,7 @@ export function lastNonZero(bytes: Uint8Array, start: number): number {
   return end;
 }
 
-/** Says whether a part of the frame at `offset` within one sector is all zeros, which is what a lost write leaves. */
+/** Reports whether the frame at `offset` is all zeros within any one sector, which indicates a lost write. */
 function lostSector(bytes: Uint8Array, offset: number): boolean {
   if (readFrame(bytes, offset, new Frame()) === "end") return true;
   const end = frameEnd(bytes, offset);
@@ -78,7 +78,7 @@ function lostSector(bytes: Uint8Array, offset: number): boolean {
   return false;
 }
 
-/** Says whether there is a record of a known type whose data match that type. */
+/** Reports whether there is a record of a known type whose data matches that type. */
 function isPlausible(bytes: Uint8Array, offset: number, frame: Frame): boolean {
   // Every record starts with its type. Checking two bytes first keeps the search cheap.
   const type = bytes[offset + 9] as number;

@@ -1,5 +1,5 @@
-// The place in the log where the next batch goes, in memory that two threads share. The log worker saves it before it
-// sleeps and loads it when it wakes. In between the main thread may write there (small-appends.ts).
+// The WAL's write position, in memory that two threads share. The WAL worker saves it before it sleeps and loads it
+// when it wakes. In between, the main thread may append at that position (small-appends.ts).
 
 import { nodeId } from "../../lib/ids.ts";
 import type { HardState } from "../../wire/raft.ts";
@@ -12,10 +12,10 @@ const fieldCount = 11;
 
 export type WalEndMemory = SharedArrayBuffer;
 
-/** Only the thread that has the turn may load and save. */
+/** Only the thread that holds the WAL write lock may load and save. */
 export class WalEnd {
   readonly memory: WalEndMemory;
-  /** The open file of the last segment. All threads of a process share its number. */
+  /** The file descriptor of the last segment, which is valid in all threads of the process. */
   file: DiskFile = -1;
   segment: Segment = { sequence: 0, firstIndex: 0 };
   /** The offset of the next write. */

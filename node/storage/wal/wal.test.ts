@@ -21,7 +21,7 @@ import {
 } from "./testing/log.ts";
 import { Wal } from "./wal.ts";
 
-test("a new log starts with the bytes that etcd 3.6 writes", () => {
+test("a new WAL starts with the bytes that etcd 3.6 writes", () => {
   const { disk, wal } = newLog();
   const etcd = [
     "0400000000000084" + "0804100000000000",
@@ -33,13 +33,13 @@ test("a new log starts with the bytes that etcd 3.6 writes", () => {
   assert.equal(bytes.length, 4096);
 });
 
-test("what creating a log returns is what opening it finds", () => {
+test("createLog returns the same state as a subsequent openLog", () => {
   const options = logOptions(new SimDisk());
   const created = createLog(options, metadata);
   assert.deepEqual(openLog(options), created);
 });
 
-test("a frame's bytes are those of etcd 3.6", () => {
+test("a frame is encoded exactly as in etcd 3.6", () => {
   const { disk, wal } = newLog();
   wal.appendHardState({ term: 2, vote: nodeId(0xcc4ac920d46ff089n), commit: 3 });
   wal.write();
@@ -52,7 +52,7 @@ test("a frame's bytes are those of etcd 3.6", () => {
   assert.equal(frame.subarray(-17).toString("hex"), "1a0f08021089e1bfa38da4b2a5cc011803");
 });
 
-test("what was synced is there when the log is opened again", () => {
+test("synced entries are present after reopening", () => {
   const { options, wal } = newLog();
   for (let index = 1; index <= 40; index++) appendSynced(wal, [entry(index, index * 5)]);
   const { contents, repaired } = openLog(options);
@@ -67,7 +67,7 @@ test("what was synced is there when the log is opened again", () => {
   assert.equal(repaired, undefined);
 });
 
-test("a log grows over several segments, named by sequence and first index", () => {
+test("a WAL grows over several segments, named by sequence and first index", () => {
   const { options, wal } = newLog();
   for (let index = 1; index <= 30; index++) appendSynced(wal, [entry(index, 400)]);
   assert.ok(wal.segments.length >= 3);
@@ -76,7 +76,7 @@ test("a log grows over several segments, named by sequence and first index", () 
   assert.equal(log.contents.entries.length, 30);
 });
 
-test("one segment is held at a time, and none is read again that only has entries before the snapshot", () => {
+test("holds one segment in memory at a time, and rereads only segments with entries after the snapshot", () => {
   const read: string[] = [];
   class WatchedDisk extends SimDisk {
     override open(path: string, mode: "readOnly" | "readWrite"): DiskFile {
@@ -95,18 +95,18 @@ test("one segment is held at a time, and none is read again that only has entrie
     entries,
     Array.from({ length: 25 }, (_, i) => entry(36 + i, 400)),
   );
-  // All are read once to be checked, and then those with entries behind the snapshot.
+  // Every segment is read once for verification, and those with entries after the snapshot are read again.
   const all = wal.segments.map((segment) => `${directory}/${segmentName(segment)}`);
   const first = wal.segments.findLastIndex(({ firstIndex }) => firstIndex <= 36);
   assert.ok(first > 2 && first < all.length - 2);
   assert.deepEqual(read, [...all, ...all.slice(first)]);
-  // The last one is still held where no other is needed.
+  // The last segment is not reread when it is the only one needed.
   read.length = 0;
   readWal(options.disk, directory).entriesFrom(wal.segments.at(-1)?.firstIndex ?? 0);
   assert.deepEqual(read, all);
 });
 
-test("prepared zeros and prepared segments change nothing that is read", () => {
+test("preallocated zeros and segments do not affect the entries that are read", () => {
   const { options, wal, disk } = newLog(3 << 20);
   for (let index = 1; index <= 12; index++) {
     appendSynced(wal, [entry(index, 600_000)]);
@@ -118,7 +118,7 @@ test("prepared zeros and prepared segments change nothing that is read", () => {
   assert.ok(![...disk.files().keys()].some((path) => path.endsWith(".tmp")));
 });
 
-test("an entry that overwrites a suffix takes the place of all behind it", () => {
+test("an entry that overwrites an earlier index discards all later entries", () => {
   const { options, wal } = newLog();
   appendSynced(wal, [entry(1), entry(2), entry(3), entry(4)]);
   appendSynced(wal, [entry(3, 20, 2)]);
@@ -133,13 +133,13 @@ test("an entry that overwrites a suffix takes the place of all behind it", () =>
   );
 });
 
-test("a gap between entries is refused", () => {
+test("a gap between entries is rejected", () => {
   const { options, wal } = newLog();
   appendSynced(wal, [entry(1), entry(3)]);
   assert.throws(() => openLog(options), fatal("WAL_DAMAGED", /entry 3 after entry 1/));
 });
 
-test("a log that ends below its committed index is refused", () => {
+test("a WAL that ends below its commit index is rejected", () => {
   const { options, wal } = newLog();
   appendSynced(wal, [entry(1)]);
   wal.appendHardState(hardState(5));
@@ -147,7 +147,7 @@ test("a log that ends below its committed index is refused", () => {
   assert.throws(() => openLog(options), fatal("WAL_DAMAGED", /below the committed index 5/));
 });
 
-test("a missing segment is refused by its number", () => {
+test("rejects a WAL with a missing segment, naming its sequence number", () => {
   const { disk, options, wal } = newLog();
   for (let index = 1; index <= 30; index++) appendSynced(wal, [entry(index, 400)]);
   const names = [...disk.files().keys()].filter((path) => path.endsWith(".wal")).sort();
@@ -158,7 +158,7 @@ test("a missing segment is refused by its number", () => {
   );
 });
 
-test("writing goes on behind the last record after each of many openings", () => {
+test("appends continue after the last record each time the WAL is reopened", () => {
   const { options, wal: first } = newLog();
   let wal = first;
   for (let index = 1; index <= 25; index++) {
@@ -169,7 +169,7 @@ test("writing goes on behind the last record after each of many openings", () =>
   assert.equal(openLog(options).contents.entries.length, 25);
 });
 
-test("a snapshot moves the start of what is read and releases the segments below", () => {
+test("a snapshot advances the first entry that is read, and releases older segments", () => {
   const { disk, options, wal } = newLog();
   for (let index = 1; index <= 40; index++) appendSynced(wal, [entry(index, 400)]);
   const segmentsBefore = wal.segments.length;
@@ -196,7 +196,7 @@ test("five snapshot files are kept", () => {
   assert.deepEqual(kept, [5, 6, 7, 8, 9]);
 });
 
-test("a damaged snapshot file is passed over while the log reaches back to an older one", () => {
+test("skips a damaged snapshot file if the WAL reaches back to an older snapshot", () => {
   const { disk, options, wal } = newLog(1 << 16);
   for (const index of [1, 2, 3]) appendSynced(wal, [entry(index)]);
   for (const index of [1, 2]) saveSnapshot(wal, options, snapshotAt(index), 1);
@@ -208,7 +208,7 @@ test("a damaged snapshot file is passed over while the log reaches back to an ol
   assert.deepEqual(contents.entries, [entry(2), entry(3)]);
 });
 
-test("a log that starts behind its only snapshot file's damage names that file", () => {
+test("the error names the missing snapshot file that the WAL starts from", () => {
   const { disk, options, wal } = newLog();
   for (let index = 1; index <= 30; index++) appendSynced(wal, [entry(index, 400)]);
   saveSnapshot(wal, options, snapshotAt(29), 29);
@@ -217,7 +217,7 @@ test("a log that starts behind its only snapshot file's damage names that file",
   assert.throws(() => openLog(options), fatal("WAL_DAMAGED", /000000000000001d\.snap: the file is missing/));
 });
 
-test("a snapshot that replaces the log ends the entries it does not continue", () => {
+test("a snapshot with a different term discards the existing entries", () => {
   const { options, wal } = newLog();
   appendSynced(wal, [entry(1), entry(2), entry(3), entry(4)]);
   wal.appendHardState(hardState(3, 5));
@@ -227,7 +227,7 @@ test("a snapshot that replaces the log ends the entries it does not continue", (
   assert.deepEqual(openLog(options).contents.entries, [entry(4, 20, 5)]);
 });
 
-test("a snapshot record above the committed index does not count", () => {
+test("ignores a snapshot record above the commit index", () => {
   const { options, wal } = newLog();
   appendSynced(wal, [entry(1), entry(2)]);
   const { index, term, confState } = snapshotAt(2);
@@ -238,7 +238,7 @@ test("a snapshot record above the committed index does not count", () => {
   assert.equal(contents.entries.length, 2);
 });
 
-test("a snapshot of entries that are not committed is a bug", () => {
+test("saving a snapshot of uncommitted entries fails an assertion", () => {
   const { options, wal } = newLog();
   appendSynced(wal, [entry(1), entry(2)]);
   assert.throws(
@@ -260,7 +260,7 @@ for (const [code, reason] of [
   ["EIO", "IO_ERROR"],
   ["ENOSPC", "DISK_FULL"],
 ] as const) {
-  test(`W6: ${code} at any call is fatal, ends the log, and loses nothing that was synced`, () => {
+  test(`${code} at any disk operation is fatal and loses no synced entry`, () => {
     for (let call = 0; ; call++) {
       const { disk, options, wal } = newLog(2048);
       appendSynced(wal, [entry(1, 300)]);
@@ -284,7 +284,7 @@ for (const [code, reason] of [
   });
 }
 
-test("after a failure the log takes nothing more", () => {
+test("the WAL rejects appends and syncs after a failure", () => {
   const { disk, options, wal } = newLog();
   wal.appendEntry(entry(1));
   disk.failAfter(0, "EIO");

@@ -1,11 +1,11 @@
 // The write-ahead log. It writes etcd's segments and records synchronously through a Disk.
 //
-// It knows nothing of threads, queues or completions. A driver calls append..., write and sync, and tells the waiting
-// callers when sync has returned. In production the log worker is the driver (log-worker.ts). The simulator lets time
-// pass between the steps. Tests run the log on a disk that loses everything that was not synced.
+// It knows nothing of threads, queues or completions. A driver calls append..., write and sync, and notifies the
+// waiting callers when sync has returned. In production the WAL worker is the driver (log-worker.ts). The simulator
+// lets time pass between the steps. Tests run the WAL on a disk that loses everything that was not synced.
 //
-// Any failed call of the disk ends the log for good with a FatalError, because after a failed sync nobody knows what is
-// durable.
+// Any failed disk operation permanently fails the WAL with a FatalError, because after a failed sync it is unknown
+// which data is durable.
 
 import { assert, must } from "../../lib/assert.ts";
 import type { Entry, HardState } from "../../wire/raft.ts";
@@ -19,13 +19,13 @@ import type { WalEnd } from "./wal-end.ts";
 
 export interface WalOptions {
   readonly disk: Disk;
-  /** The folder of the segments, usually `member/wal`. */
+  /** The directory of the segments, usually `member/wal`. */
   readonly directory: string;
   /** When a segment has reached this size, the next one is started. */
   readonly segmentBytes?: number;
 }
 
-/** The position at which writing continues. It is plain data, since one thread opens a log and another writes it. */
+/** The position at which writing continues. It is plain data, since one thread opens a WAL and another writes it. */
 export interface WalPosition {
   readonly metadata: WalMetadata;
   readonly segments: readonly Segment[];
@@ -40,12 +40,12 @@ export interface WalPosition {
 const zerosAheadBytes = 4 << 20;
 const zerosSliceBytes = 1 << 20;
 /**
- * Zeros are written in pieces of this size. Linux keeps the bytes of one write in one block of memory, if it can, and later
- * looks at every page of that block for each small record in it (measured: 20 us a record with pieces of 1 MiB).
+ * Zeros are written in chunks of this size. Linux keeps the bytes of one write in one block of memory, if it can, and
+ * later scans every page of that block for each small record in it (measured: 20 us per record with 1 MiB chunks).
  */
 const zeros = new Uint8Array(64 << 10);
 
-/** The name of the next segment's file until it is in use. etcd treats files with this ending as leftovers. */
+/** The name of the next segment's file until it is in use. etcd treats files with this suffix as leftovers. */
 const nextName = "next.tmp";
 
 /** Creates the first segment and makes it durable. Throws FatalError. */
@@ -60,8 +60,8 @@ export function createWal(options: WalOptions, metadata: WalMetadata): WalPositi
   head.addMark(segment.sequence, head.length);
   try {
     makeDirectory(disk, directory);
-    const file = createNext(disk, directory, options.segmentBytes ?? defaultSegmentBytes);
-    nameNext(disk, directory, segment, file, head.bytes);
+    const file = preallocate(disk, directory, options.segmentBytes ?? defaultSegmentBytes);
+    activate(disk, directory, segment, file, head.bytes);
     disk.close(file);
   } catch (error) {
     throw fatalOfDisk(error, `${directory}/${segmentName(segment)}`);
@@ -178,7 +178,7 @@ export class Wal {
     this.#isDirty = true;
   }
 
-  /** Makes everything durable that was written. */
+  /** Makes all written records durable. */
   sync(): void {
     assert(!this.#hasFailed, "a sync of a log that has failed");
     if (!this.#isDirty) return;
@@ -187,9 +187,9 @@ export class Wal {
   }
 
   /**
-   * Does work in advance: it writes zeros ahead of the records, creates the file of the next segment, and switches to
-   * it. It is best called when nobody is waiting. Without these calls everything works, but more slowly. Returns
-   * whether there may be more to do.
+   * Does one step of work in advance: writing zeros ahead of the records, creating the next segment's file, or
+   * switching to it. It is best called while no append is waiting. These calls are optional, but the WAL is slower
+   * without them. Returns whether there may be more to do.
    */
   prepare(): boolean {
     if (this.#offset >= this.#segmentBytes && this.#pending.length === 0) {
@@ -201,13 +201,13 @@ export class Wal {
       return true;
     }
     if (this.#next === undefined && this.#offset > this.#segmentBytes / 2) {
-      this.#next = this.#guard(() => createNext(this.#disk, this.#directory, this.#segmentBytes));
+      this.#next = this.#guard(() => preallocate(this.#disk, this.#directory, this.#segmentBytes));
       return true;
     }
     return false;
   }
 
-  /** Leaves the end of the log to another thread, which may write there until `takeOver`. Nothing may be pending. */
+  /** Hands the write position to another thread, which may append until `takeOver`. Nothing may be pending. */
   handOver(end: WalEnd): void {
     assert(this.#pending.length === 0, "the log was handed over within a batch");
     end.file = this.#file;
@@ -221,7 +221,7 @@ export class Wal {
     end.save();
   }
 
-  /** Goes on after what another thread has written. */
+  /** Resumes after the records that another thread has written. */
   takeOver(end: WalEnd): void {
     end.load();
     this.#offset = end.offset;
@@ -265,8 +265,8 @@ export class Wal {
   }
 
   /**
-   * Starts a batch with a sync mark, unless a batch is pending. The mark says that everything before it is durable, so
-   * it is left out while something is not synced.
+   * Starts a batch with a sync mark, unless a batch is pending. The mark asserts that everything before it is durable,
+   * so it is omitted while there are unsynced writes.
    */
   #begin(): void {
     assert(!this.#hasFailed, "a write to a log that has failed");
@@ -288,8 +288,8 @@ export class Wal {
     }
     head.addMark(segment.sequence, head.length);
     this.#guard(() => {
-      const next = this.#next ?? createNext(this.#disk, this.#directory, this.#segmentBytes);
-      nameNext(this.#disk, this.#directory, segment, next, head.bytes);
+      const next = this.#next ?? preallocate(this.#disk, this.#directory, this.#segmentBytes);
+      activate(this.#disk, this.#directory, segment, next, head.bytes);
       this.#disk.close(this.#file);
       this.#file = next;
     });
@@ -311,7 +311,7 @@ export class Wal {
     this.#zerosEnd = end;
   }
 
-  /** Runs calls of the disk. The log has failed for good when one of them fails. */
+  /** Runs disk operations. Any error fails the WAL permanently. */
   #guard<T>(run: () => T): T {
     assert(!this.#hasFailed, "a disk call of a log that has failed");
     try {
@@ -323,8 +323,8 @@ export class Wal {
   }
 }
 
-/** Creates the file for the next segment. It has its full size, a written first part, and a temporary name. */
-function createNext(disk: Disk, directory: string, segmentBytes: number): DiskFile {
+/** Creates the next segment's file under a temporary name, at full size and with its first part zero-filled. */
+function preallocate(disk: Disk, directory: string, segmentBytes: number): DiskFile {
   const file = disk.create(`${directory}/${nextName}`);
   disk.truncate(file, segmentBytes);
   writeZeros(disk, file, 0, Math.min(zerosSliceBytes, segmentBytes));
@@ -339,7 +339,7 @@ function writeZeros(disk: Disk, file: DiskFile, start: number, end: number): voi
 }
 
 /** Writes the head of a segment and gives the file its final name, durably. */
-function nameNext(disk: Disk, directory: string, segment: Segment, file: DiskFile, head: Uint8Array): void {
+function activate(disk: Disk, directory: string, segment: Segment, file: DiskFile, head: Uint8Array): void {
   disk.pwrite(file, head, 0);
   disk.fdatasync(file);
   disk.rename(`${directory}/${nextName}`, `${directory}/${segmentName(segment)}`);

@@ -14,17 +14,17 @@ import { type WorkerLogOptions, WorkerLogStore } from "./worker-log-store.ts";
 
 const segmentBytes = 1 << 20;
 
-interface Bed {
+interface Harness {
   readonly memberDir: string;
   readonly store: WorkerLogStore;
   readonly fatal: Promise<FatalError>;
 }
 
-function start(t: TestContext, options: Partial<WorkerLogOptions> = {}): Bed {
+function start(t: TestContext, options: Partial<WorkerLogOptions> = {}): Harness {
   return startIn(t, mkdtempSync(join(tmpdir(), "log-worker-")), options);
 }
 
-function startIn(t: TestContext, memberDir: string, options: Partial<WorkerLogOptions>): Bed {
+function startIn(t: TestContext, memberDir: string, options: Partial<WorkerLogOptions>): Harness {
   const { position } = createLog({ disk: nodeDisk, memberDir, segmentBytes }, metadata);
   let onFatal: (error: FatalError) => void = assert.fail;
   const fatal = new Promise<FatalError>((resolve) => {
@@ -45,7 +45,7 @@ function closed(store: WorkerLogStore): Promise<void> {
   return new Promise((resolve) => store.close(resolve));
 }
 
-test("completions run in the order of submission, and what they promise is in the log", async (t) => {
+test("completions run in submission order, and their entries are in the WAL", async (t) => {
   const { memberDir, store } = start(t);
   const order: number[] = [];
   const all = Array.from({ length: 500 }, (_, i) => synced(store, i + 1).then(() => order.push(i)));
@@ -62,7 +62,7 @@ test("completions run in the order of submission, and what they promise is in th
   await closed(store);
 });
 
-test("everything submitted while a sync runs shares the next one", async (t) => {
+test("appends submitted during a sync share the next sync", async (t) => {
   let syncs = 0;
   let bytes = 0;
   const metrics = {
@@ -96,7 +96,7 @@ for (const isAlone of [false, true]) {
   });
 }
 
-test("appends without a completion never wait in a full ring", async (t) => {
+test("appends without a completion do not get stuck when the ring is full", async (t) => {
   const { memberDir, store } = start(t, { ringBytes: 4096 });
   for (let index = 1; index <= 200; index++) {
     store.append({ hardState: undefined, entries: [entry(index, 100)] });
@@ -107,7 +107,7 @@ test("appends without a completion never wait in a full ring", async (t) => {
   await closed(store);
 });
 
-test("closing finishes what was submitted", async (t) => {
+test("closing completes all submitted appends", async (t) => {
   const { memberDir, store } = start(t);
   let count = 0;
   for (let index = 1; index <= 50; index++) {
@@ -118,7 +118,7 @@ test("closing finishes what was submitted", async (t) => {
   assert.equal(openLog({ disk: nodeDisk, memberDir }).contents.entries.length, 50);
 });
 
-test("a full ring and commands larger than it keep their order", async (t) => {
+test("commands keep their order when the ring is full or they are larger than the ring", async (t) => {
   const { memberDir, store } = start(t, { ringBytes: 4096 });
   const sizes = [10, 5000, 900, 3, 1023, 1025, 200_000, 50, 1000, 1000, 1000, 1000, 4000, 0];
   let wasFull = false;
@@ -138,7 +138,7 @@ test("a full ring and commands larger than it keep their order", async (t) => {
   );
 });
 
-test("a snapshot is saved in its place among the appends, and segments are released", async (t) => {
+test("a snapshot is saved in order with the appends, and segments are released", async (t) => {
   const { memberDir, store } = start(t);
   for (let index = 1; index <= 30; index++) await synced(store, index, 100_000);
   store.append({ hardState: hardState(30), entries: [] });
@@ -155,7 +155,7 @@ for (const [code, reason] of [
   ["EIO", "IO_ERROR"],
   ["ENOSPC", "DISK_FULL"],
 ] as const) {
-  test(`after ${code} the member is told once and no completion runs`, async (t) => {
+  test(`${code} is reported as fatal, and no completion runs afterwards`, async (t) => {
     const worker = new URL("./testing/faulty-worker.ts", import.meta.url);
     const memberDir = mkdtempSync(join(tmpdir(), "log-worker-"));
     const { store, fatal } = startIn(t, memberDir, {
@@ -165,19 +165,19 @@ for (const [code, reason] of [
     });
     await synced(store, 1);
     writeFileSync(join(memberDir, code), "");
-    let answers = 0;
+    let completions = 0;
     for (let index = 2; index <= 20; index++) {
-      store.append({ hardState: undefined, entries: [entry(index)] }, () => answers++);
+      store.append({ hardState: undefined, entries: [entry(index)] }, () => completions++);
     }
     const error = await fatal;
     assert.equal(error.reason, reason);
     assert.match(String(error.details.file), /0000000000000000-0000000000000000\.wal$/);
-    store.append({ hardState: undefined, entries: [entry(21)] }, () => answers++);
-    assert.equal(answers, 0);
+    store.append({ hardState: undefined, entries: [entry(21)] }, () => completions++);
+    assert.equal(completions, 0);
   });
 }
 
-test("what this thread writes and what the worker writes make one log", async (t) => {
+test("writes from the main thread and from the worker form one consistent WAL", async (t) => {
   // With the machine's clock, one write that is preempted would count as a hung disk.
   t.mock.method(performance, "now", () => 0);
   const written = { here: 0, byWorker: 0 };
@@ -193,7 +193,7 @@ test("what this thread writes and what the worker writes make one log", async (t
     written[isHere ? "here" : "byWorker"]++;
     isHere = false;
   };
-  // Without syncs no disk is too slow for this thread. The worker gets the large entries, and may still be awake after one.
+  // With syncs off, the main thread never finds the disk too slow. The worker writes large entries, and may stay awake.
   const { memberDir, store } = start(t, { disk, syncs: false, metrics: { onWrite }, isAlone: () => true });
   let index = 0;
   // How long the worker takes to start depends on the machine.
@@ -212,7 +212,7 @@ test("what this thread writes and what the worker writes make one log", async (t
   assert.ok(position.segments.length > 1);
 });
 
-test("a member with peers leaves all to the worker, and so does a single one for a while after a disk that hung", async (t) => {
+test("only a single-member cluster writes on the main thread, and it backs off after a disk stall", async (t) => {
   let isAlone = false;
   let here = 0;
   let nowMs = 0;
@@ -243,7 +243,7 @@ test("a member with peers leaves all to the worker, and so does a single one for
   assert.equal(here, 1);
 });
 
-test("a queue beyond its bound ends the member instead of growing", async (t) => {
+test("exceeding the queue limit is fatal instead of growing the queue", async (t) => {
   const { store, fatal } = start(t, { ringBytes: 1024, queueBytesMax: 1 << 20 });
   for (let index = 1; index <= 4; index++) {
     store.append({ hardState: undefined, entries: [entry(index, 900_000)] }, () => {});

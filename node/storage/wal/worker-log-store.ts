@@ -1,10 +1,10 @@
-// The log store that the replica uses. It encodes entries directly into memory that it shares with the log worker, and
-// runs completions when the worker reports a finished sync. Only a member without peers writes small appends here, when
-// the worker sleeps and the disk is quick. A member with peers must go on responding to them while its disk stalls.
+// The LogStore that the replica uses. It encodes entries directly into memory that it shares with the WAL worker, and
+// runs completions when the worker reports a finished sync. Only a member without peers writes small appends on the
+// main thread, if the worker sleeps and the disk is fast. A member with peers must keep responding during a disk stall.
 //
 // The amount of data that waits for the worker is limited. Commands that do not fit into the ring wait here, in order,
-// and Raft bounds what is not committed. If the limit `queueBytesMax` is exceeded all the same, the
-// disk accepts no more writes, and the member stops with IO_ERROR instead of using ever more memory.
+// and Raft bounds the uncommitted entries. If `queueBytesMax` is still exceeded, the disk is not accepting writes, and
+// the member exits with IO_ERROR instead of using ever more memory.
 
 import { Worker } from "node:worker_threads";
 import type { LogAppend, LogSnapshot, LogStore } from "../../core/replica/log-store.ts";
@@ -18,7 +18,7 @@ import { raftCodecs, type SizedCodec } from "../../wire/raft-codec.ts";
 import { writeEntryHead } from "../../wire/raft-write.ts";
 import { type Disk, nodeDisk, withoutSyncs } from "../disk.ts";
 import { BatchStats, type WrittenBatch } from "./batch-stats.ts";
-import type { LargeCommand, LogAnswer, LogWorkerData } from "./log-loop.ts";
+import type { LargeCommand, LogResponse, LogWorkerData } from "./log-loop.ts";
 import { commandKinds, createQueueMemory, QueueSender } from "./log-queue.ts";
 import { walDirectory } from "./open-log.ts";
 import { defaultSegmentBytes } from "./segments.ts";
@@ -41,16 +41,16 @@ export interface WorkerLogOptions {
   readonly segmentBytes?: number;
   /** False for `--unsafe-no-fsync`: completions then run although a power cut could still lose the data. */
   readonly syncs?: boolean;
-  /** Called once when the log has failed. No completion runs after that. */
+  /** Called once when the WAL has failed. No completion runs after that. */
   readonly onFatal: (error: FatalError) => void;
   readonly metrics?: LogMetrics;
   readonly ringBytes?: number;
   readonly queueBytesMax?: number;
-  /** The module that runs the log loop. Tests use one with a disk of their own. */
+  /** The module that runs the WAL loop. Tests substitute a module with a faulty disk. */
   readonly worker?: URL;
-  /** Tells whether this member is the only one of its cluster. The default is that it has peers. */
+  /** Reports whether this member is the only member of its cluster. The default is that it has peers. */
   readonly isAlone?: () => boolean;
-  /** The disk for what is written on this thread. Tests use one of their own. */
+  /** The disk for writes on the main thread. Tests substitute it. */
   readonly disk?: Disk;
 }
 
@@ -66,7 +66,7 @@ interface Completion {
 }
 
 const ringBytesDefault = 16 << 20;
-/** This is far above what Raft allows to be in flight, so only a disk that has stopped responding leads there. */
+/** This is far above what Raft allows to be in flight, so only an unresponsive disk reaches it. */
 const queueBytesMaxDefault = 1 << 30;
 
 /** How long a commit index may wait for the next append. */
@@ -75,7 +75,7 @@ const wakeDelayMs = 5;
 const workerModule = siblingModule(import.meta.url, "log-worker");
 
 export class WorkerLogStore implements LogStore {
-  /** Resolves when the worker has opened the log. Appends may be submitted before that. */
+  /** Resolves when the worker has opened the WAL. Appends may be submitted before that. */
   readonly started: Promise<void>;
   readonly #options: WorkerLogOptions;
   readonly #queue: QueueSender;
@@ -120,13 +120,13 @@ export class WorkerLogStore implements LogStore {
     return this.#queue.queuedBytes + this.#waitingBytes;
   }
 
-  /** True while commands wait for room in the ring. */
+  /** True while commands wait for space in the ring. */
   get isFull(): boolean {
     return this.#waiting.length > 0;
   }
 
   append(append: LogAppend, done?: () => void): void {
-    if (this.#hasFailed || this.#writesHere(append, done)) return;
+    if (this.#hasFailed || this.#tryWriteInline(append, done)) return;
     for (const entry of append.entries) {
       this.#putEncoded(commandKinds.entry, entry.index, entryInRing, entry);
     }
@@ -178,15 +178,15 @@ export class WorkerLogStore implements LogStore {
   }
 
   /**
-   * Writes an append on this thread when the worker sleeps and nothing waits for it. Returns false when the worker has to
-   * do it.
+   * Writes an append on the main thread if the worker is asleep and has no pending work. Returns false when the worker
+   * has to write it.
    */
-  #writesHere(append: LogAppend, done: (() => void) | undefined): boolean {
-    // The named places where tests let the log fail are the worker's.
+  #tryWriteInline(append: LogAppend, done: (() => void) | undefined): boolean {
+    // The WAL's failpoints are in the worker.
     if (failpoints.active !== undefined) return false;
-    // Completions run in order, and what is submitted together shares a sync of the worker.
+    // Completions must run in order, and appends that are submitted together share one sync in the worker.
     if (this.#completions.length > 0 || this.#waiting.length > 0) return false;
-    if (!this.#isAlone || !this.#small.suits(append) || !this.#queue.takeTurn()) return false;
+    if (!this.#isAlone || !this.#small.qualifies(append) || !this.#queue.tryLock()) return false;
     let written: WrittenBatch | undefined;
     try {
       written = this.#small.write(append, done !== undefined);
@@ -195,7 +195,7 @@ export class WorkerLogStore implements LogStore {
       this.#fail(error);
       return true;
     } finally {
-      this.#queue.giveTurnBack();
+      this.#queue.unlock();
     }
     if (written === undefined) return false;
     this.#options.metrics?.onWrite(written);
@@ -216,7 +216,7 @@ export class WorkerLogStore implements LogStore {
     this.#put(kind, request, body);
   }
 
-  /** Encodes a value directly into the ring when there is room. This runs for every entry. */
+  /** Encodes a value directly into the ring if it has space. This runs for every entry. */
   #putEncoded<T>(kind: number, number: number, codec: Encoder<T>, value: T): void {
     const size = codec.size(value);
     if (this.#waiting.length === 0 && size <= this.#queue.bodyBytesMax) {
@@ -231,13 +231,13 @@ export class WorkerLogStore implements LogStore {
 
   #put(kind: number, number: number, body: Uint8Array): void {
     const command = { kind, number, body };
-    if (this.#waiting.length === 0 && this.#fits(command)) return;
+    if (this.#waiting.length === 0 && this.#tryPut(command)) return;
     this.#waiting.push(command);
     this.#waitingBytes += body.length;
   }
 
-  /** Puts a command into the ring. Returns false when there is no room. */
-  #fits({ kind, number, body }: Waiting): boolean {
+  /** Puts a command into the ring. Returns false when the ring has no space for it. */
+  #tryPut({ kind, number, body }: Waiting): boolean {
     if (body.length > this.#queue.bodyBytesMax) {
       // Large commands are sent one at a time, because their bytes are outside the ring.
       if (this.#queue.queuedBytes > 0) return false;
@@ -256,7 +256,7 @@ export class WorkerLogStore implements LogStore {
     if (this.#waiting.length === 0) return;
     let count = 0;
     for (const command of this.#waiting) {
-      if (!this.#fits(command)) break;
+      if (!this.#tryPut(command)) break;
       this.#waitingBytes -= command.body.length;
       count++;
     }
@@ -265,12 +265,12 @@ export class WorkerLogStore implements LogStore {
   }
 
   /**
-   * Wakes the worker only if nothing else does within some milliseconds. A member with peers writes all of its log there, and
-   * under load its commit index goes along with the next entries, which saves every second wake. It must not wait for long:
-   * --force-new-cluster drops the entries above the commit index in the log.
+   * Wakes the worker only if nothing else does within `wakeDelayMs`. A member with peers does all WAL writes in the
+   * worker, and under load its commit index is written with the next entries, which halves the wakeups. The delay must
+   * be short: --force-new-cluster drops the entries above the commit index in the WAL.
    */
   #publishSoon(): void {
-    this.#queue.show();
+    this.#queue.expose();
     this.#wakeTimer ??= setTimeout(() => {
       this.#wakeTimer = undefined;
       if (!this.#hasFailed && this.#queue.queuedBytes > 0) this.#queue.publish();
@@ -283,7 +283,7 @@ export class WorkerLogStore implements LogStore {
       name: "log",
       resourceLimits: smallYoungGeneration,
     });
-    worker.on("message", (answer: LogAnswer) => this.#onAnswer(answer));
+    worker.on("message", (response: LogResponse) => this.#onResponse(response));
     worker.on("error", (error) => this.#fail(workerEnded(error)));
     worker.on("exit", () => {
       if (this.#onClosed === undefined) this.#fail(workerEnded(undefined));
@@ -299,12 +299,12 @@ export class WorkerLogStore implements LogStore {
     this.#fail(new FatalError("IO_ERROR", message, { file: this.#options.memberDir }));
   }
 
-  #onAnswer(answer: LogAnswer): void {
+  #onResponse(response: LogResponse): void {
     if (this.#hasFailed) return;
-    if (typeof answer === "number") this.#onDone(answer, this.#stats.take());
-    else if (answer.kind === "done") this.#onDone(answer.request, answer);
-    else if (answer.kind === "fatal")
-      this.#fail(new FatalError(answer.reason, answer.message, answer.details));
+    if (typeof response === "number") this.#onDone(response, this.#stats.take());
+    else if (response.kind === "done") this.#onDone(response.request, response);
+    else if (response.kind === "fatal")
+      this.#fail(new FatalError(response.reason, response.message, response.details));
   }
 
   #onDone(request: number, batch: WrittenBatch): void {
@@ -339,12 +339,12 @@ const noBytes = new Uint8Array(0);
 
 type Encoder<T> = Pick<SizedCodec<T>, "size" | "writeTo" | "encode">;
 
-/** From this size on, the faster copy is worth its call. */
+/** From this size on, the faster copy outweighs the overhead of its native call. */
 const filledBytesMin = 256;
 
 /**
- * Encodes entries into the ring. `set` copies into shared memory byte by byte, while `fill` with a pattern as long as the
- * place is one memcpy (measured: 2.3 us against 0.3 us for 3 kB).
+ * Encodes entries into the ring. `set` copies into shared memory byte by byte, while `fill` with a pattern as long as
+ * the target range is one memcpy (measured: 2.3 us against 0.3 us for 3 kB).
  */
 const entryInRing: Encoder<Entry> = {
   ...raftCodecs.Entry,

@@ -1,7 +1,7 @@
 // Bulk loading: writes whole B-trees from sorted records into the file of an empty store, without the `lmdb` package.
 // Defragmentation, snapshot restore, the import of etcd's data and received snapshots all build their stores this way.
-// LMDB has created the empty store, so the meta pages and the list of databases are its own. This appends the trees and
-// enters their roots.
+// LMDB has created the empty store, including its meta pages and its list of databases. This file appends the trees and
+// records their roots in that list.
 
 import { assert } from "../../../lib/assert.ts";
 import type { Bucket } from "../../../lib/backend.ts";
@@ -13,14 +13,14 @@ import { PageAppender, TreeWriter } from "./tree-writer.ts";
 
 /** All methods throw the disk's errors. */
 export class BulkFile {
-  /** The caller syncs this file now and then, because one large sync at the end would delay the syncs of the WAL. */
+  /** The caller syncs this file periodically, because one large sync at the end would delay WAL syncs. */
   readonly descriptor: DiskFile;
   readonly #disk: Disk;
   readonly #empty: TreeFile;
   readonly #pages: PageAppender;
   readonly #trees = new Map<Bucket, TreeWriter>();
 
-  /** `path` is the data file of an empty store that nobody has open. It is a valid store again only after `finish`. */
+  /** `path` is the data file of an empty, closed store. It is a valid store again only after `finish`. */
   constructor(disk: Disk, path: string) {
     const { newest } = readDataFile(disk, path);
     this.#disk = disk;

@@ -27,7 +27,8 @@ async function checkedPages(engine: LmdbEngine, model: ReadonlyMap<string, strin
   return pages;
 }
 
-// The longest keys make a further level for every few records, so that each level ends with any number of children.
+// Maximum-length keys add a tree level every few records, which varies the number of children in each level's last
+// page.
 const shapes = [
   ...(isFull ? [1, 3, 7, 9, 16, 33] : [1, 7, 33]).map((count) => ({
     count,

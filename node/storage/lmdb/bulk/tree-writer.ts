@@ -1,31 +1,31 @@
-// Writes the tree of one database into LMDB's file from sorted records, bottom-up, in the format that page.ts describes. The
-// package needs several microseconds to append a record; here it is one copy into a buffer. One open page for each level is
-// in memory. It is tested by letting LMDB read and change what was written.
+// Writes the tree of one database into LMDB's file from sorted records, bottom-up, in the format that page.ts
+// describes. The `lmdb` package takes several microseconds per append; here an append is one buffer copy. One open page
+// per level is in memory. It is tested by letting LMDB read and change the result.
 
 import type { Disk, DiskFile } from "../../disk.ts";
 import { seal, trailerBytes } from "../envelope.ts";
 import {
-  bigFlag,
-  bigValue,
   branchFlag,
   headerBytes,
   leafFlag,
   nodeBytesMax,
   nodeHeadBytes,
+  overflowFlag,
+  overflowNodeFlag,
 } from "../pages/page.ts";
 import { pageBytes } from "../pages/page-size.ts";
 
-/** The offset of a node takes this much after the header. */
+/** The size of each node's offset in the array that follows the page header. */
 const offsetBytes = 2;
-/** In place of a large value a node has its first page, the transaction and the number of pages, 8 bytes each. */
-const bigPlaceBytes = 24;
-/** LMDB ends the process when it meets a branch with fewer children. Three always fit. */
+/** The node of a large value holds its first overflow page, the transaction ID and the page count, 8 bytes each. */
+const overflowRefBytes = 24;
+/** LMDB aborts the process on a branch with fewer children. Three children always fit in a page. */
 const childrenMin = 2;
 const bufferBytes = 32 * pageBytes;
 
 /** Appends pages to a file through a buffer. */
 export class PageAppender {
-  /** The transaction that the pages claim to be of. */
+  /** The transaction ID that is written into the page headers. */
   readonly transactionId: number;
   readonly #write: (bytes: Uint8Array, page: number) => void;
   readonly #buffer = Buffer.alloc(bufferBytes);
@@ -46,7 +46,7 @@ export class PageAppender {
     return this.#lastPage;
   }
 
-  /** Completes the header of the first of some whole pages, copies them, and returns its number. */
+  /** Appends one or more whole pages, fills in the header of the first, and returns its page number. */
   append(pages: Buffer, flags: number): number {
     if (this.#used + pages.length > bufferBytes) this.flush();
     const number = this.#lastPage + 1;
@@ -61,7 +61,7 @@ export class PageAppender {
     return number;
   }
 
-  /** Writes what is in the buffer, without a sync. */
+  /** Writes the buffered pages, without a sync. */
   flush(): void {
     this.#write(this.#buffer.subarray(0, this.#used), this.#lastPage + 1 - this.#used / pageBytes);
     this.#used = 0;
@@ -73,10 +73,10 @@ interface Child {
   readonly page: number;
 }
 
-/** The children of one level that are in no branch yet. */
+/** The pages of one level that have not been added to a branch yet. */
 interface Level {
   readonly children: Child[];
-  /** The room that all but the first take in a page. */
+  /** The space that all children except the first need in a branch page. */
   bytes: number;
 }
 
@@ -85,18 +85,18 @@ export class TreeWriter {
   readonly #leaf = new OpenPage();
   readonly #branch = new OpenPage();
   readonly #levels: Level[] = [];
-  readonly #counts = { branches: 0, leaves: 0, bigPages: 0, records: 0 };
+  readonly #counts = { branches: 0, leaves: 0, overflows: 0, records: 0 };
 
   constructor(pages: PageAppender) {
     this.#pages = pages;
   }
 
-  /** Adds a node of another leaf as it is: head, key and value. Keys must ascend. */
+  /** Copies a node from another leaf unchanged: header, key and value. Keys must ascend. */
   addNode(node: Uint8Array): void {
     this.#leaf.bytes.set(node, this.#reserve(node.length));
   }
 
-  /** Adds a record and gives it a trailer. `seed` is that of the bucket (envelope.ts). Keys must ascend. */
+  /** Adds a record and appends its checksum trailer. `seed` is the bucket's seed (envelope.ts). Keys must ascend. */
   addRecord(key: Uint8Array, value: Uint8Array, seed: number): void {
     const storedBytes = value.length + trailerBytes;
     if (nodeHeadBytes + key.length + storedBytes > nodeBytesMax) {
@@ -104,7 +104,7 @@ export class TreeWriter {
       record.set(key);
       record.set(value, key.length);
       seal(record, 0, key.length + value.length, seed);
-      this.addBig(key, record.subarray(key.length));
+      this.addOverflow(key, record.subarray(key.length));
       return;
     }
     const at = this.#reserve(nodeHeadBytes + key.length + storedBytes);
@@ -115,18 +115,18 @@ export class TreeWriter {
     seal(bytes, at + nodeHeadBytes, valueStart + value.length, seed);
   }
 
-  /** Adds a record whose value gets pages of its own. The value already has its trailer. */
-  addBig(key: Uint8Array, value: Uint8Array): void {
+  /** Adds a record whose value goes into overflow pages. The value already has its trailer. */
+  addOverflow(key: Uint8Array, value: Uint8Array): void {
     const count = Math.ceil((headerBytes + value.length) / pageBytes);
     const pages = Buffer.alloc(count * pageBytes);
     pages.writeUInt32LE(count, 20);
     pages.set(value, headerBytes);
-    const first = this.#pages.append(pages, bigFlag);
-    this.#counts.bigPages += count;
-    const at = this.#reserve(nodeHeadBytes + key.length + bigPlaceBytes);
+    const first = this.#pages.append(pages, overflowFlag);
+    this.#counts.overflows += count;
+    const at = this.#reserve(nodeHeadBytes + key.length + overflowRefBytes);
     const { bytes } = this.#leaf;
     bytes.writeUInt32LE(value.length, at);
-    bytes.writeUInt16LE(bigValue, at + 4);
+    bytes.writeUInt16LE(overflowNodeFlag, at + 4);
     writeNumbers(bytes, writeKey(bytes, at, key), [first, this.#pages.transactionId, count]);
   }
 
@@ -134,19 +134,19 @@ export class TreeWriter {
   finish(database: Buffer): void {
     if (this.#counts.records === 0) return;
     this.#closeLeaf();
-    // Closing a level may add one above it. Only the last one has a single child.
+    // Closing a level may add another level above it. Only the top level has a single child.
     for (const [height, { children }] of this.#levels.entries()) {
       if (children.length > 1) this.#closeBranch(height, children);
       else {
-        const { branches, leaves, bigPages, records } = this.#counts;
+        const { branches, leaves, overflows, records } = this.#counts;
         database.writeUInt16LE(height + 1, 6);
-        writeNumbers(database, 8, [branches, leaves, bigPages, records, (children[0] as Child).page]);
+        writeNumbers(database, 8, [branches, leaves, overflows, records, (children[0] as Child).page]);
       }
     }
   }
 
   #reserve(nodeBytes: number): number {
-    if (!this.#leaf.hasRoomFor(nodeBytes)) this.#closeLeaf();
+    if (!this.#leaf.hasSpaceFor(nodeBytes)) this.#closeLeaf();
     this.#counts.records++;
     return this.#leaf.reserve(nodeBytes);
   }
@@ -168,7 +168,7 @@ export class TreeWriter {
     children.push(child);
     level.bytes += childBytes;
     if (headerBytes + paddedBytes(nodeHeadBytes) + level.bytes <= pageBytes) return;
-    // The children that stay are enough for a branch, if no more come.
+    // Keep enough children to form a valid branch in case no more are added.
     this.#closeBranch(height, children.splice(0, children.length - childrenMin));
     level.bytes = childBytes;
   }
@@ -187,17 +187,17 @@ export class TreeWriter {
   }
 }
 
-/** A page that is being filled: offsets from its header on, and nodes from its end. */
+/** A page that is being filled: offsets grow from its header, and nodes grow from its end. */
 class OpenPage {
   readonly bytes = Buffer.alloc(pageBytes);
   #offsetsEnd = headerBytes;
   #nodesStart = pageBytes;
 
-  hasRoomFor(nodeBytes: number): boolean {
+  hasSpaceFor(nodeBytes: number): boolean {
     return this.#offsetsEnd + paddedBytes(nodeBytes) <= this.#nodesStart;
   }
 
-  /** Returns the offset of a further node. */
+  /** Reserves space for another node and returns its offset. */
   reserve(nodeBytes: number): number {
     this.#nodesStart -= paddedBytes(nodeBytes) - offsetBytes;
     this.#offsetsEnd = this.bytes.writeUInt16LE(this.#nodesStart - headerBytes, this.#offsetsEnd);
@@ -209,7 +209,7 @@ class OpenPage {
     return new Uint8Array(this.bytes.subarray(start, start + this.bytes.readUInt16LE(start - 2)));
   }
 
-  /** Returns the number that the page got. It is empty afterwards. */
+  /** Appends the page, resets this buffer, and returns the page number. */
   appendTo(pages: PageAppender, flags: number): number {
     this.bytes.writeUInt16LE(this.#offsetsEnd - headerBytes, 20);
     this.bytes.writeUInt16LE(this.#nodesStart - headerBytes, 22);
@@ -221,12 +221,12 @@ class OpenPage {
   }
 }
 
-/** Returns what a node takes in a page, with its offset and the byte that makes it even. */
+/** Returns the space that a node needs in a page, including its offset and the padding to an even size. */
 function paddedBytes(nodeBytes: number): number {
   return offsetBytes + nodeBytes + (nodeBytes & 1);
 }
 
-/** Writes the key of the node at `at`, and returns the offset behind it. */
+/** Writes the key of the node at `at`, and returns the offset after the key. */
 function writeKey(page: Buffer, at: number, key: Uint8Array): number {
   page.writeUInt16LE(key.length, at + 6);
   page.set(key, at + nodeHeadBytes);

@@ -15,54 +15,54 @@ import { availableBytesAt } from "../errors.ts";
 import { extendDataFile, type Meta, readDataFile } from "../pages/data-file.ts";
 import { sealGeneration } from "../store-folder.ts";
 import { readFormat } from "../store-format.ts";
-import { Turn, type TurnMemory } from "../turn.ts";
+import { ExitLock, type ExitLockMemory } from "../turn.ts";
 import { StoreWriter } from "../writer.ts";
 import { checkRecordCounts, copyRecords } from "./record-copy.ts";
 import { RecordedFlushes, reserveBytes } from "./recorded-flushes.ts";
 
 export interface DefragmentWorkerData {
-  /** The folder of the live generation, which this process has open. */
+  /** The directory of the live generation, which this process has open. */
   readonly source: string;
-  /** The size of its pages that are in use. */
+  /** The total size of the live store's used pages. */
   readonly usedBytes: number;
-  /** The folder of the new generation, which is empty. */
+  /** The directory of the new generation, which is empty. */
   readonly target: string;
-  /** The file with the recorded flushes. It is inside the target folder. */
+  /** The file with the recorded flushes. It is inside the target directory. */
   readonly recordPath: string;
-  readonly turnMemory: TurnMemory;
+  readonly lockMemory: ExitLockMemory;
 }
 
 export type ToDefragmentWorker =
-  /** The newest state of the live store. Its pages stay in place until the thread's next message. */
+  /** The newest view of the live store. LMDB does not reuse its pages until this thread's next message. */
   | { readonly kind: "held"; readonly meta: Meta }
   /** Asks the thread to apply the recorded flushes up to this position in their file. */
   | { readonly kind: "replay"; readonly end: number }
-  /** Says that nothing more was flushed, and asks the thread to complete the new store. */
+  /** Signals that there are no more flushes, and asks the thread to complete the new store. */
   | { readonly kind: "finish" }
   /** Asks the thread to stop and to close both stores. */
   | { readonly kind: "cancel" };
 
 export type FromDefragmentWorker =
-  /** Asks for a state of the live store to read. */
+  /** Requests a read view of the live store. */
   | { readonly kind: "hold" }
-  /** Says that the state is not read any more. */
+  /** Releases the read view. */
   | { readonly kind: "release" }
   | { readonly kind: "copied" }
   | { readonly kind: "replayed"; readonly end: number }
-  /** The last message; both stores are closed. If `isWhole`, the new store is complete and sealed. */
-  | { readonly kind: "ended"; readonly isWhole: boolean }
-  /** Also a last message. `isDamaged` means that the live store has a damaged record. */
+  /** The last message; both stores are closed. If `isComplete`, the new store is complete and sealed. */
+  | { readonly kind: "ended"; readonly isComplete: boolean }
+  /** The last message after a failure. `isDamaged` means that the live store has a damaged record. */
   | { readonly kind: "failed"; readonly text: string; readonly isDamaged: boolean };
 
-/** The copy is synced in pieces of this size, so that a sync of the log waits for little of it. */
+/** The copy is synced in batches of this size, so that a WAL sync never waits behind much data. */
 const batchBytes = fitToMemory(8 * mebibyte);
-/** A copy that has grown to this many times the store is chasing new records. It reads the rest from one state. */
+/** A copy that exceeds the store's size by this factor is chasing new records, so it reads the rest from one view. */
 const chaseFactor = 1.25;
 
 const port = must(parentPort ?? undefined, "this file must run as a worker thread");
-const { source, usedBytes, target, recordPath, turnMemory } = workerData as DefragmentWorkerData;
+const { source, usedBytes, target, recordPath, lockMemory } = workerData as DefragmentWorkerData;
 const files = { disk: nodeDisk, source: `${source}/${dataFileName}`, target: `${target}/${dataFileName}` };
-const turn = new Turn(turnMemory);
+const lock = new ExitLock(lockMemory);
 const garbage = new GarbageLimit();
 const inbox: ToDefragmentWorker[] = [];
 let isCancelled = false;
@@ -74,12 +74,12 @@ port.on("message", (message: ToDefragmentWorker) => {
 });
 
 /** Thrown when the process is exiting, which must not wait for another transaction. */
-class Ending extends Error {}
+class ProcessExiting extends Error {}
 
-run().then(answer, (error: unknown) => {
-  if (error instanceof Ending) return;
+run().then(respond, (error: unknown) => {
+  if (error instanceof ProcessExiting) return;
   const text = error instanceof Error ? error.message : String(error);
-  answer({
+  respond({
     kind: "failed",
     text,
     isDamaged: error instanceof FatalError && error.reason === "STORE_DAMAGED",
@@ -87,25 +87,25 @@ run().then(answer, (error: unknown) => {
 });
 
 async function run(): Promise<FromDefragmentWorker> {
-  turn.giveBack();
+  lock.release();
   failAt("defragOpenFileError");
   await withTarget(async () => {});
   failpoints.active?.reach("defragBeforeCopy");
   await copy();
   failAt("defragdbFail");
   if (!isCancelled) {
-    answer({ kind: "copied" });
+    respond({ kind: "copied" });
     await withTarget(replay);
   }
-  const last = await heldState();
-  if (last === undefined) return { kind: "ended", isWhole: false };
+  const last = await acquireView();
+  if (last === undefined) return { kind: "ended", isComplete: false };
   checkRecordCounts({ ...files, meta: last });
   if (nodeDisk.stat(recordPath) !== undefined) nodeDisk.unlink(recordPath);
   extendDataFile(nodeDisk, files.target, readDataFile(nodeDisk, files.target));
-  // Nothing is flushed to the live store now, so its format is that of the copy.
+  // Flushes to the live store are paused now, so its format also applies to the copy.
   sealGeneration(nodeDisk, target, readFormat(nodeDisk, source));
   failpoints.active?.reach("defragBeforeRename");
-  return { kind: "ended", isWhole: true };
+  return { kind: "ended", isComplete: true };
 }
 
 /** Fails with the text that is set for the failpoint. */
@@ -114,9 +114,9 @@ function failAt(name: "defragOpenFileError" | "defragdbFail"): void {
   if (text !== undefined) throw new Error(String(text));
 }
 
-/** Has LMDB open the new store for some work. The first time it makes an empty one. */
+/** Opens the new store with LMDB and runs `work`. The first call creates an empty store. */
 async function withTarget(work: (environment: Environment) => Promise<void>): Promise<void> {
-  const environment = inTurn(() => new Environment(target));
+  const environment = withLock(() => new Environment(target));
   try {
     await work(environment);
   } finally {
@@ -124,9 +124,9 @@ async function withTarget(work: (environment: Environment) => Promise<void>): Pr
   }
 }
 
-/** Holds each state of the live store for one batch only, because flushes grow its file while one is held. */
+/** Holds each view of the live store for one batch only, because flushes grow the file while a view is held. */
 async function copy(): Promise<void> {
-  let meta = await heldState();
+  let meta = await acquireView();
   if (meta === undefined) return;
   const batches = copyRecords({ ...files, meta, batchBytes });
   try {
@@ -134,13 +134,13 @@ async function copy(): Promise<void> {
       const batch = batches.next(meta);
       if (batch.done === true) return;
       const { copiedBytes, sync } = batch.value;
-      const keepsState = copiedBytes > chaseFactor * usedBytes;
-      if (!keepsState) answer({ kind: "release" });
+      const keepsView = copiedBytes > chaseFactor * usedBytes;
+      if (!keepsView) respond({ kind: "release" });
       sync();
       checkFreeSpace(copiedBytes > usedBytes ? batchBytes : Math.min(batchBytes, usedBytes - copiedBytes));
       garbage.check();
-      if (keepsState) await turnOfEventLoop();
-      else meta = await heldState();
+      if (keepsView) await yieldToEventLoop();
+      else meta = await acquireView();
     }
   } finally {
     batches.return();
@@ -148,8 +148,8 @@ async function copy(): Promise<void> {
 }
 
 /** Resolves with undefined when the defragmentation was canceled. */
-async function heldState(): Promise<Meta | undefined> {
-  answer({ kind: "hold" });
+async function acquireView(): Promise<Meta | undefined> {
+  respond({ kind: "hold" });
   const message = await nextMessage();
   if (message === undefined) return undefined;
   assert(message.kind === "held", "another message came in place of a held state", { kind: message.kind });
@@ -169,15 +169,15 @@ async function replay(environment: Environment): Promise<void> {
     while (flushes.position < message.end && !isCancelled) {
       const arena = flushes.next();
       checkFreeSpace(arena.length);
-      inTurn(() => writer.write(arena));
+      withLock(() => writer.write(arena));
       garbage.check();
-      await turnOfEventLoop();
+      await yieldToEventLoop();
     }
-    answer({ kind: "replayed", end: message.end });
+    respond({ kind: "replayed", end: message.end });
   }
 }
 
-/** Throws unless the disk has room for so many bytes. */
+/** Throws unless the disk has this many bytes free, in addition to the reserve. */
 function checkFreeSpace(bytes: number): void {
   const available = availableBytesAt(target);
   if (available < reserveBytes + bytes) {
@@ -188,20 +188,20 @@ function checkFreeSpace(bytes: number): void {
 }
 
 /** Runs a transaction, unless the process is exiting. */
-function inTurn<T>(work: () => T): T {
-  if (!turn.take()) throw new Ending();
+function withLock<T>(work: () => T): T {
+  if (!lock.take()) throw new ProcessExiting();
   try {
     return work();
   } finally {
-    turn.giveBack();
+    lock.release();
   }
 }
 
-function turnOfEventLoop(): Promise<void> {
+function yieldToEventLoop(): Promise<void> {
   return new Promise((resolve) => setImmediate(resolve));
 }
 
-function answer(message: FromDefragmentWorker): void {
+function respond(message: FromDefragmentWorker): void {
   port.postMessage(message);
   if (message.kind === "ended" || message.kind === "failed") port.close();
 }

@@ -1,4 +1,4 @@
-// Defragmentation of a store that takes several batches to copy, while flushes go on.
+// Defragmentation of a store that takes several batches to copy, with concurrent flushes.
 
 import assert from "node:assert/strict";
 import { statSync } from "node:fs";
@@ -39,7 +39,7 @@ async function filled(engine: LmdbEngine, count: number) {
   return { model, change };
 }
 
-test("records that change between the batches of a copy end up as in the live store", async () => {
+test("records that change between copy batches end up equal to the live store's", async () => {
   const memberPath = newMemberPath();
   const engine = openEngine(memberPath);
   const { model, change } = await filled(engine, 30_000);
@@ -55,7 +55,7 @@ test("records that change between the batches of a copy end up as in the live st
   await walkAndRemove(memberPath);
 });
 
-test("a copy needs no state for longer than a batch, and one that lacks records is found", async () => {
+test("the copy holds each view for only one batch, and the record count check detects missing records", async () => {
   const [memberPath, targetPath] = [newMemberPath(), newMemberPath()];
   const engine = openEngine(memberPath);
   const { change } = await filled(engine, 4000);
@@ -80,7 +80,7 @@ test("a copy needs no state for longer than a batch, and one that lacks records 
   for (const path of [memberPath, targetPath]) await walkAndRemove(path);
 });
 
-test("the growth of the file under a held state is not in the reported size, but new data is", async () => {
+test("the reported size excludes file growth caused by a held view, but includes new data", async () => {
   const memberPath = newMemberPath();
   const engine = openEngine(memberPath);
   const { change } = await filled(engine, 4000);

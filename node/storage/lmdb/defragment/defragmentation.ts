@@ -1,38 +1,38 @@
-// One defragmentation, as the engine controls it. A thread copies the live store into a new generation, whose pages it writes
-// itself (tree-writer.ts). Each batch reads the newest flushed state, because LMDB cannot reuse pages while an older one is
-// held. Flushes continue meanwhile and are also recorded in a file. Replaying them corrects the records that changed between
-// batches; the thread does that in rounds, until few are left. The next flush waits for the last round, so both stores are
-// equal for a moment, in which the engine switches CURRENT. The replica and the state machines know nothing of this.
+// Controls one defragmentation for the engine. A thread copies the live store into a new generation, writing the pages
+// itself (tree-writer.ts). Each batch reads the newest flushed view, because LMDB cannot reuse pages while an older
+// view is held. Flushes continue meanwhile and are also recorded in a file. Replaying them corrects the records that
+// changed between batches; the thread does that in rounds, until few are left. The next flush waits for the last round,
+// so that both stores are equal while the engine switches CURRENT. Replica and state machines are unaware of this.
 
 import { Worker } from "node:worker_threads";
 import { smallYoungGeneration } from "../../../lib/memory/garbage.ts";
 import { siblingModule } from "../../../lib/sibling-module.ts";
 import type { HeldPages } from "../reader.ts";
-import { Turn } from "../turn.ts";
+import { ExitLock } from "../turn.ts";
 import type { DefragmentWorkerData, FromDefragmentWorker, ToDefragmentWorker } from "./defragment-worker.ts";
 
-/** So few bytes are applied so fast that nobody notices the waiting flush. */
+/** Flushes are paused once the replay backlog is this small, because replaying it causes no noticeable delay. */
 const heldBytesMax = 4 * 1024 * 1024;
-/** The rounds are limited, because with very fast flushes another round would leave as many bytes as the last one. */
+/** The rounds are limited, because under heavy writes the backlog would not shrink from round to round. */
 const roundsMax = 16;
-/** A batch takes some tens of milliseconds. If the disk takes longer than this, the batch will not finish either. */
+/** How long process exit waits for a batch. A batch takes tens of milliseconds, so a longer wait means a hung disk. */
 const exitWaitMs = 10_000;
 
 export type DefragmentationEnd =
   /** The new store is complete, closed and sealed. */
-  | { readonly kind: "whole" }
+  | { readonly kind: "complete" }
   | { readonly kind: "interrupted" }
   | { readonly kind: "failed"; readonly text: string }
   | { readonly kind: "damaged"; readonly text: string };
 
 export interface DefragmentationOptions {
   readonly source: string;
-  /** Holds the state of the source's last flush. */
+  /** Holds a read view of the source as of its last flush. */
   readonly hold: () => HeldPages;
   /** The size of the source's pages that are in use. */
   readonly usedBytes: number;
   readonly target: string;
-  /** Called when a flush that was held back may go on, into whichever store is live then. */
+  /** Called when a paused flush may proceed, into whichever store is live then. */
   readonly onReleased: () => void;
   /** Called last; the new store is closed. */
   readonly onEnded: (end: DefragmentationEnd) => void;
@@ -52,27 +52,27 @@ export class Defragmentation {
   #isWorkerBusy = true;
   #isFlushing = false;
   #isHolding = false;
-  /** The reason why this ends without a new store. It is set while the thread still closes its files. */
+  /** The reason why the defragmentation ends without a new store. It is set while the thread is still closing its files. */
   #failure: DefragmentationEnd | undefined;
 
-  /** Starts the thread. No flush may be under way, and later ones go through `onFlushBegins` and `onFlushEnds`. */
+  /** Starts the thread. No flush may be in progress, and later flushes must call `onFlushBegins` and `onFlushEnds`. */
   constructor(options: DefragmentationOptions) {
     this.#options = options;
     this.target = options.target;
     this.recordPath = `${options.target}/flushes`;
-    const turn = new Turn();
-    this.#onExit = () => turn.end(exitWaitMs);
+    const lock = new ExitLock();
+    this.#onExit = () => lock.end(exitWaitMs);
     const { source, usedBytes, target } = options;
     this.#worker = startWorker({
       source,
       usedBytes,
       target,
       recordPath: this.recordPath,
-      turnMemory: turn.memory,
+      lockMemory: lock.memory,
     });
     process.on("exit", this.#onExit);
     this.#worker.on("message", (message: FromDefragmentWorker) => this.#onMessage(message));
-    // Only a bug leads here, since failures of LMDB and the disk arrive as messages.
+    // Only a bug causes this event, since LMDB and disk failures arrive as messages.
     this.#worker.on("error", (error) => {
       throw error;
     });
@@ -108,7 +108,7 @@ export class Defragmentation {
   }
 
   #onMessage(message: FromDefragmentWorker): void {
-    // The thread says nothing while it reads the old store.
+    // Any message means that the thread has stopped reading the old store.
     this.#held?.release();
     this.#held = undefined;
     switch (message.kind) {
@@ -129,7 +129,7 @@ export class Defragmentation {
         this.#advance();
         return;
       case "ended":
-        this.#end(this.#failure ?? (message.isWhole ? { kind: "whole" } : { kind: "interrupted" }));
+        this.#end(this.#failure ?? (message.isComplete ? { kind: "complete" } : { kind: "interrupted" }));
         return;
       case "failed": {
         const { isDamaged, text } = message;

@@ -12,7 +12,7 @@ function reported(overhead: MaintenanceOverhead, isDefragmenting: boolean, ...fi
   });
 }
 
-test("during a defragmentation only data raises the size, and after a failed one its free pages still do not", () => {
+test("free pages that a defragmentation causes do not raise the reported size, even after it fails", () => {
   const overhead = new MaintenanceOverhead(size(100, 90));
   assert.deepEqual(reported(overhead, true, [120, 95], [150, 105]), [100, 105]);
   assert.deepEqual(reported(overhead, false, [150, 105], [150, 148], [160, 150]), [105, 148, 158]);

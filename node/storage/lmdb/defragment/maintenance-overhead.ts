@@ -1,24 +1,24 @@
-// Keeps the growth that maintenance causes out of the size that a store reports, which the quota is checked against.
+// Excludes file growth caused by maintenance from the store's reported size, which the quota is checked against.
 //
-// While a defragmentation or a snapshot reads a state of the store, LMDB cannot reuse the pages that later flushes free.
-// A defragmentation also delays flushes, which then copy more pages at once, and its new file has few free pages for
-// them. So the file grows although the data does not. Those pages are free afterwards, and count once data fills them.
+// While a defragmentation or a snapshot holds a view of the store, LMDB cannot reuse the pages that later flushes free.
+// A defragmentation also delays flushes, which then copy more pages each, and its new file has few free pages for them.
+// So the file grows although the data does not. Those pages are free afterwards, and count once data fills them.
 
 import type { EngineSize } from "../../../lib/backend.ts";
 import type { HeldPages } from "../reader.ts";
 
-/** After so many flushes into a new file, the backlog is written and LMDB reuses the pages that it freed. */
+/** After this many flushes into a new file, the backlog is written and LMDB reuses the pages that it freed. */
 const catchUpFlushes = 3;
 
-/** One of these belongs to one store file. */
+/** Each store file has one instance. */
 export class MaintenanceOverhead {
   #size: EngineSize;
   #overheadBytes = 0;
   #holdCount = 0;
-  /** So many of the next flushes are affected by maintenance, even if nothing is held any more. */
+  /** The number of upcoming flushes that maintenance still affects, even if no view is held any more. */
   #flushesAffected = 0;
 
-  /** `defragmented` is the last reported size of the store that this file is the defragmented copy of. */
+  /** If this file is a defragmented copy, `defragmented` is the last reported size of the original store. */
   constructor(file: EngineSize, defragmented?: EngineSize) {
     this.#size = file;
     if (defragmented === undefined) return;
@@ -31,7 +31,7 @@ export class MaintenanceOverhead {
     return this.#size;
   }
 
-  /** Returns the same hold, which is counted until it is released. It must be released once. */
+  /** Wraps a held view, which is counted until it is released. It must be released exactly once. */
   watch({ meta, release }: HeldPages): HeldPages {
     this.#holdCount++;
     return {
@@ -44,7 +44,7 @@ export class MaintenanceOverhead {
     };
   }
 
-  /** Takes the size of the file after a flush. */
+  /** Records the size of the file after a flush. */
   onFlushed(file: EngineSize, { isDefragmenting }: { readonly isDefragmenting: boolean }): void {
     const isAffected = isDefragmenting || this.#holdCount > 0 || this.#flushesAffected > 0;
     this.#flushesAffected = Math.max(0, this.#flushesAffected - 1);

@@ -1,27 +1,27 @@
 // Copies all records of a store into an empty one, page by page and without the `lmdb` package. Each record is
 // checked once and keeps its trailer. It is tested with the defragmentation.
 //
-// Each batch may read a newer state of the source, so that no state has to be held for long. A record that changes meanwhile
-// is then copied in any of its versions, or not at all. The caller replays all flushes since the start, which corrects that.
+// Each batch may read a newer view of the source, so that no view has to be held for long. A record that changes
+// meanwhile is copied in any of its versions, or not at all. The caller fixes that by replaying all recorded flushes.
 
 import { type Bucket, buckets } from "../../../lib/backend.ts";
 import { compareBytes, emptyBytes, successor } from "../../../lib/bytes.ts";
 import type { Disk } from "../../disk.ts";
 import { BulkFile } from "../bulk/bulk-file.ts";
 import type { TreeWriter } from "../bulk/tree-writer.ts";
-import { faultOf, faultOfNode, seedOf } from "../envelope.ts";
+import { checkNode, checkRecord, seedOf } from "../envelope.ts";
 import { fatalOfPage, fatalOfRecord } from "../errors.ts";
 import { type Meta, readDataFile } from "../pages/data-file.ts";
-import { type Page, PageFault } from "../pages/page.ts";
+import { type Page, PageError } from "../pages/page.ts";
 import { BucketTree, TreeFile } from "../pages/tree.ts";
 
 export interface CopyOptions {
   readonly disk: Disk;
   /** The path of the file to copy. */
   readonly source: string;
-  /** The state that the first batch reads, which a read transaction must keep in place. */
+  /** The view that the first batch reads. An open read transaction must protect its pages. */
   readonly meta: Meta;
-  /** The path of the file of an empty store that nobody has open. It is a store again only after the last step. */
+  /** The data file of an empty, closed store. It is a valid store again only after the last step. */
   readonly target: string;
   readonly batchBytes: number;
 }
@@ -29,11 +29,11 @@ export interface CopyOptions {
 export interface CopiedBatch {
   /** The size of the copy so far. */
   readonly copiedBytes: number;
-  /** The caller syncs every batch, because one large sync at the end would hold up those of the WAL. */
+  /** The caller syncs every batch, because one large sync at the end would delay WAL syncs. */
   sync(): void;
 }
 
-/** Yields after every batch, and takes the state for the next one. Nothing of the source is read in between. */
+/** Yields after every batch, and receives the view for the next batch. The source is not read while it is suspended. */
 export type Copy = Generator<CopiedBatch, void, Meta>;
 
 /**
@@ -47,7 +47,7 @@ export function* copyRecords(options: CopyOptions): Copy {
     file = new BulkFile(disk, target);
     yield* copyBuckets(old, file, options);
   } catch (error) {
-    throw error instanceof PageFault ? fatalOfPage(error, source) : error;
+    throw error instanceof PageError ? fatalOfPage(error, source) : error;
   } finally {
     old.close();
     file?.close();
@@ -65,7 +65,7 @@ function* copyBuckets(old: TreeFile, file: BulkFile, { disk, source, batchBytes 
     while (walk.next()) {
       if (walk.page !== leaf) checkOrder(leaf, walk.page);
       if (leaf === undefined && compareBytes(walk.page.key(walk.node), lastKey) <= 0)
-        throw new PageFault(walk.page.number, "has a key that was already copied");
+        throw new PageError(walk.page.number, "has a key that was already copied");
       leaf = walk.page;
       copyRecord(copy, leaf, walk.node);
       if (file.bytes - syncedBytes < batchBytes) continue;
@@ -80,8 +80,8 @@ function* copyBuckets(old: TreeFile, file: BulkFile, { disk, source, batchBytes 
 }
 
 /**
- * Throws unless the finished copy has as many records in each bucket as the source. A damaged branch could make a batch
- * begin too late, which no checksum shows.
+ * Throws unless the finished copy has as many records in each bucket as the source. A damaged branch page could make a
+ * batch skip records, which no checksum would reveal.
  */
 export function checkRecordCounts({ disk, source, meta, target }: Omit<CopyOptions, "batchBytes">): void {
   const countsOf = (path: string, state: Meta): readonly number[] => {
@@ -108,24 +108,24 @@ interface BucketCopy {
 }
 
 function copyRecord({ old, source, bucket, seed, tree }: BucketCopy, page: Page, node: number): void {
-  const first = page.bigValueOf(node);
-  let fault: string | undefined;
+  const first = page.overflowPageOf(node);
+  let problem: string | undefined;
   if (first === undefined) {
-    fault = faultOfNode(page, node, seed);
-    if (fault === undefined) tree.addNode(page.view(node, page.valueEnd(node)));
+    problem = checkNode(page, node, seed);
+    if (problem === undefined) tree.addNode(page.view(node, page.valueEnd(node)));
   } else {
-    const value = old.bigValue(first, page.valueBytes(node));
-    fault = faultOf(page.key(node), value, value.length, seed);
-    if (fault === undefined) tree.addBig(page.key(node), value);
+    const value = old.readOverflow(first, page.valueBytes(node));
+    problem = checkRecord(page.key(node), value, value.length, seed);
+    if (problem === undefined) tree.addOverflow(page.key(node), value);
   }
-  if (fault !== undefined) throw fatalOfRecord(source, bucket, page.key(node), fault);
+  if (problem !== undefined) throw fatalOfRecord(source, bucket, page.key(node), problem);
 }
 
-/** A damaged branch or offset may lead to sound records in the wrong place, which no checksum shows. */
+/** A damaged branch or offset can yield intact records in the wrong order, which no checksum would reveal. */
 function checkOrder(before: Page | undefined, leaf: Page): void {
   let last = before?.key(before.node(before.count - 1)) ?? emptyBytes;
   for (let i = 0; i < leaf.count; i++) {
-    if (leaf.compare(i, last) <= 0) throw new PageFault(leaf.number, `has key ${i} out of order`);
+    if (leaf.compare(i, last) <= 0) throw new PageError(leaf.number, `has key ${i} out of order`);
     last = leaf.key(leaf.node(i));
   }
 }

@@ -8,7 +8,7 @@ import { availableBytesAt } from "../errors.ts";
 
 const lengthBytes = 8;
 
-/** A copy and its recorded flushes leave this much of the disk free, for the log and the live store. */
+/** A copy and its recorded flushes leave this much of the disk free, for the WAL and the live store. */
 export const reserveBytes = 64 * 1024 * 1024;
 
 export class FlushRecorder {
@@ -20,9 +20,8 @@ export class FlushRecorder {
   }
 
   /**
-   * Appends a flush to the file with this path, which is created at the first one. Without a path, it closes the last
-   * file. Returns the length of the file, or a text that says what went wrong; such an error does not affect the flush
-   * itself.
+   * Appends a flush to the file at `path`, which the first call creates. Without a path, it closes the last file.
+   * Returns the length of the file, or an error message; such an error does not affect the flush itself.
    */
   record(path: string | undefined, arena: Uint8Array | undefined = undefined): number | string | undefined {
     try {

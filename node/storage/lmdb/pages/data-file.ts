@@ -3,11 +3,11 @@
 //
 // Meta page i is page i of the file. It has a header of 24 bytes, with the flags at 18. Then follow, little-endian:
 // magic and version (4 bytes each), address and map size (8 each), two database records of 48 bytes, the last page and
-// the transaction id (8 each). The first database record is for the free pages, the second for the main database. Such
+// the transaction ID (8 each). The first database record is for the free pages, the second for the main database. Such
 // a record holds the page size or padding (4), flags (2), depth (2), and the numbers of branch, leaf and overflow
 // pages, the number of entries, and the root page (8 each). Transaction t writes meta page t mod 2.
 //
-// When LMDB fails to write a meta page, it restores the last page and the transaction id in it, but leaves the roots of
+// When LMDB fails to write a meta page, it restores the last page and the transaction ID in it, but leaves the roots of
 // the failed transaction. Such a page is always the older one, and nothing is ever read through it.
 
 import { FatalError } from "../../../lib/fatal.ts";
@@ -73,13 +73,13 @@ export function readDataFile(disk: Disk, path: string): DataFile {
   }
 }
 
-interface MetaPlace {
+interface MetaLocation {
   readonly path: string;
   readonly fileBytes: number;
   readonly page: number;
 }
 
-function readMeta(disk: Disk, file: DiskFile, { path, fileBytes, page }: MetaPlace): Meta {
+function readMeta(disk: Disk, file: DiskFile, { path, fileBytes, page }: MetaLocation): Meta {
   const bytes = new Uint8Array(headerBytes + metaBytes);
   const start = page * pageBytes;
   const count = disk.pread(file, bytes, start);
@@ -133,7 +133,7 @@ function checkRoots(path: string, { page, freeListRoot, mainRoot }: Meta, lastPa
   }
 }
 
-/** Returns the first two pages of a file that holds only this transaction. */
+/** Returns the two meta pages for a file that contains only this transaction. */
 export function metaPagesOf({ bytes, page, transactionId }: Meta): Uint8Array {
   const pages = Buffer.alloc(2 * pageBytes);
   for (const number of [0, 1]) {
@@ -145,7 +145,7 @@ export function metaPagesOf({ bytes, page, transactionId }: Meta): Uint8Array {
   return pages;
 }
 
-/** Enters pages that were appended to a closed store into its meta page. */
+/** Updates the last page number in the meta page of a closed store, after pages were appended. */
 export function writeLastPage(disk: Disk, file: DiskFile, { page }: Meta, lastPage: number): void {
   const bytes = Buffer.alloc(8);
   bytes.writeBigUInt64LE(BigInt(lastPage));

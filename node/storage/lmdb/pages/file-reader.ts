@@ -1,5 +1,5 @@
-// Reads a few records from the file of a store that nobody has open. It does not use LMDB, which would write a lock file,
-// and might crash on a file that is not a store.
+// Reads a few records from the data file of a closed store. It does not use LMDB, which would write a lock file, and
+// might crash on a file that is not a store.
 
 import { assert } from "../../../lib/assert.ts";
 import {
@@ -13,7 +13,7 @@ import { emptyBytes, successor } from "../../../lib/bytes.ts";
 import type { Disk } from "../../disk.ts";
 import { seedOf } from "../envelope.ts";
 import { valueOfNode } from "./node-value.ts";
-import { PageFault } from "./page.ts";
+import { PageError } from "./page.ts";
 import { BucketTree, TreeFile } from "./tree.ts";
 
 /** Calls `read` with a reader of the file, whose cursors only ascend. Throws when a bucket is missing or a page is damaged. */
@@ -43,7 +43,7 @@ function cursorOf(file: TreeFile, bucket: Bucket, { start, end, reverse }: KeyRa
     get value() {
       const value = valueOfNode(file, seedOf(bucket), walk.page, walk.node);
       if (typeof value !== "string") return value;
-      throw new PageFault(walk.page.number, `has a damaged record of the bucket ${bucket}: ${value}`);
+      throw new PageError(walk.page.number, `has a damaged record of the bucket ${bucket}: ${value}`);
     },
     close() {},
   };

@@ -11,7 +11,7 @@ import { pageBytes } from "./page-size.ts";
 
 const value = (n: number, length: number): string => `${n}`.padEnd(length, "v");
 
-/** Overwrites and frees, so that free pages are listed, some of them in the file's tail. */
+/** Overwrites records so that the freelist has entries, some of them for pages at the end of the file. */
 async function fill(memberPath: string): Promise<void> {
   const engine = openEngine(memberPath);
   for (let round = 0; round < 6; round++) {
@@ -26,28 +26,28 @@ async function fill(memberPath: string): Promise<void> {
   await closed(engine);
 }
 
-test("a file cut at any page is refused with its size, or opens and takes writes", async () => {
-  const whole = newMemberPath();
+test("a file truncated at any page is either rejected with its size, or opens and accepts writes", async () => {
+  const intact = newMemberPath();
   const copy = `${newMemberPath()}/member`;
-  await fill(whole);
-  const pristine = readFileSync(`${whole}/store-1/data.mdb`);
+  await fill(intact);
+  const pristine = readFileSync(`${intact}/store-1/data.mdb`);
   const file = `${copy}/store-1/data.mdb`;
-  const outcomes = { refused: 0, opened: 0, refusedByFreeList: 0 };
+  const outcomes = { rejected: 0, opened: 0, rejectedByFreeList: 0 };
   for (let size = pristine.length - pageBytes; size >= 2 * pageBytes; size -= pageBytes) {
-    cpSync(whole, copy, { recursive: true });
+    cpSync(intact, copy, { recursive: true });
     writeFileSync(file, pristine);
     truncateSync(file, size);
     const dataFile = readDataFile(nodeDisk, file);
     const isListGone = faultOfFreeList(nodeDisk, file, dataFile) !== undefined;
-    if (isListGone) outcomes.refusedByFreeList++;
+    if (isListGone) outcomes.rejectedByFreeList++;
     let engine: ReturnType<typeof openEngine>;
     try {
       engine = openEngine(copy);
     } catch (error) {
       assert.ok(error instanceof FatalError);
       assert.deepEqual([error.reason, error.details.offset], ["STORE_DAMAGED", size]);
-      assert.equal(statSync(file).size, size, "a refused file is left as it is");
-      outcomes.refused++;
+      assert.equal(statSync(file).size, size, "a rejected file is left unchanged");
+      outcomes.rejected++;
       continue;
     }
     assert.ok(!isListGone);
@@ -61,9 +61,9 @@ test("a file cut at any page is refused with its size, or opens and takes writes
     outcomes.opened++;
   }
   assert.ok(
-    outcomes.refused > 0 && outcomes.opened > 0 && outcomes.refusedByFreeList > 0,
+    outcomes.rejected > 0 && outcomes.opened > 0 && outcomes.rejectedByFreeList > 0,
     JSON.stringify(outcomes),
   );
-  rmSync(whole, { recursive: true });
+  rmSync(intact, { recursive: true });
   rmSync(copy, { recursive: true });
 });

@@ -1,13 +1,13 @@
-// Checks LMDB's list of free pages in a truncated file. The list is a tree of its own, which LMDB reads only when a
-// write needs a page. A truncated file may have lost it although every record is still there, and LMDB would notice in
-// the middle of a flush. So all pages of the list are visited before LMDB opens a file that ends before its last page.
+// Checks LMDB's freelist in a truncated file. The freelist is a separate tree, which LMDB reads only when a write needs
+// a page. A truncated file may have lost it although every record is still there, and LMDB would notice in the middle
+// of a flush. So all freelist pages are visited before LMDB opens a file that ends before its last page.
 
 import type { Disk, DiskFile } from "../../disk.ts";
 import type { DataFile } from "./data-file.ts";
-import { depthMax, headerBytes, Page, PageFault, pageBuffer } from "./page.ts";
+import { depthMax, headerBytes, Page, PageError, pageBuffer } from "./page.ts";
 import { pageBytes } from "./page-size.ts";
 
-/** Returns what is wrong with the list of free pages, or undefined when all of it is in the file. */
+/** Describes the freelist's corruption, or returns undefined when all of it is in the file. */
 export function faultOfFreeList(
   disk: Disk,
   path: string,
@@ -20,42 +20,42 @@ export function faultOfFreeList(
     visit({ disk, file, fileBytes }, freeListRoot, depthMax);
     return undefined;
   } catch (error) {
-    if (error instanceof PageFault) return `the list of free pages: ${error.message}`;
+    if (error instanceof PageError) return `the list of free pages: ${error.message}`;
     throw error;
   } finally {
     disk.close(file);
   }
 }
 
-interface Place {
+interface OpenFile {
   readonly disk: Disk;
   readonly file: DiskFile;
   readonly fileBytes: number;
 }
 
-function visit(place: Place, number: number, depthLeft: number): void {
-  if (depthLeft === 0) throw new PageFault(number, `is more than ${depthMax} levels below the root`);
-  const page = readPage(place, number);
+function visit(source: OpenFile, number: number, depthLeft: number): void {
+  if (depthLeft === 0) throw new PageError(number, `is more than ${depthMax} levels below the root`);
+  const page = readPage(source, number);
   for (let i = 0; i < page.count; i++) {
-    if (page.kind === "branch") visit(place, page.child(i), depthLeft - 1);
-    else checkValue(place, page, page.node(i));
+    if (page.kind === "branch") visit(source, page.child(i), depthLeft - 1);
+    else checkValue(source, page, page.node(i));
   }
 }
 
-function checkValue({ fileBytes }: Place, page: Page, node: number): void {
-  const first = page.bigValueOf(node);
+function checkValue({ fileBytes }: OpenFile, page: Page, node: number): void {
+  const first = page.overflowPageOf(node);
   if (first === undefined) return;
   const end = (first + Math.ceil((headerBytes + page.valueBytes(node)) / pageBytes)) * pageBytes;
   if (end > fileBytes)
-    throw new PageFault(page.number, `lists free pages up to byte ${end}, after the end of the file`);
+    throw new PageError(page.number, `lists free pages up to byte ${end}, after the end of the file`);
 }
 
-function readPage({ disk, file, fileBytes }: Place, number: number): Page {
+function readPage({ disk, file, fileBytes }: OpenFile, number: number): Page {
   const bytes = pageBuffer(1);
-  const isWhole =
+  const isComplete =
     (number + 1) * pageBytes <= fileBytes && disk.pread(file, bytes, number * pageBytes) === pageBytes;
-  if (!isWhole) throw new PageFault(number, "is after the end of the file");
+  if (!isComplete) throw new PageError(number, "is after the end of the file");
   const page = new Page(number, bytes, 0);
-  if (page.kind === "big") throw new PageFault(number, "does not belong to a tree");
+  if (page.kind === "big") throw new PageError(number, "does not belong to a tree");
   return page;
 }

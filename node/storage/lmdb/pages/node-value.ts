@@ -1,17 +1,17 @@
 // Reads and checks the value of a node in a page. Every thread that reads whole pages does this.
 
-import { faultOf, faultOfNode, trailerBytes } from "../envelope.ts";
+import { checkNode, checkRecord, trailerBytes } from "../envelope.ts";
 import type { Page } from "./page.ts";
 import type { TreeFile } from "./tree.ts";
 
 /**
- * Returns the value without its trailer, or a text that says what is wrong with it. The value is a view of the page,
- * or of separate pages. `seed` is that of the bucket. This runs for every record of a range.
+ * Returns the value without its trailer, or a message that describes its corruption. The value is a view of the page or
+ * of its overflow pages. `seed` is the bucket's checksum seed. This runs for every record of a range.
  */
 export function valueOfNode(file: TreeFile, seed: number, page: Page, node: number): Uint8Array | string {
-  const first = page.bigValueOf(node);
+  const first = page.overflowPageOf(node);
   if (first === undefined)
-    return faultOfNode(page, node, seed) ?? page.view(page.keyEnd(node), page.valueEnd(node) - trailerBytes);
-  const value = file.bigValue(first, page.valueBytes(node));
-  return faultOf(page.key(node), value, value.length, seed) ?? value.subarray(0, value.length - trailerBytes);
+    return checkNode(page, node, seed) ?? page.view(page.keyEnd(node), page.valueEnd(node) - trailerBytes);
+  const data = file.readOverflow(first, page.valueBytes(node));
+  return checkRecord(page.key(node), data, data.length, seed) ?? data.subarray(0, data.length - trailerBytes);
 }

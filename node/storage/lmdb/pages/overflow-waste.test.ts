@@ -12,12 +12,12 @@ function revisionKey(revision: number): Uint8Array {
   return key;
 }
 
-test("the pages that LMDB gives to values of any size are known, and so is the room in them", async (t) => {
-  const folder = scratchFolder(t);
-  const environment = new Environment(folder, { syncs: false });
+test("predicts LMDB's overflow page count and the unused bytes in those pages for values of any size", async (t) => {
+  const dir = scratchFolder(t);
+  const environment = new Environment(dir, { syncs: false });
   const database = environment.database("key");
   let count = 0;
-  let roomBytes = 0;
+  let unusedBytes = 0;
   let revision = 0;
   for (const length of [10, 4057, 4058, 8000, 8168, 8169, 10_000, 16_360, 16_361, 100_000]) {
     const key = revisionKey(++revision);
@@ -28,14 +28,14 @@ test("the pages that LMDB gives to values of any size are known, and so is the r
     });
     const pages = overflowPagesOf(key.length, length);
     count += pages.count;
-    roomBytes += pages.roomBytes;
+    unusedBytes += pages.unusedBytes;
     assert.equal(overflowPages, count, `${length} bytes`);
   }
   const fileBytes = environment.readPageUse().pages * pageBytes;
   const counted = new OverflowWaste(environment, 0);
-  counted.wrote({ count, roomBytes }, fileBytes);
-  assert.equal(Math.round(counted.share * fileBytes), roomBytes);
-  // Every one of them is among the samples.
+  counted.wrote({ count, unusedBytes }, fileBytes);
+  assert.equal(Math.round(counted.share * fileBytes), unusedBytes);
+  // The estimate samples every one of these records.
   const estimated = new OverflowWaste(environment, fileBytes);
   assert.ok(Math.abs(estimated.share / counted.share - 1) < 0.2, `${estimated.share} ${counted.share}`);
   await new Promise<void>((done) => environment.close(done));

@@ -1,9 +1,9 @@
-// Estimates the space that is lost in the pages of large values. A value above half a page has pages of its own, and
-// the last one is partly empty; for a value of 10 kB, this is a third of its pages. bbolt packs large values, and users
-// choose quotas for bbolt's files, so the reported size leaves this space out.
+// Estimates the unused space in overflow pages. A value above half a page is stored in overflow pages, of which the
+// last is partly empty; for a value of 10 kB, a third of the space is unused. bbolt packs large values, and users
+// choose quotas for bbolt's files, so the reported size excludes this space.
 //
-// LMDB does not report it. For new values it is computed. For older ones it is estimated from some records across the
-// store. Free pages are assumed to have had the same share of empty space.
+// LMDB does not report the unused space. For new values it is computed. For older values it is estimated from a sample
+// of records across the store. Free pages are assumed to have had the same share of unused space.
 
 import { type Environment, lastKeyOf, type PageUse } from "../environment.ts";
 import { headerBytes, nodeBytesMax, nodeHeadBytes } from "./page.ts";
@@ -14,14 +14,14 @@ const samplesMax = 64;
 export interface OverflowPages {
   readonly count: number;
   /** The empty bytes in these pages. */
-  readonly roomBytes: number;
+  readonly unusedBytes: number;
 }
 
-/** Returns the pages that a value gets for itself. */
+/** Returns the overflow pages that a value needs. */
 export function overflowPagesOf(keyLength: number, valueLength: number): OverflowPages {
-  if (nodeHeadBytes + keyLength + valueLength <= nodeBytesMax) return { count: 0, roomBytes: 0 };
+  if (nodeHeadBytes + keyLength + valueLength <= nodeBytesMax) return { count: 0, unusedBytes: 0 };
   const count = Math.ceil((headerBytes + valueLength) / pageBytes);
-  return { count, roomBytes: count * pageBytes - headerBytes - valueLength };
+  return { count, unusedBytes: count * pageBytes - headerBytes - valueLength };
 }
 
 export class OverflowWaste {
@@ -33,31 +33,31 @@ export class OverflowWaste {
     this.#bytes = Math.min(fileBytes, estimate(environment, environment.readPageUse()) * fileBytes);
   }
 
-  /** The share of the file that is lost in this way. */
+  /** The share of the file that is unused space in overflow pages. */
   get share(): number {
     return this.#fileBytes === 0 ? 0 : this.#bytes / this.#fileBytes;
   }
 
   /**
-   * Updates the estimate after these pages were written. `fileBytes` is the new size of the file. Pages by which the
-   * file did not grow were free before.
+   * Updates the estimate after these pages were written. `fileBytes` is the new size of the file. Written pages that
+   * did not grow the file reused free pages.
    */
-  wrote({ count, roomBytes }: OverflowPages, fileBytes: number): void {
+  wrote({ count, unusedBytes }: OverflowPages, fileBytes: number): void {
     const grownBytes = Math.max(0, fileBytes - this.#fileBytes);
     const reusedBytes = Math.max(0, count * pageBytes - grownBytes);
-    this.#bytes = Math.min(fileBytes, Math.max(0, this.#bytes - reusedBytes * this.share) + roomBytes);
+    this.#bytes = Math.min(fileBytes, Math.max(0, this.#bytes - reusedBytes * this.share) + unusedBytes);
     this.#fileBytes = fileBytes;
   }
 }
 
-/** Estimates the share of lost space in the used pages, from records at equal distances in the order of revisions. */
+/** Estimates the share of unused space in the used pages, from records at evenly spaced revisions. */
 function estimate(environment: Environment, { pages, overflowPages }: PageUse): number {
   const last = lastKeyOf(environment, "key");
   if (last === undefined || overflowPages === 0) return 0;
   const lastRevision = revisionOf(last);
   const transaction = environment.beginRead();
   let count = 0;
-  let roomBytes = 0;
+  let unusedBytes = 0;
   for (let i = 0; i < samplesMax; i++) {
     const start = new Uint8Array(8);
     new DataView(start.buffer).setBigUint64(0, (lastRevision * BigInt(i)) / BigInt(samplesMax) + 1n);
@@ -66,12 +66,12 @@ function estimate(environment: Environment, { pages, overflowPages }: PageUse): 
     if (found.done !== true) {
       const sample = overflowPagesOf(found.value.key.length, found.value.value.length);
       count += sample.count;
-      roomBytes += sample.roomBytes;
+      unusedBytes += sample.unusedBytes;
     }
     records.return();
   }
   transaction.done();
-  return count === 0 ? 0 : ((roomBytes / count) * overflowPages) / (pages * pageBytes);
+  return count === 0 ? 0 : ((unusedBytes / count) * overflowPages) / (pages * pageBytes);
 }
 
 function revisionOf(key: Uint8Array): bigint {

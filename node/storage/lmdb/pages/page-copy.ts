@@ -1,9 +1,9 @@
 // Copies the pages of a live store as they are, while the store is being written.
 //
 // One read transaction for the whole copy would keep LMDB from reusing pages, so the file would grow for as long as the
-// copy takes. Instead, the copy makes several passes over the trees, and may move to a newer view after every piece. Each
-// page has the number of the transaction that wrote it, and a page is never older than the pages below it. So a pass takes
-// only the pages that were written since the previous pass began, and skips older subtrees. The last pass stays in one view.
+// copy takes. Instead, the copy makes several passes over the trees, and may move to a newer view after every piece.
+// Each page has the ID of the transaction that wrote it, and a page is never older than its children. So a pass copies
+// only the pages that were written since the previous pass began, and skips older subtrees. The last pass uses one view.
 //
 // Every page of that view is then in the copy: it has been in place since it was written, so the first pass that began
 // afterwards found it by its keys. Free pages are not copied. Every record is checked, so that damage does not spread to
@@ -11,30 +11,30 @@
 
 import { type Bucket, buckets } from "../../../lib/backend.ts";
 import { compareBytes, emptyBytes } from "../../../lib/bytes.ts";
-import { faultOf, faultOfNode, seedOf } from "../envelope.ts";
+import { checkNode, checkRecord, seedOf } from "../envelope.ts";
 import { metaPagesOf } from "./data-file.ts";
-import { depthMax, headerBytes, type Page, PageFault, pageBuffer } from "./page.ts";
+import { depthMax, headerBytes, type Page, PageError, pageBuffer } from "./page.ts";
 import { pageBytes } from "./page-size.ts";
 import type { TreeFile } from "./tree.ts";
 
 /** Yields after every piece. */
 type Pass = Generator<void, void>;
 
-/** Its passes throw a PageFault when the store is damaged, and the disk's errors. */
+/** A pass throws PageError when the store is damaged, and propagates disk errors. */
 export class PageCopy {
   readonly #file: TreeFile;
   readonly #emit: (pages: Uint8Array) => void;
   readonly #pieceBytes: number;
   /** The memory for the current page of each level. */
   readonly #blocks: Uint8Array[] = [];
-  /** The current pass takes the pages of the transactions in (since, until]. */
+  /** The current pass copies the pages of the transactions in (since, until]. */
   #since = -1;
   #until = -1;
   #readBytes = 0;
 
   /**
-   * `emit` gets whole pages and must copy them. A piece ends when `pieceBytes` were read, so it may be empty, or larger by
-   * one value. That size must exceed a path from the root to a leaf.
+   * `emit` receives whole pages and must copy them. A piece ends after `pieceBytes` were read, so it may be empty, or
+   * larger by one value. `pieceBytes` must exceed the size of the pages on a path from the root to a leaf.
    */
   constructor(file: TreeFile, emit: (pages: Uint8Array) => void, pieceBytes: number) {
     this.#file = file;
@@ -42,17 +42,17 @@ export class PageCopy {
     this.#pieceBytes = pieceBytes;
   }
 
-  /** Copies what was written since the previous pass began. The file may be renewed after each piece. */
+  /** Copies the pages written since the previous pass began. The file may move to a newer view after each piece. */
   *pass(): Pass {
     this.#since = this.#until;
     this.#until = this.#file.transactionId;
     for (const bucket of buckets) yield* this.#copyBucket(bucket);
   }
 
-  /** Completes the copy as the file's current view, which must not change until the end. */
+  /** Completes the copy from the file's current view, which must not change until this pass ends. */
   *lastPass(): Pass {
     yield* this.pass();
-    // No earlier pass took LMDB's own two trees.
+    // Earlier passes skipped LMDB's two internal trees, the main database and the freelist.
     this.#since = -1;
     const { meta } = this.#file;
     for (const root of [meta.mainRoot, meta.freeListRoot]) {
@@ -72,7 +72,7 @@ export class PageCopy {
       if (root === undefined) return;
       for (const key of this.#visit(bucket, root, 0, from)) {
         if (compareBytes(key, from) <= 0)
-          throw new PageFault(root, "is the root of keys that are out of order");
+          throw new PageError(root, "is the root of keys that are out of order");
         from = key.slice();
         yield;
         isRenewed = file.transactionId !== transactionId;
@@ -88,9 +88,9 @@ export class PageCopy {
     level: number,
     from: Uint8Array,
   ): Generator<Uint8Array> {
-    if (level === depthMax) throw new PageFault(number, `is more than ${depthMax} levels below the root`);
+    if (level === depthMax) throw new PageError(number, `is more than ${depthMax} levels below the root`);
     const page = this.#read(number, level);
-    if (page.kind === "big" || page.count === 0) throw new PageFault(number, "does not belong to a tree");
+    if (page.kind === "big" || page.count === 0) throw new PageError(number, "does not belong to a tree");
     if (page.transactionId <= this.#since) return;
     const isTaken = page.transactionId <= this.#until;
     const isBranch = page.kind === "branch";
@@ -99,29 +99,29 @@ export class PageCopy {
     const first = from.length === 0 ? 0 : isBranch ? page.branchOf(from) : page.lowerBound(from);
     for (let i = first; i < page.count; i++) {
       const node = page.node(i);
-      const big = isBranch ? undefined : page.bigValueOf(node);
-      if (!isBranch && big === undefined) continue;
+      const overflow = isBranch ? undefined : page.overflowPageOf(node);
+      if (!isBranch && overflow === undefined) continue;
       if (i > first && this.#readBytes >= this.#pieceBytes) {
         this.#readBytes = 0;
         yield page.key(node);
       }
-      if (big === undefined)
+      if (overflow === undefined)
         yield* this.#visit(bucket, page.child(i), level + 1, i === first ? from : emptyBytes);
-      else this.#copyBigValue(bucket, this.#read(big, level + 1), page, node);
+      else this.#copyOverflow(bucket, this.#read(overflow, level + 1), page, node);
     }
   }
 
-  #copyBigValue(bucket: Bucket | undefined, head: Page, leaf: Page, node: number): void {
-    const { number, transactionId, bigPageCount } = head;
-    if (head.kind !== "big") throw new PageFault(number, `is a ${head.kind} page, expected a big page`);
+  #copyOverflow(bucket: Bucket | undefined, head: Page, leaf: Page, node: number): void {
+    const { number, transactionId, overflowCount } = head;
+    if (head.kind !== "big") throw new PageError(number, `is a ${head.kind} page, expected a big page`);
     if (transactionId <= this.#since || transactionId > this.#until) return;
     const valueBytes = leaf.valueBytes(node);
-    const pages = bigPageCount <= 1 ? head.bytes : this.#file.read(number, bigPageCount);
-    if (pages.length !== bigPageCount * pageBytes || headerBytes + valueBytes > pages.length)
-      throw new PageFault(number, `is too short for its value of ${valueBytes} bytes`);
+    const pages = overflowCount <= 1 ? head.bytes : this.#file.read(number, overflowCount);
+    if (pages.length !== overflowCount * pageBytes || headerBytes + valueBytes > pages.length)
+      throw new PageError(number, `is too short for its value of ${valueBytes} bytes`);
     if (bucket !== undefined) {
-      const fault = faultOf(leaf.key(node), pages.subarray(headerBytes), valueBytes, seedOf(bucket));
-      if (fault !== undefined) throw damagedRecord(number, bucket, fault);
+      const problem = checkRecord(leaf.key(node), pages.subarray(headerBytes), valueBytes, seedOf(bucket));
+      if (problem !== undefined) throw damagedRecord(number, bucket, problem);
     }
     this.#readBytes += pages.length - pageBytes;
     this.#emit(pages);
@@ -139,12 +139,12 @@ function checkRecords(bucket: Bucket, page: Page): void {
   const seed = seedOf(bucket);
   for (let i = 0; i < page.count; i++) {
     const node = page.node(i);
-    if (page.bigValueOf(node) !== undefined) continue;
-    const fault = faultOfNode(page, node, seed);
-    if (fault !== undefined) throw damagedRecord(page.number, bucket, fault);
+    if (page.overflowPageOf(node) !== undefined) continue;
+    const problem = checkNode(page, node, seed);
+    if (problem !== undefined) throw damagedRecord(page.number, bucket, problem);
   }
 }
 
-function damagedRecord(page: number, bucket: Bucket, fault: string): PageFault {
-  return new PageFault(page, `has a damaged record of the bucket ${bucket}: ${fault}`);
+function damagedRecord(page: number, bucket: Bucket, problem: string): PageError {
+  return new PageError(page, `has a damaged record of the bucket ${bucket}: ${problem}`);
 }

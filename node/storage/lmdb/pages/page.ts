@@ -6,20 +6,20 @@
 // number of its pages. Then follow two bytes per node, with the node's offset after the header.
 // A node consists of the lower 32 bits of a size or page number, 16 bits with flags or the upper part of the page
 // number, the size of the key (2), the key, and the data. It begins at an even offset. For a value that is too large
-// for the page, the data are the number of the first of its own pages, and the value begins after the header of that
-// page. The first key of a branch page stands for everything below the second key. All integers are little-endian.
+// for the page, the data is the number of its first overflow page, and the value begins after the header of that page.
+// The first key of a branch page covers everything below the second key. All integers are little-endian.
 
 import { pageBytes } from "./page-size.ts";
 
 export const headerBytes = 24;
 export const nodeHeadBytes = 8;
-/** If a node with its key and value is larger than this, LMDB stores the value in pages of its own. */
+/** If a node with its key and value is larger than this, LMDB stores the value in overflow pages. */
 export const nodeBytesMax = 4082;
 export const branchFlag = 0x01;
 export const leafFlag = 0x02;
-export const bigFlag = 0x04;
-const kindFlags = branchFlag | leafFlag | bigFlag;
-export const bigValue = 0x01;
+export const overflowFlag = 0x04;
+const kindFlags = branchFlag | leafFlag | overflowFlag;
+export const overflowNodeFlag = 0x01;
 const namedDatabase = 0x02;
 const two16 = 0x1_0000;
 const two32 = 0x1_0000_0000;
@@ -30,11 +30,11 @@ export type PageKind = "branch" | "leaf" | "big";
 const kinds: Readonly<Record<number, PageKind>> = {
   [branchFlag]: "branch",
   [leafFlag]: "leaf",
-  [bigFlag]: "big",
+  [overflowFlag]: "big",
 };
 
 /** Thrown when a page is damaged. */
-export class PageFault extends Error {
+export class PageError extends Error {
   readonly page: number;
 
   constructor(page: number, text: string) {
@@ -43,19 +43,19 @@ export class PageFault extends Error {
   }
 }
 
-/** Returns memory for `count` pages in a buffer of its own. */
+/** Allocates an unpooled buffer for `count` pages. */
 export function pageBuffer(count: number): Uint8Array<ArrayBuffer> {
   // The memory is not zeroed, because the caller fills it before anyone reads it.
   return new Uint8Array(Buffer.allocUnsafeSlow(count * pageBytes).buffer);
 }
 
 /** Returns the number in the header of any page, and how many pages belong to that header. Nothing is checked. */
-export function placeOfPage(page: Uint8Array): { readonly number: number; readonly count: number } {
+export function pageExtent(page: Uint8Array): { readonly number: number; readonly count: number } {
   const view = new DataView(page.buffer, page.byteOffset, headerBytes);
-  const isBig = (view.getUint16(18, true) & bigFlag) !== 0;
+  const isOverflow = (view.getUint16(18, true) & overflowFlag) !== 0;
   return {
     number: view.getUint32(0, true) + view.getUint32(4, true) * two32,
-    count: isBig ? view.getUint32(20, true) : 1,
+    count: isOverflow ? view.getUint32(20, true) : 1,
   };
 }
 
@@ -64,14 +64,14 @@ export class Page {
   /** The bytes of the whole page. */
   readonly bytes: Uint8Array;
   readonly kind: PageKind;
-  /** The number of nodes; zero for the page of a large value. */
+  /** The number of nodes; zero for an overflow page. */
   readonly count: number;
   readonly transactionId: number;
   readonly #words: Uint16Array;
   readonly #buffer: ArrayBufferLike;
   readonly #offset: number;
 
-  /** The page begins at `start` in `block`, which must be even. Throws a PageFault when it is not page `number`. */
+  /** The page begins at `start` in `block`, which must be even. Throws a PageError when it is not page `number`. */
   constructor(number: number, block: Uint8Array, start: number) {
     this.number = number;
     this.#buffer = block.buffer;
@@ -79,22 +79,22 @@ export class Page {
     this.bytes = this.view(0, pageBytes);
     this.#words = new Uint16Array(this.#buffer, this.#offset, pageBytes / 2);
     const ownNumber = this.#uint64(0);
-    if (ownNumber !== number) throw new PageFault(number, `has the number ${ownNumber}`);
+    if (ownNumber !== number) throw new PageError(number, `has the number ${ownNumber}`);
     this.transactionId = this.#uint64(8);
     const flags = this.#word(18);
     const kind = kinds[flags & kindFlags];
-    if (kind === undefined) throw new PageFault(number, `has the unknown flags ${flags.toString(16)}`);
+    if (kind === undefined) throw new PageError(number, `has the unknown flags ${flags.toString(16)}`);
     this.kind = kind;
     this.count = kind === "big" ? 0 : this.#word(20) >>> 1;
     if (headerBytes + this.count * 2 > pageBytes)
-      throw new PageFault(number, `claims ${this.count} nodes, more than fit`);
+      throw new PageError(number, `claims ${this.count} nodes, more than fit`);
   }
 
   /** Returns the offset of node `i`, after checking that its header and key are inside the page. */
   node(i: number): number {
     const at = headerBytes + (this.#words[headerBytes / 2 + i] as number);
     if ((at & 1) !== 0 || at + nodeHeadBytes > pageBytes || this.keyEnd(at) > pageBytes) {
-      throw new PageFault(this.number, `has node ${i} of ${this.count} at the impossible offset ${at}`);
+      throw new PageError(this.number, `has node ${i} of ${this.count} at the impossible offset ${at}`);
     }
     return at;
   }
@@ -107,7 +107,7 @@ export class Page {
     return node + nodeHeadBytes + this.#word(node + 6);
   }
 
-  /** Does what `bytes.subarray` does, without its call for the buffer. The positions must have been checked. */
+  /** Like `bytes.subarray`, but avoids its lookup of the underlying buffer. The positions must have been checked. */
   view(start: number, end: number): Uint8Array {
     return new Uint8Array(this.#buffer, this.#offset + start, end - start);
   }
@@ -131,27 +131,27 @@ export class Page {
   valueEnd(node: number): number {
     const end = this.keyEnd(node) + this.valueBytes(node);
     if (end > pageBytes)
-      throw new PageFault(this.number, `has a value that ends at offset ${end}, after the page`);
+      throw new PageError(this.number, `has a value that ends at offset ${end}, after the page`);
     return end;
   }
 
-  /** Returns the first page of a value that has pages of its own, or undefined for any other value. */
-  bigValueOf(node: number): number | undefined {
-    if ((this.#word(node + 4) & bigValue) === 0) return undefined;
+  /** Returns a value's first overflow page, or undefined if the value is stored in this page. */
+  overflowPageOf(node: number): number | undefined {
+    if ((this.#word(node + 4) & overflowNodeFlag) === 0) return undefined;
     const at = this.keyEnd(node);
     if (at + 8 > pageBytes)
-      throw new PageFault(this.number, `has a page number at offset ${at}, after the page`);
+      throw new PageError(this.number, `has a page number at offset ${at}, after the page`);
     // The key may end at an odd offset, where `#words` cannot be used.
     const view = new DataView(this.bytes.buffer, this.bytes.byteOffset + at, 8);
     return view.getUint32(0, true) + view.getUint32(4, true) * two32;
   }
 
-  /** The number of pages of a large value that begins with this page. */
-  get bigPageCount(): number {
+  /** The number of overflow pages of the value that begins with this page. */
+  get overflowCount(): number {
     return this.#uint32(20);
   }
 
-  /** Says whether the value is the record of a named database. */
+  /** Reports whether the value is the record of a named database. */
   isNamedDatabase(node: number): boolean {
     return (this.#word(node + 4) & namedDatabase) !== 0;
   }
@@ -182,7 +182,7 @@ export class Page {
     return low;
   }
 
-  /** Returns the node of a branch page below which `key` belongs. */
+  /** Returns the index of the branch node whose subtree covers `key`. */
   branchOf(key: Uint8Array): number {
     const i = this.lowerBound(key, 1);
     return i < this.count && this.compare(i, key) === 0 ? i : i - 1;

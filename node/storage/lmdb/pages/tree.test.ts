@@ -22,21 +22,21 @@ import { dataFileName, Environment } from "../environment.ts";
 import { StoreReader } from "../reader.ts";
 import { closed, newMemberPath, openEngine, walkAndRemove } from "../testing/test-store.ts";
 import { readDataFile } from "./data-file.ts";
-import { Page, PageFault } from "./page.ts";
+import { Page, PageError } from "./page.ts";
 import { pageBytes } from "./page-size.ts";
 import { BucketTree, TreeFile } from "./tree.ts";
 
-/** Two readers of a live store at one transaction: through pages, and through the package. */
+/** Two readers of the same transaction: one reads pages directly, and the other uses the `lmdb` package. */
 class Pair {
   readonly pages: StoreReader;
   readonly package: StoreReader;
   readonly #environment: Environment;
 
   constructor(memberPath: string) {
-    const folder = `${memberPath}/${readFileSync(`${memberPath}/CURRENT`, "utf8").trim()}`;
-    const file = `${folder}/${dataFileName}`;
+    const dir = `${memberPath}/${readFileSync(`${memberPath}/CURRENT`, "utf8").trim()}`;
+    const file = `${dir}/${dataFileName}`;
     const onFatal = (error: FatalError): void => assert.fail(error);
-    this.#environment = new Environment(folder);
+    this.#environment = new Environment(dir);
     this.pages = new StoreReader({ environment: this.#environment, file, onFatal, disk: nodeDisk });
     this.package = new StoreReader({ environment: this.#environment, file, onFatal });
   }
@@ -67,7 +67,7 @@ function randomValue(random: Random): string {
   return String(random.below(1_000_000)).padEnd(lengths[random.below(lengths.length)] as number, "v");
 }
 
-/** Puts, and ranges of deletes, of one bucket. Each key comes once. */
+/** Returns random puts and a run of deletes in one bucket. Each key appears once. */
 function randomBatch(random: Random, shape: Shape, model: Map<string, string>): EngineOperation[] {
   const batch = new Map<string, EngineOperation>();
   const start = random.below(shape.count);
@@ -99,7 +99,7 @@ function assertReadsAs(reader: BackendReader, model: ReadonlyMap<string, string>
   }
 }
 
-/** Reads other leaves between the cursor's move and the use of its record. */
+/** Reads other leaves between moving the cursor and using its record. */
 function transientRecordsOf(reader: BackendReader, range: KeyRange): unknown[] {
   const records: unknown[] = [];
   const cursor = reader.cursor("key", { ...range, isTransient: true });
@@ -126,7 +126,7 @@ for (const [levels, shape] of [
   [2, { count: 600, keyBytes: 8 }],
   [5, { count: 600, keyBytes: 1_500 }],
 ] as [number, Shape][])
-  test(`random trees of up to ${levels} levels read as the package reads them, and after a defragmentation too`, async () => {
+  test(`direct page reads match the lmdb package on random trees of up to ${levels} levels, also after a defragmentation`, async () => {
     const random = new SeededRandom(23);
     const memberPath = newMemberPath();
     const engine = openEngine(memberPath);
@@ -164,7 +164,7 @@ function depthOf(memberPath: string): number {
   return depth;
 }
 
-test("a view stays what it was, however many flushes change the store while it is read", async () => {
+test("a read view is unaffected by concurrent flushes", async () => {
   const random = new SeededRandom(29);
   const shape: Shape = { count: 1_500, keyBytes: 40 };
   const memberPath = newMemberPath();
@@ -175,7 +175,7 @@ test("a view stays what it was, however many flushes change the store while it i
   let flushes = 0;
   let comparisons = 0;
   for (let view = 0; view < (isFull ? 4 : 1); view++) {
-    // No flush is under way: this is where an engine renews.
+    // The engine also renews its view only while no flush is in progress.
     pair.renew();
     const expected = recordsOf(pair.package, "key", { start: emptyBytes });
     let isFlushing = true;
@@ -199,7 +199,7 @@ test("a view stays what it was, however many flushes change the store while it i
   await walkAndRemove(memberPath);
 });
 
-/** Reads every record of every bucket, as far as pages go. */
+/** Reads the pages of every record in every bucket, without verifying checksums. */
 function readAll(path: string): number {
   const file = TreeFile.open(nodeDisk, path);
   let bytes = 0;
@@ -208,9 +208,9 @@ function readAll(path: string): number {
       const walk = new BucketTree(file, bucket).walk(emptyBytes, undefined);
       while (walk.next()) {
         const { page, node } = walk;
-        const first = page.bigValueOf(node);
+        const first = page.overflowPageOf(node);
         if (first === undefined) bytes += page.valueEnd(node) - page.keyEnd(node);
-        else bytes += file.bigValue(first, page.valueBytes(node)).length;
+        else bytes += file.readOverflow(first, page.valueBytes(node)).length;
       }
     }
   } finally {
@@ -219,7 +219,7 @@ function readAll(path: string): number {
   return bytes;
 }
 
-test("bytes changed in the structure of any page are damage, or name places inside the pages", async () => {
+test("a flipped bit in a page's structure is reported as corruption or stays within page bounds", async () => {
   const random = new SeededRandom(31);
   const shape: Shape = { count: 120, keyBytes: 1_500 };
   const memberPath = newMemberPath();
@@ -232,14 +232,14 @@ test("bytes changed in the structure of any page are damage, or name places insi
   const pristine = readFileSync(`${memberPath}/store-1/${dataFileName}`);
   const path = join(tmpdir(), `etcdlike-damaged-${process.pid}`);
   writeFileSync(path, pristine);
-  const whole = readAll(path);
+  const intact = readAll(path);
   const { newest } = readDataFile(nodeDisk, path);
-  let faults = 0;
+  let problems = 0;
   const rounds = isFull ? 500 : 125;
   for (let i = 0; i < rounds; i++) {
     const damaged = Buffer.from(pristine);
     const page = 2 + random.below(newest.lastPage - 1);
-    // Headers, places of nodes, and the heads of nodes.
+    // Flips a bit in the page header, the node offsets or a node header.
     const count = Math.min(40, damaged.readUInt16LE(page * pageBytes + 20) >>> 1);
     const node = count === 0 ? 0 : damaged.readUInt16LE(page * pageBytes + 24 + 2 * random.below(count));
     const at =
@@ -250,18 +250,18 @@ test("bytes changed in the structure of any page are damage, or name places insi
     try {
       readAll(path);
     } catch (error) {
-      assert.ok(error instanceof PageFault, `offset ${offset}: ${String(error)}`);
-      faults++;
+      assert.ok(error instanceof PageError, `offset ${offset}: ${String(error)}`);
+      problems++;
     }
   }
-  assert.ok(faults > rounds / 5, `${faults} faults`);
+  assert.ok(problems > rounds / 5, `${problems} faults`);
   writeFileSync(path, pristine);
-  assert.equal(readAll(path), whole);
+  assert.equal(readAll(path), intact);
   rmSync(path);
   await walkAndRemove(memberPath);
 });
 
-test("a page of a later transaction is never read, and neither is a damaged one answered from", async () => {
+test("rejects a page with a newer transaction ID or the wrong page number", async () => {
   const memberPath = newMemberPath();
   await closed(await filled(memberPath));
   const path = `${memberPath}/store-1/${dataFileName}`;

@@ -1,11 +1,11 @@
-// Reads the trees of LMDB's file page by page, without the `lmdb` package. A call of the package costs about a
+// Reads the trees of LMDB's file page by page, without the `lmdb` package. A package call costs about a
 // microsecond per record; reading a page costs little more for all its records together.
 //
 // A view is a state of the store, given by the roots in one meta page. The pages below these roots do not change while
 // a read transaction is open that began before the meta page was read. The reason is that LMDB never writes to a page
-// that is in use, and uses a freed page again only when no open transaction is as old as the one that freed it. LMDB
-// writes with pwrite, so pread sees what LMDB has written. A page that was written by a later transaction counts as
-// damage, as does every contradiction.
+// that is in use, and reuses a freed page only when no open transaction is as old as the one that freed it. LMDB writes
+// with pwrite, so pread sees what LMDB has written. A page from a later transaction is treated as corruption, as is any
+// other inconsistency.
 //
 // This file does not know the trailers of values. It is tested against the package's own cursors, also during flushes.
 
@@ -14,16 +14,16 @@ import { utf8 } from "../../../lib/bytes.ts";
 import { exceedsMemory } from "../../../lib/memory-limit.ts";
 import type { Disk, DiskFile } from "../../disk.ts";
 import { type Meta, readDataFile } from "./data-file.ts";
-import { depthMax, headerBytes, Page, PageFault, type PageKind, pageBuffer } from "./page.ts";
+import { depthMax, headerBytes, Page, PageError, type PageKind, pageBuffer } from "./page.ts";
 import { pageBytes } from "./page-size.ts";
 
-/** At most this many adjacent leaves are read in one call. A value that is kept keeps all of them in memory. */
-const leavesAtOnceMax = 4;
+/** At most this many adjacent leaves are read in one call. Retaining one value keeps all of them in memory. */
+const readAheadMax = 4;
 /** The branches in this cache take at most two MiB, which is enough for the branches above half a million leaves. */
 const branchesMax = 256;
-/** A leaf that has answered this many reads has cost less than calls of the package. */
-const servedWorthwhile = 4;
-const passesMax = 63;
+/** Reading a leaf directly is cheaper than calling the `lmdb` package if the leaf serves this many lookups. */
+const breakEvenLookups = 4;
+const backoffMax = 63;
 
 /** The positions of the depth, the number of records and the root in the record of a named database. */
 const databaseDepth = 6;
@@ -37,7 +37,7 @@ export interface Root {
   readonly depth: number;
 }
 
-export interface DatabasePlace {
+export interface DatabaseLocation {
   readonly page: Page;
   readonly start: number;
 }
@@ -72,7 +72,7 @@ export class TreeFile {
     return this.#view.meta;
   }
 
-  /** An object that identifies the view. It is another one after `renew`. */
+  /** An object that identifies the view. `renew` replaces it. */
   get view(): object {
     return this.#view;
   }
@@ -134,9 +134,9 @@ export class TreeFile {
   /** Reads `count` pages, or fewer when the view ends before that, into new memory or into `memory`. */
   read(first: number, count: number, memory?: Uint8Array): Uint8Array {
     const pages = Math.max(1, Math.min(count, this.#view.meta.lastPage + 1 - first));
-    const room = memory?.subarray(0, pages * pageBytes) ?? pageBuffer(pages);
-    const bytesRead = this.#readInto(first, room);
-    return bytesRead === room.length ? room : room.subarray(0, bytesRead);
+    const buffer = memory?.subarray(0, pages * pageBytes) ?? pageBuffer(pages);
+    const bytesRead = this.#readInto(first, buffer);
+    return bytesRead === buffer.length ? buffer : buffer.subarray(0, bytesRead);
   }
 
   /** Reads a page of any kind into `block`, which has the size of one page. */
@@ -145,12 +145,12 @@ export class TreeFile {
     return this.#pageOfView(number, block, 0);
   }
 
-  #readInto(first: number, room: Uint8Array): number {
+  #readInto(first: number, buffer: Uint8Array): number {
     const { lastPage } = this.#view.meta;
     if (first < 2 || first > lastPage)
-      throw new PageFault(first, `does not exist: the last page is ${lastPage}`);
-    const bytesRead = this.#disk.pread(this.#file, room, first * pageBytes);
-    if (bytesRead < pageBytes) throw new PageFault(first, "is after the end of the file");
+      throw new PageError(first, `does not exist: the last page is ${lastPage}`);
+    const bytesRead = this.#disk.pread(this.#file, buffer, first * pageBytes);
+    if (bytesRead < pageBytes) throw new PageError(first, "is after the end of the file");
     return bytesRead;
   }
 
@@ -158,31 +158,31 @@ export class TreeFile {
     const page = new Page(number, block, start);
     const { transactionId } = this.#view.meta;
     if (page.transactionId > transactionId)
-      throw new PageFault(number, `is of transaction ${page.transactionId}, newer than ${transactionId}`);
+      throw new PageError(number, `is of transaction ${page.transactionId}, newer than ${transactionId}`);
     return page;
   }
 
   page(number: number, block: Uint8Array, start: number, kind: PageKind): Page {
     const page = this.#pageOfView(number, block, start);
-    if (page.kind !== kind) throw new PageFault(number, `is a ${page.kind} page, expected a ${kind} page`);
-    if (kind !== "big" && page.count === 0) throw new PageFault(number, "has no nodes");
+    if (page.kind !== kind) throw new PageError(number, `is a ${page.kind} page, expected a ${kind} page`);
+    if (kind !== "big" && page.count === 0) throw new PageError(number, "has no nodes");
     return page;
   }
 
-  /** Returns a value that has pages of its own. The result has its own memory. */
-  bigValue(first: number, valueBytes: number): Uint8Array {
+  /** Reads a value from its overflow pages into a new buffer. */
+  readOverflow(first: number, valueBytes: number): Uint8Array {
     const bytes = this.read(first, Math.ceil((headerBytes + valueBytes) / pageBytes));
     this.page(first, bytes, 0, "big");
     if (bytes.length < headerBytes + valueBytes)
-      throw new PageFault(first, `is too short for its value of ${valueBytes} bytes`);
+      throw new PageError(first, `is too short for its value of ${valueBytes} bytes`);
     return bytes.subarray(headerBytes, headerBytes + valueBytes);
   }
 
-  /** Returns the place of the record that describes the tree of a bucket. */
-  findDatabase(bucket: Bucket): DatabasePlace {
+  /** Returns the location of the record that describes a bucket's tree. */
+  findDatabase(bucket: Bucket): DatabaseLocation {
     const { mainRoot } = this.#view.meta;
-    if (mainRoot === undefined) throw new PageFault(0, "names no main database");
-    // The package appends a zero byte to the names of databases.
+    if (mainRoot === undefined) throw new PageError(0, "names no main database");
+    // The `lmdb` package appends a zero byte to the names of databases.
     const name = utf8(`${bucket}\0`);
     let number = mainRoot;
     for (let depth = 0; depth < depthMax; depth++) {
@@ -194,14 +194,14 @@ export class TreeFile {
       }
       const i = page.lowerBound(name);
       if (page.kind !== "leaf" || i === page.count || page.compare(i, name) !== 0)
-        throw new PageFault(number, `does not name the database of bucket ${bucket}`);
+        throw new PageError(number, `does not name the database of bucket ${bucket}`);
       const node = page.node(i);
       const start = page.keyEnd(node);
       if (!page.isNamedDatabase(node) || page.valueEnd(node) - start !== databaseBytes)
-        throw new PageFault(page.number, `has no database at ${node}`);
+        throw new PageError(page.number, `has no database at ${node}`);
       return { page, start };
     }
-    throw new PageFault(number, `is more than ${depthMax} levels below the root`);
+    throw new PageError(number, `is more than ${depthMax} levels below the root`);
   }
 }
 
@@ -209,11 +209,11 @@ function viewOf(meta: Meta): View {
   return { meta, roots: new Map(), branches: new Map() };
 }
 
-function rootIn({ page, start }: DatabasePlace): Root | undefined {
+function rootIn({ page, start }: DatabaseLocation): Root | undefined {
   const view = new DataView(page.bytes.buffer, page.bytes.byteOffset + start, databaseBytes);
   const depth = view.getUint16(databaseDepth, true);
   if (depth === 0) return undefined;
-  if (depth > depthMax) throw new PageFault(page.number, `has a database of ${depth} levels`);
+  if (depth > depthMax) throw new PageError(page.number, `has a database of ${depth} levels`);
   return { page: Number(view.getBigUint64(databaseRoot, true)), depth };
 }
 
@@ -222,34 +222,34 @@ export class BucketTree {
   readonly #file: TreeFile;
   readonly #bucket: Bucket;
   readonly #memory: Uint8Array | undefined;
-  /** The view to which all pages that are kept here belong. */
+  /** The view to which all cached pages belong. */
   #view: object | undefined;
-  /** The pages of the last read, and the first one's number. If the next read continues there, it reads more. */
+  /** The pages of the last read, and the first page's number. A sequential next read fetches more pages. */
   #block: Uint8Array | undefined;
   #blockFirst = 0;
-  #atOnce = 1;
-  /** The leaf that answers reads of single keys, the position of the last key in it, and the number of its answers. */
+  #readAhead = 1;
+  /** The leaf cached for single-key lookups, the position of the last key in it, and the lookups that it has served. */
   #leaf: Page | undefined;
   #found = 0;
   #isFound = false;
   #served = 0;
-  /** How many reads are left to the package before a leaf is tried again, and how many they were the last time. */
-  #passes = 0;
-  #passesBefore = 0;
+  /** Backoff: the lookups left to the `lmdb` package before a leaf is cached again, and the previous backoff length. */
+  #backoffLeft = 0;
+  #backoff = 0;
 
-  /** A transient tree reads all leaves into the same memory, so it serves one walk at a time, whose records must not be kept. */
+  /** A transient tree reads all leaves into one buffer: it supports one walk at a time, and records must not be kept. */
   constructor(file: TreeFile, bucket: Bucket, { isTransient = false } = {}) {
     this.#file = file;
     this.#bucket = bucket;
-    this.#memory = isTransient ? pageBuffer(leavesAtOnceMax) : undefined;
+    this.#memory = isTransient ? pageBuffer(readAheadMax) : undefined;
   }
 
   /**
-   * Returns the leaf that must hold `key` if the bucket has it. Returns undefined when a call of the package is
-   * cheaper, which is so when the keys are far apart. This runs for every read of a single key.
+   * Returns the leaf that must hold `key` if the bucket has it. Returns undefined when calling the `lmdb` package is
+   * cheaper, which is the case when successive keys are far apart. This runs for every single-key lookup.
    */
   leafFor(key: Uint8Array): Page | undefined {
-    this.#forgetOtherViews();
+    this.#dropStaleCache();
     const leaf = this.#leaf;
     if (leaf !== undefined) {
       const next = this.#found + 1;
@@ -265,24 +265,24 @@ export class BucketTree {
         return leaf;
       }
     }
-    // The package reads through a mapping, for which a large store has read-ahead turned off. A long value would then take many
-    // reads, and Linux would not count the accesses when it chooses pages to evict.
+    // The `lmdb` package reads through mmap, where read-ahead is off for a large store. A long value would then take
+    // many reads, and Linux would not count the accesses when it chooses pages to evict.
     if (this.#file.exceedsMemory) return this.#loadLeafFor(key);
-    if (this.#passes > 0) {
-      this.#passes--;
+    if (this.#backoffLeft > 0) {
+      this.#backoffLeft--;
       return undefined;
     }
-    if (leaf !== undefined && this.#served < servedWorthwhile) {
+    if (leaf !== undefined && this.#served < breakEvenLookups) {
       this.#leaf = undefined;
-      this.#passesBefore = Math.min(this.#passesBefore * 2 + 1, passesMax);
-      this.#passes = this.#passesBefore;
+      this.#backoff = Math.min(this.#backoff * 2 + 1, backoffMax);
+      this.#backoffLeft = this.#backoff;
       return undefined;
     }
-    if (leaf !== undefined) this.#passesBefore = 0;
+    if (leaf !== undefined) this.#backoff = 0;
     return this.#loadLeafFor(key);
   }
 
-  /** The node of the last key of `leafFor`, in the leaf that it returned; undefined when there is no such key. */
+  /** The node of the key last passed to `leafFor`, in the returned leaf; undefined if the key does not exist. */
   get node(): number | undefined {
     return this.#isFound ? this.#leaf?.node(this.#found) : undefined;
   }
@@ -303,12 +303,12 @@ export class BucketTree {
   }
 
   leaf(number: number): Page {
-    this.#forgetOtherViews();
+    this.#dropStaleCache();
     const at = number - this.#blockFirst;
     if (this.#block === undefined || at < 0 || (at + 1) * pageBytes > this.#block.length) {
       const isNext = this.#block !== undefined && at * pageBytes === this.#block.length;
-      this.#atOnce = isNext ? Math.min(this.#atOnce * 2, leavesAtOnceMax) : 1;
-      this.#block = this.#file.read(number, this.#atOnce, this.#memory);
+      this.#readAhead = isNext ? Math.min(this.#readAhead * 2, readAheadMax) : 1;
+      this.#block = this.#file.read(number, this.#readAhead, this.#memory);
       this.#blockFirst = number;
     }
     return this.#file.page(number, this.#block, (number - this.#blockFirst) * pageBytes, "leaf");
@@ -319,7 +319,7 @@ export class BucketTree {
     return new TreeWalk(this.#file, this, this.#file.root(this.#bucket), { start, end });
   }
 
-  #forgetOtherViews(): void {
+  #dropStaleCache(): void {
     if (this.#view === this.#file.view) return;
     this.#view = this.#file.view;
     this.#block = undefined;

@@ -1,5 +1,5 @@
-// A child process for the engine's tests. It flushes without end into the store at argv[2], and prints the number of
-// each finished flush. It exits with the exit code of the failure that stops it.
+// A child process for the engine's tests. It flushes in an endless loop into the store at argv[2], and prints the
+// number of each finished flush. It exits with the exit code of the failure that stops it.
 
 import type { EngineOperation } from "../../../lib/backend.ts";
 import { textOf, utf8 } from "../../../lib/bytes.ts";

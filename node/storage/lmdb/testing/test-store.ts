@@ -1,4 +1,4 @@
-// Opens stores for tests, each in a folder of its own, and removes them afterwards.
+// Opens stores for tests, each in a separate directory, and removes them afterwards.
 
 import assert from "node:assert/strict";
 import { mkdtempSync, readdirSync, readFileSync, rmSync } from "node:fs";
@@ -27,7 +27,7 @@ export function closed(engine: LmdbEngine): Promise<void> {
 /** Reads every record of the closed store, then removes it. Checks that only the live generation was left. */
 export async function walkAndRemove(memberPath: string): Promise<void> {
   const live = readFileSync(`${memberPath}/CURRENT`, "utf8").trim();
-  // The emptied folder of a dead generation is removed on another thread.
+  // The emptied directory of an obsolete generation is removed on another thread.
   await eventually("only the live generation is left", async () => {
     const stores = readdirSync(memberPath).filter((name) => name.startsWith("store-"));
     return stores.join() === live;

@@ -1,4 +1,4 @@
-// A disk for tests. Its syncs fail once the test has created a file named EIO or ENOSPC in the member's folder.
+// A disk for tests. Its syncs fail once the test has created a file named EIO or ENOSPC in the member's directory.
 
 import { existsSync } from "node:fs";
 import { type Disk, nodeDisk } from "../../disk.ts";

@@ -1,4 +1,4 @@
-// A log worker for tests, on a disk that fails when the test says so.
+// A WAL worker for tests, on a disk whose failures the test controls.
 
 import { workerData } from "node:worker_threads";
 import { type LogWorkerData, runLogLoop } from "../log-loop.ts";

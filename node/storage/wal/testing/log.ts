@@ -1,4 +1,4 @@
-// A small log on a simulated disk, for the tests of this folder.
+// A small WAL on a simulated disk, for the tests of this directory.
 
 import { SimDisk } from "../../../../test/sim/disk.ts";
 import type { LogSnapshot } from "../../../core/replica/log-store.ts";

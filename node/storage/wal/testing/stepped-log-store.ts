@@ -1,6 +1,6 @@
-// The log store for the simulator, without a thread. The simulator decides when a write happens and when a sync
-// returns, so that a crash can happen between any two steps. Only one step is under way at a time. Everything that is
-// appended in the meantime joins the next step, which is the same group commit as in the log worker.
+// The LogStore for the simulator, without a thread. The simulator decides when a write happens and when a sync
+// returns, so that a crash can happen between any two steps. Only one step is in progress at a time. Everything that is
+// appended in the meantime joins the next step, which is the same group commit as in the WAL worker.
 
 import type { LogAppend, LogSnapshot, LogStore } from "../../../core/replica/log-store.ts";
 import { assert, never } from "../../../lib/assert.ts";
@@ -15,7 +15,7 @@ export interface SteppedLogOptions extends LogOptions {
   readonly position: WalPosition;
   /** Runs a step some time later, never during the call itself. This simulates the time that the disk takes. */
   readonly schedule: (step: LogStep, run: () => void) => void;
-  /** Called once when the log has failed. No completion runs after that. */
+  /** Called once when the WAL has failed. No completion runs after that. */
   readonly onFatal: (error: FatalError) => void;
 }
 
@@ -76,7 +76,7 @@ export class SteppedLogStore implements LogStore {
     const kind = first.kind === "append" ? "write" : first.kind === "install" ? "snapshot" : first.kind;
     this.#schedule(kind, () => {
       if (first.kind === "append") this.#writeAppends();
-      else this.#carryOut(first);
+      else this.#execute(first);
     });
   }
 
@@ -103,7 +103,7 @@ export class SteppedLogStore implements LogStore {
     });
   }
 
-  #carryOut(command: Exclude<Command, { kind: "append" }>): void {
+  #execute(command: Exclude<Command, { kind: "append" }>): void {
     assert(this.#queue.shift() === command, "commands are carried out in order");
     switch (command.kind) {
       case "close":
