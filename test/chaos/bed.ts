@@ -1,4 +1,4 @@
-// What a scenario works on: a cluster of three real processes of ours in a network of its own, under traffic.
+// The harness of a chaos scenario: three real etcdlike processes in a private network, under client traffic.
 import { execFileSync } from "node:child_process";
 import { mkdirSync } from "node:fs";
 import { must } from "../../node/lib/assert.ts";
@@ -11,27 +11,27 @@ import { Link, Network } from "../tools/network.ts";
 import { Traffic } from "./traffic.ts";
 
 const memberCount = 3;
-const goesOnTimeoutMs = 60_000;
-/** Shorter than etcd's, so that a scenario sees elections within its time; as long as its flag allows on a busy machine. */
+const waitTimeoutMs = 60_000;
+/** Shorter than etcd's defaults, so that elections finish within a scenario, but long enough for a busy machine. */
 const timing = ["--heartbeat-interval=50", "--election-timeout=500"];
 
-export interface BedOptions {
+export interface HarnessOptions {
   readonly seed: number;
   readonly flags: readonly string[];
-  /** Each member's data in a file system of this size; on the machine's own otherwise. */
+  /** Puts each member's data on a tmpfs of this size. By default the machine's file system is used. */
   readonly diskMib?: number | undefined;
   readonly valueBytes: number;
 }
 
-export class Bed {
+export class Harness {
   readonly cluster: TestCluster;
   readonly traffic: Traffic;
   readonly #network: Network;
   readonly #mounts: readonly string[];
-  /** The ids of members, asked while all answer. */
+  /** The member IDs, recorded while all members are reachable. */
   readonly #ids = new Map<Place, bigint>();
 
-  static async open({ seed, flags, diskMib, valueBytes }: BedOptions): Promise<Bed> {
+  static async open({ seed, flags, diskMib, valueBytes }: HarnessOptions): Promise<Harness> {
     const network = new Network();
     const mounts: string[] = [];
     try {
@@ -47,7 +47,7 @@ export class Bed {
           mounts.push(dataDir);
         },
       });
-      return new Bed(cluster, new Traffic(new SeededRandom(seed), valueBytes), network, mounts);
+      return new Harness(cluster, new Traffic(new SeededRandom(seed), valueBytes), network, mounts);
     } catch (error) {
       network.stop();
       throw error;
@@ -62,37 +62,37 @@ export class Bed {
   }
 
   async close(): Promise<void> {
-    // A stopped process cannot end.
-    for (const { process: member } of this.cluster.running) process.kill(member.pid, "SIGCONT");
+    // A process paused with SIGSTOP cannot exit.
+    for (const { process: child } of this.cluster.running) process.kill(child.pid, "SIGCONT");
     await this.traffic.stop();
     for (const mount of this.#mounts) execFileSync("umount", ["--lazy", mount]);
     await this.cluster.stop();
     this.#network.stop();
   }
 
-  /** Gives each member's file system this size. */
+  /** Resizes each member's tmpfs. */
   resizeDisks(mib: number): void {
     for (const mount of this.#mounts) execFileSync("mount", ["-o", `remount,size=${mib}m`, mount]);
   }
 
-  linkOf(place: Place): Link {
-    const { host } = place;
-    if (!(host instanceof Link)) throw new Error(`${place.name} runs in no network of its own`);
+  linkOf(member: Place): Link {
+    const { host } = member;
+    if (!(host instanceof Link)) throw new Error(`${member.name} runs in no network of its own`);
     return host;
   }
 
-  linksBeside(place: Place): readonly Link[] {
-    return this.#network.links.filter((link) => link !== place.host);
+  otherLinks(member: Place): readonly Link[] {
+    return this.#network.links.filter((link) => link !== member.host);
   }
 
-  /** The leader, and the others. */
+  /** Returns the leader and the two followers. */
   async roles(): Promise<{ readonly leader: Place; readonly one: Place; readonly two: Place }> {
     const leader = await this.cluster.leader();
-    for (const place of this.cluster.running) {
-      const { header } = await succeed(place.client, "Status", {});
-      this.#ids.set(place, (header as Message)["member_id"] as bigint);
+    for (const member of this.cluster.running) {
+      const { header } = await succeed(member.client, "Status", {});
+      this.#ids.set(member, (header as Message)["member_id"] as bigint);
     }
-    const [one, two] = this.cluster.running.filter((place) => place !== leader);
+    const [one, two] = this.cluster.running.filter((member) => member !== leader);
     return { leader, one: must(one, "three members run"), two: must(two, "three members run") };
   }
 
@@ -100,9 +100,9 @@ export class Bed {
     return Number((await succeed(client, "Status", {}))["raftTerm"]);
   }
 
-  /** Resolves to the leader that a member knows, as soon as it is another than `old`. */
-  async leaderBeside(old: Place, witness: Place): Promise<string> {
-    const oldId = must(this.#ids.get(old), "the roles were asked for before the fault");
+  /** Waits until `witness` reports a leader other than `old`, and returns that leader's ID. */
+  async awaitNewLeader(old: Place, witness: Place): Promise<string> {
+    const oldId = must(this.#ids.get(old), "roles() was called before the fault");
     let found = 0n;
     await eventually(
       `another leader than ${old.name}`,
@@ -111,28 +111,28 @@ export class Bed {
         found = outcome.ok ? ((outcome.response["leader"] as bigint | undefined) ?? 0n) : 0n;
         return found !== 0n && found !== oldId;
       },
-      goesOnTimeoutMs,
+      waitTimeoutMs,
     );
     return found.toString(16);
   }
 
-  /** Resolves when clients of this member noticed: from now on, some of what they ask is not done. */
-  async refuses(place: Place): Promise<void> {
-    const before = this.traffic.refusedBy(place);
+  /** Waits until another request to this member has failed. */
+  async awaitFailure(member: Place): Promise<void> {
+    const before = this.traffic.failuresOf(member);
     await eventually(
-      `clients of ${place.name} are refused`,
-      async () => this.traffic.refusedBy(place) > before,
-      goesOnTimeoutMs,
+      `a request to ${member.name} fails`,
+      async () => this.traffic.failuresOf(member) > before,
+      waitTimeoutMs,
     );
   }
 
-  /** Resolves when so many further operations were acknowledged. */
-  async goesOn(count = 100): Promise<void> {
+  /** Waits until `count` more operations have been acknowledged. */
+  async awaitProgress(count = 100): Promise<void> {
     const wanted = this.traffic.acknowledgedCount + count;
     await eventually(
       `${count} further operations`,
       async () => this.traffic.acknowledgedCount >= wanted,
-      goesOnTimeoutMs,
+      waitTimeoutMs,
     );
   }
 }

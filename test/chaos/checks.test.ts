@@ -1,15 +1,15 @@
-// The checks find what they are there to find.
+// Verifies that the traffic checks detect the violations that they are meant to detect.
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import type { History } from "../e2e/kill/history.ts";
 import { checkTraffic } from "./checks.ts";
-import type { Operation, Told, Watched } from "./traffic.ts";
+import type { Operation, Recorded, Watched } from "./traffic.ts";
 
 const first = { key: "a", value: "1" };
 const second = { key: "b", value: "2" };
 
 function written(kv: typeof first, revision: number): Operation {
-  return { startMs: revision, writes: [kv], answer: { endMs: revision + 0.5, revision } };
+  return { startMs: revision, writes: [kv], response: { endMs: revision + 0.5, revision } };
 }
 
 function historyOf(...pairs: readonly (typeof first)[]): History {
@@ -17,68 +17,68 @@ function historyOf(...pairs: readonly (typeof first)[]): History {
 }
 
 function watched(...pairs: readonly (typeof first)[]): Watched {
-  return { place: "m0", events: pairs.map((kv, i) => ({ revision: i + 2, kv })) };
+  return { member: "m0", events: pairs.map((kv, i) => ({ revision: i + 2, kv })) };
 }
 
-const sound: Told = {
+const valid: Recorded = {
   operations: [
     written(first, 2),
-    { startMs: 2.6, writes: [], reads: "a", answer: { endMs: 2.7, revision: 2, value: "1" } },
+    { startMs: 2.6, writes: [], reads: "a", response: { endMs: 2.7, revision: 2, value: "1" } },
     written(second, 3),
   ],
   watched: [watched(first, second)],
 };
 const history = historyOf(first, second);
 
-test("what was told as it was done passes", () => {
-  checkTraffic(sound, history);
+test("accepts a correct history", () => {
+  checkTraffic(valid, history);
 });
 
-test("a watcher that saw nothing is found", () => {
-  assert.throws(() => checkTraffic({ ...sound, watched: [watched()] }, history), {
+test("detects a watcher that received no events", () => {
+  assert.throws(() => checkTraffic({ ...valid, watched: [watched()] }, history), {
     message: "the watcher of m0 saw nothing",
   });
 });
 
-test("a watcher that missed an event, or saw another, is found", () => {
-  const late: Watched = { place: "m0", events: [{ revision: 3, kv: second }] };
-  assert.throws(() => checkTraffic({ ...sound, watched: [late] }, history), /the watcher of m0 saw/);
+test("detects a watcher that missed an event or received a wrong event", () => {
+  const late: Watched = { member: "m0", events: [{ revision: 3, kv: second }] };
+  assert.throws(() => checkTraffic({ ...valid, watched: [late] }, history), /the watcher of m0 saw/);
   assert.throws(
-    () => checkTraffic({ ...sound, watched: [watched(first, { key: "b", value: "3" })] }, history),
+    () => checkTraffic({ ...valid, watched: [watched(first, { key: "b", value: "3" })] }, history),
     /the watcher of m0 saw/,
   );
 });
 
-test("an acknowledged write that is not there is found", () => {
+test("detects a lost acknowledged write", () => {
   assert.throws(
-    () => checkTraffic(sound, historyOf(first)),
+    () => checkTraffic(valid, historyOf(first)),
     /acknowledged at 3: b=2; what is there: nothing/,
   );
 });
 
-test("a change that nobody asked for, or that was made twice, is found", () => {
-  const told = { ...sound, operations: [written(first, 2)] };
-  assert.throws(() => checkTraffic(told, history), /revision 3 was never asked for/);
+test("detects a change that no client requested", () => {
+  const recorded = { ...valid, operations: [written(first, 2)] };
+  assert.throws(() => checkTraffic(recorded, history), /revision 3 was never asked for/);
 });
 
-test("an operation with an older revision than one that ended before it began is found", () => {
+test("detects an operation with a lower revision than an operation that completed before it started", () => {
   const stale: Operation = {
     startMs: 5,
     writes: [],
     reads: "b",
-    answer: { endMs: 6, revision: 2, value: undefined },
+    response: { endMs: 6, revision: 2, value: undefined },
   };
-  const told = { ...sound, operations: [...sound.operations, stale] };
-  assert.throws(() => checkTraffic(told, history), /read of b at revision 2 began after an answer at 3/);
+  const recorded = { ...valid, operations: [...valid.operations, stale] };
+  assert.throws(() => checkTraffic(recorded, history), /read of b at revision 2 began after a response at 3/);
 });
 
-test("a read of what was not there is found", () => {
+test("detects a read that returns a wrong value", () => {
   const wrong: Operation = {
     startMs: 5,
     writes: [],
     reads: "b",
-    answer: { endMs: 6, revision: 3, value: "1" },
+    response: { endMs: 6, revision: 3, value: "1" },
   };
-  const told = { ...sound, operations: [...sound.operations, wrong] };
-  assert.throws(() => checkTraffic(told, history), /read of b at revision 3: 1, not 2/);
+  const recorded = { ...valid, operations: [...valid.operations, wrong] };
+  assert.throws(() => checkTraffic(recorded, history), /read of b at revision 3: 1, not 2/);
 });

@@ -1,9 +1,9 @@
-// Three real processes in network namespaces, faults under traffic, and checks of everything clients were told.
+// Injects faults into three real processes in network namespaces under traffic, and checks every client response.
 //
 //   npm run test:chaos -- [--seed N] [--rounds N] [--rate N] [PART...]
 //
-// Runs every scenario whose name contains one of the parts (all without any), each on a cluster of its own, once
-// it does `--rate` operations a second. It takes root: the network and the mounts it makes are private to its process, and vanish with it.
+// Runs every scenario whose name contains one of the PARTs (default: all), each on a new cluster, once that serves
+// `--rate` operations per second. It needs root. Its network and mounts are private to the process, and vanish with it.
 import { parseArgs } from "node:util";
 import { endProcess } from "../../node/lib/end-process.ts";
 import { isOutside, runInside } from "../tools/network.ts";

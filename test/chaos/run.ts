@@ -1,11 +1,11 @@
-// One scenario: traffic, the fault, traffic without it, and then the checks.
+// Runs one scenario: traffic, the fault, more traffic after the fault, and then the checks.
 
 import { setTimeout as delay } from "node:timers/promises";
 import { must } from "../../node/lib/assert.ts";
 import { isFull } from "../../node/lib/testing/mode.ts";
 import { readHistory } from "../e2e/kill/history.ts";
 import { expectAgreement } from "../e2e/support/clusters.ts";
-import { Bed } from "./bed.ts";
+import { Harness } from "./bed.ts";
 import { checkTraffic } from "./checks.ts";
 import type { Scenario } from "./faults.ts";
 
@@ -15,23 +15,23 @@ const warmUpWindows = 20_000 / windowMs;
 
 export interface ScenarioOptions {
   readonly seed: number;
-  /** That many have to be acknowledged before the fault. */
+  /** The throughput that must be reached before the fault is injected. */
   readonly operationsPerSecondMin: number;
 }
 
-/** Resolves to what happened. Rejects when a promise was broken, or the scenario put nothing to the proof. */
+/** Resolves to a summary. Rejects when a guarantee was violated, or when the fault had no effect. */
 export async function runScenario(
   { run, flags = [], diskMib, valueBytes = 40 }: Scenario,
   { seed, operationsPerSecondMin }: ScenarioOptions,
 ): Promise<string> {
-  const bed = await Bed.open({ seed, flags, diskMib, valueBytes });
-  const { cluster, traffic } = bed;
+  const harness = await Harness.open({ seed, flags, diskMib, valueBytes });
+  const { cluster, traffic } = harness;
   try {
-    for (const place of cluster.places) traffic.addMember(place);
-    const rate = await warmUp(bed, operationsPerSecondMin);
-    const effect = await run(bed);
+    for (const member of cluster.places) traffic.addMember(member);
+    const rate = await warmUp(harness, operationsPerSecondMin);
+    const effect = await run(harness);
     await cluster.leader();
-    await bed.goesOn();
+    await harness.awaitProgress();
     await traffic.finish(cluster.running);
     await expectAgreement(cluster);
     const history = await readHistory(must(cluster.running[0], "a member runs").client, 1);
@@ -39,12 +39,12 @@ export async function runScenario(
     const watched = traffic.watched.reduce((sum, { events }) => sum + events.length, 0);
     return `${effect}; ${traffic.acknowledgedCount} operations (${rate.toFixed(0)}/s before), ${watched} events`;
   } finally {
-    await bed.close();
+    await harness.close();
   }
 }
 
-/** Resolves to the operations a second, once they are enough. */
-async function warmUp({ traffic }: Bed, operationsPerSecondMin: number): Promise<number> {
+/** Waits until the throughput reaches the minimum, and returns it in operations per second. */
+async function warmUp({ traffic }: Harness, operationsPerSecondMin: number): Promise<number> {
   let rate = 0;
   for (let window = 0; window < warmUpWindows; window++) {
     const [count, started] = [traffic.acknowledgedCount, performance.now()];

@@ -1,5 +1,5 @@
-// Clients of every member that write and read a few shared keys, and watchers of every member. All they asked and
-// were told is kept, for the checks.
+// Runs clients that write and read a few shared keys, and a watcher, on every member. All requests and responses are
+// recorded for the checks.
 import { setTimeout as delay } from "node:timers/promises";
 import { must } from "../../node/lib/assert.ts";
 import type { Random } from "../../node/lib/random.ts";
@@ -15,39 +15,39 @@ export interface KeyValue {
 
 export interface Operation {
   readonly startMs: number;
-  /** Nothing for a read. No value is written twice. */
+  /** Empty for a read. No value is written twice. */
   readonly writes: readonly KeyValue[];
-  /** The key that is read, linearizable. */
+  /** The key of a linearizable read. */
   readonly reads?: string;
-  answer?: {
+  response?: {
     readonly endMs: number;
     readonly revision: number;
-    /** What was read; undefined where there is no key. */
+    /** The value that was read; undefined if the key does not exist. */
     readonly value?: string | undefined;
   };
 }
 
-/** What one watcher saw, in its order. */
+/** The events that one watcher received, in order. */
 export interface Watched {
-  readonly place: string;
+  readonly member: string;
   readonly events: { readonly revision: number; readonly kv: KeyValue }[];
 }
 
-/** What clients asked and were told. */
-export interface Told {
+/** The recorded operations and watch events. */
+export interface Recorded {
   readonly operations: readonly Operation[];
   readonly watched: readonly Watched[];
 }
 
 const clientsPerMember = 4;
 const keyCount = 20;
-const callTimeoutMs = 3_000;
+const requestTimeoutMs = 3_000;
 const catchUpTimeoutMs = 60_000;
-/** After a refusal: the member is gone, or has no leader. */
+/** The pause after a failed request, when the member is down or has no leader. */
 const pauseMs = 20;
-/** An upper bound for what is kept in memory. */
+/** Bounds the number of operations that are kept in memory. */
 const operationsMax = 500_000;
-const everyKey = { key: Uint8Array.of(0), range_end: Uint8Array.of(0) };
+const allKeys = { key: Uint8Array.of(0), range_end: Uint8Array.of(0) };
 
 export class Traffic {
   readonly operations: Operation[] = [];
@@ -55,12 +55,12 @@ export class Traffic {
   acknowledgedCount = 0;
   readonly #random: Random;
   readonly #valueBytes: number;
-  readonly #callLanes: Promise<void>[] = [];
-  readonly #watchLanes: Promise<void>[] = [];
-  readonly #refusedCounts = new Map<Place, number>();
+  readonly #clientLoops: Promise<void>[] = [];
+  readonly #watchLoops: Promise<void>[] = [];
+  readonly #failureCounts = new Map<Place, number>();
   /** An idle watch would otherwise only notice `stop` when it is renewed. */
   readonly #streams = new Set<{ cancel(): void }>();
-  #isCalling = true;
+  #isSending = true;
   #isWatching = true;
 
   /** Values are padded to `valueBytes`. */
@@ -69,30 +69,32 @@ export class Traffic {
     this.#valueBytes = valueBytes;
   }
 
-  /** Begins on a member. A later call does so on a further one. */
-  addMember(place: Place): void {
-    const lanes = this.#callLanes;
-    for (let i = 0; i < clientsPerMember; i++) lanes.push(this.#call(place, lanes.length));
-    const watched: Watched = { place: place.name, events: [] };
+  /** Starts clients and a watcher on a member. */
+  addMember(member: Place): void {
+    const loops = this.#clientLoops;
+    for (let i = 0; i < clientsPerMember; i++) loops.push(this.#runClient(member, loops.length));
+    const watched: Watched = { member: member.name, events: [] };
     this.watched.push(watched);
-    this.#watchLanes.push(this.#watch(place, watched));
+    this.#watchLoops.push(this.#watch(member, watched));
   }
 
-  /** How many operations this member did not do, or did not answer. */
-  refusedBy(place: Place): number {
-    return this.#refusedCounts.get(place) ?? 0;
+  /** Returns the number of operations that failed or timed out on this member. */
+  failuresOf(member: Place): number {
+    return this.#failureCounts.get(member) ?? 0;
   }
 
-  /** Asks nothing more, gives the watchers of these members the time to see what was done, and ends them too. */
+  /** Stops the clients, waits for the watchers of these members to catch up, and then stops the watchers. */
   async finish(running: readonly Place[]): Promise<void> {
-    this.#isCalling = false;
-    await Promise.all(this.#callLanes);
-    const answered = this.operations.map(({ writes, answer }) => (writes.length > 0 ? answer : undefined));
-    const last = answered.reduce((newest, answer) => Math.max(newest, answer?.revision ?? 0), 0);
-    for (const { place, events } of this.watched)
-      if (running.some(({ name }) => name === place))
+    this.#isSending = false;
+    await Promise.all(this.#clientLoops);
+    const completed = this.operations.map(({ writes, response }) =>
+      writes.length > 0 ? response : undefined,
+    );
+    const last = completed.reduce((newest, response) => Math.max(newest, response?.revision ?? 0), 0);
+    for (const { member, events } of this.watched)
+      if (running.some(({ name }) => name === member))
         await eventually(
-          `the watcher of ${place} sees revision ${last}`,
+          `the watcher of ${member} sees revision ${last}`,
           async () => (events.at(-1)?.revision ?? 0) >= last,
           catchUpTimeoutMs,
         );
@@ -100,25 +102,25 @@ export class Traffic {
   }
 
   async stop(): Promise<void> {
-    this.#isCalling = false;
+    this.#isSending = false;
     this.#isWatching = false;
     for (const stream of this.#streams) stream.cancel();
-    await Promise.all([...this.#callLanes, ...this.#watchLanes]);
+    await Promise.all([...this.#clientLoops, ...this.#watchLoops]);
   }
 
-  async #call(place: Place, lane: number): Promise<void> {
-    const client = new TestClient(place.endpoint, callTimeoutMs);
-    for (let step = 0; this.#isCalling && this.operations.length < operationsMax; step++) {
-      const operation = this.#operation(`${lane}/${step}`.padEnd(this.#valueBytes, "."));
+  async #runClient(member: Place, clientId: number): Promise<void> {
+    const client = new TestClient(member.endpoint, requestTimeoutMs);
+    for (let step = 0; this.#isSending && this.operations.length < operationsMax; step++) {
+      const operation = this.#operation(`${clientId}/${step}`.padEnd(this.#valueBytes, "."));
       this.operations.push(operation);
-      const outcome = await client.call(...callOf(operation));
+      const outcome = await client.call(...requestOf(operation));
       if (!outcome.ok) {
-        this.#refusedCounts.set(place, this.refusedBy(place) + 1);
+        this.#failureCounts.set(member, this.failuresOf(member) + 1);
         await delay(pauseMs);
         continue;
       }
       this.acknowledgedCount++;
-      operation.answer = {
+      operation.response = {
         endMs: performance.now(),
         revision: Number((outcome.response["header"] as Message)["revision"]),
         ...(operation.reads === undefined ? {} : { value: valueRead(outcome.response) }),
@@ -144,13 +146,13 @@ export class Traffic {
     };
   }
 
-  /** Goes on behind the last event whenever the stream breaks. */
-  async #watch(place: Place, { events }: Watched): Promise<void> {
+  /** Resumes after the last event whenever the stream breaks. */
+  async #watch(member: Place, { events }: Watched): Promise<void> {
     while (this.#isWatching) {
-      const client = new TestClient(place.endpoint);
+      const client = new TestClient(member.endpoint);
       const stream = client.watch();
       const startRevision = (events.at(-1)?.revision ?? 1) + 1;
-      stream.send({ create_request: { ...everyKey, start_revision: startRevision } });
+      stream.send({ create_request: { ...allKeys, start_revision: startRevision } });
       this.#streams.add(stream);
       let read = 0;
       await stream.until((received) => {
@@ -165,7 +167,7 @@ export class Traffic {
   }
 }
 
-/** A stream whose member was cut off does not end by itself. */
+/** Watches are reopened at this interval, because a stream to a partitioned member does not fail by itself. */
 const watchRenewMs = 3_000;
 
 function collect(response: Message, events: Watched["events"]): void {
@@ -176,7 +178,7 @@ function collect(response: Message, events: Watched["events"]): void {
   }
 }
 
-function callOf({ writes, reads }: Operation): [string, InputMessage] {
+function requestOf({ writes, reads }: Operation): [string, InputMessage] {
   if (reads !== undefined) return ["Range", { key: reads }];
   const [first, second] = writes;
   if (first !== undefined && second === undefined) return ["Put", { ...first }];

@@ -1,5 +1,5 @@
-// A process that opens crashed data directories, one after the other, with the real member, and compares what
-// it serves with the history. The process itself may die of a damaged store: the parent sees that as a failure.
+// A process that opens crashed data directories one by one with the real member, and compares the served keys with the
+// history. A damaged store may crash this process, which the parent reports as a failure.
 
 import { readFileSync } from "node:fs";
 import { decide } from "../../node/config/command-line.ts";
@@ -17,8 +17,8 @@ export interface CheckRequest {
   readonly acknowledgedRevision: number;
 }
 
-export interface CheckAnswer {
-  /** Undefined when everything was right. */
+export interface CheckResult {
+  /** Undefined if the check passed. */
   readonly problem: string | undefined;
   readonly revision: number;
 }
@@ -28,16 +28,16 @@ const ports = await freePorts();
 
 process.on("message", (request: CheckRequest) => {
   check(request).then(
-    (answer) => process.send?.(answer),
+    (result) => process.send?.(result),
     (error: unknown) => fail(error),
   );
 });
 process.on("disconnect", () => endProcess(0));
 
-async function check({ dataDir, acknowledgedRevision }: CheckRequest): Promise<CheckAnswer> {
+async function check({ dataDir, acknowledgedRevision }: CheckRequest): Promise<CheckResult> {
   const argv = memberFlags(dataDir, ports.client, ports.peer);
   const decision = decide({ argv, environment: {}, readFile: Buffer.from });
-  if (decision.kind !== "run") throw new Error(`the flags are refused: ${decision.kind}`);
+  if (decision.kind !== "run") throw new Error(`the flags are rejected: ${decision.kind}`);
   const { config } = decision;
   const member = await startMember({ config, log: silentLogger, onFatal: fail, onUnexpected: fail });
   const client = new TestClient(`127.0.0.1:${ports.client}`);
@@ -70,11 +70,11 @@ function difference(kvs: readonly Message[], revision: number): string | undefin
   return undefined;
 }
 
-/** The store may be open and unusable, so the process ends; the parent starts another. */
+/** Exits, because the store may be open and unusable. The parent starts a new process. */
 function fail(error: unknown): never {
   const reason = error instanceof Error && "reason" in error ? `${String(error.reason)}: ` : "";
   const text = error instanceof Error ? error.message : String(error);
-  process.send?.({ problem: `${reason}${text}`, revision: 0 } satisfies CheckAnswer);
+  process.send?.({ problem: `${reason}${text}`, revision: 0 } satisfies CheckResult);
   process.disconnect();
   endProcess(1);
 }

@@ -1,13 +1,13 @@
-// Hands crashed disks to the process that opens them (check.ts), and survives that process.
+// Passes crashed disk images to the child process that opens them (check.ts), and restarts it after a failure.
 
 import { type ChildProcess, fork } from "node:child_process";
 import { existsSync, mkdirSync, mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { basename, dirname, join } from "node:path";
-import type { CheckAnswer, CheckRequest } from "./check.ts";
+import type { CheckRequest, CheckResult } from "./check.ts";
 import type { Image } from "./disk-model.ts";
 
-/** A busy machine takes a minute and more to start a member. */
+/** A busy machine can take more than a minute to start a member. */
 const openTimeoutMs = 180_000;
 
 export class Checker {
@@ -18,29 +18,29 @@ export class Checker {
     this.#historyFile = historyFile;
   }
 
-  /** `recordedDir` is the data directory that the image is one of. */
-  async check(image: Image, recordedDir: string, acknowledgedRevision: number): Promise<CheckAnswer> {
+  /** `recordedDir` is the data directory that the image was recorded from. */
+  async check(image: Image, recordedDir: string, acknowledgedRevision: number): Promise<CheckResult> {
     const base = existsSync("/dev/shm") ? "/dev/shm" : tmpdir();
     const scratch = mkdtempSync(join(base, "etcdlike-power-"));
     try {
       writeImage(image, dirname(recordedDir), scratch);
-      return await this.#ask({ dataDir: join(scratch, basename(recordedDir)), acknowledgedRevision });
+      return await this.#request({ dataDir: join(scratch, basename(recordedDir)), acknowledgedRevision });
     } finally {
       rmSync(scratch, { recursive: true, force: true });
     }
   }
 
   stop(): void {
-    this.#end();
+    this.#kill();
   }
 
-  #end(): void {
+  #kill(): void {
     this.#process?.removeAllListeners();
     this.#process?.kill("SIGKILL");
     this.#process = undefined;
   }
 
-  #ask(request: CheckRequest): Promise<CheckAnswer> {
+  #request(request: CheckRequest): Promise<CheckResult> {
     this.#process ??= fork(join(import.meta.dirname, "check.ts"), [this.#historyFile], {
       stdio: ["ignore", "ignore", "pipe", "ipc"],
     });
@@ -53,17 +53,17 @@ export class Checker {
       const timer = setTimeout(() => {
         finish({ problem: `the member did not open within ${openTimeoutMs} ms`, revision: 0 });
       }, openTimeoutMs);
-      const finish = (answer: CheckAnswer): void => {
+      const finish = (result: CheckResult): void => {
         clearTimeout(timer);
         checker.off("message", finish);
         checker.off("exit", onExit);
         checker.stderr?.off("data", onStderr);
-        // After a failure the process is in no known state, or about to end.
-        if (answer.problem !== undefined) this.#end();
-        resolve(answer);
+        // After a failure the process is in an unknown state, or about to exit.
+        if (result.problem !== undefined) this.#kill();
+        resolve(result);
       };
       const onExit = (code: number | null, signal: string | null): void => {
-        finish({ problem: `the process ended with ${code ?? signal}: ${stderr}`, revision: 0 });
+        finish({ problem: `the process exited with ${code ?? signal}: ${stderr}`, revision: 0 });
       };
       checker.on("message", finish);
       checker.on("exit", onExit);

@@ -1,6 +1,6 @@
-// What a disk may hold after a power cut, derived from a trace. Every sector of 512 bytes that was written since
-// its file's last sync has any of its versions, each by itself; a file has any of its sizes since then; of the
-// changes of names since the directory's last sync any subset happened.
+// Derives from a trace the states that a disk may have after a power cut. Each 512-byte sector written since its file's
+// last sync independently has any of its versions; a file has any of its sizes since that sync; and any subset of the
+// directory changes since the directory's last sync is applied.
 
 import { dirname } from "node:path";
 import { must } from "../../node/lib/assert.ts";
@@ -11,13 +11,13 @@ const sectorBytes = 512;
 
 interface FileState {
   readonly isDirectory: boolean;
-  /** At least `liveBytes` long, zeros behind. */
+  /** The current content: at least `liveBytes` long, followed by zeros. */
   live: Uint8Array;
   liveBytes: number;
   durable: Uint8Array;
-  /** Since the last sync, that one's first. */
+  /** The file's sizes since the last sync, starting with the synced size. */
   sizes: number[];
-  /** Contents of dirty sectors, the oldest first; the durable one is not among them. */
+  /** The unsynced versions of each dirty sector, oldest first. */
   readonly dirty: Map<number, Uint8Array[]>;
 }
 
@@ -28,14 +28,14 @@ interface NameChange {
   apply(names: Names): void;
 }
 
-/** How a cut treats what was not synced. */
+/** How a power cut treats unsynced changes. */
 export type CutMode = "loseAll" | "keepAll" | "random";
 
 export interface Image {
   readonly directories: readonly string[];
   readonly files: ReadonlyMap<string, Uint8Array>;
   readonly sectorsLost: number;
-  readonly namesLost: number;
+  readonly dirChangesLost: number;
 }
 
 export class DiskModel {
@@ -44,7 +44,7 @@ export class DiskModel {
   readonly #durable: Names = new Map();
   #nameChanges: NameChange[] = [];
 
-  /** `root` is the directory in which the data directory is created; it is there already. */
+  /** `root` is the existing directory in which the data directory is created. */
   constructor(root: string) {
     const directory = emptyFile(true);
     for (const names of [this.#live, this.#durable]) names.set(root, directory);
@@ -92,7 +92,7 @@ export class DiskModel {
     }
   }
 
-  /** Files as the running system sees them. */
+  /** Returns the files as the running system sees them. */
   liveFiles(): Map<string, Uint8Array> {
     const files = new Map<string, Uint8Array>();
     for (const [path, file] of this.#live) {
@@ -101,18 +101,18 @@ export class DiskModel {
     return files;
   }
 
-  /** What is found after a power cut now. The model itself goes on. */
+  /** Returns the disk content after a power cut at this point. The model is not changed. */
   image(random: Random, mode: CutMode): Image {
     const names = new Map(this.#durable);
-    let namesLost = 0;
+    let dirChangesLost = 0;
     for (const change of this.#nameChanges) {
       if (mode === "keepAll" || (mode === "random" && random.below(2) === 0)) change.apply(names);
-      else namesLost++;
+      else dirChangesLost++;
     }
     const directories: string[] = [];
     const files = new Map<string, Uint8Array>();
     let sectorsLost = 0;
-    // Sorted, so that a directory comes before what is in it.
+    // Sorted, so that a directory comes before its contents.
     for (const [path, file] of [...names].sort(([a], [b]) => (a < b ? -1 : 1))) {
       if (directories.length > 0 && !directories.includes(dirname(path))) continue;
       if (file.isDirectory) directories.push(path);
@@ -122,7 +122,7 @@ export class DiskModel {
         sectorsLost += survivor.sectorsLost;
       }
     }
-    return { directories, files, sectorsLost, namesLost };
+    return { directories, files, sectorsLost, dirChangesLost };
   }
 
   #file(inode: bigint): FileState {
@@ -157,7 +157,7 @@ function write(file: FileState, offset: number, bytes: Uint8Array, isSynchronous
   file.live.set(bytes, offset);
   noteDirty(file, offset, end);
   if (!isSynchronous) return;
-  // The sectors written are durable now, and the size that it takes to read them.
+  // The written sectors are durable now, and so is the file size that covers them.
   file.durable = grown(file.durable, file.liveBytes);
   file.sizes = [file.liveBytes];
   for (let sector = Math.floor(offset / sectorBytes); sector * sectorBytes < end; sector++) {

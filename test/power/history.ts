@@ -1,10 +1,10 @@
-// What clients did to a member, by revision. Every revision has exactly one operation, so the store at any
-// revision is known in full: a lost write, a doubled one and a mixed-up one all show.
+// The clients' writes to a member, by revision. Every revision has exactly one operation, so the store's content is
+// known at every revision, which exposes lost, duplicated and reordered writes.
 
 export interface Operation {
   readonly revision: number;
   readonly key: string;
-  /** Undefined: the key was deleted. */
+  /** Undefined if the key was deleted. */
   readonly value: string | undefined;
 }
 
@@ -18,7 +18,7 @@ export interface ExpectedKey {
 /** The first revision of an empty store. */
 export const firstRevision = 1;
 
-/** Live keys at `revision`. `history` is in the order of revisions and without gaps. */
+/** Returns the live keys at `revision`. `history` must be in revision order, without gaps. */
 export function stateAt(history: readonly Operation[], revision: number): Map<string, ExpectedKey> {
   const state = new Map<string, ExpectedKey>();
   for (const operation of history) {
@@ -34,7 +34,7 @@ export function stateAt(history: readonly Operation[], revision: number): Map<st
   return state;
 }
 
-/** In the order of revisions; throws when one is missing. */
+/** Sorts the operations by revision. Throws if a revision is missing. */
 export function completeHistory(operations: readonly Operation[]): Operation[] {
   const history = [...operations].sort((a, b) => a.revision - b.revision);
   for (const [i, operation] of history.entries()) {

@@ -1,9 +1,9 @@
 // `npm run test:power`: power cuts on a real member.
 //
-// A member runs under load with every write, sync, rename and truncate of its data directory recorded, and a
-// marker wherever a client had its answer. From the trace, a thousand disks (250 in the short form) are made as a power cut at a random
-// point could have left them. The member has to open each and serve exactly the history up to some revision at or
-// above the last one that was acknowledged. Three mutants have to be caught the same way.
+// A member runs under load while every write, sync, rename and truncate in its data directory is recorded, with a
+// marker for each acknowledged write. From the trace, 1,000 disk images (250 in the quick run) are built, each as a
+// power cut at a random point could have left it. The member must open each image and serve exactly the history up to
+// some revision at or above the last acknowledged revision. The same check must catch three mutants.
 //
 // Options: --states N, --writes N, --seed N, --only real|MUTANT.
 
@@ -22,7 +22,7 @@ import { type Mutant, mutants, type Recording, recordMember } from "./record.ts"
 
 interface Cut {
   readonly number: number;
-  /** Events of the trace that had happened. */
+  /** The number of trace events before the power cut. */
   readonly at: number;
   readonly mode: CutMode;
   readonly image: Image;
@@ -31,7 +31,7 @@ interface Cut {
 
 interface CutRange {
   readonly count: number;
-  /** The first event in front of which the power may go. */
+  /** The earliest event before which the power may be cut. */
   readonly from: number;
   readonly stopsAtFailure: boolean;
 }
@@ -40,7 +40,7 @@ interface Tally {
   states: number;
   acknowledged: number;
   sectorsLost: number;
-  namesLost: number;
+  dirChangesLost: number;
   recoveredBeyond: number;
   readonly failures: string[];
 }
@@ -56,7 +56,7 @@ const { values } = parseArgs({
 const states = Number(values.states);
 const writes = Number(values.writes);
 const seed = Number(values.seed);
-/** A mutant is caught by the first failure; a run without any this long counts as missed. */
+/** A mutant is caught by the first failure, and survives if this many disk images pass. */
 const mutantStates = 400;
 const checkers = 2;
 
@@ -70,7 +70,7 @@ process.env["NODE_COMPILE_CACHE"] ??= join(
   "etcdlike",
 );
 
-let isGood = true;
+let isOk = true;
 for (const variant of ["real", ...mutants] as const) {
   if (values.only !== undefined && values.only !== variant) continue;
   const root = mkdtempSync(join(tmpdir(), "etcdlike-power-"));
@@ -78,7 +78,7 @@ for (const variant of ["real", ...mutants] as const) {
     const mutant: Mutant | undefined = variant === "real" ? undefined : variant;
     const recording = await recordMember(root, writes, mutant);
     if (mutant === undefined) expectComplete(recording);
-    // A mutant need not survive its first start; what counts are the writes that it acknowledged.
+    // Mutants are only cut in the second half, to catch lost acknowledged writes rather than a failed first start.
     const half = Math.floor(recording.events.length / 2);
     const range =
       mutant === undefined
@@ -87,20 +87,20 @@ for (const variant of ["real", ...mutants] as const) {
     const tally = await cutPower(root, recording, range);
     report(variant, recording, tally);
     const isExpected = mutant === undefined ? tally.failures.length === 0 : tally.failures.length > 0;
-    isGood &&= isExpected;
+    isOk &&= isExpected;
   } finally {
     rmSync(root, { recursive: true, force: true });
   }
 }
-endProcess(isGood ? 0 : 1);
+endProcess(isOk ? 0 : 1);
 
-/** The model of the disk, fed with the whole trace, equals the disk: nothing went by unrecorded. */
+/** Asserts that replaying the whole trace reproduces the real disk, so that no write went unrecorded. */
 function expectComplete({ events, dataDir }: Recording): void {
   const model = new DiskModel(dirname(dataDir));
   for (const event of events) model.apply(event);
   const mapped = new Set(events.flatMap((event) => (event.kind === "map" ? [event.path] : [])));
   for (const path of mapped) {
-    // LMDB's lock file holds reader slots and is made anew at every start; nothing else may be mapped for writing.
+    // LMDB's lock file holds reader slots and is recreated at every start; nothing else may be mapped for writing.
     if (!path.endsWith("/lock.mdb")) throw new Error(`${path} is written through a mapping`);
   }
   const files = model.liveFiles();
@@ -119,7 +119,7 @@ async function cutPower(root: string, recording: Recording, range: CutRange): Pr
     states: 0,
     acknowledged: 0,
     sectorsLost: 0,
-    namesLost: 0,
+    dirChangesLost: 0,
     recoveredBeyond: 0,
     failures: [],
   };
@@ -127,15 +127,15 @@ async function cutPower(root: string, recording: Recording, range: CutRange): Pr
   const work = async (): Promise<void> => {
     const checker = new Checker(historyFile);
     for (const cut of cuts) {
-      const answer = await checker.check(cut.image, recording.dataDir, cut.acknowledgedRevision);
+      const result = await checker.check(cut.image, recording.dataDir, cut.acknowledgedRevision);
       tally.states++;
       tally.sectorsLost += cut.image.sectorsLost;
-      tally.namesLost += cut.image.namesLost;
+      tally.dirChangesLost += cut.image.dirChangesLost;
       tally.acknowledged = Math.max(tally.acknowledged, cut.acknowledgedRevision);
-      if (answer.revision > cut.acknowledgedRevision) tally.recoveredBeyond++;
-      if (answer.problem !== undefined) {
+      if (result.revision > cut.acknowledgedRevision) tally.recoveredBeyond++;
+      if (result.problem !== undefined) {
         const { at, mode } = cut;
-        tally.failures.push(`state ${cut.number}, cut in front of event ${at}, ${mode}: ${answer.problem}`);
+        tally.failures.push(`state ${cut.number}, cut in front of event ${at}, ${mode}: ${result.problem}`);
       }
       if (range.stopsAtFailure && tally.failures.length > 0) break;
     }
@@ -145,7 +145,7 @@ async function cutPower(root: string, recording: Recording, range: CutRange): Pr
   return tally;
 }
 
-/** Made one by one, in the order of the trace, as the checkers ask for them. */
+/** Builds the disk images lazily, in trace order, as the checkers request them. */
 function* cutsOf({ events, dataDir }: Recording, { count, from }: CutRange): Generator<Cut> {
   const random = new SeededRandom(seed);
   const model = new DiskModel(dirname(dataDir));
@@ -173,7 +173,7 @@ function report(variant: string, { events, history }: Recording, tally: Tally): 
   const kinds = [...counts].map(([kind, count]) => `${kind} ${count}`).join(", ");
   console.log(`${variant}: ${history.length} revisions acknowledged; trace: ${kinds}`);
   console.log(
-    `${variant}: ${tally.states} states opened, ${tally.sectorsLost} sectors and ${tally.namesLost} names lost, ` +
+    `${variant}: ${tally.states} states opened, ${tally.sectorsLost} sectors and ${tally.dirChangesLost} names lost, ` +
       `${tally.recoveredBeyond} states beyond the acknowledged revision, ${tally.failures.length} failures`,
   );
   for (const failure of tally.failures.slice(0, 5)) console.log(`  ${failure}`);

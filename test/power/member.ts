@@ -1,5 +1,5 @@
-// A member to be recorded: the real one, or one of three mutants, planted from outside through the seams that
-// `startMember` has. The third mutant, without directory syncs, is planted by without-directory-sync.ts.
+// The member process to record: the real member, or a mutant that is injected through the hooks of `startMember`. The
+// third mutant, which skips directory syncs, is injected by without-directory-sync.ts.
 
 import type { LogStore } from "../../node/core/replica/log-store.ts";
 import type { Engine, EngineOperation } from "../../node/lib/backend.ts";
@@ -8,8 +8,8 @@ import { start } from "../../node/main.ts";
 import { startMember } from "../../node/member/start-member.ts";
 import { exitWith } from "../../node/observe/fatal-exit.ts";
 
-/** Answers as soon as the log was asked to sync. */
-function answeringEarly(log: LogStore): LogStore {
+/** Acknowledges an append without waiting for the WAL sync. */
+function ackingBeforeSync(log: LogStore): LogStore {
   return {
     append(append, done) {
       log.append(append, done === undefined ? undefined : () => {});
@@ -23,7 +23,7 @@ function answeringEarly(log: LogStore): LogStore {
 
 const positionKeys: readonly string[] = ["consistent_index", "term", "confState"];
 
-/** Stores the applied index in a transaction of its own, before the effects it speaks of. */
+/** Stores the applied index in a separate transaction, before the effects of those entries. */
 function storingIndexFirst(engine: Engine): Engine {
   return {
     get: (bucket, key) => engine.get(bucket, key),
@@ -53,7 +53,7 @@ const member = await startMember({
   log,
   onFatal: end,
   onUnexpected: end,
-  ...(mutant === "answer-before-sync" ? { wrapLog: answeringEarly } : {}),
+  ...(mutant === "answer-before-sync" ? { wrapLog: ackingBeforeSync } : {}),
   ...(mutant === "index-in-own-transaction" ? { wrapEngine: storingIndexFirst } : {}),
 });
 process.on("SIGTERM", () => {

@@ -18,7 +18,7 @@ export type Mutant = (typeof mutants)[number];
 export interface Recording {
   readonly events: readonly TraceEvent[];
   readonly history: readonly Operation[];
-  /** Everything recorded lies below the directory that it is in. */
+  /** The trace covers everything below this directory's parent. */
   readonly dataDir: string;
 }
 
@@ -27,14 +27,14 @@ const checkout = join(import.meta.dirname, "..", "..");
 
 /** `root` is an empty directory. */
 export async function recordMember(root: string, writes: number, mutant?: Mutant): Promise<Recording> {
-  // The data directory's own name is part of what can be lost.
+  // The data directory's own directory entry can be lost too.
   const disk = join(root, "disk");
   mkdirSync(disk);
   const dataDir = join(disk, "data");
   const traceFile = join(root, "trace");
   const recorder = preloadLibrary(join(import.meta.dirname, "recorder.c"));
   const operations: Operation[] = [];
-  for (const life of [1, 2]) {
+  for (const incarnation of [1, 2]) {
     const { client: port, peer } = await freePorts();
     const flags = memberFlags(dataDir, port, peer);
     const env = {
@@ -53,14 +53,14 @@ export async function recordMember(root: string, writes: number, mutant?: Mutant
     const member = spawn(process.execPath, argv, { env, cwd: checkout, stdio: ["ignore", "ignore", "pipe"] });
     await ready(member);
     const client = new TestClient(`127.0.0.1:${port}`);
-    await load(client, { life, writes: Math.ceil(writes / 2), operations, traceFile });
+    await load(client, { incarnation, writes: Math.ceil(writes / 2), operations, traceFile });
     client.close();
     await stopped(member);
   }
   return { events: readTrace(traceFile), history: completeHistory(operations), dataDir };
 }
 
-/** A member's id comes from it: every life of one has the same, wherever it listens. */
+/** The member ID is derived from this URL, so it stays the same across restarts, whichever port the member uses. */
 const advertisedPeerUrl = "http://127.0.0.1:2380";
 
 /** Small segments and frequent flushes and snapshots, so that a short run has many of each. */
@@ -82,14 +82,14 @@ export function memberFlags(dataDir: string, clientPort: number, peerPort: numbe
 }
 
 interface Load {
-  readonly life: number;
+  readonly incarnation: number;
   readonly writes: number;
   readonly operations: Operation[];
   readonly traceFile: string;
 }
 
-/** Four clients, so that syncs are shared, each waiting for its answer before it goes on. */
-async function load(client: TestClient, { life, writes, operations, traceFile }: Load): Promise<void> {
+/** Runs four concurrent clients, so that syncs are shared. Each waits for a response before its next request. */
+async function load(client: TestClient, { incarnation, writes, operations, traceFile }: Load): Promise<void> {
   let next = 0;
   const one = async (seed: number): Promise<void> => {
     const random = new SeededRandom(seed);
@@ -97,20 +97,20 @@ async function load(client: TestClient, { life, writes, operations, traceFile }:
       const number = next++;
       const key = `key${random.below(60)}`;
       const isDelete = random.below(10) === 0;
-      const value = `${life}.${number}.${"v".repeat(random.below(900))}`;
+      const value = `${incarnation}.${number}.${"v".repeat(random.below(900))}`;
       const outcome = isDelete
         ? await client.call("DeleteRange", { key })
         : await client.call("Put", { key, value });
       if (!outcome.ok) throw new Error(`a write failed: ${outcome.text}`);
       const { response } = outcome;
-      // Deleting a key that is not there makes no revision.
+      // Deleting a missing key does not create a revision.
       if (isDelete && response["deleted"] !== 1n) continue;
       const revision = Number((response["header"] as Message)["revision"]);
       markAcknowledged(traceFile, revision);
       operations.push({ revision, key, value: isDelete ? undefined : value });
     }
   };
-  await Promise.all([1, 2, 3, 4].map((each) => one(life * 10 + each)));
+  await Promise.all([1, 2, 3, 4].map((each) => one(incarnation * 10 + each)));
 }
 
 function ready(member: ChildProcess): Promise<void> {
@@ -121,7 +121,7 @@ function ready(member: ChildProcess): Promise<void> {
       if (seen.includes(readyLine)) resolve();
     });
     member.on("error", reject);
-    member.on("exit", (code) => reject(new Error(`the member ended with ${code}:\n${seen.slice(-4000)}`)));
+    member.on("exit", (code) => reject(new Error(`the member exited with ${code}:\n${seen.slice(-4000)}`)));
   });
 }
 

@@ -1,8 +1,8 @@
 /*
- * Preloaded into a member: records every change that it makes below one folder, in the order in which the
+ * Preloaded into a member: records every change that it makes below one directory, in the order in which the
  * changes happen, with what was written. One lock around each call keeps that order exact over all threads.
  *
- * RECORD_ROOT is the folder, RECORD_FILE the trace. A record is a head (struct head), then path, then data.
+ * RECORD_ROOT is the directory, RECORD_FILE the trace. A record is a header (struct head), then path, then data.
  */
 #define _GNU_SOURCE
 #include <dlfcn.h>
@@ -43,7 +43,7 @@ enum { files_max = 65536 };
 static struct open_file files[files_max];
 static pthread_mutex_t lock = PTHREAD_MUTEX_INITIALIZER;
 static int trace = -1;
-/* All that is below the root lies on one file system. */
+/* Everything below the root is on one file system. */
 static dev_t device;
 static const char *root;
 static size_t root_bytes;
@@ -82,7 +82,7 @@ static struct open_file *tracked(int fd) {
   return &files[fd];
 }
 
-/* A trace with a hole would prove nothing, so a failure here ends the member. */
+/* An incomplete trace would prove nothing, so a failure here aborts the member. */
 static void record(struct head head, const char *path, const void *data, size_t data_bytes) {
   head.path_bytes = path == NULL ? 0 : strlen(path);
   head.data_bytes = data_bytes;
@@ -133,13 +133,13 @@ OPEN(open)
 OPEN(open64)
 
 #define OPENAT(name)                                                \
-  int name(int folder, const char *path, int flags, ...) {          \
+  int name(int dir_fd, const char *path, int flags, ...) {          \
     va_list rest;                                                   \
     va_start(rest, flags);                                          \
     mode_t mode = va_arg(rest, mode_t);                             \
     va_end(rest);                                                   \
     if (is_below(path)) return open_recorded(path, flags, mode);    \
-    return syscall(SYS_openat, folder, path, flags, mode);          \
+    return syscall(SYS_openat, dir_fd, path, flags, mode);          \
   }
 OPENAT(openat)
 OPENAT(openat64)
@@ -268,7 +268,7 @@ NAME_CALL(unlink, 'U', (const char *path), (path))
 NAME_CALL(rmdir, 'U', (const char *path), (path))
 NAME_CALL(mkdir, 'M', (const char *path, mode_t mode), (path, mode))
 
-/* Writes through a mapping are not seen: the trace names the file, and the reader decides whether it may. */
+/* Writes through a mapping are not traced, so the mapping is recorded, and main.ts checks that it is allowed. */
 static void *map_recorded(void *at, size_t bytes, int protection, int flags, int fd, off_t offset) {
   struct open_file *file = tracked(fd);
   if (file != NULL && (flags & MAP_SHARED) && (protection & PROT_WRITE)) {

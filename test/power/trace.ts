@@ -1,5 +1,5 @@
-// The recorder's trace, read back: what a member did to its data directory, in order, with a marker wherever a
-// client had received an answer.
+// Parses the recorder's trace: a member's changes to its data directory, in order, with a marker wherever a client
+// received a response.
 
 import { appendFileSync, readFileSync } from "node:fs";
 
@@ -19,13 +19,13 @@ export type TraceEvent =
   | { readonly kind: "rename"; readonly path: string; readonly to: string }
   | { readonly kind: "unlink"; readonly path: string }
   | { readonly kind: "mkdir"; readonly path: string }
-  /** Mapped writable and shared: what is written to it is not in the trace. */
+  /** A shared, writable mapping. Writes through it are not in the trace. */
   | { readonly kind: "map"; readonly path: string; readonly inode: bigint }
   | { readonly kind: "acknowledged"; readonly revision: number };
 
 const headBytes = 24;
 
-/** Adds a marker at the end of the trace. Everything that led to the answer stands before it. */
+/** Appends a marker to the trace. All disk operations that led to the response precede it. */
 export function markAcknowledged(traceFile: string, revision: number): void {
   const head = Buffer.alloc(headBytes);
   head.write("A", 0, "latin1");

@@ -1,5 +1,5 @@
-// Imported before a member, in each of its threads: a mutant that never syncs a directory. Files are synced by
-// fdatasync, so all that is lost with fsync are the names.
+// A mutant that never syncs a directory, imported into each thread before the member starts. Files are synced with
+// fdatasync, so disabling fsync affects only directory entries.
 
 import fs from "node:fs";
 import { syncBuiltinESMExports } from "node:module";

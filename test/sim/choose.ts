@@ -1,2 +1,2 @@
-// `npm run test:sim` runs the cluster simulator, or with --archive that of the continuous archive.
+// `npm run test:sim` runs the cluster simulator, or the continuous archive simulator with --archive.
 await import(process.argv.includes("--archive") ? "./archive/main.ts" : "./cluster/main.ts");

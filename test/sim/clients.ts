@@ -1,5 +1,5 @@
-// Clients that read and write. Each call goes to the replica as the services make it, and each answer is held
-// against what the log says it must be.
+// Clients that read and write. Each request calls the replica as the gRPC services do, and each response is checked
+// against the result that the Raft log implies.
 
 import type { Outcome } from "../../node/core/apply/outcome.ts";
 import { isReadOnly, isSerializable } from "../../node/core/apply/txn.ts";
@@ -8,15 +8,15 @@ import { type LeaseId, leaseId } from "../../node/lib/ids.ts";
 import { codecs } from "../../node/wire/codecs.ts";
 import type { InternalRaftRequest, RangeRequest, TxnRequest } from "../../node/wire/rpc.ts";
 import type { LeaseLedger } from "./leases.ts";
-import type { Life, Operation } from "./life.ts";
+import type { Incarnation, Operation } from "./life.ts";
 import type { Load } from "./load.ts";
 import type { Oracle } from "./oracle.ts";
-import type { Promises } from "./promises.ts";
+import type { Guarantees } from "./promises.ts";
 import type { Scheduler } from "./scheduler.ts";
 import {
   okText,
   rangeText,
-  refusedText,
+  rejectedText,
   textOfKeyValue,
   textOfOutcome,
   textOfRange,
@@ -28,23 +28,23 @@ export interface ClientPorts {
   readonly load: Load;
   readonly scheduler: Scheduler;
   readonly trace: Trace;
-  readonly promises: Promises;
+  readonly guarantees: Guarantees;
   readonly oracle: Oracle;
   readonly ledger: LeaseLedger;
-  /** Brings the oracle to where the member is. */
-  readonly follow: () => void;
+  /** Advances the oracle to the member's applied index. */
+  readonly syncOracle: () => void;
   readonly reach: (
-    place: "writes acknowledged" | "writes refused" | "writes of unknown outcome" | "reads",
+    point: "writes acknowledged" | "writes rejected" | "writes of unknown outcome" | "reads",
   ) => void;
 }
 
-/** What a client knew when it sent a request. */
+/** The newest index and revision that clients had seen when a request was sent. */
 interface Sent {
   readonly index: number;
   readonly revision: number;
 }
 
-/** Refusals of requests that are not in the log, or may be. */
+/** Errors that do not come from applying an entry, so the request may or may not be in the Raft log. */
 const unapplied: ReadonlySet<string> = new Set([
   "requestTooLarge",
   "stopped",
@@ -55,11 +55,11 @@ const unapplied: ReadonlySet<string> = new Set([
 
 export class Clients {
   readonly #ports: ClientPorts;
-  /** The newest that any client was shown: everything up to it must survive. */
+  /** The newest index that any client has seen. Everything up to it must survive a crash. */
   #seenIndex = 0;
   #seenRevision = 0;
   readonly #acknowledged = new Set<number>();
-  /** Requests sent and not found in the log yet, by their bytes. */
+  /** Counts the requests that were sent but not yet found in the Raft log, keyed by their encoding. */
   readonly #sent = new Map<string, number>();
 
   constructor(ports: ClientPorts) {
@@ -70,13 +70,13 @@ export class Clients {
     return this.#seenIndex;
   }
 
-  /** A client was shown the state at this index. */
+  /** Records that a client has seen the state at this index. */
   saw(index: number, revision: number): void {
     this.#seenIndex = Math.max(this.#seenIndex, index);
     this.#seenRevision = Math.max(this.#seenRevision, revision);
   }
 
-  /** Whether some client sent this request, and it was not found before. */
+  /** Reports whether a client sent this request, and consumes that record so that a duplicate is detected. */
   takeSent(request: InternalRaftRequest): boolean {
     const key = contentOf(request);
     const count = this.#sent.get(key) ?? 0;
@@ -85,122 +85,124 @@ export class Clients {
     return true;
   }
 
-  /** Makes a random call. Returns its text for the trace. */
-  act(life: Life): string {
+  /** Sends a random request. Returns its text for the trace. */
+  act(incarnation: Incarnation): string {
     const { load, oracle } = this.#ports;
     const { model } = oracle;
     const kind = load.below(100);
-    if (kind < 32) return this.propose(life, { put: load.put(model) });
-    if (kind < 40) return this.propose(life, { deleteRange: load.delete() });
-    if (kind < 56) return this.#txn(life, load.txn(model));
+    if (kind < 32) return this.propose(incarnation, { put: load.put(model) });
+    if (kind < 40) return this.propose(incarnation, { deleteRange: load.delete() });
+    if (kind < 56) return this.#txn(incarnation, load.txn(model));
     if (kind < 60) {
       const compaction = { revision: load.compactRevision(model), physical: false };
-      return this.propose(life, { compaction });
+      return this.propose(incarnation, { compaction });
     }
     if (kind < 66) {
-      return this.propose(life, { leaseGrant: { ID: load.leaseId(), TTL: load.ttlSeconds() } });
+      return this.propose(incarnation, { leaseGrant: { ID: load.leaseId(), TTL: load.ttlSeconds() } });
     }
     if (kind < 68) {
-      return this.propose(life, { leaseRevoke: { ID: load.leaseId() } });
+      return this.propose(incarnation, { leaseRevoke: { ID: load.leaseId() } });
     }
-    if (kind < 76) return this.#keepAlive(life, load.leaseId());
-    if (kind < 80) return this.#timeToLive(life, load.leaseId());
-    if (kind < 83) return this.propose(life, { alarm: load.alarm() });
-    if (kind < 85) return this.#hash(life);
+    if (kind < 76) return this.#keepAlive(incarnation, load.leaseId());
+    if (kind < 80) return this.#timeToLive(incarnation, load.leaseId());
+    if (kind < 83) return this.propose(incarnation, { alarm: load.alarm() });
+    if (kind < 85) return this.#hash(incarnation);
     const request = load.range(model);
-    return load.chance(50) ? this.#serializableRange(life, request) : this.#range(life, request);
+    return load.chance(50)
+      ? this.#serializableRange(incarnation, request)
+      : this.#range(incarnation, request);
   }
 
-  /** Writes. `done` runs when the write was acknowledged. */
-  propose(life: Life, operation: Operation, done: () => void = () => {}): string {
+  /** Proposes a write. `done` runs when the write is acknowledged. */
+  propose(incarnation: Incarnation, operation: Operation, done: () => void = () => {}): string {
     const content = contentOf(operation);
     this.#sent.set(content, (this.#sent.get(content) ?? 0) + 1);
-    const sent = this.#knowledge();
-    life.propose(operation, (outcome) => {
-      this.#ports.trace.note("answer", textOfOutcome(outcome));
+    const sent = this.#seenSoFar();
+    incarnation.propose(operation, (outcome) => {
+      this.#ports.trace.note("response", textOfOutcome(outcome));
       if (!outcome.ok && unapplied.has(outcome.refusal)) {
         this.#ports.reach("writes of unknown outcome");
         return;
       }
-      this.#acknowledge(life, { operation: content, sent, outcome });
+      this.#acknowledge(incarnation, { operation: content, sent, outcome });
       done();
     });
     return textOfOperation(operation);
   }
 
   #acknowledge(
-    life: Life,
+    incarnation: Incarnation,
     write: { readonly operation: string; readonly sent: Sent; readonly outcome: Outcome },
   ): void {
-    const { promises, oracle, follow } = this.#ports;
+    const { guarantees, oracle, syncOracle } = this.#ports;
     const { operation, sent, outcome } = write;
-    follow();
-    const index = life.replica.appliedIndex;
+    syncOracle();
+    const index = incarnation.replica.appliedIndex;
     const step = oracle.stepAt(index);
-    promises.hold(
+    guarantees.check(
       "eachEntryIsOneRequest",
       step.request !== undefined && contentOf(step.request) === operation && !this.#acknowledged.has(index),
-      () => `the answer to a request came with entry ${index}, which is another`,
+      () => `a request got the response of entry ${index}, which is a different request`,
     );
     this.#acknowledged.add(index);
-    promises.equal("answersFollowTheLog", textOfOutcome(outcome), step.answer, () => `entry ${index}`);
-    if (life.hasFailed) {
-      promises.hold(
+    guarantees.equal("responsesMatchTheLog", textOfOutcome(outcome), step.response, () => `entry ${index}`);
+    if (incarnation.hasFailed) {
+      guarantees.check(
         "nothingIsAcknowledgedAfterAFailure",
-        index <= life.syncedIndex,
-        () => `entry ${index} was answered, the log was synced up to ${life.syncedIndex}`,
+        index <= incarnation.syncedIndex,
+        () => `entry ${index} was acknowledged, but the WAL was synced only up to ${incarnation.syncedIndex}`,
       );
     }
-    this.#ports.reach(outcome.ok ? "writes acknowledged" : "writes refused");
-    if (outcome.ok) this.#neverBack(outcome.revision, sent);
+    this.#ports.reach(outcome.ok ? "writes acknowledged" : "writes rejected");
+    if (outcome.ok) this.#checkMonotonic(outcome.revision, sent);
     this.saw(index, outcome.ok ? outcome.revision : 0);
   }
 
-  #txn(life: Life, request: TxnRequest): string {
-    if (!isReadOnly(request)) return this.propose(life, { txn: request });
+  #txn(incarnation: Incarnation, request: TxnRequest): string {
+    if (!isReadOnly(request)) return this.propose(incarnation, { txn: request });
     const read = (): void => {
-      const { replica } = life;
-      this.#ports.follow();
+      const { replica } = incarnation;
+      this.#ports.syncOracle();
       const outcome = replica.applier.readTxn(request);
       const actual = outcome.ok
         ? okText(replica.store.currentRevision, textOfTxn(outcome.value))
-        : refusedText(outcome.refusal);
-      const promise = isSerializable(request) ? "serializableReadsAreConsistent" : "readsAreLinearizable";
+        : rejectedText(outcome.refusal);
+      const guarantee = isSerializable(request) ? "serializableReadsAreConsistent" : "readsAreLinearizable";
       const expected = this.#ports.oracle.model.readTxn(request);
-      this.#ports.promises.equal(promise, actual, expected, () => "a read-only transaction");
-      this.#readDone(life, actual);
+      this.#ports.guarantees.equal(guarantee, actual, expected, () => "a read-only transaction");
+      this.#readDone(incarnation, actual);
     };
     if (isSerializable(request)) read();
-    else this.#afterBarrier(life, read);
+    else this.#afterBarrier(incarnation, read);
     return "read-only txn";
   }
 
-  #range(life: Life, request: RangeRequest): string {
-    this.#afterBarrier(life, () => this.#readRange(life, request, "readsAreLinearizable"));
+  #range(incarnation: Incarnation, request: RangeRequest): string {
+    this.#afterBarrier(incarnation, () => this.#readRange(incarnation, request, "readsAreLinearizable"));
     return `range ${textOf(request.key)}`;
   }
 
-  #serializableRange(life: Life, request: RangeRequest): string {
-    this.#readRange(life, request, "serializableReadsAreConsistent");
+  #serializableRange(incarnation: Incarnation, request: RangeRequest): string {
+    this.#readRange(incarnation, request, "serializableReadsAreConsistent");
     return `serializable range ${textOf(request.key)}`;
   }
 
-  /** Reads at once or in slices; the answer is that of the moment in which it began. */
+  /** Reads in one step or in batches. The response must reflect the state at the start of the read. */
   #readRange(
-    life: Life,
+    incarnation: Incarnation,
     request: RangeRequest,
-    promise: "readsAreLinearizable" | "serializableReadsAreConsistent",
+    guarantee: "readsAreLinearizable" | "serializableReadsAreConsistent",
   ): void {
-    const { promises, oracle, follow, load, scheduler } = this.#ports;
-    const { store, appliedIndex } = life.replica;
-    follow();
+    const { guarantees, oracle, syncOracle, load, scheduler } = this.#ports;
+    const { store, appliedIndex } = incarnation.replica;
+    syncOracle();
     const expected = oracle.model.range(request);
     const finish = (actual: string): void => {
-      promises.equal(promise, actual, expected, () => `a range at index ${appliedIndex}`);
-      this.#readDone(life, actual);
+      guarantees.equal(guarantee, actual, expected, () => `a range at index ${appliedIndex}`);
+      this.#readDone(incarnation, actual);
     };
     if (request.rangeEnd.length > 0 && load.chance(30) && isStreamable(request)) {
-      this.#readStream(life, request, finish);
+      this.#readStream(incarnation, request, finish);
       return;
     }
     const started = request.rangeEnd.length === 0 || load.chance(30) ? undefined : store.startRange(request);
@@ -211,17 +213,17 @@ export class Clients {
     const limits = { recordsMax: 1 + load.below(5), bytesMax: 10_000 };
     const slice = (): void => {
       if (started.job.step(limits)) finish(textOfRange(started.job.answer()));
-      else scheduler.at(load.below(20), { life: life.number, kind: "slice", run: slice });
+      else scheduler.at(load.below(20), { incarnation: incarnation.number, kind: "slice", run: slice });
     };
     slice();
   }
 
-  /** The same range in chunks. */
-  #readStream(life: Life, request: RangeRequest, finish: (actual: string) => void): void {
+  /** Reads the range as a stream of chunks. */
+  #readStream(incarnation: Incarnation, request: RangeRequest, finish: (actual: string) => void): void {
     const { load, scheduler } = this.#ports;
-    const started = life.replica.store.startRangeStream(request, 1 + load.below(500));
+    const started = incarnation.replica.store.startRangeStream(request, 1 + load.below(500));
     if (!started.ok) {
-      finish(refusedText(started.reason));
+      finish(rejectedText(started.reason));
       return;
     }
     const limits = { recordsMax: 1 + load.below(5), bytesMax: 10_000 };
@@ -236,112 +238,117 @@ export class Clients {
           return;
         }
       }
-      scheduler.at(load.below(20), { life: life.number, kind: "slice", run: slice });
+      scheduler.at(load.below(20), { incarnation: incarnation.number, kind: "slice", run: slice });
     };
     slice();
   }
 
-  /** HashKV at some revision, while writes and compactions go on. */
-  #hash(life: Life): string {
-    const { load, oracle, promises, scheduler, follow } = this.#ports;
-    follow();
+  /** Computes HashKV at a random revision, concurrently with writes and compactions. */
+  #hash(incarnation: Incarnation): string {
+    const { load, oracle, guarantees, scheduler, syncOracle } = this.#ports;
+    syncOracle();
     const revision = Math.max(1, oracle.model.revision - load.below(20));
     const expected = oracle.hashKv(revision);
-    const started = life.replica.store.startHashKv(revision);
+    const started = incarnation.replica.store.startHashKv(revision);
     const finish = (hash: number | undefined): void => {
-      promises.equal("hashEqualsAReplay", hash, expected, () => `HashKV at revision ${revision}`);
-      this.#readDone(life, `hash ${hash}`);
+      guarantees.equal("hashEqualsAReplay", hash, expected, () => `HashKV at revision ${revision}`);
+      this.#readDone(incarnation, `hash ${hash}`);
     };
     if (!started.ok) finish(undefined);
-    // The hash that a compaction took along is its own, and gone with a restart.
+    // A hash that was cached by a compaction is not compared, because it is specific to this process.
     else if ("job" in started) {
       const { job } = started;
       const slice = (): void => {
         if (job.step({ recordsMax: 1 + load.below(20), bytesMax: 10_000 })) finish(job.result().hash);
-        else scheduler.at(load.below(20), { life: life.number, kind: "slice", run: slice });
+        else scheduler.at(load.below(20), { incarnation: incarnation.number, kind: "slice", run: slice });
       };
       slice();
     }
     return `hash ${revision}`;
   }
 
-  #keepAlive(life: Life, id: LeaseId): string {
-    const { ledger, promises, oracle, scheduler } = this.#ports;
-    this.#afterBarrier(life, () => {
+  #keepAlive(incarnation: Incarnation, id: LeaseId): string {
+    const { ledger, guarantees, oracle, scheduler } = this.#ports;
+    this.#afterBarrier(incarnation, () => {
       const renewedMs = scheduler.nowMs;
-      const outcome = life.replica.lessor.renew(id, life.nowMs());
+      const outcome = incarnation.replica.lessor.renew(id, incarnation.nowMs());
       const isKnown = oracle.model.leases.has(id);
-      promises.equal(
-        "leaseAnswersAreTrue",
+      guarantees.equal(
+        "leaseResponsesAreCorrect",
         outcome.ok || outcome.reason !== "not found",
         isKnown,
         () => `keepalive of lease ${id}`,
       );
       if (!outcome.ok) return;
-      const answered = (): void => {
+      const onRenewed = (): void => {
         ledger.renewed(id, renewedMs);
-        this.#readDone(life, `keepalive ${outcome.ttlSeconds}`);
+        this.#readDone(incarnation, `keepalive ${outcome.ttlSeconds}`);
       };
-      if (!outcome.hasCheckpoint) answered();
-      else this.propose(life, { leaseCheckpoint: { checkpoints: [{ ID: id, remainingTTL: 0 }] } }, answered);
+      if (!outcome.hasCheckpoint) onRenewed();
+      else
+        this.propose(
+          incarnation,
+          { leaseCheckpoint: { checkpoints: [{ ID: id, remainingTTL: 0 }] } },
+          onRenewed,
+        );
     });
     return `keepalive ${id}`;
   }
 
-  #timeToLive(life: Life, id: LeaseId): string {
-    const { promises, oracle } = this.#ports;
+  #timeToLive(incarnation: Incarnation, id: LeaseId): string {
+    const { guarantees, oracle } = this.#ports;
     const read = (): void => {
-      this.#ports.follow();
-      const { lessor } = life.replica;
-      const status = lessor.status(id, life.nowMs());
+      this.#ports.syncOracle();
+      const { lessor } = incarnation.replica;
+      const status = lessor.status(id, incarnation.nowMs());
       const actual =
         status === undefined ? "gone" : `${status.ttlSeconds} ${lessor.keysOf(id).map(textOf).sort().join()}`;
       const ttl = oracle.model.leases.get(id);
       const expected = ttl === undefined ? "gone" : `${ttl} ${oracle.model.keysOf(id).join()}`;
-      promises.equal("leaseAnswersAreTrue", actual, expected, () => `lease ${id}`);
-      this.#readDone(life, actual);
+      guarantees.equal("leaseResponsesAreCorrect", actual, expected, () => `lease ${id}`);
+      this.#readDone(incarnation, actual);
     };
-    this.#afterBarrier(life, () => life.replica.whenWhole(read));
+    this.#afterBarrier(incarnation, () => incarnation.replica.whenWhole(read));
     return `ttl ${id}`;
   }
 
-  #afterBarrier(life: Life, read: () => void): void {
-    const sent = this.#knowledge();
-    life.replica.readBarrier((outcome) => {
+  #afterBarrier(incarnation: Incarnation, read: () => void): void {
+    const sent = this.#seenSoFar();
+    incarnation.replica.readBarrier((outcome) => {
       this.#ports.trace.note("barrier", outcome.ok ? "ok" : outcome.reason);
       if (!outcome.ok) return;
-      this.#ports.follow();
-      const { appliedIndex, store } = life.replica;
-      this.#ports.promises.hold(
+      this.#ports.syncOracle();
+      const { appliedIndex, store } = incarnation.replica;
+      this.#ports.guarantees.check(
         "readsAreLinearizable",
         appliedIndex >= sent.index,
         () => `a read at index ${appliedIndex} began after index ${sent.index} was seen`,
       );
-      this.#neverBack(store.currentRevision, sent);
+      this.#checkMonotonic(store.currentRevision, sent);
       read();
     });
   }
 
-  #readDone(life: Life, text: string): void {
+  #readDone(incarnation: Incarnation, text: string): void {
     this.#ports.reach("reads");
     this.#ports.trace.note("read", text);
-    this.saw(life.replica.appliedIndex, life.replica.store.currentRevision);
+    this.saw(incarnation.replica.appliedIndex, incarnation.replica.store.currentRevision);
   }
 
-  #neverBack(revision: number, sent: Sent): void {
-    this.#ports.promises.hold(
+  #checkMonotonic(revision: number, sent: Sent): void {
+    this.#ports.guarantees.check(
       "revisionsNeverGoBack",
       revision >= sent.revision,
       () => `revision ${revision} after ${sent.revision}`,
     );
   }
 
-  #knowledge(): Sent {
+  #seenSoFar(): Sent {
     return { index: this.#seenIndex, revision: this.#seenRevision };
   }
 }
 
-/** The service refuses the others. */
+/** The service rejects streamed ranges with sorting or revision filters. */
 function isStreamable(request: RangeRequest): boolean {
   const { sortOrder, sortTarget, minModRevision, maxModRevision } = request;
   const { minCreateRevision, maxCreateRevision } = request;
@@ -356,7 +363,7 @@ function isStreamable(request: RangeRequest): boolean {
   return numbers.every((value) => value === 0);
 }
 
-/** A request without what the member adds. */
+/** Encodes a request without the header that the member adds. */
 function contentOf(operation: Operation): string {
   const { header: _header, ...rest } = operation as Partial<InternalRaftRequest>;
   const bytes = codecs.InternalRaftRequest.encode(codecs.InternalRaftRequest.create(rest));

@@ -1,4 +1,4 @@
-// Wrong parts of a member, each with one defect: what mutants put between a replica and its ports.
+// Defective WAL, engine and disk implementations, which mutants inject into a member. Each has one defect.
 
 import type { LogAppend, LogSnapshot, LogStore } from "../../node/core/replica/log-store.ts";
 import type {
@@ -81,8 +81,8 @@ export class EngineWrapper implements Engine {
   }
 }
 
-/** Says that an append is durable before it is. */
-export class HastyLog extends LogWrapper {
+/** Acknowledges an append before it is durable. */
+export class EarlyAckLog extends LogWrapper {
   readonly #clock: Clock;
 
   constructor(inner: LogStore, clock: Clock) {
@@ -96,8 +96,8 @@ export class HastyLog extends LogWrapper {
   }
 }
 
-/** Says that a commit is durable without asking for it. */
-export class CarelessCommitLog extends LogWrapper {
+/** Acknowledges a commit index update as durable without syncing it. */
+export class UnsyncedCommitLog extends LogWrapper {
   readonly #clock: Clock;
 
   constructor(inner: LogStore, clock: Clock) {
@@ -106,13 +106,13 @@ export class CarelessCommitLog extends LogWrapper {
   }
 
   override append(append: LogAppend, done?: () => void): void {
-    const isHasty = append.entries.length === 0 && done !== undefined;
-    this.inner.append(append, isHasty ? undefined : done);
-    if (isHasty) this.#clock.defer(done);
+    const isEarly = append.entries.length === 0 && done !== undefined;
+    this.inner.append(append, isEarly ? undefined : done);
+    if (isEarly) this.#clock.defer(done);
   }
 }
 
-/** Writes the position in the log before the records that belong to it. */
+/** Flushes the applied index before the records that belong to it. */
 export class TwoFlushEngine extends EngineWrapper {
   override flush(operations: Iterable<EngineOperation>, done: () => void): void {
     const all = [...operations];
@@ -125,13 +125,13 @@ export class TwoFlushEngine extends EngineWrapper {
   }
 }
 
-/** Forgets to note that a revision is written in part. */
-export class ForgetfulEngine extends EngineWrapper {
+/** Omits the marker which records that a revision is only partly written. */
+export class NoPartialMarkerEngine extends EngineWrapper {
   override flush(operations: Iterable<EngineOperation>, done: () => void): void {
-    const isNote = ({ bucket, key }: EngineOperation): boolean =>
+    const isMarker = ({ bucket, key }: EngineOperation): boolean =>
       bucket === "index_chunks" && hex(key) === "000000000000000001";
     this.inner.flush(
-      [...operations].filter((operation) => !isNote(operation)),
+      [...operations].filter((operation) => !isMarker(operation)),
       done,
     );
   }
@@ -167,18 +167,18 @@ function byBucketAndKey(a: EngineOperation, b: EngineOperation): number {
   return hex(a.key) < hex(b.key) ? -1 : 1;
 }
 
-/** Bytes become durable by chance only. */
+/** Never syncs files, so their data becomes durable only by chance. */
 export class NoSyncDisk extends SimDisk {
   override fdatasync(_file: DiskFile): void {}
 }
 
-/** Names become durable by chance only. */
+/** Never syncs directories, so their entries become durable only by chance. */
 export class NoDirectorySyncDisk extends SimDisk {
   override fsyncDir(_path: string): void {}
 }
 
-/** Takes a failed sync for a good one. */
-export class ForgivingDisk extends SimDisk {
+/** Treats a failed sync as successful. */
+export class IgnoredSyncErrorDisk extends SimDisk {
   override fdatasync(file: DiskFile): void {
     try {
       super.fdatasync(file);

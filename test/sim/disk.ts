@@ -1,9 +1,9 @@
-// A disk in memory that behaves as badly as a real one may when the power goes.
+// An in-memory disk with the worst-case behaviour of a real disk in a power cut.
 //
-// Writes and size changes are durable after fdatasync of the file, names after fsyncDir. At a crash every
-// sector of 512 bytes that was written since shows any of its versions, the oldest to the newest, independent
-// of the others; a file has any of its sizes, with zeros where nothing arrived; and of the changes of names
-// any subset happened. Calls can be made to fail with a code, and the power can go in front of any call.
+// Writes and size changes are durable after fdatasync of the file, and directory entries after fsyncDir. After a crash,
+// each 512-byte sector written since then independently has any of its versions; a file has any of its sizes, with
+// zeros where nothing arrived; and any subset of the directory changes is applied. Any operation can be made to fail
+// with an error code, and the power can be cut before any operation.
 
 import { assert, must } from "../../node/lib/assert.ts";
 import { equalBytes } from "../../node/lib/bytes.ts";
@@ -12,7 +12,7 @@ import type { Disk, DiskFile, DiskStat } from "../../node/storage/disk.ts";
 
 const sectorBytes = 512;
 
-/** Thrown by the call in front of which the power went, and by all later ones until `crash`. */
+/** Thrown by the operation before which the power was cut, and by all later operations until `crash`. */
 export class PowerCut extends Error {
   override readonly name = "PowerCut";
 }
@@ -25,7 +25,7 @@ interface Inode {
   readonly isDirectory: boolean;
   live: Uint8Array;
   durable: Uint8Array;
-  /** Since the last sync, in order. */
+  /** The changes since the last sync, in order. */
   changes: FileChange[];
 }
 
@@ -42,17 +42,17 @@ export interface DiskCall {
   readonly bytes?: Uint8Array;
 }
 
-/** What a power cut may lose. */
+/** The kinds of data that a power cut may lose. */
 export interface DiskLosses {
-  /** What was written to a file and not synced. */
+  /** Unsynced writes to files. */
   readonly writes: boolean;
-  /** Sectors of it independently of each other, not only whole writes from the newest back. */
+  /** Individual sectors of unsynced writes, rather than only the newest whole writes. */
   readonly torn: boolean;
-  /** Names created, renamed and removed, whose directory was not synced. */
+  /** File creations, renames and removals whose directory was not synced. */
   readonly names: boolean;
 }
 
-/** What a power cut has lost: files with lost writes, those of them with a part kept, and changes of names. */
+/** Counts a power cut's losses: files with lost writes, those among them that kept a part, and directory changes. */
 export interface LossCounts {
   readonly writes: number;
   readonly torn: number;
@@ -79,27 +79,27 @@ export class SimDisk implements Disk {
     for (const names of [this.#live, this.#durable]) names.set("/", emptyInode(true));
   }
 
-  /** Calls made that change something or make it durable; the points at which power can be cut. */
+  /** The number of modifying or syncing operations so far. The power can be cut before each of them. */
   get calls(): number {
     return this.#calls;
   }
 
-  /** Calls that were made to fail. */
+  /** The number of injected failures so far. */
   get failures(): number {
     return this.#failures;
   }
 
-  /** The changing call that comes after `count` others fails with `code`, once. */
+  /** Lets `count` modifying operations succeed, then fails the next one with `code`. */
   failAfter(count: number, code: "EIO" | "ENOSPC"): void {
     this.#failAt = { call: this.#calls + count, code };
   }
 
-  /** The power goes in front of the changing call that comes after `count` others. */
+  /** Lets `count` modifying operations succeed, then cuts the power before the next one. */
   cutPowerAfter(count: number): void {
     this.#powerCutAt = this.#calls + count;
   }
 
-  /** What is there when the machine starts again. Open files are gone. Answers what was lost. */
+  /** Resets the disk to its state after a reboot, and closes all files. Returns counts of the losses. */
   crash(random: Random, losses: DiskLosses = everyLoss): LossCounts {
     const counts = { writes: 0, torn: 0, names: 0 };
     for (const change of this.#nameChanges) {
@@ -119,7 +119,7 @@ export class SimDisk implements Disk {
       inode.live = inode.durable.slice();
       inode.changes = [];
     }
-    // A directory whose own name was lost takes what is in it along.
+    // If a directory's own entry was lost, its contents are lost too.
     for (const path of [...this.#durable.keys()].sort()) {
       if (this.#durable.get(parentOf(path))?.isDirectory !== true) this.#durable.delete(path);
     }
@@ -131,21 +131,21 @@ export class SimDisk implements Disk {
     return counts;
   }
 
-  /** The process dies and the machine stays: nothing is lost but the open files. */
+  /** Simulates a process crash without a reboot: open files are closed, and no data is lost. */
   kill(): void {
     this.#open.clear();
     this.#isOff = false;
     this.#powerCutAt = Number.POSITIVE_INFINITY;
   }
 
-  /** Copies of all files by path, as a reader sees them now. */
+  /** Returns copies of all files by path, as a reader sees them now. */
   files(): Map<string, Uint8Array> {
     const files = new Map<string, Uint8Array>();
     for (const [path, inode] of this.#live) if (!inode.isDirectory) files.set(path, inode.live.slice());
     return files;
   }
 
-  /** Puts a file there, durably: how tests damage one. */
+  /** Durably replaces a file's content. Tests use this to corrupt files. */
   plant(path: string, bytes: Uint8Array): void {
     const inode = { isDirectory: false, live: bytes.slice(), durable: bytes.slice(), changes: [] };
     for (const names of [this.#live, this.#durable]) names.set(path, inode);
@@ -194,8 +194,8 @@ export class SimDisk implements Disk {
     try {
       this.#change({ kind: "sync", path });
     } catch (error) {
-      // As Linux has it: the pages count as clean now. They are read until the power goes, and no later sync
-      // writes them, but one after they were written again.
+      // As on Linux, the pages are now marked clean. They stay readable until a power cut, but no later sync writes
+      // them unless they are written again.
       if (!(error instanceof PowerCut)) inode.changes = [];
       throw error;
     }
@@ -290,7 +290,7 @@ export class SimDisk implements Disk {
   }
 }
 
-/** The durable content with the first so many changes since. */
+/** Returns the durable content plus a random prefix of the unsynced changes. */
 function wholeSurvivor(inode: Inode, random: Random): Uint8Array {
   let content = inode.durable;
   for (const change of inode.changes.slice(0, random.below(inode.changes.length + 1))) {
@@ -299,12 +299,12 @@ function wholeSurvivor(inode: Inode, random: Random): Uint8Array {
   return content;
 }
 
-/** The durable content with a random part of what was changed since. */
+/** Returns the durable content plus a random, sector-wise subset of the unsynced changes. */
 function survivor(inode: Inode, random: Random): Uint8Array {
   let content = inode.durable;
   if (inode.changes.length === 0) return content;
   let size = content.length;
-  // How many of its changes each sector has seen; decided when the first of them is met.
+  // Choose how many changes the file size, and then each sector, has received.
   const sizeVersion = random.below(inode.changes.length + 1);
   const touches = new Map<number, number>();
   for (const change of inode.changes) {
@@ -339,7 +339,7 @@ function sectorsOf(change: FileChange): number[] {
   return Array.from({ length: last - first + 1 }, (_, i) => first + i);
 }
 
-/** The content after a change; the array itself is changed where it is large enough. */
+/** Returns the content after a change. The array is modified in place if it is large enough. */
 function applied(content: Uint8Array, change: FileChange): Uint8Array {
   const end = change.kind === "truncate" ? change.bytes : change.position + change.bytes.length;
   if (change.kind === "truncate" && end < content.length) return content.slice(0, end);

@@ -1,4 +1,4 @@
-// The faults of a run: which are switched on, when they strike, and how often each did.
+// The faults of a run: which are enabled, when they are injected, and how often each occurred.
 
 import type { FatalReason } from "../../node/lib/fatal.ts";
 import type { Random } from "../../node/lib/random.ts";
@@ -10,9 +10,9 @@ const crashKinds = ["kill", "powerCut", "powerCutInCall"] as const;
 const otherEnds = ["stop", "diskError", "diskFull", "storeError"] as const;
 export type EndKind = (typeof crashKinds)[number] | (typeof otherEnds)[number];
 
-/** Above the time that a request waits, so that some of them time out. */
+/** Longer than the request timeout, so that some requests time out. */
 export const slowLogMsMax = 9_000;
-/** Changing calls of the disk before a planted fault strikes, at most. */
+/** The maximum number of modifying disk operations before an armed fault fires. */
 const callsMax = 30;
 const callsAtBootMax = 12;
 
@@ -25,14 +25,14 @@ export interface FaultPorts {
   readonly disk: SimDisk;
   readonly trace: Trace;
   readonly random: Random;
-  /** For how long things take. */
+  /** The random stream for durations. */
   readonly timeRandom: Random;
 }
 
 export class Faults {
   readonly fired = new Map<FaultName, number>(faultNames.map((name) => [name, 0]));
   readonly #ports: FaultPorts;
-  /** Where lives end, by event number, the next one last. */
+  /** The event numbers at which the member is crashed or stopped, in descending order. */
   readonly #plan: { readonly at: number; readonly kinds: readonly EndKind[] }[];
   #hasEnded = false;
   #armed: DiskFault | "storeError" | undefined;
@@ -43,7 +43,7 @@ export class Faults {
     this.#plan = drawPlan(ports.settings, ports.random);
   }
 
-  /** From now on nothing goes wrong any more. */
+  /** Ends fault injection. */
   end(): void {
     this.#hasEnded = true;
     this.disarm();
@@ -62,12 +62,12 @@ export class Faults {
     this.fired.set(fault, (this.fired.get(fault) ?? 0) + times);
   }
 
-  /** Whether lives are still to end. */
+  /** Whether any planned crashes or stops remain. */
   get hasPlan(): boolean {
     return this.#plan.length > 0;
   }
 
-  /** How the life ends, if it is time. */
+  /** Returns how the current incarnation ends, if its planned end is due. */
   takePlanned(step: number): EndKind | undefined {
     const next = this.#plan.at(-1);
     if (next === undefined || step < next.at) return undefined;
@@ -75,18 +75,18 @@ export class Faults {
     return next.kinds[this.#ports.random.below(next.kinds.length)];
   }
 
-  /** The power goes in front of some call of the disk. */
+  /** Schedules a power cut before a random upcoming disk operation. */
   armPowerCut(): void {
     this.#ports.disk.cutPowerAfter(this.#ports.random.below(callsMax));
   }
 
-  /** Some call of the disk, or the next flush of the store, fails. */
+  /** Makes a random upcoming disk operation, or the next store flush, fail. */
   arm(kind: DiskFault | "storeError"): void {
     this.#armed = kind;
     if (kind !== "storeError") this.#ports.disk.failAfter(this.#ports.random.below(callsMax), codes[kind]);
   }
 
-  /** Now and then the power goes, or a call fails, while the log is opened. */
+  /** Sometimes schedules a power cut or a disk error for the time when the WAL is opened. */
   armAtBoot(): void {
     const { disk, random } = this.#ports;
     if (this.isOn("powerCutAtBoot") && random.below(3) === 0) {
@@ -104,12 +104,12 @@ export class Faults {
     this.#ports.disk.cutPowerAfter(Number.POSITIVE_INFINITY);
   }
 
-  /** What the member has to name as the reason of its end. */
+  /** The exit reason that the member must report for the armed fault. */
   get reason(): FatalReason | undefined {
     return this.#armed === undefined ? undefined : reasons[this.#armed];
   }
 
-  /** Whether a call of the disk has failed since this was asked last. */
+  /** Reports whether a disk operation has failed since the last call. */
   takeDiskFailure(): boolean {
     const { failures } = this.#ports.disk;
     if (failures === this.#failuresSeen) return false;
@@ -125,7 +125,7 @@ export class Faults {
     return true;
   }
 
-  /** Takes from the disk what was not synced. */
+  /** Cuts the power, which discards unsynced data. */
   cutPower(): void {
     const { disk, random } = this.#ports;
     const { writes, torn, names } = disk.crash(random, {
@@ -138,7 +138,7 @@ export class Faults {
     this.fire("lostNames", names);
   }
 
-  /** How long a write or a sync of the log takes. */
+  /** Returns the duration of a WAL write or sync. */
   logStepMs(): number {
     const { timeRandom } = this.#ports;
     if (!this.isOn("slowLog") || timeRandom.below(50) > 0) return timeRandom.below(2_000) / 1000;
@@ -146,7 +146,7 @@ export class Faults {
     return timeRandom.below(timeRandom.below(5) === 0 ? slowLogMsMax : 500);
   }
 
-  /** How long a flush of the store takes. */
+  /** Returns the duration of a store flush. */
   flushMs(): number {
     const { timeRandom } = this.#ports;
     if (!this.isOn("slowFlush") || timeRandom.below(10) > 0) return timeRandom.below(5_000) / 1000;
@@ -159,13 +159,13 @@ function drawPlan(
   { events, crashes, faults }: Settings,
   random: Random,
 ): { readonly at: number; readonly kinds: readonly EndKind[] }[] {
-  const place = (): number => 20 + random.below(events - 20);
+  const drawStep = (): number => 20 + random.below(events - 20);
   const on = crashKinds.filter((kind) => faults.has(kind));
   const kinds: readonly EndKind[] = on.length > 0 ? on : ["kill"];
-  const plan = Array.from({ length: crashes }, () => ({ at: place(), kinds }));
+  const plan = Array.from({ length: crashes }, () => ({ at: drawStep(), kinds }));
   for (const kind of otherEnds) {
     if (!faults.has(kind)) continue;
-    for (let count = 1 + random.below(2); count > 0; count--) plan.push({ at: place(), kinds: [kind] });
+    for (let count = 1 + random.below(2); count > 0; count--) plan.push({ at: drawStep(), kinds: [kind] });
   }
   return plan.sort((a, b) => b.at - a.at);
 }

@@ -1,46 +1,46 @@
-// How long each lease has been promised to live, as its clients know it: from the moment of the grant, or of the
-// last keepalive that was answered.
+// Tracks how long each lease must live from its clients' point of view: one TTL from the grant, or from the last
+// acknowledged keepalive.
 
-import type { Promises } from "./promises.ts";
+import type { Guarantees } from "./promises.ts";
 
-interface Promised {
+interface LeaseGrant {
   readonly ttlSeconds: number;
   sinceMs: number;
 }
 
-/** Timers come late and fractions are cut off. */
+/** Allows for timer jitter and truncated fractions. */
 const toleranceMs = 1;
 
 export class LeaseLedger {
-  readonly #promises: Promises;
-  readonly #promised = new Map<bigint, Promised>();
-  constructor(promises: Promises) {
-    this.#promises = promises;
+  readonly #guarantees: Guarantees;
+  readonly #grants = new Map<bigint, LeaseGrant>();
+  constructor(guarantees: Guarantees) {
+    this.#guarantees = guarantees;
   }
 
   granted(id: bigint, ttlSeconds: number, nowMs: number): void {
-    this.#promised.set(id, { ttlSeconds, sinceMs: nowMs });
+    this.#grants.set(id, { ttlSeconds, sinceMs: nowMs });
   }
 
-  /** An answered keepalive, whose renewal was at `renewedMs`. */
+  /** Records an acknowledged keepalive that renewed the lease at `renewedMs`. */
   renewed(id: bigint, renewedMs: number): void {
-    const promised = this.#promised.get(id);
-    if (promised !== undefined) promised.sinceMs = Math.max(promised.sinceMs, renewedMs);
+    const grant = this.#grants.get(id);
+    if (grant !== undefined) grant.sinceMs = Math.max(grant.sinceMs, renewedMs);
   }
 
   revoked(id: bigint): void {
-    this.#promised.delete(id);
+    this.#grants.delete(id);
   }
 
-  /** The member proposes to revoke a lease because its time is over. */
+  /** Called when the member proposes to revoke an expired lease. */
   expiring(id: bigint, nowMs: number): void {
-    const promised = this.#promised.get(id);
-    if (promised === undefined) return;
-    const livedMs = nowMs - promised.sinceMs;
-    this.#promises.hold(
+    const grant = this.#grants.get(id);
+    if (grant === undefined) return;
+    const livedMs = nowMs - grant.sinceMs;
+    this.#guarantees.check(
       "leasesAreNotRevokedEarly",
-      livedMs + toleranceMs >= promised.ttlSeconds * 1000,
-      () => `lease ${id} of ${promised.ttlSeconds} s is revoked after ${livedMs} ms`,
+      livedMs + toleranceMs >= grant.ttlSeconds * 1000,
+      () => `lease ${id} of ${grant.ttlSeconds} s is revoked after ${livedMs} ms`,
     );
   }
 }

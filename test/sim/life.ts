@@ -1,5 +1,5 @@
-// One life of the member: from opening its files, through the same Replica as main.ts, to the moment it ends. The
-// disk and the image of the store go in, and what is left of them comes out.
+// One incarnation of the member: from opening its files until its process exits, with the same Replica as main.ts. It
+// starts from the disk and the store image, and leaves both for the next incarnation.
 
 import { encodeMember } from "../../node/core/membership/member.ts";
 import { Overlay } from "../../node/core/mvcc/overlay/overlay.ts";
@@ -30,59 +30,59 @@ import type { Settings } from "./settings.ts";
 
 export const electionTicks = 10;
 export const heartbeatIntervalMs = 100;
-/** The shortest TTL of a lease: three halves of the election timeout, in whole seconds. */
+/** The minimum lease TTL: 1.5 times the election timeout, rounded up to whole seconds. */
 export const ttlSecondsMin = 2;
 
 const memberDir = "/data/member";
 const identity = { nodeId: nodeId(0x8e9e05c52164694dn), clusterId: 0xcdf818194e3a8c32n };
 const name = "m1";
 const clientUrls = ["http://m1:2379"];
-/** What the wall clock said when virtual time began. */
+/** The wall clock time at the start of virtual time. */
 const wallClockStartMs = 1_900_000_000_000;
 
 export type Operation = Partial<Omit<InternalRaftRequest, "header">>;
 
-export interface LifePorts {
+export interface IncarnationPorts {
   readonly settings: Settings;
   readonly scheduler: Scheduler;
   readonly disk: SimDisk;
   readonly mutant: Mutant | undefined;
-  /** What chance decides about the member's own randomness and the times that things take. */
+  /** The source of the member's own randomness and of timer jitter. */
   readonly random: Random;
-  /** How long a step of the log or a flush of the store takes. */
+  /** The duration of a WAL step; `flushMs` is that of a store flush. */
   readonly logStepMs: () => number;
   readonly flushMs: () => number;
   /** Whether the flush that is about to finish fails instead. */
   readonly takeStoreError: () => boolean;
   readonly onAppend: (entry: Entry) => void;
-  /** The member proposes something that no client has asked for. */
+  /** Called when the member proposes an operation that no client requested. */
   readonly onOwnProposal: (operation: Operation) => void;
   readonly onFatal: (error: FatalError) => void;
 }
 
-/** Opens the log, or creates it. Throws PowerCut, or FatalError. */
+/** Opens the WAL, or creates it. Throws PowerCut or FatalError. */
 export function openFiles(disk: SimDisk, settings: Settings): OpenedLog {
   const location = { disk, memberDir, segmentBytes: settings.segmentBytes };
   return logExists(location) ? openLog(location) : createLog(location, identity);
 }
 
-export class Life {
+export class Incarnation {
   readonly number: number;
   readonly replica: Replica;
   readonly contents: LogContents;
-  /** What the store held when the life began: position in the log, 0 for nothing. */
+  /** The store's applied index at startup; 0 for an empty store. */
   readonly bootIndex: number;
   readonly #engine: MemoryEngine;
   readonly #log: ObservedLog;
   readonly #clock: Clock;
-  #isClientCalling = false;
+  #isClientRequest = false;
   isReady = false;
   isStopping = false;
-  /** Set when a fault has ended it; it may go on for a moment, as a process does. */
+  /** Set after a fatal error. The member may keep running briefly, as a real process does. */
   hasFailed = false;
 
-  /** Throws FatalError when store and log do not belong together. */
-  constructor(number: number, opened: OpenedLog, image: MemoryImage | undefined, ports: LifePorts) {
+  /** Throws FatalError when the store does not match the WAL. */
+  constructor(number: number, opened: OpenedLog, image: MemoryImage | undefined, ports: IncarnationPorts) {
     this.number = number;
     this.contents = opened.contents;
     const { settings, scheduler, disk, mutant, random } = ports;
@@ -94,7 +94,7 @@ export class Life {
           if (ports.takeStoreError()) ports.onFatal(new FatalError("IO_ERROR", "EIO: flush of the store"));
           else finish();
         };
-        scheduler.at(ports.flushMs(), { life: number, kind: "flush", run });
+        scheduler.at(ports.flushMs(), { incarnation: number, kind: "flush", run });
       },
     });
     this.bootIndex = this.flushedIndex;
@@ -104,7 +104,7 @@ export class Life {
       segmentBytes: settings.segmentBytes,
       position: opened.position,
       schedule: (step, run) => {
-        scheduler.at(ports.logStepMs(), { life: number, kind: `log ${step}`, run });
+        scheduler.at(ports.logStepMs(), { incarnation: number, kind: `log ${step}`, run });
       },
       onFatal: ports.onFatal,
     });
@@ -133,7 +133,7 @@ export class Life {
         activeSinceMs: () => undefined,
       },
       onRemoved: () => {
-        throw new Error("nobody removes the only member");
+        throw new Error("the only member must not be removed");
       },
       learnersMax: 1,
       clock: this.#clock,
@@ -150,7 +150,7 @@ export class Life {
     mutant?.patch?.(this.replica);
     const propose = this.replica.propose.bind(this.replica);
     this.replica.propose = (operation, done) => {
-      if (!this.#isClientCalling) ports.onOwnProposal(operation);
+      if (!this.#isClientRequest) ports.onOwnProposal(operation);
       propose(operation, done);
     };
     const proposeAsLeader = this.replica.proposeAsLeader.bind(this.replica);
@@ -160,11 +160,11 @@ export class Life {
     };
   }
 
-  /** What a service does for a client. */
+  /** Proposes an operation on behalf of a client, as a gRPC service does. */
   propose(operation: Operation, done: ProposalDone): void {
-    this.#isClientCalling = true;
+    this.#isClientRequest = true;
     this.replica.propose(operation, done);
-    this.#isClientCalling = false;
+    this.#isClientRequest = false;
   }
 
   start(onReady: () => void): void {
@@ -174,18 +174,18 @@ export class Life {
     });
   }
 
-  /** Ends in order. Everything that was applied is durable when `done` runs. */
+  /** Shuts down gracefully. Everything that was applied is durable when `done` runs. */
   stop(done: () => void): void {
     this.isStopping = true;
     this.replica.stop(done);
   }
 
-  /** The time that the member goes by. */
+  /** Returns the time on the member's clock. */
   nowMs(): number {
     return this.#clock.nowMs();
   }
 
-  /** An entry is applied in part, and goes on in another turn. */
+  /** True while an entry is partly applied and continues in a later event loop turn. */
   get hasLongEntry(): boolean {
     let isWhole = false;
     this.replica.whenWhole(() => {
@@ -194,12 +194,12 @@ export class Life {
     return !isWhole;
   }
 
-  /** Entries up to here were synced when somebody had asked for it. */
+  /** The highest index for which a requested sync has completed. */
   get syncedIndex(): number {
     return this.#log.syncedIndex;
   }
 
-  /** The position in the log that the store holds durably. */
+  /** The applied index that the store holds durably. */
   get flushedIndex(): number {
     return readDurableState(new Overlay(this.#engine))?.index ?? 0;
   }
@@ -209,7 +209,7 @@ export class Life {
   }
 }
 
-/** Next to the disk: sees what was really asked of the log, and when it was really done. */
+/** Wraps the WAL below any mutant, and so observes the real appends and their real completions. */
 class ObservedLog implements LogStore {
   readonly #inner: LogStore;
   readonly #onAppend: (entry: Entry) => void;
@@ -262,11 +262,11 @@ class ObservedLog implements LogStore {
   }
 
   #assertOpen(): void {
-    assert(!this.#isClosed, "a closed log is asked for nothing");
+    assert(!this.#isClosed, "the WAL was used after it was closed");
   }
 }
 
-/** A member without data begins with its own addition to the cluster, as main.ts has it. */
+/** A member without data starts with the entry that adds itself to the cluster, as in main.ts. */
 function bootstrapEntries({ hardState, snapshot, entries }: LogContents): readonly Entry[] {
   if (hardState.term > 0 || snapshot.index > 0 || entries.length > 0) return [];
   const member = {

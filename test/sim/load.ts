@@ -1,5 +1,5 @@
-// Random requests. Every choice comes from the seed and from what the model knows, so that many requests meet
-// something: revisions near the current and the compacted one, leases that exist, compares that hold.
+// Generates random requests. Choices depend on the seed and on the model's state, so that many requests are meaningful:
+// revisions near the current and compact revisions, existing leases, and compares that succeed.
 
 import { ApiError } from "../../node/api/errors.ts";
 import { checkTxn } from "../../node/api/kv-checks.ts";
@@ -100,7 +100,7 @@ export class Load {
     });
   }
 
-  /** One that the service would let through. */
+  /** Returns a transaction that passes the service's validation. */
   txn(model: Model): TxnRequest {
     for (;;) {
       const request = this.#txn(model, 0);
@@ -113,13 +113,13 @@ export class Load {
     }
   }
 
-  /** Above the last one most of the time, and rarely in the future. */
+  /** Returns a revision that is usually at or above the last compaction, and rarely in the future. */
   compactRevision(model: Model): number {
     const last = Math.max(model.compactRevision, 0);
     return this.chance(90) ? last + this.below(model.revision - last + 1) : this.#revision(model);
   }
 
-  /** Raised rarely, and soon lowered again. */
+  /** Rarely activates the NOSPACE alarm, and usually disarms it. */
   alarm(): AlarmRequest {
     const action = this.chance(8) ? AlarmAction.ACTIVATE : AlarmAction.DEACTIVATE;
     return codecs.AlarmRequest.create({ action, memberID: nodeId(1), alarm: AlarmType.NOSPACE });
@@ -220,7 +220,7 @@ export class Load {
   }
 }
 
-/** An enum's table also has its names. */
+/** Filters out the names that an enum object also contains. */
 function isNumber(value: unknown): value is number {
   return typeof value === "number";
 }

@@ -1,7 +1,7 @@
 // The command of the simulator:
 //   npm run test:sim:member -- --seed N [--seeds M] [--events K] [--switch FAULT,FAULT] [--trace]
 //   npm run test:sim:member -- --mutants [--seeds M] [--events K]
-// Exits 1 when a promise was broken, or when something that has to happen never did.
+// Exits with 1 when a guarantee was violated, or when a required fault or check never occurred.
 
 import { parseArgs } from "node:util";
 import { mutants } from "./mutants.ts";

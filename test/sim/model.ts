@@ -1,6 +1,6 @@
-// What etcd promises, without anything that makes it fast or durable: every version of every key since the start,
-// in plain lists. It takes the entries of the log one by one and says what each must have answered. It shares no
-// code with the member but the wire types.
+// A reference model of etcd's semantics, neither fast nor durable: it keeps every version of every key in plain lists.
+// It applies the Raft log's entries one by one and returns the expected response to each. It shares no code with the
+// member except the wire types.
 
 import { must } from "../../node/lib/assert.ts";
 import { textOf } from "../../node/lib/bytes.ts";
@@ -21,14 +21,14 @@ import {
   SortTarget,
   type TxnRequest,
 } from "../../node/wire/rpc.ts";
-import { deleteText, keyText, okText, putText, rangeText, refusedText, txnText } from "./text.ts";
+import { deleteText, keyText, okText, putText, rangeText, rejectedText, txnText } from "./text.ts";
 
 export interface Version {
   readonly key: string;
   readonly value: string;
   readonly createRevision: number;
   readonly modRevision: number;
-  /** Zero: a delete. */
+  /** Zero for a tombstone. */
   readonly version: number;
   readonly lease: bigint;
 }
@@ -36,31 +36,31 @@ export interface Version {
 const ttlSecondsMin = 2;
 const ttlSecondsMax = 9_000_000_000;
 
-class Refused extends Error {}
+class Rejected extends Error {}
 
 export class Model {
   revision = 1;
   compactRevision = -1;
-  /** TTL in seconds by id. */
+  /** The TTL in seconds, by lease ID. */
   readonly leases = new Map<bigint, number>();
-  /** By revision, in the order of the changes; compaction removes none. */
+  /** The changes of each revision, in order. Compaction does not remove any. */
   readonly changes = new Map<number, readonly Version[]>();
-  /** Every revision that was compacted at. */
+  /** The revisions of all compactions. */
   readonly compactions = new Set<number>();
-  /** Members that have raised the alarm of a full store. */
+  /** The members that have raised the NOSPACE alarm. */
   readonly #full = new Set<bigint>();
   readonly #keys = new Map<string, Version[]>();
   #open: Version[] = [];
 
-  /** The answer to an applied request, as text. */
+  /** Applies a request and returns its expected response as text. */
   apply(request: InternalRaftRequest): string {
     try {
       const text = this.#run(request);
       if (this.#open.length > 0) this.changes.set(++this.revision, this.#open);
       return okText(this.revision, text);
     } catch (error) {
-      if (!(error instanceof Refused)) throw error;
-      return refusedText(error.message);
+      if (!(error instanceof Rejected)) throw error;
+      return rejectedText(error.message);
     } finally {
       this.#open = [];
     }
@@ -68,22 +68,22 @@ export class Model {
 
   range(request: RangeRequest): string {
     const revision = request.revision > 0 ? request.revision : this.revision;
-    if (revision > this.revision) return refusedText("future");
-    if (revision < this.compactRevision) return refusedText("compacted");
+    if (revision > this.revision) return rejectedText("future");
+    if (revision < this.compactRevision) return rejectedText("compacted");
     return okText(this.revision, this.#range(request));
   }
 
-  /** A transaction that goes not through the log. */
+  /** Runs a read-only transaction, which does not go through Raft. */
   readTxn(request: TxnRequest): string {
     try {
       return okText(this.revision, this.#txn(request));
     } catch (error) {
-      if (!(error instanceof Refused)) throw error;
-      return refusedText(error.message);
+      if (!(error instanceof Rejected)) throw error;
+      return rejectedText(error.message);
     }
   }
 
-  /** The key as it was; undefined where it did not exist. */
+  /** Returns the key as of a revision; undefined if it did not exist then. */
   at(key: string, revision: number): Version | undefined {
     const versions = this.#keys.get(key) ?? [];
     for (let i = versions.length - 1; i >= 0; i--) {
@@ -93,7 +93,7 @@ export class Model {
     return undefined;
   }
 
-  /** Keys that a lease would take along, sorted. */
+  /** Returns the sorted keys that are attached to a lease. */
   keysOf(lease: bigint): string[] {
     return this.#live("", undefined, this.revision)
       .filter((version) => version.lease === lease)
@@ -101,7 +101,7 @@ export class Model {
   }
 
   #run(request: InternalRaftRequest): string {
-    if (this.#full.size > 0 && addsData(request)) throw new Refused("noSpace");
+    if (this.#full.size > 0 && addsData(request)) throw new Rejected("noSpace");
     if (request.alarm !== undefined) return this.#alarm(request.alarm);
     if (request.put !== undefined) {
       this.#checkLease(request.put);
@@ -124,24 +124,24 @@ export class Model {
   }
 
   #grant({ ID, TTL }: { readonly ID: bigint; readonly TTL: number }): string {
-    if (ID === 0n) throw new Refused("leaseNotFound");
-    if (TTL > ttlSecondsMax) throw new Refused("leaseTtlTooLarge");
-    if (this.leases.has(ID)) throw new Refused("leaseExists");
+    if (ID === 0n) throw new Rejected("leaseNotFound");
+    if (TTL > ttlSecondsMax) throw new Rejected("leaseTtlTooLarge");
+    if (this.leases.has(ID)) throw new Rejected("leaseExists");
     const ttl = Math.max(TTL, ttlSecondsMin);
     this.leases.set(ID, ttl);
     return `leaseGrant ${ID} ${ttl}`;
   }
 
   #revoke(id: bigint): string {
-    if (!this.leases.has(id)) throw new Refused("leaseNotFound");
+    if (!this.leases.has(id)) throw new Rejected("leaseNotFound");
     for (const key of this.keysOf(id)) this.#change(key, undefined);
     this.leases.delete(id);
     return "leaseRevoke";
   }
 
   #compact(revision: number): string {
-    if (revision <= this.compactRevision) throw new Refused("compacted");
-    if (revision > this.revision) throw new Refused("futureRevision");
+    if (revision <= this.compactRevision) throw new Rejected("compacted");
+    if (revision > this.revision) throw new Rejected("futureRevision");
     this.compactRevision = revision;
     this.compactions.add(revision);
     return `compaction ${revision}`;
@@ -155,7 +155,7 @@ export class Model {
     return this.#runTxn(request, taken);
   }
 
-  /** Every compare looks at the state before the transaction. */
+  /** Evaluates all compares against the state before the transaction. */
   #choose(request: TxnRequest, taken: Map<TxnRequest, boolean>): void {
     const isSuccess = request.compare.every((compare) => this.#holds(compare));
     taken.set(request, isSuccess);
@@ -165,9 +165,10 @@ export class Model {
   }
 
   #checkOp({ request: op }: RequestOp, deletes: DeleteRangeRequest[]): void {
-    if (op?.case === "requestRange" && op.value.revision > this.revision) throw new Refused("futureRevision");
+    if (op?.case === "requestRange" && op.value.revision > this.revision)
+      throw new Rejected("futureRevision");
     if (op?.case === "requestRange" && op.value.revision !== 0 && op.value.revision < this.compactRevision)
-      throw new Refused("compacted");
+      throw new Rejected("compacted");
     if (op?.case === "requestPut") this.#checkPut(op.value, deletes);
     if (op?.case === "requestDeleteRange") deletes.push(op.value);
   }
@@ -176,12 +177,12 @@ export class Model {
     const key = textOf(put.key);
     const isGone =
       this.at(key, this.revision) === undefined || deletes.some((request) => isInside(key, request));
-    if ((put.ignoreValue || put.ignoreLease) && isGone) throw new Refused("keyNotFound");
+    if ((put.ignoreValue || put.ignoreLease) && isGone) throw new Rejected("keyNotFound");
     this.#checkLease(put);
   }
 
   #checkLease({ lease }: PutRequest): void {
-    if (lease !== 0n && !this.leases.has(lease)) throw new Refused("leaseNotFound");
+    if (lease !== 0n && !this.leases.has(lease)) throw new Rejected("leaseNotFound");
   }
 
   #runTxn(request: TxnRequest, taken: ReadonlyMap<TxnRequest, boolean>): string {
@@ -258,15 +259,15 @@ export class Model {
       request.maxModRevision !== 0 ||
       request.minCreateRevision !== 0 ||
       request.maxCreateRevision !== 0;
-    // Without an order the limit cuts before the sort.
+    // Without a sort order, the limit is applied before sorting.
     const cutsFirst = limit > 0 && sortOrder === SortOrder.NONE && !isFiltered;
     const sorted = goSorted(
       cutsFirst ? passing.slice(0, limit + 1) : passing,
       orderOf(sortTarget, sortOrder),
     );
     const more = limit > 0 && sorted.length > limit;
-    const answered = more ? sorted.slice(0, limit) : sorted;
-    const kvs = answered.map((version) => keyText(request.keysOnly ? { ...version, value: "" } : version));
+    const returned = more ? sorted.slice(0, limit) : sorted;
+    const kvs = returned.map((version) => keyText(request.keysOnly ? { ...version, value: "" } : version));
     return rangeText({ kvs, count, more });
   }
 
@@ -282,7 +283,7 @@ function addsData({ put, txn, leaseGrant }: InternalRaftRequest): boolean {
   return put !== undefined || leaseGrant !== undefined || (txn !== undefined && hasPut(txn));
 }
 
-/** In either branch, taken or not. */
+/** Reports whether either branch has a put, whichever is taken. */
 function hasPut({ success, failure }: TxnRequest): boolean {
   return [...success, ...failure].some(
     ({ request: op }) => op?.case === "requestPut" || (op?.case === "requestTxn" && hasPut(op.value)),
@@ -296,7 +297,7 @@ function* opsTaken(request: TxnRequest, taken: ReadonlyMap<TxnRequest, boolean>)
   }
 }
 
-/** Exclusive; undefined: all keys that follow. */
+/** Returns the exclusive end of a range, or undefined if it has no upper bound. */
 export function endOf(range: {
   readonly key: Uint8Array;
   readonly rangeEnd: Uint8Array;

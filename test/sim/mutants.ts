@@ -1,71 +1,75 @@
-// Defects planted from outside, by what stands between the replica and its ports: the simulator must find each.
+// Defects that are injected by wrapping the replica's dependencies. The simulator must find each of them.
 
 import type { LogStore } from "../../node/core/replica/log-store.ts";
 import type { Replica } from "../../node/core/replica/replica.ts";
 import type { Engine } from "../../node/lib/backend.ts";
 import type { Clock } from "../../node/lib/clock.ts";
 import {
-  CarelessCommitLog,
   EagerCompactionEngine,
-  ForgetfulEngine,
-  ForgivingDisk,
-  HastyLog,
+  EarlyAckLog,
+  IgnoredSyncErrorDisk,
   NoDirectorySyncDisk,
+  NoPartialMarkerEngine,
   NoSyncDisk,
   TwoFlushEngine,
+  UnsyncedCommitLog,
 } from "./defects.ts";
 import type { DiskCall, SimDisk } from "./disk.ts";
-import type { PromiseName } from "./promises.ts";
+import type { GuaranteeName } from "./promises.ts";
 
 export interface Mutant {
   readonly name: string;
-  /** One of these is what must be noticed. */
-  readonly breaks: readonly PromiseName[];
-  readonly makeDisk?: (observe: (call: DiskCall) => void) => SimDisk;
+  /** One of these guarantees must be reported as violated. */
+  readonly breaks: readonly GuaranteeName[];
+  readonly createDisk?: (observe: (call: DiskCall) => void) => SimDisk;
   readonly wrapLog?: (log: LogStore, clock: Clock) => LogStore;
   readonly wrapEngine?: (engine: Engine) => Engine;
   readonly wrapClock?: (clock: Clock) => Clock;
-  /** Changes the parts of a replica that has not started. */
+  /** Patches the components of a replica before it starts. */
   readonly patch?: (replica: Replica) => void;
 }
 
-const losses: readonly PromiseName[] = ["appliedEntriesSurvive", "acknowledgedWritesSurvive", "bootSucceeds"];
+const losses: readonly GuaranteeName[] = [
+  "appliedEntriesSurvive",
+  "acknowledgedWritesSurvive",
+  "bootSucceeds",
+];
 
 export const mutants: readonly Mutant[] = [
   {
-    name: "answers before the log is synced",
+    name: "acknowledges before the WAL is synced",
     breaks: ["committedIsDurable"],
-    wrapLog: (log, clock) => new HastyLog(log, clock),
+    wrapLog: (log, clock) => new EarlyAckLog(log, clock),
   },
   {
     name: "does not sync its files",
     breaks: losses,
-    makeDisk: (observe) => new NoSyncDisk(observe),
+    createDisk: (observe) => new NoSyncDisk(observe),
   },
   {
     name: "does not sync directories",
     breaks: losses,
-    makeDisk: (observe) => new NoDirectorySyncDisk(observe),
+    createDisk: (observe) => new NoDirectorySyncDisk(observe),
   },
   {
     name: "ignores a failed sync",
-    breaks: ["failureEndsTheMember"],
-    makeDisk: (observe) => new ForgivingDisk(observe),
+    breaks: ["diskFailureIsFatal"],
+    createDisk: (observe) => new IgnoredSyncErrorDisk(observe),
   },
   {
     name: "flushes before the commit is durable",
     breaks: ["storeIsNotAheadOfTheLog"],
-    wrapLog: (log, clock) => new CarelessCommitLog(log, clock),
+    wrapLog: (log, clock) => new UnsyncedCommitLog(log, clock),
   },
   {
-    name: "writes the applied index in a flush of its own",
+    name: "writes the applied index in a separate flush",
     breaks: ["storeEqualsAReplay"],
     wrapEngine: (engine) => new TwoFlushEngine(engine),
   },
   {
-    name: "takes a revision that is written in part for a whole one",
+    name: "treats a partly written revision as complete",
     breaks: ["storeEqualsAReplay"],
-    wrapEngine: (engine) => new ForgetfulEngine(engine),
+    wrapEngine: (engine) => new NoPartialMarkerEngine(engine),
   },
   {
     name: "removes the tombstone at the compacted revision",
@@ -82,15 +86,15 @@ export const mutants: readonly Mutant[] = [
     }),
   },
   {
-    name: "deletes keys that have left their lease",
-    breaks: ["leasesDeleteOnlyAttachedKeys", "leaseAnswersAreTrue", "storeEqualsAReplay"],
+    name: "deletes keys that were detached from their lease",
+    breaks: ["leasesDeleteOnlyAttachedKeys", "leaseResponsesAreCorrect", "storeEqualsAReplay"],
     patch: ({ lessor }) => {
       lessor.detach = () => {};
     },
   },
   {
     name: "skips a revision when a watch catches up",
-    breaks: ["watchReliable", "watchResumable", "watchCompleteOrTold"],
+    breaks: ["watchReliable", "watchResumable", "watchCompleteOrCanceled"],
     patch: ({ store }) => {
       const { history } = store;
       const readEvents = history.readEvents.bind(history);

@@ -1,6 +1,6 @@
-// What must be true, derived from the log alone. The oracle sees every entry that the member appends and keeps all
-// of them; it replays them into a plain model and into a fresh store, exactly as far as the member has applied.
-// After a crash it learns which entries survived, and begins again at the index that the store had reached.
+// Derives the expected state from the Raft log alone. The oracle keeps every entry that the member appends, and replays
+// the entries into the model and into a fresh store, exactly as far as the member has applied. After a crash it learns
+// which entries survived, and restarts at the store's applied index.
 
 import { Applier } from "../../node/core/apply/applier.ts";
 import { Lessor } from "../../node/core/lease/lessor.ts";
@@ -23,31 +23,31 @@ import type { Entry } from "../../node/wire/raft.ts";
 import { raftCodecs } from "../../node/wire/raft-codec.ts";
 import type { InternalRaftRequest } from "../../node/wire/rpc.ts";
 import { Model, type Version } from "./model.ts";
-import type { Promises } from "./promises.ts";
+import type { Guarantees } from "./promises.ts";
 
-/** What applying one entry must have done. */
+/** The expected result of applying one entry. */
 export interface Step {
   readonly index: number;
   readonly request: InternalRaftRequest | undefined;
-  readonly answer: string | undefined;
+  readonly response: string | undefined;
   readonly changes: readonly Version[];
 }
 
-/** Of `meta`, which also tells what a flush wrote when, only compactions are compared, through the store. */
+/** `meta` depends on the timing of flushes, so only its compaction state is compared, through the store. */
 const comparedBuckets: readonly Bucket[] = ["key", "lease", "lease_keys", "alarm", "cluster", "members"];
 
 export class Oracle {
-  readonly #promises: Promises;
+  readonly #guarantees: Guarantees;
   readonly #minTtlSeconds: number;
-  /** By index, from 1 on. */
+  /** The entry with index N is at position N - 1. */
   #entries: Entry[] = [];
   #steps = new Map<number, Step>();
   #appliedIndex = 0;
   #model = new Model();
   #replay: Replay;
 
-  constructor(promises: Promises, minTtlSeconds: number) {
-    this.#promises = promises;
+  constructor(guarantees: Guarantees, minTtlSeconds: number) {
+    this.#guarantees = guarantees;
     this.#minTtlSeconds = minTtlSeconds;
     this.#replay = new Replay(minTtlSeconds);
   }
@@ -60,12 +60,12 @@ export class Oracle {
     return this.#appliedIndex;
   }
 
-  /** As far as the member has applied. */
+  /** The model at the member's applied index. */
   get model(): Model {
     return this.#model;
   }
 
-  /** The member appends; an entry may replace one that was never committed. */
+  /** Records an appended entry, which may overwrite an uncommitted entry. */
   append(entry: Entry): void {
     this.#entries.length = entry.index - 1;
     this.#entries.push({ ...entry, data: entry.data.slice() });
@@ -86,23 +86,23 @@ export class Oracle {
     return must(this.#steps.get(index), "the entry was applied", { index });
   }
 
-  /** What a crash left of the log, held against what was there. `promised` was seen by a client. */
+  /** Checks the WAL that survived a crash against the appended entries. `promised.index` was seen by a client. */
   survived(contents: LogContents, promised: { readonly index: number; readonly applied: number }): void {
     const { snapshot, entries } = contents;
     const last = snapshot.index + entries.length;
-    this.#promises.hold(
+    this.#guarantees.check(
       "acknowledgedWritesSurvive",
       last >= promised.index,
-      () => `the log ends at index ${last}, a client was told of index ${promised.index}`,
+      () => `the log ends at index ${last}, but a client saw index ${promised.index}`,
     );
-    this.#promises.hold(
+    this.#guarantees.check(
       "appliedEntriesSurvive",
       last >= promised.applied,
       () => `the log ends at index ${last}, index ${promised.applied} was applied`,
     );
     for (const entry of entries) {
       const known = this.#entries[entry.index - 1];
-      this.#promises.hold(
+      this.#guarantees.check(
         "eachEntryIsOneRequest",
         known !== undefined && known.term === entry.term && equalBytes(known.data, entry.data),
         () => `entry ${entry.index} of term ${entry.term} is not the one appended last at its index`,
@@ -120,11 +120,11 @@ export class Oracle {
     this.advanceTo(index, onStep);
   }
 
-  /** Holds the member's store against the replay. Both have applied the same entries, and the engine has them all. */
+  /** Compares the member's store with the replay. Both have applied the same entries, and all of them are flushed. */
   compareStores(replica: Replica, engine: Engine): void {
     const { store, lessor } = replica;
     const equal = (actual: unknown, expected: unknown, what: string): void =>
-      this.#promises.equal(
+      this.#guarantees.equal(
         "storeEqualsAReplay",
         actual,
         expected,
@@ -142,8 +142,8 @@ export class Oracle {
       [...this.#model.leases.keys()].sort().join(),
       "leases of the model",
     );
-    // Before the removals of a compaction are complete and flushed the records differ, and may. So they do where the next
-    // entry was applied in part.
+    // The records may differ until a compaction's deletions are complete and flushed, and while the next entry is
+    // partly applied.
     const { compaction, isCutShort } = new Store(new Overlay(engine));
     if (isCutShort || compaction.finishedRevision < compaction.revision) return;
     for (const bucket of comparedBuckets) {
@@ -154,14 +154,14 @@ export class Oracle {
     }
   }
 
-  /** HashKV of the replay; undefined where the revision is compacted. */
+  /** Returns the replay's HashKV; undefined if the revision is compacted. */
   hashKv(revision: number): number | undefined {
     return hashKv(this.#replay.store, revision);
   }
 
   #apply(entry: Entry): Step {
     const { index } = entry;
-    const nothing: Step = { index, request: undefined, answer: undefined, changes: [] };
+    const nothing: Step = { index, request: undefined, response: undefined, changes: [] };
     if (entry.type === "EntryConfChange") {
       this.#replay.addMember(entry);
       return nothing;
@@ -169,15 +169,15 @@ export class Oracle {
     if (entry.data.length === 0) return nothing;
     const request = codecs.InternalRaftRequest.decode(entry.data);
     const before = this.#model.revision;
-    const answer = this.#model.apply(request);
+    const response = this.#model.apply(request);
     this.#replay.apply(request);
     const changes =
       this.#model.revision > before ? (this.#model.changes.get(this.#model.revision) ?? []) : [];
-    return { index, request, answer, changes };
+    return { index, request, response, changes };
   }
 }
 
-/** The member's own state machines on a store that nothing ever happens to. */
+/** Runs the member's real state machines on a store without faults. */
 class Replay {
   readonly overlay = new Overlay(new MemoryEngine());
   readonly members = new Members(this.overlay);
@@ -209,7 +209,7 @@ class Replay {
   }
 }
 
-/** Undefined where the revision is compacted, or the hash one that a compaction took along and a restart forgets. */
+/** Returns undefined if the revision is compacted, or if the hash was cached by a compaction, which a restart forgets. */
 function hashKv(store: Store, revision: number): number | undefined {
   const started = store.startHashKv(revision);
   if (!started.ok || "known" in started) return undefined;
@@ -217,7 +217,7 @@ function hashKv(store: Store, revision: number): number | undefined {
   return started.job.result().hash;
 }
 
-/** Every record, as text. */
+/** Returns all records of a bucket as text. */
 function dump(reader: BackendReader, bucket: Bucket): string[] {
   const lines: string[] = [];
   const cursor = reader.cursor(bucket, { start: new Uint8Array(0) });

@@ -1,12 +1,12 @@
-// Places in the member that runs have to come by, or they prove less than they seem to.
+// Coverage points: situations that the runs must reach, or they prove less than they appear to.
 
-export const placeNames = [
+export const coveragePoints = [
   "writes acknowledged",
-  "writes refused",
+  "writes rejected",
   "writes of unknown outcome",
   "reads",
   "crashes",
-  "lives with a log to replay",
+  "starts with a WAL to replay",
   "torn tails repaired",
   "segments begun",
   "segments released",
@@ -20,4 +20,4 @@ export const placeNames = [
   "watches caught up",
 ] as const;
 
-export type PlaceName = (typeof placeNames)[number];
+export type CoveragePoint = (typeof coveragePoints)[number];

@@ -1,13 +1,13 @@
-// The promises that a run is held to. Each checker is a function named by the promise; it counts how often it was
-// asked, because a checker that is never asked proves nothing.
+// The guarantees that every run must satisfy. Each check is counted by name, because a guarantee that is never checked
+// proves nothing.
 
-export const promiseNames = [
+export const guaranteeNames = [
   "acknowledgedWritesSurvive",
   "appliedEntriesSurvive",
   "eachEntryIsOneRequest",
   "eachRevisionIsOneWrite",
   "revisionsNeverGoBack",
-  "answersFollowTheLog",
+  "responsesMatchTheLog",
   "readsAreLinearizable",
   "serializableReadsAreConsistent",
   "appliedIsCommitted",
@@ -16,13 +16,13 @@ export const promiseNames = [
   "storeEqualsAReplay",
   "hashEqualsAReplay",
   "bootSucceeds",
-  "failureEndsTheMember",
+  "diskFailureIsFatal",
   "nothingIsAcknowledgedAfterAFailure",
   "stopLosesNothing",
   "leasesAreNotRevokedEarly",
   "leasesAreRevokedEventually",
   "leasesDeleteOnlyAttachedKeys",
-  "leaseAnswersAreTrue",
+  "leaseResponsesAreCorrect",
   "progressAfterFaults",
   "watchFilter",
   "watchOrdered",
@@ -33,46 +33,46 @@ export const promiseNames = [
   "watchBookmark",
   "watchIsCreate",
   "watchPrevious",
-  "watchCompleteOrTold",
+  "watchCompleteOrCanceled",
   "watchCanceledByCompaction",
 ] as const;
 
-export type PromiseName = (typeof promiseNames)[number];
+export type GuaranteeName = (typeof guaranteeNames)[number];
 
 const shownBefore = 60;
 const shownLength = 240;
 
-/** A promise was broken. */
-export class Broken extends Error {
-  override readonly name = "Broken";
-  readonly promise: PromiseName;
+/** Thrown when a guarantee is violated. */
+export class GuaranteeViolation extends Error {
+  override readonly name = "GuaranteeViolation";
+  readonly guarantee: GuaranteeName;
 
-  constructor(promise: PromiseName, message: string) {
-    super(`${promise}: ${message}`);
-    this.promise = promise;
+  constructor(guarantee: GuaranteeName, message: string) {
+    super(`${guarantee}: ${message}`);
+    this.guarantee = guarantee;
   }
 }
 
-export class Promises {
-  readonly asked = new Map<PromiseName, number>(promiseNames.map((name) => [name, 0]));
+export class Guarantees {
+  readonly checked = new Map<GuaranteeName, number>(guaranteeNames.map((name) => [name, 0]));
 
-  /** Asks once. Throws Broken when the promise does not hold. */
-  hold(promise: PromiseName, isKept: boolean, message: () => string): void {
-    this.asked.set(promise, (this.asked.get(promise) ?? 0) + 1);
-    if (!isKept) throw new Broken(promise, message());
+  /** Counts one check, and throws GuaranteeViolation if it fails. */
+  check(guarantee: GuaranteeName, isSatisfied: boolean, message: () => string): void {
+    this.checked.set(guarantee, (this.checked.get(guarantee) ?? 0) + 1);
+    if (!isSatisfied) throw new GuaranteeViolation(guarantee, message());
   }
 
-  /** Both are the same. */
-  equal(promise: PromiseName, actual: unknown, expected: unknown, what: () => string): void {
-    this.hold(
-      promise,
+  /** Checks that both values are equal. */
+  equal(guarantee: GuaranteeName, actual: unknown, expected: unknown, what: () => string): void {
+    this.check(
+      guarantee,
       actual === expected,
       () => `${what()}: ${difference(String(actual), String(expected))}`,
     );
   }
 }
 
-/** Long texts are shown from shortly before they differ. */
+/** Describes a difference. Long texts are shown from shortly before the first differing character. */
 function difference(actual: string, expected: string): string {
   let same = 0;
   while (same < actual.length && actual[same] === expected[same]) same++;

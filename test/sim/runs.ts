@@ -1,8 +1,8 @@
-// Many seeds together: what fired, what was asked, and how a seed that failed is repeated.
+// Runs a range of seeds, and reports the faults that fired, the checks that ran, and how to reproduce a failed seed.
 
 import type { Mutant } from "./mutants.ts";
-import { placeNames } from "./places.ts";
-import { promiseNames } from "./promises.ts";
+import { coveragePoints } from "./places.ts";
+import { guaranteeNames } from "./promises.ts";
 import { type FaultName, faultNames } from "./settings.ts";
 import { type RunResult, runSeed } from "./simulation.ts";
 
@@ -18,7 +18,7 @@ export interface RunsOptions {
 }
 
 export interface Summary {
-  /** The last one names seeds, events and trace hash. */
+  /** The last line gives the seeds, the event count and the trace hash. */
   readonly lines: readonly string[];
   readonly isGood: boolean;
 }
@@ -47,7 +47,7 @@ export function runSeeds({ first, seeds, events, switched, print }: RunsOptions)
   };
 }
 
-/** The first seed that finds the defect. */
+/** Returns the first seed that finds the mutant's defect. */
 export function killMutant(
   mutant: Mutant,
   { first, seeds, events }: RunsOptions,
@@ -81,16 +81,16 @@ function table(results: readonly RunResult[]): string[] {
         sumOf(results, ({ fired }) => fired.get(name)),
       ),
     );
-  lines.push("checker                              asked");
-  for (const name of promiseNames)
+  lines.push("guarantee                          checked");
+  for (const name of guaranteeNames)
     lines.push(
       row(
         name,
-        sumOf(results, ({ asked }) => asked.get(name)),
+        sumOf(results, ({ checked }) => checked.get(name)),
       ),
     );
   lines.push("reached                              count");
-  for (const name of placeNames)
+  for (const name of coveragePoints)
     lines.push(
       row(
         name,
@@ -106,12 +106,14 @@ function row(name: string, count: number): string {
 
 function neverFired(results: readonly RunResult[]): string[] {
   const faults = faultNames.filter((name) => sumOf(results, ({ fired }) => fired.get(name)) === 0);
-  const promises = promiseNames.filter((name) => sumOf(results, ({ asked }) => asked.get(name)) === 0);
-  const places = placeNames.filter((name) => sumOf(results, ({ reached }) => reached.get(name)) === 0);
+  const guarantees = guaranteeNames.filter(
+    (name) => sumOf(results, ({ checked }) => checked.get(name)) === 0,
+  );
+  const points = coveragePoints.filter((name) => sumOf(results, ({ reached }) => reached.get(name)) === 0);
   return [
     ...faults.map((name) => `the fault ${name} never happened`),
-    ...promises.map((name) => `the checker ${name} was never asked`),
-    ...places.map((name) => `no run has reached: ${name}`),
+    ...guarantees.map((name) => `the checker ${name} was never checked`),
+    ...points.map((name) => `no run has reached: ${name}`),
   ];
 }
 
@@ -129,7 +131,7 @@ function lastLine(
   return `seeds ${first} to ${first + seeds - 1} events ${events} trace ${combined(results)}`;
 }
 
-/** Sums up the hashes of several runs. */
+/** Combines the trace hashes of several runs. */
 function combined(results: readonly RunResult[]): string {
   let sum = 0n;
   for (const { trace } of results) sum = BigInt.asUintN(64, sum * 31n + BigInt(`0x${trace}`));

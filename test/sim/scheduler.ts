@@ -1,13 +1,13 @@
-// Virtual time: a heap of events by (time, sequence). Nothing passes but from one event to the next, and events of
-// one time run in the order in which they were made, so a run depends on its seed alone.
+// Virtual time: a heap of events ordered by (time, sequence). Time advances only from one event to the next, and
+// simultaneous events run in the order in which they were scheduled, so a run depends on its seed alone.
 
 import type { Clock, Timer } from "../../node/lib/clock.ts";
 
 export interface SimEvent {
   readonly timeUs: number;
   readonly sequence: number;
-  /** Zero: of the world. Otherwise the number of the life that it ends with. */
-  readonly life: number;
+  /** The process incarnation whose exit cancels this event, or 0 for an event of the simulator itself. */
+  readonly incarnation: number;
   readonly kind: string;
   readonly run: () => void;
 }
@@ -26,14 +26,14 @@ export class Scheduler {
     return this.#nowUs / 1000;
   }
 
-  at(delayMs: number, event: Pick<SimEvent, "life" | "kind" | "run">): SimEvent {
+  at(delayMs: number, event: Pick<SimEvent, "incarnation" | "kind" | "run">): SimEvent {
     const timeUs = this.#nowUs + Math.max(0, Math.round(delayMs * 1000));
     const made = { timeUs, sequence: this.#sequence++, ...event };
     this.#push(made);
     return made;
   }
 
-  /** Takes the next event and moves time to it. */
+  /** Removes the next event and advances the time to it. */
   next(): SimEvent | undefined {
     const first = this.#heap[0];
     if (first === undefined) return undefined;
@@ -46,20 +46,20 @@ export class Scheduler {
     return first;
   }
 
-  /** Time passes without anything running: what was due meanwhile comes late and all at once. */
+  /** Advances the time without running events. Events that became due then run late, back to back. */
   pause(ms: number): void {
     this.#nowUs += Math.round(ms * 1000);
   }
 
-  /** Forgets the events of a life that has ended. */
-  endLife(life: number): void {
-    const kept = this.#heap.filter((event) => event.life !== life);
+  /** Cancels the events of an incarnation that has exited. */
+  endIncarnation(incarnation: number): void {
+    const kept = this.#heap.filter((event) => event.incarnation !== incarnation);
     this.#heap = [];
     for (const event of kept) this.#push(event);
   }
 
-  /** The clock of one life. `jitterMs` is what a timer comes late. */
-  clock(life: number, jitterMs: () => number): Clock {
+  /** Returns the clock of one incarnation. `jitterMs` returns how late a timer fires. */
+  clock(incarnation: number, jitterMs: () => number): Clock {
     return {
       nowMs: () => this.nowMs,
       after: (delayMs, fn): Timer => {
@@ -67,7 +67,7 @@ export class Scheduler {
         const run = (): void => {
           if (!isCancelled) fn();
         };
-        this.at(delayMs + jitterMs(), { life, kind: "timer", run });
+        this.at(delayMs + jitterMs(), { incarnation, kind: "timer", run });
         return {
           cancel: () => {
             isCancelled = true;
@@ -75,7 +75,7 @@ export class Scheduler {
         };
       },
       defer: (fn) => {
-        this.at(0, { life, kind: "defer", run: fn });
+        this.at(0, { incarnation, kind: "defer", run: fn });
       },
     };
   }

@@ -1,37 +1,37 @@
-// What a seed chooses before it begins: which faults happen at all (each with a chance of one half, since faults
-// that are always on hide what the others find) and the sizes at which the member runs, most of them tiny, so that
-// segments are cut, snapshots saved, layers full and compactions sliced within a few thousand events.
+// The random settings of a seed: which faults are enabled (each with a probability of 1/2, since faults that are always
+// on hide the bugs that others find), and the member's size limits. Most limits are tiny, so that segment cuts,
+// snapshots, full write buffers and batched compactions occur within a few thousand events.
 
 import type { AutoCompaction } from "../../node/core/replica/leader/auto-compactor.ts";
 import type { Random } from "../../node/lib/random.ts";
 
 export const faultNames = [
-  /** The process dies, the machine stays. */
+  /** The process is killed, without a reboot. */
   "kill",
-  /** The power goes between two events. */
+  /** The power is cut between two events. */
   "powerCut",
-  /** The power goes in front of a call of the disk. */
+  /** The power is cut just before a disk operation. */
   "powerCutInCall",
-  /** The power goes while the log is opened or created. */
+  /** The power is cut while the WAL is opened or created. */
   "powerCutAtBoot",
-  /** The member is asked to stop, and started again. */
+  /** The member is shut down gracefully, and restarted. */
   "stop",
-  /** A power cut loses writes to files that were not synced, ... */
+  /** A power cut loses unsynced writes to files. */
   "lostWrites",
-  /** ... sector by sector, ... */
+  /** A power cut loses individual sectors of unsynced writes. */
   "tornWrites",
-  /** ... and names whose directory was not synced. */
+  /** A power cut loses unsynced directory entries. */
   "lostNames",
-  /** A crash loses the flush that is under way; without this it always arrived. */
+  /** A crash may lose the flush in progress. Without this fault, that flush always reaches the disk. */
   "lostFlush",
   "slowLog",
   "slowFlush",
-  /** A call of the disk fails. */
+  /** A disk operation fails. */
   "diskError",
   "diskFull",
   /** A flush of the store fails. */
   "storeError",
-  /** The process stands still, and its timers come late. */
+  /** The process is paused, so its timers fire late. */
   "pause",
 ] as const;
 
@@ -39,7 +39,7 @@ export type FaultName = (typeof faultNames)[number];
 
 export interface Settings {
   readonly faults: ReadonlySet<FaultName>;
-  /** At least so many, and at least so many crashes. */
+  /** The minimum number of events; `crashes` is the minimum number of crashes. */
   readonly events: number;
   readonly crashes: number;
   readonly snapshotCount: number;
@@ -61,11 +61,11 @@ export interface Settings {
   readonly valueBytesMax: number;
 }
 
-/** `switched` are faults that are on where the seed has them off, and the other way round. */
+/** The faults in `switched` are toggled: enabled if the seed disables them, and vice versa. */
 export function drawSettings(random: Random, eventsMin: number, switched: ReadonlySet<FaultName>): Settings {
   const pick = <T>(...choices: readonly T[]): T => choices[random.below(choices.length)] as T;
   const faults = new Set(faultNames.filter(() => random.below(2) === 0));
-  // A run has crashes, whatever was drawn.
+  // Every run has at least one kind of crash.
   faults.add(pick("kill", "powerCut", "powerCutInCall"));
   for (const name of switched) if (!faults.delete(name)) faults.add(name);
   return {
@@ -82,7 +82,7 @@ export function drawSettings(random: Random, eventsMin: number, switched: Readon
     progressNotifyIntervalMs: pick(500, 5_000, 600_000),
     preVote: pick(true, false),
     hasLeaseCheckpoints: pick(true, false),
-    // Short enough for a run to reach. Pauses do not count as lease time.
+    // Short enough to be reached within a run. Pauses do not count as lease time.
     leaseCheckpointIntervalMs: 3_000,
     autoCompaction: pick(undefined, undefined, { mode: "periodic", retentionMs: 3_000 }),
     clients: pick(1, 3, 8),
@@ -93,7 +93,7 @@ export function drawSettings(random: Random, eventsMin: number, switched: Readon
   };
 }
 
-/** All of it as text, for the trace. */
+/** Returns the settings as text, for the trace. */
 export function settingsText(settings: Settings): string {
   return JSON.stringify({ ...settings, faults: [...settings.faults].sort() });
 }

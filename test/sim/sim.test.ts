@@ -3,12 +3,12 @@ import { readFileSync } from "node:fs";
 import { test } from "node:test";
 import { isFull } from "../../node/lib/testing/mode.ts";
 import { mutants } from "./mutants.ts";
-import { Broken } from "./promises.ts";
+import { GuaranteeViolation } from "./promises.ts";
 import { eventsDefault, killMutant, runSeeds, seedsDefault } from "./runs.ts";
 import { faultNames } from "./settings.ts";
 import { runSeed } from "./simulation.ts";
 
-/** Seed and events of each line; the rest of it says what the seed found. */
+/** Parses the seed and event count of each line in seeds.txt; the rest of a line describes the bug. */
 function seedsThatFailed(): { readonly seed: number; readonly events: number }[] {
   const text = readFileSync(new URL("seeds.txt", import.meta.url), "utf8");
   return text
@@ -22,27 +22,27 @@ function seedsThatFailed(): { readonly seed: number; readonly events: number }[]
 
 const seeds = isFull ? seedsDefault : 5;
 
-// From 200 seeds on, a run also fails unless every fault has happened and every checker was asked.
-test(`${seeds} seeds break no promise`, () => {
+// With 200 or more seeds, a run also fails unless every fault has occurred and every guarantee was checked.
+test(`${seeds} seeds violate no guarantee`, () => {
   const { lines, isGood } = runSeeds({ first: 1, seeds, events: eventsDefault });
   assert.ok(isGood, lines.join("\n"));
 });
 
-test("the seeds that once failed do so no more", () => {
+test("the regression seeds pass", () => {
   for (const { seed, events } of seedsThatFailed()) {
     const { lines, isGood } = runSeeds({ first: seed, seeds: 1, events });
     assert.ok(isGood, lines.join("\n"));
   }
 });
 
-test("a seed has its events and at least three crashes", () => {
+test("each seed runs the requested number of events and at least three crashes", () => {
   for (let seed = 1; seed <= (isFull ? 20 : 3); seed++) {
     const { events, crashes } = runSeed({ seed, events: eventsDefault });
     assert.ok(events >= 2_000 && crashes >= 3, `seed ${seed}: ${events} events, ${crashes} crashes`);
   }
 });
 
-test("a seed repeats itself to the last byte, and no two are alike", () => {
+test("a seed produces the same trace on every run, and different seeds produce different traces", () => {
   const count = isFull ? 10 : 2;
   const traces = new Set<string>();
   for (let seed = 1; seed <= count; seed++) {
@@ -53,7 +53,7 @@ test("a seed repeats itself to the last byte, and no two are alike", () => {
   assert.equal(traces.size, count);
 });
 
-test("switching any fault changes the trace", () => {
+test("toggling any fault changes the trace", () => {
   const run = (switched: readonly (typeof faultNames)[number][]) =>
     runSeed({ seed: 1, events: eventsDefault, switched: new Set(switched) }).trace;
   const traces = new Set([run([]), ...faultNames.map((name) => run([name]))]);
@@ -63,7 +63,7 @@ test("switching any fault changes the trace", () => {
 for (const mutant of mutants) {
   test(`the simulator finds a member that ${mutant.name}`, () => {
     const killed = killMutant(mutant, { first: 1, seeds: seedsDefault, events: eventsDefault });
-    assert.ok(killed?.error instanceof Broken, `${killed?.error.stack ?? "survived"}`);
-    assert.ok(mutant.breaks.includes(killed.error.promise), killed.error.message);
+    assert.ok(killed?.error instanceof GuaranteeViolation, `${killed?.error.stack ?? "survived"}`);
+    assert.ok(mutant.breaks.includes(killed.error.guarantee), killed.error.message);
   });
 }

@@ -1,7 +1,7 @@
-// A run of one seed. Purpose: the whole member but sockets and threads, in one process, under virtual time, with
-// faults wherever chance puts them, and every promise asked for as it goes. First anything may break; then the
-// faults end, and the member has to make progress and to be whole. Everything that happens follows from the seed.
-// Long: faults, clients and promises of one run read each other's state at every event.
+// Runs one seed: the whole member except sockets and threads, in one process, on virtual time, with random faults and
+// with every guarantee checked continuously. In the first phase anything may fail. Then the faults end, and the member
+// must make progress and be consistent. The seed determines everything that happens.
+// Long: the faults, clients and checks of one run read each other's state at every event.
 
 import { describe } from "../../node/core/watch/testing/watch-testing.ts";
 import { assert } from "../../node/lib/assert.ts";
@@ -17,12 +17,12 @@ import { Clients, putOperation } from "./clients.ts";
 import { type DiskCall, PowerCut, SimDisk } from "./disk.ts";
 import { Faults, slowLogMsMax } from "./faults.ts";
 import { LeaseLedger } from "./leases.ts";
-import { Life, openFiles, ttlSecondsMin } from "./life.ts";
+import { Incarnation, openFiles, ttlSecondsMin } from "./life.ts";
 import { Load } from "./load.ts";
 import type { Mutant } from "./mutants.ts";
 import { Oracle, type Step } from "./oracle.ts";
-import { type PlaceName, placeNames } from "./places.ts";
-import { type PromiseName, Promises } from "./promises.ts";
+import { type CoveragePoint, coveragePoints } from "./places.ts";
+import { type GuaranteeName, Guarantees } from "./promises.ts";
 import { Scheduler } from "./scheduler.ts";
 import { drawSettings, type FaultName, type Settings, settingsText } from "./settings.ts";
 import { keyText, textOfKeyValue } from "./text.ts";
@@ -44,17 +44,17 @@ export interface RunResult {
   readonly crashes: number;
   readonly trace: string;
   readonly fired: ReadonlyMap<FaultName, number>;
-  readonly asked: ReadonlyMap<PromiseName, number>;
-  readonly reached: ReadonlyMap<PlaceName, number>;
+  readonly checked: ReadonlyMap<GuaranteeName, number>;
+  readonly reached: ReadonlyMap<CoveragePoint, number>;
 }
 
-/** Virtual time for everything to settle once the faults have ended: the longest lease and what may delay it. */
+/** The virtual time for the member to settle after the faults: the longest lease TTL plus possible delays. */
 const settleMs = 16_000;
 const progressMsMax = 5_000;
 const longPauseMs = 310_000;
-const world = 0;
+const noIncarnation = 0;
 
-/** Throws what went wrong: Broken for a promise, AssertionFailure for an invariant of the member. */
+/** Throws GuaranteeViolation, or AssertionFailure when an invariant in the member fails. */
 export function runSeed(options: RunOptions): RunResult {
   return new Simulation(options).run();
 }
@@ -65,25 +65,25 @@ class Simulation {
   readonly #mutant: Mutant | undefined;
   readonly #scheduler = new Scheduler();
   readonly #trace: Trace;
-  readonly #promises = new Promises();
-  readonly #reached = new Map<PlaceName, number>(placeNames.map((name) => [name, 0]));
-  readonly #oracle = new Oracle(this.#promises, ttlSecondsMin);
-  readonly #ledger = new LeaseLedger(this.#promises);
-  // One stream of randomness each, so that a change to one leaves the others alone.
+  readonly #guarantees = new Guarantees();
+  readonly #reached = new Map<CoveragePoint, number>(coveragePoints.map((name) => [name, 0]));
+  readonly #oracle = new Oracle(this.#guarantees, ttlSecondsMin);
+  readonly #ledger = new LeaseLedger(this.#guarantees);
+  // Separate random streams, so that a change to one component does not affect the others.
   readonly #faultRandom: SeededRandom;
   readonly #timeRandom: SeededRandom;
-  readonly #lifeRandom: SeededRandom;
+  readonly #memberRandom: SeededRandom;
   readonly #load: Load;
   readonly #clients: Clients;
   readonly #watchers: WatchClient[];
   readonly #disk: SimDisk;
   #image: MemoryImage | undefined;
-  #life: Life | undefined;
-  #lives = 0;
+  #incarnation: Incarnation | undefined;
+  #incarnations = 0;
   #crashes = 0;
-  /** A planted fault waits for its call, and the life ends with it or without. */
+  /** True while an armed fault waits for its disk operation. The incarnation ends whether or not the fault fires. */
   #isEndDue = false;
-  /** Applied for the first time by any life up to here. */
+  /** The highest index that any incarnation has applied. */
   #appliedOnce = 0;
   readonly #requestIds = new Set<bigint>();
   readonly #faults: Faults;
@@ -95,7 +95,7 @@ class Simulation {
     this.#settings = drawSettings(stream(0), events, switched);
     this.#faultRandom = stream(1);
     this.#timeRandom = stream(2);
-    this.#lifeRandom = stream(3);
+    this.#memberRandom = stream(3);
     this.#load = new Load(stream(4), this.#settings);
     this.#trace = new Trace(() => this.#scheduler.nowUs, print);
     const observe = ({ kind, path, bytes }: DiskCall): void => {
@@ -103,7 +103,7 @@ class Simulation {
       if (kind === "rename") this.#reach(path.endsWith(".snap") ? "snapshots saved" : "segments begun");
       if (kind === "unlink" && path.endsWith(".wal")) this.#reach("segments released");
     };
-    this.#disk = mutant?.makeDisk?.(observe) ?? new SimDisk(observe);
+    this.#disk = mutant?.createDisk?.(observe) ?? new SimDisk(observe);
     this.#faults = new Faults({
       settings: this.#settings,
       disk: this.#disk,
@@ -115,11 +115,11 @@ class Simulation {
       load: this.#load,
       scheduler: this.#scheduler,
       trace: this.#trace,
-      promises: this.#promises,
+      guarantees: this.#guarantees,
       oracle: this.#oracle,
       ledger: this.#ledger,
-      follow: () => this.#follow(),
-      reach: (place) => this.#reach(place),
+      syncOracle: () => this.#syncOracle(),
+      reach: (point) => this.#reach(point),
     });
     this.#watchers = Array.from({ length: this.#settings.clients }, (_, i) => this.#newWatcher(i));
   }
@@ -143,20 +143,20 @@ class Simulation {
       crashes: this.#crashes,
       trace: this.#trace.digest(),
       fired: this.#faults.fired,
-      asked: this.#promises.asked,
+      checked: this.#guarantees.checked,
       reached: this.#reached,
     };
   }
 
-  /** The life is on its way to its end. */
+  /** Reports whether the current incarnation is about to end. */
   #isEnding(): boolean {
-    return this.#isEndDue || this.#life?.hasFailed === true || this.#life?.isStopping === true;
+    return this.#isEndDue || this.#incarnation?.hasFailed === true || this.#incarnation?.isStopping === true;
   }
 
   #step(): void {
     const event = this.#scheduler.next();
-    assert(event !== undefined, "the world always has something to do");
-    const isDead = event.life !== world && event.life !== this.#life?.number;
+    assert(event !== undefined, "an event is always scheduled");
+    const isDead = event.incarnation !== noIncarnation && event.incarnation !== this.#incarnation?.number;
     if (isDead) return;
     this.#trace.step(event.kind);
     try {
@@ -164,50 +164,50 @@ class Simulation {
     } catch (error) {
       if (!(error instanceof PowerCut)) throw error;
       this.#faults.fire("powerCutInCall");
-      this.#endLife("power");
+      this.#endIncarnation("power");
       return;
     }
     this.#afterEvent();
   }
 
   #afterEvent(): void {
-    const life = this.#life;
-    if (life === undefined) return;
-    this.#follow();
-    const { appliedIndex, committedIndex } = life.replica;
-    if (life.hasLongEntry) this.#reach("entries applied in several turns");
-    this.#promises.hold(
+    const incarnation = this.#incarnation;
+    if (incarnation === undefined) return;
+    this.#syncOracle();
+    const { appliedIndex, committedIndex } = incarnation.replica;
+    if (incarnation.hasLongEntry) this.#reach("entries applied in several turns");
+    this.#guarantees.check(
       "appliedIsCommitted",
       appliedIndex <= committedIndex,
       () => `applied ${appliedIndex}, committed ${committedIndex}`,
     );
     if (appliedIndex > 0) {
-      this.#promises.hold(
+      this.#guarantees.check(
         "committedIsDurable",
-        committedIndex <= life.syncedIndex,
-        () => `committed ${committedIndex}, synced ${life.syncedIndex}`,
+        committedIndex <= incarnation.syncedIndex,
+        () => `committed ${committedIndex}, synced ${incarnation.syncedIndex}`,
       );
     }
     if (this.#faults.takeDiskFailure()) {
-      this.#promises.hold(
-        "failureEndsTheMember",
-        life.hasFailed,
-        () => "a call of the disk failed, and the member goes on",
+      this.#guarantees.check(
+        "diskFailureIsFatal",
+        incarnation.hasFailed,
+        () => "a disk operation failed, but the member keeps running",
       );
     }
   }
 
-  /** Brings the oracle to where the member is, and looks at what the member made of each entry. */
-  #follow(): void {
-    const life = this.#life;
-    if (life === undefined) return;
-    this.#oracle.advanceTo(life.replica.appliedIndex, (step) => {
-      this.#firstTime(step);
-      this.#checkRevision(life, step);
+  /** Advances the oracle to the member's applied index, and checks the result of each entry. */
+  #syncOracle(): void {
+    const incarnation = this.#incarnation;
+    if (incarnation === undefined) return;
+    this.#oracle.advanceTo(incarnation.replica.appliedIndex, (step) => {
+      this.#onFirstApply(step);
+      this.#checkRevision(incarnation, step);
     });
   }
 
-  #firstTime({ index, request, answer }: Step): void {
+  #onFirstApply({ index, request, response }: Step): void {
     if (index <= this.#appliedOnce) return;
     this.#appliedOnce = index;
     if (request?.header === undefined) return;
@@ -218,13 +218,13 @@ class Simulation {
       request.deleteRange !== undefined ||
       request.leaseGrant !== undefined;
     const isSent = this.#clients.takeSent(request) || !isClients;
-    this.#promises.hold(
+    this.#guarantees.check(
       "eachEntryIsOneRequest",
       isSent && !this.#requestIds.has(ID),
       () => `entry ${index} is of no request, or of one that was there before`,
     );
     this.#requestIds.add(ID);
-    const isDone = answer?.startsWith("@") === true;
+    const isDone = response?.startsWith("@") === true;
     if (!isDone) return;
     if (request.leaseRevoke !== undefined) this.#ledger.revoked(request.leaseRevoke.ID);
     if (request.leaseCheckpoint !== undefined) this.#reach("lease checkpoints");
@@ -235,8 +235,8 @@ class Simulation {
     }
   }
 
-  /** What the member's store holds under the revision of an entry is what the model made of it, in order. */
-  #checkRevision({ replica }: Life, { index, request, changes }: Step): void {
+  /** Checks that the store's events at an entry's revision equal the model's changes, in order. */
+  #checkRevision({ replica }: Incarnation, { index, request, changes }: Step): void {
     const revision = changes[0]?.modRevision;
     if (revision === undefined || revision < replica.store.compactRevision) return;
     const { revisions } = replica.store.history.readEvents(revision, {
@@ -253,7 +253,7 @@ class Simulation {
         ? `put ${keyText(change)}`
         : `delete ${keyText({ ...change, createRevision: 0, lease: 0n })}`,
     );
-    this.#promises.equal(
+    this.#guarantees.equal(
       request?.leaseRevoke === undefined ? "eachRevisionIsOneWrite" : "leasesDeleteOnlyAttachedKeys",
       `${found?.revision} ${actual?.join(" ")}`,
       `${revision} ${expected.join(" ")}`,
@@ -261,11 +261,11 @@ class Simulation {
     );
   }
 
-  // Lives.
+  // Starting and stopping the member.
 
   #bootLater(): void {
     this.#scheduler.at(1 + this.#timeRandom.below(2_000), {
-      life: world,
+      incarnation: noIncarnation,
       kind: "boot",
       run: () => this.#boot(),
     });
@@ -277,28 +277,29 @@ class Simulation {
       this.#bootLater();
       return;
     }
-    const number = ++this.#lives;
+    const number = ++this.#incarnations;
     this.#oracle.survived(opened.contents, {
       index: this.#clients.seenIndex,
       applied: this.#oracle.appliedIndex,
     });
-    const life = this.#newLife(number, opened);
-    this.#promises.hold(
+    const incarnation = this.#newIncarnation(number, opened);
+    this.#guarantees.check(
       "storeIsNotAheadOfTheLog",
-      life.bootIndex <= opened.contents.hardState.commit,
-      () => `the store holds index ${life.bootIndex}, the log commits ${opened.contents.hardState.commit}`,
+      incarnation.bootIndex <= opened.contents.hardState.commit,
+      () =>
+        `the store holds index ${incarnation.bootIndex}, the log commits ${opened.contents.hardState.commit}`,
     );
     if (opened.repaired !== undefined) this.#reach("torn tails repaired");
-    if (life.bootIndex < opened.contents.hardState.commit) this.#reach("lives with a log to replay");
-    if (life.replica.store.isCutShort) this.#reach("entries cut short by a crash");
-    this.#life = life;
-    this.#oracle.restart(life.bootIndex, (step) => this.#firstTime(step));
-    this.#oracle.compareStores(life.replica, life.engine);
-    this.#trace.note("life", `${number} from ${life.bootIndex}`);
-    life.start(() => this.#promises.hold("bootSucceeds", true, () => ""));
+    if (incarnation.bootIndex < opened.contents.hardState.commit) this.#reach("starts with a WAL to replay");
+    if (incarnation.replica.store.isCutShort) this.#reach("entries cut short by a crash");
+    this.#incarnation = incarnation;
+    this.#oracle.restart(incarnation.bootIndex, (step) => this.#onFirstApply(step));
+    this.#oracle.compareStores(incarnation.replica, incarnation.engine);
+    this.#trace.note("boot", `${number} from ${incarnation.bootIndex}`);
+    incarnation.start(() => this.#guarantees.check("bootSucceeds", true, () => ""));
   }
 
-  /** Undefined when a fault prevented it. */
+  /** Opens the WAL. Returns undefined if a fault prevented that. */
   #open(): OpenedLog | undefined {
     this.#faults.armAtBoot();
     try {
@@ -310,9 +311,9 @@ class Simulation {
         return undefined;
       }
       if (!(error instanceof Fatal)) throw error;
-      const isPlanted = this.#faults.takeDiskFailure();
-      this.#promises.hold("bootSucceeds", isPlanted, () => `${error.reason}: ${error.message}`);
-      this.#promises.equal("failureEndsTheMember", error.reason, this.#faults.reason, () => error.message);
+      const isInjected = this.#faults.takeDiskFailure();
+      this.#guarantees.check("bootSucceeds", isInjected, () => `${error.reason}: ${error.message}`);
+      this.#guarantees.equal("diskFailureIsFatal", error.reason, this.#faults.reason, () => error.message);
       this.#disk.kill();
       return undefined;
     } finally {
@@ -320,14 +321,14 @@ class Simulation {
     }
   }
 
-  #newLife(number: number, opened: OpenedLog): Life {
+  #newIncarnation(number: number, opened: OpenedLog): Incarnation {
     try {
-      return new Life(number, opened, this.#image, {
+      return new Incarnation(number, opened, this.#image, {
         settings: this.#settings,
         scheduler: this.#scheduler,
         disk: this.#disk,
         mutant: this.#mutant,
-        random: this.#lifeRandom,
+        random: this.#memberRandom,
         logStepMs: () => this.#faults.logStepMs(),
         flushMs: () => this.#faults.flushMs(),
         takeStoreError: () => this.#faults.takeStoreError(),
@@ -341,129 +342,131 @@ class Simulation {
       });
     } catch (error) {
       if (!(error instanceof Fatal)) throw error;
-      this.#promises.hold("bootSucceeds", false, () => `${error.reason}: ${error.message}`);
+      this.#guarantees.check("bootSucceeds", false, () => `${error.reason}: ${error.message}`);
       throw error;
     }
   }
 
-  /** The process is told to end, and does so a moment later. */
+  /** Handles a fatal error: the process exits a moment later. */
   #onFatal(error: FatalError): void {
-    this.#promises.equal("failureEndsTheMember", error.reason, this.#faults.reason, () => error.message);
-    const life = this.#life;
-    assert(life !== undefined, "only a life fails");
-    life.hasFailed = true;
+    this.#guarantees.equal("diskFailureIsFatal", error.reason, this.#faults.reason, () => error.message);
+    const incarnation = this.#incarnation;
+    assert(incarnation !== undefined, "only a running member can fail");
+    incarnation.hasFailed = true;
     this.#scheduler.at(this.#faultRandom.below(20), {
-      life: life.number,
+      incarnation: incarnation.number,
       kind: "exit",
       run: () =>
-        this.#endLife(this.#faults.isOn("powerCut") && this.#faultRandom.below(2) === 0 ? "power" : "kill"),
+        this.#endIncarnation(
+          this.#faults.isOn("powerCut") && this.#faultRandom.below(2) === 0 ? "power" : "kill",
+        ),
     });
   }
 
-  #endLife(how: "kill" | "power"): void {
-    const life = this.#life;
-    assert(life !== undefined, "there is a life to end");
+  #endIncarnation(how: "kill" | "power"): void {
+    const incarnation = this.#incarnation;
+    assert(incarnation !== undefined, "the member is running");
     this.#trace.note("end", how);
-    this.#follow();
+    this.#syncOracle();
     for (const watcher of this.#watchers) watcher.disconnect(this.#oracle.model);
     const losesFlush = this.#faults.isOn("lostFlush") && this.#faultRandom.below(2) === 0;
-    const image = life.engine.image();
-    const imageWithFlush = life.engine.imageWithFlushUnderWay();
+    const image = incarnation.engine.image();
+    const imageWithFlush = incarnation.engine.imageWithFlushUnderWay();
     this.#image = losesFlush ? image : imageWithFlush;
-    if (losesFlush && life.engine.isFlushing) this.#faults.fire("lostFlush");
+    if (losesFlush && incarnation.engine.isFlushing) this.#faults.fire("lostFlush");
     if (how === "power") this.#faults.cutPower();
     else this.#disk.kill();
-    this.#forgetLife(life);
-    if (!life.hasFailed) {
+    this.#forgetIncarnation(incarnation);
+    if (!incarnation.hasFailed) {
       this.#crashes++;
       this.#reach("crashes");
     }
     this.#bootLater();
   }
 
-  #forgetLife(life: Life): void {
+  #forgetIncarnation(incarnation: Incarnation): void {
     this.#faults.disarm();
     this.#isEndDue = false;
-    this.#scheduler.endLife(life.number);
-    this.#life = undefined;
+    this.#scheduler.endIncarnation(incarnation.number);
+    this.#incarnation = undefined;
   }
 
   // Faults.
 
-  #reach(place: PlaceName): void {
-    this.#reached.set(place, (this.#reached.get(place) ?? 0) + 1);
+  #reach(point: CoveragePoint): void {
+    this.#reached.set(point, (this.#reached.get(point) ?? 0) + 1);
   }
 
   #endIfPlanned(): void {
-    const life = this.#life;
-    if (life === undefined || this.#isEnding()) return;
+    const incarnation = this.#incarnation;
+    if (incarnation === undefined || this.#isEnding()) return;
     const kind = this.#faults.takePlanned(this.#trace.steps);
     if (kind === undefined) return;
     this.#trace.note("planned", kind);
     switch (kind) {
       case "kill":
         this.#faults.fire("kill");
-        this.#endLife("kill");
+        this.#endIncarnation("kill");
         break;
       case "powerCut":
         this.#faults.fire("powerCut");
-        this.#endLife("power");
+        this.#endIncarnation("power");
         break;
       case "powerCutInCall":
         this.#faults.armPowerCut();
-        this.#endLater(life, "power");
+        this.#endLater(incarnation, "power");
         break;
       case "diskError":
       case "diskFull":
       case "storeError":
         this.#faults.arm(kind);
-        this.#endLater(life, "kill");
+        this.#endLater(incarnation, "kill");
         break;
       case "stop":
-        this.#stop(life);
+        this.#stop(incarnation);
         break;
     }
   }
 
-  /** A fault that waits for its call may wait for ever. */
-  #endLater(life: Life, how: "kill" | "power"): void {
+  /** Ends the incarnation after a timeout, because an armed fault may never reach its disk operation. */
+  #endLater(incarnation: Incarnation, how: "kill" | "power"): void {
     this.#isEndDue = true;
     const run = (): void => {
-      if (!life.hasFailed) this.#endLife(how);
+      if (!incarnation.hasFailed) this.#endIncarnation(how);
     };
-    this.#scheduler.at(3_000, { life: life.number, kind: "end", run });
+    this.#scheduler.at(3_000, { incarnation: incarnation.number, kind: "end", run });
   }
 
-  #stop(life: Life): void {
+  #stop(incarnation: Incarnation): void {
     this.#faults.fire("stop");
     for (const watcher of this.#watchers) watcher.disconnect(this.#oracle.model);
-    if (!life.isReady) {
-      this.#endLife("kill");
+    if (!incarnation.isReady) {
+      this.#endIncarnation("kill");
       return;
     }
-    const { appliedIndex } = life.replica;
-    life.stop(() => this.#stopped(life, appliedIndex));
+    const { appliedIndex } = incarnation.replica;
+    incarnation.stop(() => this.#stopped(incarnation, appliedIndex));
   }
 
-  #stopped(life: Life, appliedIndex: number): void {
-    this.#follow();
-    this.#image = life.engine.image();
-    this.#promises.hold(
+  #stopped(incarnation: Incarnation, appliedIndex: number): void {
+    this.#syncOracle();
+    this.#image = incarnation.engine.image();
+    this.#guarantees.check(
       "stopLosesNothing",
-      life.flushedIndex >= appliedIndex,
-      () => `stopped at index ${appliedIndex}, the store holds ${life.flushedIndex}`,
+      incarnation.flushedIndex >= appliedIndex,
+      () => `stopped at index ${appliedIndex}, the store holds ${incarnation.flushedIndex}`,
     );
-    // What was committed while it stopped is in the log only.
-    if (life.flushedIndex === life.replica.appliedIndex)
-      this.#oracle.compareStores(life.replica, life.engine);
-    // Everything is synced, so not even a power cut takes anything.
+    // Entries that were committed during the shutdown are only in the WAL.
+    if (incarnation.flushedIndex === incarnation.replica.appliedIndex)
+      this.#oracle.compareStores(incarnation.replica, incarnation.engine);
+    // Everything is synced, so even a power cut loses nothing.
     if (this.#faults.isOn("powerCut")) this.#faults.cutPower();
     else this.#disk.kill();
-    this.#forgetLife(life);
+    this.#forgetIncarnation(incarnation);
     const opened = this.#open();
     if (opened !== undefined) {
       const last = opened.contents.snapshot.index + opened.contents.entries.length;
-      this.#promises.hold(
+      this.#guarantees.check(
         "stopLosesNothing",
         last >= appliedIndex && opened.contents.hardState.commit >= appliedIndex,
         () => `stopped at index ${appliedIndex}, the log ends at ${last}`,
@@ -474,7 +477,7 @@ class Simulation {
 
   #pauseLater(): void {
     this.#scheduler.at(this.#timeRandom.below(6_000), {
-      life: world,
+      incarnation: noIncarnation,
       kind: "pause",
       run: () => {
         if (this.#faults.hasEnded) return;
@@ -490,25 +493,29 @@ class Simulation {
 
   #clientLater(): void {
     const { thinkMs } = this.#settings;
-    // Now and then a client rests, so that leases expire and everything becomes quiet.
+    // Occasionally a client idles, so that leases expire and the member becomes quiet.
     const restMs = this.#timeRandom.below(100) === 0 ? this.#timeRandom.below(4_000) : 0;
     const delayMs = restMs + this.#timeRandom.below(2 * thinkMs * 1000) / 1000;
-    this.#scheduler.at(delayMs, { life: world, kind: "client", run: () => this.#clientActs() });
+    this.#scheduler.at(delayMs, {
+      incarnation: noIncarnation,
+      kind: "client",
+      run: () => this.#clientActs(),
+    });
   }
 
   #clientActs(): void {
     if (this.#faults.hasEnded) return;
     this.#clientLater();
-    const life = this.#life;
-    if (life === undefined || !life.isReady || life.isStopping) return;
-    if (this.#load.chance(85)) this.#trace.note("call", this.#clients.act(life));
+    const incarnation = this.#incarnation;
+    if (incarnation === undefined || !incarnation.isReady || incarnation.isStopping) return;
+    if (this.#load.chance(85)) this.#trace.note("call", this.#clients.act(incarnation));
     else {
       const number = this.#load.below(this.#watchers.length);
       const watcher = this.#watchers[number] as WatchClient;
-      this.#follow();
+      this.#syncOracle();
       this.#trace.note(
         `watcher ${number}`,
-        watcher.act(life.replica, this.#oracle.model, this.#scheduler.nowMs),
+        watcher.act(incarnation.replica, this.#oracle.model, this.#scheduler.nowMs),
       );
     }
   }
@@ -516,42 +523,42 @@ class Simulation {
   #newWatcher(number: number): WatchClient {
     return new WatchClient({
       load: this.#load,
-      promises: this.#promises,
-      reach: (place) => this.#reach(place),
+      guarantees: this.#guarantees,
+      reach: (point) => this.#reach(point),
       readLater: (read) => {
-        const life = this.#life;
-        assert(life !== undefined, "only a running member tells its watchers");
+        const incarnation = this.#incarnation;
+        assert(incarnation !== undefined, "only a running member tells its watchers");
         const delayMs = this.#timeRandom.below(this.#timeRandom.below(20) === 0 ? 3_000 : 30);
-        this.#scheduler.at(delayMs, { life: life.number, kind: "watch", run: read });
+        this.#scheduler.at(delayMs, { incarnation: incarnation.number, kind: "watch", run: read });
       },
       onResponse: (response) => {
         this.#trace.note(`watcher ${number}`, describe(response));
-        this.#clients.saw(this.#life?.replica.appliedIndex ?? 0, response.revision);
+        this.#clients.saw(this.#incarnation?.replica.appliedIndex ?? 0, response.revision);
       },
     });
   }
 
-  // The end: no more faults, and everything has to come right.
+  // The final phase: without faults, the member must recover completely.
 
   #settle(): void {
     this.#faults.end();
-    this.#runUntil(() => this.#life?.isReady === true && !this.#life.isStopping, 60_000);
-    const life = this.#life;
-    assert(life !== undefined, "the member is up");
-    this.#promises.hold("bootSucceeds", life.isReady, () => "the member does not get ready");
-    // A slow step of the log that began before may still be under way.
+    this.#runUntil(() => this.#incarnation?.isReady === true && !this.#incarnation.isStopping, 60_000);
+    const incarnation = this.#incarnation;
+    assert(incarnation !== undefined, "the member is up");
+    this.#guarantees.check("bootSucceeds", incarnation.isReady, () => "the member does not get ready");
+    // A slow WAL step that began earlier may still be in progress.
     if (this.#settings.faults.has("slowLog")) this.#runUntil(() => false, slowLogMsMax);
     const lowered = { action: AlarmAction.DEACTIVATE, memberID: nodeId(1), alarm: AlarmType.NOSPACE };
-    this.#clients.propose(life, { alarm: codecs.AlarmRequest.create(lowered) });
+    this.#clients.propose(incarnation, { alarm: codecs.AlarmRequest.create(lowered) });
     let isWritten = false;
-    this.#clients.propose(life, putOperation("k00", "settled"), () => {
+    this.#clients.propose(incarnation, putOperation("k00", "settled"), () => {
       isWritten = true;
     });
     this.#runUntil(() => isWritten, progressMsMax);
-    this.#promises.hold("progressAfterFaults", isWritten, () => `no write in ${progressMsMax} ms`);
+    this.#guarantees.check("progressAfterFaults", isWritten, () => `no write in ${progressMsMax} ms`);
     this.#runUntil(() => false, settleMs);
-    this.#follow();
-    this.#promises.equal(
+    this.#syncOracle();
+    this.#guarantees.equal(
       "leasesAreRevokedEventually",
       this.#shortLeases().join(),
       "",
@@ -560,22 +567,22 @@ class Simulation {
     for (const watcher of this.#watchers) watcher.drain();
     for (const watcher of this.#watchers) watcher.check(this.#oracle.model, true);
     let isStopped = false;
-    life.stop(() => {
+    incarnation.stop(() => {
       isStopped = true;
     });
     this.#runUntil(() => isStopped, 60_000);
-    this.#promises.hold("stopLosesNothing", isStopped, () => "the member does not stop");
-    this.#oracle.compareStores(life.replica, life.engine);
+    this.#guarantees.check("stopLosesNothing", isStopped, () => "the member does not stop");
+    this.#oracle.compareStores(incarnation.replica, incarnation.engine);
   }
 
-  /** Leases whose time is over, since nobody has kept them alive. */
+  /** Returns the remaining leases that should have expired, since no client has kept them alive. */
   #shortLeases(): bigint[] {
     return [...this.#oracle.model.leases].filter(([, ttl]) => ttl * 1000 < settleMs).map(([id]) => id);
   }
 
   #runUntil(isDone: () => boolean, ms: number): void {
     const endMs = this.#scheduler.nowMs + ms;
-    this.#scheduler.at(ms, { life: world, kind: "end of wait", run: () => {} });
+    this.#scheduler.at(ms, { incarnation: noIncarnation, kind: "end of wait", run: () => {} });
     while (!isDone() && this.#scheduler.nowMs < endMs) this.#step();
   }
 }

@@ -1,4 +1,4 @@
-// Answers as texts, so that the member's and the model's can be compared and traced.
+// Formats responses as text, so that the member's and the model's can be compared and traced.
 
 import type { Outcome } from "../../node/core/apply/outcome.ts";
 import type { RangeOutcome } from "../../node/core/mvcc/range/range.ts";
@@ -7,7 +7,7 @@ import { textOf } from "../../node/lib/bytes.ts";
 import { decodeKeyValue } from "../../node/wire/hot-kv.ts";
 import type { KeyValue, OutgoingResponseOp, OutgoingTxnResponse } from "../../node/wire/rpc.ts";
 
-/** A key value, decoded or not, as answers carry it. */
+/** A KeyValue in a response, decoded or encoded. */
 type AnyKeyValue = KeyValue | Uint8Array;
 
 export interface KeyText {
@@ -36,12 +36,12 @@ export function deleteText(deleted: number, previous: readonly string[]): string
   return `delete ${deleted} [${previous.join(" ")}]`;
 }
 
-export function rangeText(answer: {
+export function rangeText(response: {
   readonly kvs: readonly string[];
   readonly count: number;
   readonly more: boolean;
 }): string {
-  return `range ${answer.count} ${answer.more} [${answer.kvs.join(" ")}]`;
+  return `range ${response.count} ${response.more} [${response.kvs.join(" ")}]`;
 }
 
 export function txnText(succeeded: boolean, responses: readonly string[]): string {
@@ -52,19 +52,19 @@ export function okText(revision: number, text: string): string {
   return `@${revision} ${text}`;
 }
 
-export function refusedText(refusal: string): string {
-  return `refused ${refusal}`;
+export function rejectedText(reason: string): string {
+  return `rejected ${reason}`;
 }
 
-/** A range's outcome with the revision of its header. */
+/** Formats a range's outcome with its header revision. */
 export function textOfRange(outcome: RangeOutcome): string {
-  if (!outcome.ok) return refusedText(outcome.reason);
+  if (!outcome.ok) return rejectedText(outcome.reason);
   const { kvs, count, more } = outcome;
   return okText(outcome.revision, rangeText({ kvs: kvs.map(textOfKeyValue), count, more }));
 }
 
 export function textOfOutcome(outcome: Outcome): string {
-  if (!outcome.ok) return refusedText(outcome.refusal);
+  if (!outcome.ok) return rejectedText(outcome.refusal);
   return okText(outcome.revision, appliedText(outcome));
 }
 
@@ -109,9 +109,9 @@ function responseText(op: OutgoingResponseOp | Uint8Array): string {
   }
 }
 
-/** Answers may hold encoded parts, but applying makes none. */
+/** The response types allow encoded parts, but the applier never produces them. */
 function notEncoded<T>(value: T | Uint8Array): T {
-  assert(!(value instanceof Uint8Array), "an answer of the applier is not encoded");
+  assert(!(value instanceof Uint8Array), "a response of the applier is not encoded");
   return value;
 }
 

@@ -1,4 +1,4 @@
-// The fingerprint of a run: a hash over time, kind and bytes of everything that happened.
+// The fingerprint of a run: a hash over the time, kind and bytes of every event.
 
 import { createHash } from "node:crypto";
 import { emptyBytes, utf8 } from "../../node/lib/bytes.ts";
@@ -14,18 +14,18 @@ export class Trace {
     this.#print = print;
   }
 
-  /** Events run by the scheduler. */
+  /** The number of events that the scheduler has run. */
   get steps(): number {
     return this.#steps;
   }
 
-  /** An event of the scheduler begins. */
+  /** Records the start of a scheduler event. */
   step(kind: string): void {
     this.#steps++;
     this.note(kind);
   }
 
-  /** Something within an event. */
+  /** Records something that happened within an event. */
   note(kind: string, content: string | Uint8Array = emptyBytes): void {
     const bytes = typeof content === "string" ? utf8(content) : content;
     this.#hash.update(`${this.#nowUs()} ${kind} ${bytes.length}\n`);
@@ -36,7 +36,7 @@ export class Trace {
     }
   }
 
-  /** Once, at the end. */
+  /** Returns the hash. Call it once, at the end of the run. */
   digest(): string {
     return this.#hash.digest("hex").slice(0, 16);
   }

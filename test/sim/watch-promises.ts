@@ -1,9 +1,9 @@
-// The nine promises of etcd's watch, and two of ours, over what one watch has seen.
+// Checks etcd's nine watch guarantees, and two additional ones, against the events that one watch has received.
 
 import type { WatchCreateRequest } from "../../node/core/watch/watch-stream.ts";
 import { textOf } from "../../node/lib/bytes.ts";
 import { isInside, type Model, type Version } from "./model.ts";
-import type { Promises } from "./promises.ts";
+import type { Guarantees } from "./promises.ts";
 import { keyText } from "./text.ts";
 
 export interface SeenEvent {
@@ -11,27 +11,27 @@ export interface SeenEvent {
   readonly key: string;
   readonly revision: number;
   readonly isCreate: boolean;
-  /** The key value as text. */
+  /** The KeyValue as text. */
   readonly kv: string;
   readonly previous: string | undefined;
-  /** Number of the response it came in; fragments of one count as one. */
+  /** The number of the response that carried the event. All fragments of a response share one number. */
   readonly batch: number;
 }
 
 export interface Watch {
   readonly request: WatchCreateRequest;
-  /** The store's revision when it was created. */
+  /** The store's revision when the watch was created. */
   readonly createdAt: number;
   readonly events: SeenEvent[];
   readonly bookmarks: { readonly revision: number; readonly eventCount: number }[];
-  /** "cut": its stream ended with the process, or was closed. */
+  /** "cut" means that the stream was closed, or ended with the process. */
   end: "open" | "cut" | "canceled" | { readonly compactRevision: number };
   batch: number;
   isInFragments: boolean;
 }
 
-/** Asks for every promise. `isDrained`: everything that happened has been delivered. */
-export function checkWatch(promises: Promises, watch: Watch, model: Model, isDrained: boolean): void {
+/** Checks every guarantee. `isDrained` means that all events so far have been delivered. */
+export function checkWatch(guarantees: Guarantees, watch: Watch, model: Model, isDrained: boolean): void {
   const { request, events, bookmarks, end } = watch;
   const what = (): string =>
     `watch on ${textOf(request.key)}..${textOf(request.rangeEnd)} from ${firstRevision(watch)} ` +
@@ -40,62 +40,67 @@ export function checkWatch(promises: Promises, watch: Watch, model: Model, isDra
   const last = events.at(-1)?.revision ?? 0;
 
   for (const { type, key } of events) {
-    promises.hold("watchFilter", wants(watch, type, key), what);
+    guarantees.check("watchFilter", wants(watch, type, key), what);
   }
   for (const [i, { revision }] of events.entries()) {
-    promises.hold("watchOrdered", revision >= (events[i - 1]?.revision ?? 0), what);
+    guarantees.check("watchOrdered", revision >= (events[i - 1]?.revision ?? 0), what);
   }
-  promises.hold("watchUnique", isEachMadeOnce(events, model), what);
-  promises.hold("watchAtomic", isAtomic(watch), what);
-  promises.equal("watchReliable", seen, namesOf(expected(watch, model, last + 1)), what);
+  guarantees.check("watchUnique", hasNoDuplicates(events, model), what);
+  guarantees.check("watchAtomic", isAtomic(watch), what);
+  guarantees.equal("watchReliable", seen, namesOf(expected(watch, model, last + 1)), what);
   const first = events[0];
   if (first !== undefined) {
     const isFirst =
       first.revision >= firstRevision(watch) && expected(watch, model, first.revision).length === 0;
-    promises.hold("watchResumable", isFirst, what);
+    guarantees.check("watchResumable", isFirst, what);
   }
   for (const { revision, eventCount } of bookmarks) {
     const isBehind = events.slice(0, eventCount).every((event) => event.revision <= revision);
     const isAhead = events.slice(eventCount).every((event) => event.revision > revision);
     const isTrue = isBehind && isAhead && revision >= request.startRevision && revision <= model.revision;
-    promises.hold(
+    guarantees.check(
       "watchBookmark",
       isTrue,
       () => `progress ${revision} after ${eventCount} events: ${what()}`,
     );
   }
-  for (const event of events) checkEvent(promises, watch, event, model);
+  for (const event of events) checkEvent(guarantees, watch, event, model);
   if (isDrained && end === "open") {
-    promises.equal("watchCompleteOrTold", seen, namesOf(expected(watch, model, model.revision + 1)), what);
+    guarantees.equal(
+      "watchCompleteOrCanceled",
+      seen,
+      namesOf(expected(watch, model, model.revision + 1)),
+      what,
+    );
   }
   if (typeof end === "object") {
     const next = events.at(-1)?.revision ?? firstRevision(watch) - 1;
-    const isOvertaken = next < end.compactRevision && end.compactRevision <= model.compactRevision;
-    promises.hold("watchCanceledByCompaction", isOvertaken, () => `at ${end.compactRevision}: ${what()}`);
+    const isCompacted = next < end.compactRevision && end.compactRevision <= model.compactRevision;
+    guarantees.check("watchCanceledByCompaction", isCompacted, () => `at ${end.compactRevision}: ${what()}`);
   }
 }
 
-function checkEvent(promises: Promises, { request }: Watch, event: SeenEvent, model: Model): void {
+function checkEvent(guarantees: Guarantees, { request }: Watch, event: SeenEvent, model: Model): void {
   const { type, key, revision, isCreate, previous } = event;
   const before = model.at(key, revision - 1);
-  const made = (model.changes.get(revision) ?? []).filter((change) => change.key === key);
+  const changes = (model.changes.get(revision) ?? []).filter((change) => change.key === key);
   const what = (): string => `${type} ${key}@${revision}`;
   if (type === "put") {
-    const wasDeletedInside = made.some((change) => change.version === 0);
-    promises.hold("watchIsCreate", isCreate === (before === undefined) || wasDeletedInside, what);
-    promises.hold(
+    const wasDeletedInside = changes.some((change) => change.version === 0);
+    guarantees.check("watchIsCreate", isCreate === (before === undefined) || wasDeletedInside, what);
+    guarantees.check(
       "watchReliable",
-      made.some((change) => keyText(change) === event.kv),
-      () => `${what()} is told as ${event.kv}`,
+      changes.some((change) => keyText(change) === event.kv),
+      () => `${what()} was delivered as ${event.kv}`,
     );
   }
-  const isUntold = previous === undefined;
-  let isTrue = isUntold;
+  const hasNoPrevious = previous === undefined;
+  let isTrue = hasNoPrevious;
   if (request.prevKv && !isCreate) {
     const isForgotten = before === undefined || revision - 1 < model.compactRevision;
-    isTrue = isUntold ? isForgotten : before !== undefined && previous === keyText(before);
+    isTrue = hasNoPrevious ? isForgotten : before !== undefined && previous === keyText(before);
   }
-  promises.hold("watchPrevious", isTrue, () => `${what()} with ${previous}`);
+  guarantees.check("watchPrevious", isTrue, () => `${what()} with ${previous}`);
 }
 
 export function firstRevision({ request, createdAt }: Watch): number {
@@ -107,8 +112,8 @@ function wants({ request }: Watch, type: "put" | "delete", key: string): boolean
 }
 
 /**
- * What the watch has to see in [first, end). A compaction keeps of each key only its last change at the revision,
- * so a watch that reads this revision afterwards may miss the others of a transaction, as in etcd.
+ * Returns the changes that the watch must receive in [first, end). A compaction keeps only each key's last change at
+ * the compact revision, so a later watch may miss a transaction's earlier changes there, as in etcd.
  */
 function expected(watch: Watch, model: Model, end: number): Version[] {
   const seen = new Set(watch.events.map(nameOf));
@@ -137,14 +142,14 @@ function nameOf({ type, key, revision }: Pick<SeenEvent, "type" | "key" | "revis
   return `${type}:${key}@${revision}`;
 }
 
-function isEachMadeOnce(events: readonly SeenEvent[], model: Model): boolean {
+function hasNoDuplicates(events: readonly SeenEvent[], model: Model): boolean {
   const seen = new Map<string, number>();
   for (const { revision, key } of events) {
     const name = `${revision} ${key}`;
     const count = (seen.get(name) ?? 0) + 1;
     seen.set(name, count);
-    const made = (model.changes.get(revision) ?? []).filter((change) => change.key === key);
-    if (count > made.length) return false;
+    const changes = (model.changes.get(revision) ?? []).filter((change) => change.key === key);
+    if (count > changes.length) return false;
   }
   return true;
 }

@@ -1,5 +1,5 @@
-// Clients that watch: they create, cancel, ask for progress, read slowly, and begin again where they were when the
-// member they were connected to is gone. What each watch saw is held against the promises when it ends.
+// Watch clients: they create and cancel watches, request progress, read slowly, and resume after their member restarts.
+// The events of each watch are checked against the guarantees when it ends.
 
 import type { Replica } from "../../node/core/replica/replica.ts";
 import type { WatchResponse } from "../../node/core/watch/watch-response.ts";
@@ -9,7 +9,7 @@ import { textOf } from "../../node/lib/bytes.ts";
 import { codecs } from "../../node/wire/codecs.ts";
 import type { Load } from "./load.ts";
 import type { Model } from "./model.ts";
-import type { Promises } from "./promises.ts";
+import type { Guarantees } from "./promises.ts";
 import { textOfKeyValue } from "./text.ts";
 import { checkWatch, firstRevision, type SeenEvent, type Watch } from "./watch-promises.ts";
 
@@ -17,32 +17,32 @@ const watchesMax = 6;
 
 export interface WatchClientPorts {
   readonly load: Load;
-  readonly promises: Promises;
-  /** Runs `read` some time later, unless the life ends before. */
+  readonly guarantees: Guarantees;
+  /** Runs `read` some time later, unless the member exits first. */
   readonly readLater: (read: () => void) => void;
   /** A response has reached the client. */
   readonly onResponse: (response: WatchResponse) => void;
-  readonly reach: (place: "watches resumed" | "watches caught up") => void;
+  readonly reach: (point: "watches resumed" | "watches caught up") => void;
 }
 
 export class WatchClient {
   readonly #ports: WatchClientPorts;
   #stream: WatchStream | undefined;
-  /** Requests whose answer has not been read. */
+  /** The create requests whose response has not been read. */
   #pending: { readonly request: WatchCreateRequest; readonly createdAt: number }[] = [];
   readonly #live = new Map<bigint, Watch>();
-  /** Ids of watches that compaction has ended. */
-  readonly #overtaken = new Set<bigint>();
-  /** Ended in this life, and not checked yet. */
+  /** The IDs of watches that a compaction has canceled. */
+  readonly #compacted = new Set<bigint>();
+  /** The watches that have ended but are not checked yet. */
   #ended: Watch[] = [];
-  /** Watches to go on with, and from where. */
+  /** The create requests that will resume interrupted watches. */
   #resumes: WatchCreateRequest[] = [];
 
   constructor(ports: WatchClientPorts) {
     this.#ports = ports;
   }
 
-  /** Does something random. */
+  /** Performs a random action, and returns its text for the trace. */
   act(replica: Replica, model: Model, nowMs: number): string {
     const { load } = this.#ports;
     const stream = this.#connect(replica, nowMs);
@@ -71,27 +71,31 @@ export class WatchClient {
     return "close";
   }
 
-  /** The process or the connection is gone: what was seen is checked, and some of it watched further later. */
+  /** Handles a lost connection: checks the received events, and queues some watches to be resumed. */
   disconnect(model: Model): void {
     this.#cut();
     this.check(model, false);
   }
 
-  /** Reads everything there is. */
+  /** Reads all pending responses. */
   drain(): void {
     if (this.#stream === undefined) return;
     for (let next = this.#stream.next(); next !== undefined; next = this.#stream.next()) this.#take(next);
   }
 
-  /** Holds what was seen against the model. Ended watches are checked once. */
+  /** Checks the received events against the model. Ended watches are checked once. */
   check(model: Model, isDrained: boolean): void {
     for (const watch of [...this.#ended, ...this.#live.values()]) {
-      checkWatch(this.#ports.promises, watch, model, isDrained);
+      checkWatch(this.#ports.guarantees, watch, model, isDrained);
     }
     this.#ended = [];
     if (isDrained) {
-      const isAnswered = this.#pending.length === 0;
-      this.#ports.promises.hold("watchCompleteOrTold", isAnswered, () => "a create request has no answer");
+      const isDone = this.#pending.length === 0;
+      this.#ports.guarantees.check(
+        "watchCompleteOrCanceled",
+        isDone,
+        () => "a create request has no response",
+      );
     }
   }
 
@@ -108,17 +112,17 @@ export class WatchClient {
       this.#resume(watch);
     }
     this.#live.clear();
-    this.#overtaken.clear();
+    this.#compacted.clear();
     this.#pending = [];
     this.#stream = undefined;
   }
 
-  /** Goes on behind what was seen, so that the two watches together miss nothing. */
+  /** Resumes after the last seen revision, so that the two watches together miss nothing. */
   #resume(watch: Watch): void {
     if (this.#ports.load.chance(40)) return;
     const seen = watch.events.at(-1)?.revision ?? 0;
-    const told = watch.bookmarks.at(-1)?.revision ?? 0;
-    const next = Math.max(firstRevision(watch), seen + 1, told + 1);
+    const progress = watch.bookmarks.at(-1)?.revision ?? 0;
+    const next = Math.max(firstRevision(watch), seen + 1, progress + 1);
     this.#resumes.push({ ...watch.request, startRevision: next });
   }
 
@@ -135,12 +139,12 @@ export class WatchClient {
 
   #take(response: WatchResponse): void {
     this.#ports.onResponse(response);
-    const { promises } = this.#ports;
-    // Clients put a response together from parts that follow each other.
+    const { guarantees } = this.#ports;
+    // Clients reassemble a response from consecutive fragments, so no other response may come between them.
     const isBetween = [...this.#live].some(([id, watch]) => watch.isInFragments && id !== response.watchId);
-    promises.hold("watchAtomic", !isBetween, () => `a response of ${response.watchId} between fragments`);
+    guarantees.check("watchAtomic", !isBetween, () => `a response of ${response.watchId} between fragments`);
     if (response.created) {
-      const created = must(this.#pending.shift(), "an answer has a request");
+      const created = must(this.#pending.shift(), "a response has a request");
       if (response.canceled) return;
       const watch: Watch = {
         ...created,
@@ -158,16 +162,16 @@ export class WatchClient {
       return;
     }
     const watch = this.#live.get(response.watchId);
-    // A watch that compaction ended still answers a cancel, and that is all it does.
-    if (watch === undefined && response.canceled && this.#overtaken.delete(response.watchId)) return;
-    promises.hold("watchFilter", watch !== undefined, () => `events for no watch: ${response.watchId}`);
+    // A watch that a compaction canceled still responds to a cancel request, but sends nothing else.
+    if (watch === undefined && response.canceled && this.#compacted.delete(response.watchId)) return;
+    guarantees.check("watchFilter", watch !== undefined, () => `events for no watch: ${response.watchId}`);
     if (watch === undefined) return;
     if (response.canceled) {
       this.#live.delete(response.watchId);
       this.#ended.push(watch);
       dropFragments(watch);
       const { compactRevision } = response;
-      if (compactRevision > 0) this.#overtaken.add(response.watchId);
+      if (compactRevision > 0) this.#compacted.add(response.watchId);
       watch.end = compactRevision === 0 ? "canceled" : { compactRevision };
     } else if (response.events.length === 0) {
       bookmark(watch, response);
@@ -177,12 +181,12 @@ export class WatchClient {
       for (const bytes of response.events) watch.events.push(decode(bytes, watch.batch));
       if ((watch.events[0]?.revision ?? 0) <= watch.createdAt) this.#ports.reach("watches caught up");
       const last = watch.events.at(-1)?.revision ?? 0;
-      promises.hold("watchBookmark", last <= response.revision, () => "a header is behind its events");
+      guarantees.check("watchBookmark", last <= response.revision, () => "a header is behind its events");
     }
   }
 }
 
-/** A response that did not arrive whole is none. */
+/** Discards the events of a fragmented response that did not arrive completely. */
 function dropFragments(watch: Watch): void {
   while (watch.isInFragments && watch.events.at(-1)?.batch === watch.batch) watch.events.pop();
   watch.isInFragments = false;

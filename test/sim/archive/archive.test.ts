@@ -3,7 +3,7 @@ import { test } from "node:test";
 import { isFull } from "../../../node/lib/testing/mode.ts";
 import { runSeeds } from "./runs.ts";
 
-test("the archive keeps its five rules for a slice of seeds, which reach restores, rejections and deletions", async () => {
+test("the archive satisfies its five rules for a range of seeds that covers restores, rejections and deletions", async () => {
   const { failures, counts } = await runSeeds(isFull ? { first: 1, seeds: 100 } : { first: 26, seeds: 20 });
   assert.deepEqual(failures, []);
   for (const what of [
@@ -16,7 +16,7 @@ test("the archive keeps its five rules for a slice of seeds, which reach restore
     assert.ok(counts.has(what), `no seed has reached "${what}"`);
 });
 
-test("a seed runs in the same way each time", async () => {
+test("a seed produces the same trace on every run", async () => {
   const task = { first: 7, seeds: 1, isTraced: true };
   const { trace } = await runSeeds(task);
   assert.ok(trace.length > 50);

@@ -1,5 +1,5 @@
-// A model of clusters, and of the Archive service that their members serve. It knows what was written when, by the true time.
-// The members' time marks are the real ones.
+// A model of clusters and of their members' Archive service. It records the true time of every write. The members' time
+// marks use the production implementation.
 
 import { RequestError } from "../../../node/common/etcd-client/member-client.ts";
 import { TimeMarks } from "../../../node/core/replica/time-marks.ts";
@@ -26,42 +26,42 @@ export interface Member {
   readonly directory: string;
   readonly history: History;
   marks: TimeMarks;
-  /** How far its clock is ahead. */
+  /** How far the member's clock is ahead of the true time. */
   offsetMs: number;
   isUp: boolean;
-  /** The WAL begins here. */
+  /** The first index that the member's WAL still has. */
   firstIndex: number;
 }
 
-export interface Birth {
+export interface HistoryOrigin {
   readonly number: number;
   readonly clusterId: bigint;
   readonly size: number;
   readonly revision: number;
   readonly parent?: History;
-  /** What the restore has recorded. etcdutl records nothing. */
+  /** The origin that the restore recorded. etcdutl records none. */
   readonly restoredFrom?: Backup | undefined;
 }
 
-/** A cluster from its creation or restore until its data are gone. */
+/** A cluster from its creation or restore until its data is gone. */
 export class History {
-  readonly birth: Birth;
+  readonly origin: HistoryOrigin;
   readonly members: readonly Member[];
   /** The entry with index N is at position N - 1. */
   readonly log: Committed[] = [];
-  readonly bornMs: number;
+  readonly createdMs: number;
   endedMs = Number.POSITIVE_INFINITY;
   readonly #trueMs: () => number;
   #term = 1;
 
-  constructor(birth: Birth, trueMs: () => number) {
-    this.birth = birth;
+  constructor(origin: HistoryOrigin, trueMs: () => number) {
+    this.origin = origin;
     this.#trueMs = trueMs;
-    this.bornMs = trueMs();
-    this.members = Array.from({ length: birth.size }, (_, i) => ({
-      // As with equal flags, the member IDs follow from the cluster ID.
-      id: birth.clusterId * 16n + BigInt(i),
-      directory: (birth.number * 16 + i).toString(16),
+    this.createdMs = trueMs();
+    this.members = Array.from({ length: origin.size }, (_, i) => ({
+      // Member IDs are derived from the cluster ID, as for clusters that are created with the same flags.
+      id: origin.clusterId * 16n + BigInt(i),
+      directory: (origin.number * 16 + i).toString(16),
       history: this,
       ...{ marks: new TimeMarks(trueMs, trueMs), offsetMs: 0, isUp: false, firstIndex: 1 },
     }));
@@ -78,18 +78,18 @@ export class History {
   }
 
   descendsFrom(other: History): boolean {
-    return this === other || this.birth.parent?.descendsFrom(other) === true;
+    return this === other || this.origin.parent?.descendsFrom(other) === true;
   }
 
-  /** A request's ID names the history, so that a replay can tell where an entry comes from. */
+  /** A request's ID encodes its history, so that a replay can identify the entry's origin. */
   append(kind: "write" | "request" | "empty"): void {
     const index = this.log.length + 1;
-    const ID = BigInt(this.birth.number * 1_000_000 + index);
+    const ID = BigInt(this.origin.number * 1_000_000 + index);
     const data =
       kind === "empty"
         ? emptyBytes
         : codecs.InternalRaftRequest.encode(codecs.InternalRaftRequest.create({ ID }));
-    const revision = (this.log.at(-1)?.revision ?? this.birth.revision) + Number(kind === "write");
+    const revision = (this.log.at(-1)?.revision ?? this.origin.revision) + Number(kind === "write");
     this.log.push({ type: "EntryNormal", term: this.#term, index, data, trueMs: this.#trueMs(), revision });
     for (const { isUp, marks } of this.members) if (isUp) marks.note(index, revision);
   }
@@ -128,14 +128,14 @@ export function connectionTo(
     return member;
   };
   const headerOf = ({ id, history }: Member) => ({
-    clusterId: history.birth.clusterId,
+    clusterId: history.origin.clusterId,
     memberId: nodeId(id),
     revision: history.last.revision,
     raftTerm: history.last.term,
   });
   async function* entries(startIndex: number, stop: AbortSignal): AsyncGenerator<EntriesResponse> {
     const { history, marks, directory } = await serving(1 + random.below(30), stop);
-    const { log, birth, members } = history;
+    const { log, origin, members } = history;
     if (startIndex > log.length + 1) throw fail(codes.failedPrecondition, `start_index is ${startIndex}`);
     marks.nowMs();
     const { resetCount } = marks;
@@ -146,12 +146,17 @@ export function connectionTo(
         throw fail(codes.outOfRange, `this member cannot send entry ${next}`);
       const sent = log.slice(next - 1, next + 5);
       const isUpToDate = next + sent.length > log.length;
-      const origin = { directory, restoredFrom: birth.restoredFrom };
+      const dirOrigin = { directory, restoredFrom: origin.restoredFrom };
       yield {
         ...{ header: headerOf(member as Member), startIndex: next, entries: packEntries(sent) },
         ...{ marks: marks.within(next, next + sent.length), completeMs: isUpToDate ? nowMs : 0 },
         greeting: isFirst
-          ? { nowMs, oldestMark: marks.oldest, members: members.map(({ id }) => hexId(id)), origin }
+          ? {
+              nowMs,
+              oldestMark: marks.oldest,
+              members: members.map(({ id }) => hexId(id)),
+              origin: dirOrigin,
+            }
           : undefined,
         totals: isUpToDate ? { keyCount: history.last.revision % 1_000 } : undefined,
       };
@@ -167,7 +172,7 @@ export function connectionTo(
       mark: { timeMs: marks.nowMs(), index, revision },
       minLeaseTtlSeconds: 2,
     };
-    yield { ...fields, blob: utf8(`${history.birth.number} `) };
+    yield { ...fields, blob: utf8(`${history.origin.number} `) };
     await serving(random.below(1_500), stop);
     yield { ...fields, blob: utf8(String(index)) };
   }

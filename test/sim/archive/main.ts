@@ -9,7 +9,7 @@ import { parseArgs } from "node:util";
 import { mutants } from "./mutants.ts";
 import { runSeeds, type Task } from "./runs.ts";
 
-const pieceSeeds = 500;
+const seedsPerTask = 500;
 const mutantSeedsMax = 2_000;
 
 const { values } = parseArgs({
@@ -36,8 +36,8 @@ const tasks: Task[] = (values.mutants || values.seeds === undefined ? mutants : 
   seeds: mutantSeedsMax,
   mutant: name,
 }));
-for (let at = first; at < first + seeds; at += pieceSeeds)
-  tasks.push({ first: at, seeds: Math.min(pieceSeeds, first + seeds - at), isTraced: values.trace });
+for (let at = first; at < first + seeds; at += seedsPerTask)
+  tasks.push({ first: at, seeds: Math.min(seedsPerTask, first + seeds - at), isTraced: values.trace });
 
 const totals = new Map<string, number>();
 let [passed, failed] = [0, 0];

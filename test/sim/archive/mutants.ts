@@ -1,4 +1,4 @@
-// Bugs that the simulator has to find. Each replaces a text in a source file of node/tools/archive while it is loaded.
+// Bugs that the simulator has to find. Each replaces a string in a source file of node/tools/archive at load time.
 
 export interface Edit {
   readonly file: string;
@@ -8,12 +8,12 @@ export interface Edit {
 
 export interface Mutant extends Edit {
   readonly name: string;
-  /** The rule that must be reported as broken. */
+  /** The rule that must be reported as violated. */
   readonly breaks: string;
 }
 
-/** Every run has this edit, so that its few hundred segments fill several folders. */
-export const smallFolders: Edit = {
+/** Every run has this edit, so that its few hundred segments fill several directories. */
+export const smallDirectories: Edit = {
   file: "format.ts",
   from: "segmentsPerFolder = 1_000",
   to: "segmentsPerFolder = 16",

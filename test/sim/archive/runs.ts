@@ -3,19 +3,19 @@
 import { once } from "node:events";
 import { registerHooks } from "node:module";
 import { isMainThread, parentPort, Worker, workerData } from "node:worker_threads";
-import { mutants, smallFolders } from "./mutants.ts";
+import { mutants, smallDirectories } from "./mutants.ts";
 
 export interface Task {
   readonly first: number;
   readonly seeds: number;
-  /** With a mutant, the run ends at the first failure of the rule that it breaks. */
+  /** With a mutant, the run ends at the first violation of the rule that the mutant breaks. */
   readonly mutant?: string;
   readonly isTraced?: boolean;
 }
 
 export interface Result {
   readonly seeds: number;
-  /** Each begins with its seed and its rule. */
+  /** Each failure message begins with its seed and its rule. */
   readonly failures: readonly string[];
   readonly counts: ReadonlyMap<string, number>;
   readonly trace: readonly string[];
@@ -30,7 +30,7 @@ export async function runSeeds(task: Task): Promise<Result> {
 
 async function work({ first, seeds, mutant: name, isTraced }: Task): Promise<Result> {
   const mutant = mutants.find((one) => one.name === name);
-  const pending = new Set([smallFolders, ...(mutant ? [mutant] : [])]);
+  const pending = new Set([smallDirectories, ...(mutant ? [mutant] : [])]);
   registerHooks({
     load(url, context, next) {
       const loaded = next(url, context);

@@ -9,21 +9,21 @@
 
 import { ArchiveError } from "../../../node/tools/archive/format.ts";
 import { verifyArchive } from "../../../node/tools/archive/verify.ts";
-import { consent, faults, type Stage } from "./faults.ts";
+import { consent, type FaultContext, faults } from "./faults.ts";
 import { Model } from "./model.ts";
 import {
-  checkCalm,
   checkLocalDamage,
   checkRestores,
+  checkSteadyState,
   isFork,
   lifecycleMsOf,
   restore,
   viewOf,
 } from "./rules.ts";
-import { World } from "./world.ts";
+import { SimEnvironment } from "./world.ts";
 
 const stepCount = 6;
-/** The archiver waits 30 s for an endpoint that does not respond, and takes a base. */
+/** The archiver waits 30 s for an unresponsive endpoint, and then takes a base snapshot. */
 const recoveryMs = 45_000;
 
 export interface Outcome {
@@ -32,124 +32,129 @@ export interface Outcome {
 }
 
 export async function simulate(seed: number, print?: (line: string) => void): Promise<Outcome> {
-  const model: Model = new Model(() => world);
+  const model: Model = new Model(() => env);
   const hooks = { onWrite: model.onWrite.bind(model), onRemove: model.onRemove.bind(model) };
-  const world: World = new World(seed, hooks, print);
-  const { windowMs, baseIntervalMs, bucket } = world;
-  world.trace(
+  const env: SimEnvironment = new SimEnvironment(seed, hooks, print);
+  const { windowMs, baseIntervalMs, bucket } = env;
+  env.trace(
     JSON.stringify({ windowMs, baseIntervalMs, isExclusive: bucket.isExclusive, lockMs: bucket.lockMs }),
   );
-  const isBalanced = world.chance(3);
-  const main = () => world.main.members;
+  const isBalanced = env.chance(3);
+  const main = () => env.main.members;
   const endpoints = new Map(
     isBalanced
       ? [["service", main]]
       : main().map((_, i) => [`member-${i}`, () => main().slice(i, i + 1)] as const),
   );
-  if (world.chance(2)) endpoints.set("spare", () => stage.stray?.members ?? main().slice(0, 1));
-  const stage: Stage = { world, model, host: world.addHost(endpoints), stray: undefined, repairs: new Set() };
+  if (env.chance(2)) endpoints.set("spare", () => context.stray?.members ?? main().slice(0, 1));
+  const context: FaultContext = {
+    env,
+    model,
+    host: env.addHost(endpoints),
+    stray: undefined,
+    repairs: new Set(),
+  };
   try {
-    await world.runFor(world.between(3_000, 30_000));
-    await runFaults(stage);
-    await runCalm(stage);
+    await env.runFor(env.between(3_000, 30_000));
+    await runFaults(context);
+    await runWithoutFaults(context);
   } catch (error) {
-    world.fail("rule 1", (error as Error).stack ?? "");
+    env.fail("rule 1", (error as Error).stack ?? "");
   }
-  return { failure: world.failures[0], counts: world.counts };
+  return { failure: env.failures[0], counts: env.counts };
 }
 
-async function runFaults(stage: Stage): Promise<void> {
-  const { world } = stage;
-  const chosen = Array.from({ length: world.between(1, 5) }, () => world.pick(Object.keys(faults)) ?? "");
-  for (let step = 0; step < stepCount && world.failures.length === 0; step++) {
-    const name = world.pick(chosen) ?? "";
-    if (!world.chance(4)) {
-      world.trace(name);
-      world.count(name);
-      faults[name]?.(stage);
+async function runFaults(context: FaultContext): Promise<void> {
+  const { env } = context;
+  const chosen = Array.from({ length: env.between(1, 5) }, () => env.pick(Object.keys(faults)) ?? "");
+  for (let step = 0; step < stepCount && env.failures.length === 0; step++) {
+    const name = env.pick(chosen) ?? "";
+    if (!env.chance(4)) {
+      env.trace(name);
+      env.count(name);
+      faults[name]?.(context);
     }
-    if (world.chance(8)) verifySlowly(stage);
-    await world.runFor(world.random.below(world.chance(4) ? 40_000 : 12_000));
-    const view = await viewOf(stage);
-    await checkRestores(stage, view);
-    if (world.chance(4)) await checkLocalDamage(stage, view);
-    await checkHealth(stage);
+    if (env.chance(8)) verifySlowly(context);
+    await env.runFor(env.random.below(env.chance(4) ? 40_000 : 12_000));
+    const view = await viewOf(context);
+    await checkRestores(context, view);
+    if (env.chance(4)) await checkLocalDamage(context, view);
+    await checkHealth(context);
   }
 }
 
-/** Retention overtakes such a verification, which must still find an intact archive intact. */
-function verifySlowly({ world, model }: Stage): void {
+/** Verifies so slowly that retention deletes files meanwhile. An intact archive must still be reported as intact. */
+function verifySlowly({ env, model }: FaultContext): void {
   if (!model.present.some(({ kind }) => kind === "base")) return;
-  verifyArchive(world.slowArchive(world.chance(2) ? 2_000 : 300), { identities: [], onProgress() {} }).then(
+  verifyArchive(env.slowArchive(env.chance(2) ? 2_000 : 300), { identities: [], onProgress() {} }).then(
     ({ problems }) => {
-      world.count("verification");
+      env.count("verification");
       if (model.lossMs < 0 && problems.length > 0)
-        world.fail("rule 5", `verify finds an intact archive damaged: ${problems[0]}`);
+        env.fail("rule 5", `verify finds an intact archive damaged: ${problems[0]}`);
     },
-    (error: Error) => world.fail("rule 5", `verify crashes: ${error.stack}`),
+    (error: Error) => env.fail("rule 5", `verify crashes: ${error.stack}`),
   );
 }
 
-/** An archiver that has had time to notice the last loss is green only if its newest state can be restored. */
-async function checkHealth(stage: Stage): Promise<void> {
-  const { world, model } = stage;
-  for (const { process, name } of world.hosts) {
+/** Once an archiver has had time to notice the last loss, it may report healthy only if its newest state is restorable. */
+async function checkHealth(context: FaultContext): Promise<void> {
+  const { env, model } = context;
+  for (const { process, name } of env.hosts) {
     const { isRestorable, current, lagMs, lastDamageMs, problems } = process?.archiver.state ?? {};
     if (lastDamageMs !== undefined && model.lossMs < 0)
-      world.fail("rule 5", `${name} reports damage, but nothing was lost`);
-    const isGreen =
+      env.fail("rule 5", `${name} reports damage, but nothing was lost`);
+    const isHealthy =
       isRestorable === true && current !== undefined && (lagMs ?? 0) < 10_000 && problems?.length === 0;
-    if (!isGreen || world.trueMs - model.lossMs < world.windowMs / 2 + 5_000) continue;
-    world.count("healthy archiver");
-    const view = await viewOf(stage);
+    if (!isHealthy || env.trueMs - model.lossMs < env.windowMs / 2 + 5_000) continue;
+    env.count("healthy archiver");
+    const view = await viewOf(context);
     const range = view.overview.ranges.find(({ record }) => record.id === current.id);
     const index = range?.tail?.lastIndex ?? 0;
-    const result = await restore(stage, view, { kind: "position", range: current.number, index });
-    if (result instanceof ArchiveError && !isFork(stage, result))
-      world.fail("rule 5", `${name} is healthy, but ${result.message}`);
+    const result = await restore(context, view, { kind: "position", range: current.number, index });
+    if (result instanceof ArchiveError && !isFork(context, result))
+      env.fail("rule 5", `${name} is healthy, but ${result.message}`);
   }
 }
 
-async function runCalm(stage: Stage): Promise<void> {
-  const { world, host, repairs } = stage;
-  if (world.failures.length > 0) return;
-  world.trace("the faults end");
+async function runWithoutFaults(context: FaultContext): Promise<void> {
+  const { env, host, repairs } = context;
+  if (env.failures.length > 0) return;
+  env.trace("the faults end");
   for (const repair of repairs) repairs.delete(repair) && repair();
-  world.start(host);
-  const archived = () => stage.model.historyOf(host.process?.archiver.state.current?.id ?? "");
+  env.start(host);
+  const archived = () => context.model.historyOf(host.process?.archiver.state.current?.id ?? "");
   const isHealthy = () =>
-    archived() === world.main &&
+    archived() === env.main &&
     host.process?.archiver.state.isRestorable === true &&
     host.process.archiver.state.lagMs < 10_000;
   const recover = async () => {
-    await world.runFor(world.windowMs / 4 + 10_000);
-    for (let waitedMs = 0; waitedMs < recoveryMs && !isHealthy(); waitedMs += 5_000)
-      await world.runFor(5_000);
+    await env.runFor(env.windowMs / 4 + 10_000);
+    for (let waitedMs = 0; waitedMs < recoveryMs && !isHealthy(); waitedMs += 5_000) await env.runFor(5_000);
   };
   await recover();
   if (!isHealthy()) {
-    const { birth } = world.main;
-    const wasArchived = stage.model.present.some(({ history }) => history === world.main);
+    const { origin } = env.main;
+    const wasArchived = context.model.present.some(({ history }) => history === env.main);
     const isProven =
-      birth.restoredFrom?.range &&
-      stage.model.present.some(({ rangeId }) => rangeId === birth.restoredFrom?.range);
-    if ((wasArchived || isProven) && stage.model.lossMs < 0 && host.adopted === undefined)
-      world.fail(
+      origin.restoredFrom?.range &&
+      context.model.present.some(({ rangeId }) => rangeId === origin.restoredFrom?.range);
+    if ((wasArchived || isProven) && context.model.lossMs < 0 && host.adopted === undefined)
+      env.fail(
         "rule 3",
-        `history ${birth.number} is not archived without consent: ${host.process?.archiver.state.problems}`,
+        `history ${origin.number} is not archived without consent: ${host.process?.archiver.state.problems}`,
       );
-    world.count("consent");
-    consent(stage);
+    env.count("consent");
+    consent(context);
     await recover();
   }
-  await world.runFor(lifecycleMsOf(world));
+  await env.runFor(lifecycleMsOf(env));
   // While the location was empty, another cluster may have claimed it.
-  if (!isHealthy() && stage.model.lossMs > 0 && world.hosts.length > 1 && host.adopted !== world.main)
-    return runCalm(stage);
+  if (!isHealthy() && context.model.lossMs > 0 && env.hosts.length > 1 && host.adopted !== env.main)
+    return runWithoutFaults(context);
   const { current, problems } = host.process?.archiver.state ?? {};
-  if (world.failures.length > 0) return;
+  if (env.failures.length > 0) return;
   if (current === undefined || !isHealthy())
-    return world.fail("rule 5", `the archiver does not recover: ${problems}`);
-  await checkCalm(stage, world.main, current.timeline);
-  await checkRestores(stage, await viewOf(stage));
+    return env.fail("rule 5", `the archiver does not recover: ${problems}`);
+  await checkSteadyState(context, env.main, current.timeline);
+  await checkRestores(context, await viewOf(context));
 }

@@ -1,4 +1,4 @@
-// Object storage in memory, with the faults of real ones.
+// In-memory object storage, with the faults of real services.
 
 import {
   type ArtifactStore,
@@ -15,7 +15,7 @@ export interface File {
 export interface Bucket {
   files: Map<string, File>;
   readonly trueMs: () => number;
-  /** False if it ignores If-None-Match. */
+  /** False if the bucket ignores If-None-Match. */
   readonly isExclusive: boolean;
   /** Files cannot be deleted or overwritten before they are this old. */
   readonly lockMs: number;
@@ -23,24 +23,24 @@ export interface Bucket {
   readonly onRemove?: (name: string, file: File) => void;
 }
 
-/** `travel` stands for the way of a request or response. It may take time, reject, or never end. */
+/** `transmit` simulates the network for a request or response. It may take time, reject, or never settle. */
 export class MemoryStore implements ArtifactStore {
   readonly #bucket: Bucket;
   readonly #name: string;
-  readonly #travel: (isChange: boolean) => Promise<void> | undefined;
+  readonly #transmit: (isChange: boolean) => Promise<void> | undefined;
 
   constructor(
     bucket: Bucket,
-    travel: (isChange: boolean) => Promise<void> | undefined = () => undefined,
+    transmit: (isChange: boolean) => Promise<void> | undefined = () => undefined,
     name = "",
   ) {
     this.#bucket = bucket;
-    this.#travel = travel;
+    this.#transmit = transmit;
     this.#name = name;
   }
 
   async exists(): Promise<boolean> {
-    await this.#travel(false);
+    await this.#transmit(false);
     return this.#bucket.files.has(this.#name);
   }
 
@@ -49,19 +49,19 @@ export class MemoryStore implements ArtifactStore {
     if (!isExclusive && (await this.exists())) return false;
     const held: Uint8Array[] = [];
     for await (const piece of pieces) held.push(piece);
-    await this.#travel(true);
+    await this.#transmit(true);
     if (isExclusive && this.#bucket.files.has(this.#name)) return false;
     await this.#put(Buffer.concat(held));
     return true;
   }
 
   async replace(bytes: Uint8Array): Promise<void> {
-    await this.#travel(true);
+    await this.#transmit(true);
     await this.#put(bytes);
   }
 
   async *read(): AsyncGenerator<Uint8Array> {
-    await this.#travel(false);
+    await this.#transmit(false);
     const file = this.#bucket.files.get(this.#name);
     if (file === undefined) throw new MissingArtifact(this.#name);
     yield file.bytes;
@@ -69,14 +69,14 @@ export class MemoryStore implements ArtifactStore {
 
   async remove(): Promise<void> {
     if (this.#name.endsWith("/")) return;
-    await this.#travel(true);
+    await this.#transmit(true);
     const file = this.#unlocked();
     if (file !== undefined) this.#bucket.onRemove?.(this.#name, file);
     this.#bucket.files.delete(this.#name);
   }
 
   async *list(): AsyncGenerator<StoredFile> {
-    await this.#travel(false);
+    await this.#transmit(false);
     const listed: StoredFile[] = [];
     for (const [name, { bytes, modifiedMs }] of this.#bucket.files) {
       if (name.startsWith(this.#name))
@@ -86,7 +86,7 @@ export class MemoryStore implements ArtifactStore {
   }
 
   async probe() {
-    await this.#travel(false);
+    await this.#transmit(false);
     return { isExclusive: this.#bucket.isExclusive, modifiedMs: this.#bucket.trueMs() };
   }
 
@@ -94,11 +94,11 @@ export class MemoryStore implements ArtifactStore {
     throw new Error("an archive reads times only from listings");
   }
 
-  /** A write is visible as a whole or not at all, so nothing is ever unfinished. */
+  /** Writes are atomic, so there are never unfinished uploads. */
   async removeUnfinished(): Promise<void> {}
 
   extendedBy(suffix: string): MemoryStore {
-    return new MemoryStore(this.#bucket, this.#travel, this.#name + suffix);
+    return new MemoryStore(this.#bucket, this.#transmit, this.#name + suffix);
   }
 
   #put(bytes: Uint8Array): Promise<void> | undefined {
@@ -106,7 +106,7 @@ export class MemoryStore implements ArtifactStore {
     const file = { bytes, modifiedMs: this.#bucket.trueMs() };
     this.#bucket.onWrite?.(this.#name, file);
     this.#bucket.files.set(this.#name, file);
-    return this.#travel(true);
+    return this.#transmit(true);
   }
 
   #unlocked(): File | undefined {

@@ -1,4 +1,4 @@
-// The world of one seed: clusters, endpoints, a bucket, and processes that run the real archiver on virtual time.
+// The simulated environment of one seed: clusters, endpoints, a bucket, and real archivers that run on virtual time.
 
 import { setImmediate } from "node:timers/promises";
 import { hexId } from "../../../node/lib/ids.ts";
@@ -8,12 +8,12 @@ import { Archive } from "../../../node/tools/archive/archive.ts";
 import { Archiver } from "../../../node/tools/archive/archiver.ts";
 import { sleep, type Time } from "../../../node/tools/archive/time.ts";
 import { Scheduler } from "../scheduler.ts";
-import { type Birth, connectionTo, History, type Member } from "./cluster.ts";
+import { connectionTo, History, type HistoryOrigin, type Member } from "./cluster.ts";
 import { type Bucket, MemoryStore } from "./storage.ts";
 
 const epochMs = Date.UTC(2026, 0, 1);
 
-/** A host with its flags, on which an archiver runs or can be started. */
+/** A host that runs an archiver, with that archiver's flags. */
 export interface Host {
   readonly name: string;
   /** The members behind each endpoint. */
@@ -25,12 +25,12 @@ export interface Host {
 
 export interface Process {
   readonly archiver: Archiver;
-  readonly life: number;
+  readonly incarnation: number;
   readonly startedMs: number;
   readonly stopping: AbortController;
 }
 
-export class World {
+export class SimEnvironment {
   readonly random: SeededRandom;
   readonly windowMs: number;
   readonly baseIntervalMs: number;
@@ -40,14 +40,14 @@ export class World {
   readonly hosts: Host[] = [];
   /** The cluster that the user cares about. */
   main: History;
-  /** One in so many requests to the storage fails, or kills its process; 0 for none. */
+  /** One in N storage requests fails, or kills its process; 0 disables the fault. */
   readonly odds = { failure: 0, kill: 0 };
   isStorageDown = false;
   readonly failures: string[] = [];
   readonly counts = new Map<string, number>();
   readonly #scheduler = new Scheduler();
   readonly #print: ((line: string) => void) | undefined;
-  #lifeCount = 0;
+  #incarnationCount = 0;
 
   constructor(seed: number, hooks: Pick<Bucket, "onWrite" | "onRemove">, print?: (line: string) => void) {
     this.random = new SeededRandom(seed);
@@ -75,7 +75,7 @@ export class World {
     return least + this.random.below(most - least + 1);
   }
 
-  /** Returns true once in `count` times. */
+  /** Returns true with a probability of 1 in `count`. */
   chance(count: number): boolean {
     return count > 0 && this.random.below(count) === 0;
   }
@@ -98,7 +98,7 @@ export class World {
   }
 
   after(delayMs: number, run: () => void): void {
-    this.#scheduler.at(delayMs, { life: 0, kind: "world", run });
+    this.#scheduler.at(delayMs, { incarnation: 0, kind: "world", run });
   }
 
   async runFor(durationMs: number): Promise<void> {
@@ -108,16 +108,16 @@ export class World {
     });
     while (!isOver && this.failures.length === 0) {
       this.#scheduler.next()?.run();
-      // Everything that the event has set off runs before the time moves on.
+      // Let all promise callbacks of the event run before virtual time advances.
       await setImmediate();
     }
   }
 
-  create(birth: Omit<Birth, "number">): History {
-    const history = new History({ ...birth, number: this.histories.length + 1 }, () => this.trueMs);
+  create(origin: Omit<HistoryOrigin, "number">): History {
+    const history = new History({ ...origin, number: this.histories.length + 1 }, () => this.trueMs);
     this.histories.push(history);
     this.trace(
-      `history ${history.birth.number} of cluster ${birth.clusterId}, from ${birth.parent?.birth.number}, at revision ${birth.revision}`,
+      `history ${history.origin.number} of cluster ${origin.clusterId}, from ${origin.parent?.origin.number}, at revision ${origin.revision}`,
     );
     const write = () => {
       if (history.hasQuorum) history.append(this.chance(8) ? "request" : "write");
@@ -149,10 +149,10 @@ export class World {
 
   start(host: Host): void {
     if (host.process !== undefined) return;
-    const life = ++this.#lifeCount;
-    const time = this.#timeOf(life, () => host.offsetMs);
-    const isAlive = () => host.process?.life === life;
-    const travel = async (isChange: boolean) => {
+    const incarnation = ++this.#incarnationCount;
+    const time = this.#timeOf(incarnation, () => host.offsetMs);
+    const isAlive = () => host.process?.incarnation === incarnation;
+    const transmit = async (isChange: boolean) => {
       if (isChange && this.chance(this.odds.kill)) {
         this.count("kill during a write");
         this.restart(host, this.random.below(3_000));
@@ -168,17 +168,17 @@ export class World {
     const log: Logger = { debug: line, info: line, warn: line, error: line };
     const { windowMs, baseIntervalMs, segmentIntervalMs } = this;
     const archiver = new Archiver({
-      archive: new Archive(new MemoryStore(this.bucket, travel)),
+      archive: new Archive(new MemoryStore(this.bucket, transmit)),
       packing: { compression: "none", recipients: [] },
       ...{ windowMs, baseIntervalMs, segmentIntervalMs, time, log, endpoints: [...host.endpoints.keys()] },
       connect: (endpoint) =>
         connectionTo(endpoint, this.pick(host.endpoints.get(endpoint)?.() ?? []), time, this.random),
-      adoptedCluster: host.adopted && hexId(host.adopted.birth.clusterId),
+      adoptedCluster: host.adopted && hexId(host.adopted.origin.clusterId),
       newId: () => this.random.bits32().toString(16),
       onRejected: (error) => this.fail("archiver", `exits: ${error.message}`),
     });
     const stopping = new AbortController();
-    host.process = { archiver, life, startedMs: this.trueMs, stopping };
+    host.process = { archiver, incarnation, startedMs: this.trueMs, stopping };
     this.trace(`${host.name} starts`);
     archiver.run(stopping.signal).catch((error: Error) => this.fail("archiver", `crashes: ${error.stack}`));
   }
@@ -186,7 +186,7 @@ export class World {
   kill(host: Host): void {
     if (host.process === undefined) return;
     this.trace(`${host.name} is killed`);
-    this.#scheduler.endLife(host.process.life);
+    this.#scheduler.endIncarnation(host.process.incarnation);
     host.process = undefined;
   }
 
@@ -195,9 +195,10 @@ export class World {
     this.after(delayMs, () => this.start(host));
   }
 
-  #timeOf(life: number, offsetMs: () => number): Time {
-    const clock = this.#scheduler.clock(life, () => 0);
-    const isAlive = () => life === 0 || this.hosts.some(({ process }) => process?.life === life);
+  #timeOf(incarnation: number, offsetMs: () => number): Time {
+    const clock = this.#scheduler.clock(incarnation, () => 0);
+    const isAlive = () =>
+      incarnation === 0 || this.hosts.some(({ process }) => process?.incarnation === incarnation);
     return {
       nowMs: clock.nowMs,
       wallMs: () => this.trueMs + offsetMs(),

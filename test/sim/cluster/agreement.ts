@@ -1,17 +1,17 @@
-// What has to be the same on all members at any moment, and in all parts of one.
+// Consistency checks across members, and between the components of one member.
 
 import type { Replica } from "../../../node/core/replica/replica.ts";
 import { hexId, type NodeId } from "../../../node/lib/ids.ts";
-import { type RuleBook, RuleBroken } from "./rules.ts";
+import { type RuleCounter, RuleViolation } from "./rules.ts";
 
 export class Agreement {
-  readonly #rules: RuleBook;
+  readonly #rules: RuleCounter;
 
-  constructor(rules: RuleBook) {
+  constructor(rules: RuleCounter) {
     this.#rules = rules;
   }
 
-  /** Members that have applied the same hold the same. */
+  /** Members with the same applied index must have the same data. */
   equalHashes(replicas: readonly Replica[]): void {
     const byIndex = new Map<number, { readonly id: NodeId; readonly digest: string }>();
     for (const replica of replicas) {
@@ -20,9 +20,9 @@ export class Agreement {
       const known = byIndex.get(replica.appliedIndex);
       if (known === undefined) byIndex.set(replica.appliedIndex, { id: replica.nodeId, digest });
       else {
-        this.#rules.ask("equalHashes");
+        this.#rules.record("equalHashes");
         if (known.digest !== digest) {
-          throw new RuleBroken(
+          throw new RuleViolation(
             "equalHashes",
             `at index ${replica.appliedIndex} ${hexId(replica.nodeId)} holds ${digest}, ${hexId(known.id)} ${known.digest}`,
           );
@@ -31,11 +31,11 @@ export class Agreement {
     }
   }
 
-  /** Raft's configuration and the stored members are the same members. */
+  /** Raft's configuration must match the stored members. */
   membershipAgreement(replica: Replica): void {
-    // Raft has taken the snapshot's configuration on; the store with the members is on its way.
+    // Raft has already adopted the snapshot's configuration, but the store with its members is not installed yet.
     if (replica.isInstalling) return;
-    this.#rules.ask("membershipAgreement");
+    this.#rules.record("membershipAgreement");
     const { config } = replica.raftStatus;
     const members = replica.members.list();
     const stored = [
@@ -44,7 +44,7 @@ export class Agreement {
     ].map((ids) => ids.sort().join());
     const raft = [config.voters.map(hexId), config.learners.map(hexId)].map((ids) => ids.sort().join());
     if (stored.join(";") === raft.join(";")) return;
-    throw new RuleBroken(
+    throw new RuleViolation(
       "membershipAgreement",
       `${hexId(replica.nodeId)} stores ${stored.join(";")}, its Raft has ${raft.join(";")}`,
     );
@@ -55,7 +55,7 @@ const everything = { recordsMax: Number.POSITIVE_INFINITY, bytesMax: Number.POSI
 
 function digestOf(replica: Replica): string {
   const started = replica.store.startHashKv(0);
-  if (!started.ok) throw new RuleBroken("equalHashes", `HashKV answers ${started.reason}`);
+  if (!started.ok) throw new RuleViolation("equalHashes", `HashKV fails with ${started.reason}`);
   let hash: number;
   if ("known" in started) ({ hash } = started.known);
   else {

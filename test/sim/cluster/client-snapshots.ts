@@ -1,5 +1,5 @@
-// Snapshots that clients take: read in parts while writes, compactions and restarts go on, and then held against the
-// history. A snapshot is of one moment: every key as it was at its revision, and nothing of later ones.
+// Snapshots taken by clients: read in batches during writes, compactions and restarts, and then checked against the
+// history. A snapshot must hold every key as of its revision, and no later changes.
 
 import { isTombstoneKey, mainOf } from "../../../node/core/mvcc/revision.ts";
 import type { Replica } from "../../../node/core/replica/replica.ts";
@@ -12,17 +12,17 @@ import { KeyValueScan } from "../../../node/wire/hot-kv.ts";
 import type { SimCluster } from "./cluster.ts";
 import { SnapshotRecords } from "./snapshot-records.ts";
 
-const recordsAtOnce = 20;
+const recordsPerBatch = 20;
 const pauseMsMax = 200;
 
-/** A snapshot that is being read, and what has come of it so far. */
+/** A snapshot that is being read, with the records received so far. */
 interface Reading {
   readonly replica: Replica;
   readonly source: SnapshotSource;
   readonly records: SnapshotRecords;
-  /** How often the member's store had been replaced. */
+  /** How often the member's store had been replaced when the snapshot began. */
   readonly replacements: number;
-  /** By key, the newest record; undefined for a tombstone. */
+  /** The newest value of each key; undefined for a tombstone. */
   readonly values: Map<string, string | undefined>;
   newestRevision: number;
   readonly done: () => void;
@@ -58,26 +58,26 @@ export class ClientSnapshots {
     this.#open.add(reading);
     replica.flush(() => {
       if (replica.isInstalling) this.#end(reading);
-      else this.#goOn(reading);
+      else this.#readBatch(reading);
     });
   }
 
-  /** The member is gone, and what was being read of it. */
+  /** Drops the snapshots that were being read from a member that has stopped. */
   forget(replica: Replica): void {
     for (const reading of this.#open) if (reading.replica === replica) this.#open.delete(reading);
   }
 
-  #goOn(reading: Reading): void {
+  #readBatch(reading: Reading): void {
     if (!this.#open.has(reading)) return;
-    // As a real member breaks it off: what is left to read would be of another store.
+    // A real member also aborts the snapshot, because the remaining records would come from another store.
     if (reading.replica.store.replacements !== reading.replacements) {
       this.#end(reading);
       return;
     }
-    const records = reading.records.next(recordsAtOnce);
+    const records = reading.records.next(recordsPerBatch);
     if (records.length === 0) {
       this.#end(reading);
-      this.#expectWhole(reading);
+      this.#checkSnapshot(reading);
       return;
     }
     for (const { key, value } of records) {
@@ -86,7 +86,7 @@ export class ClientSnapshots {
       reading.newestRevision = mainOf(key);
     }
     const delayMs = this.#random.below(pauseMsMax);
-    this.#cluster.after(delayMs, "snapshot part", () => this.#goOn(reading));
+    this.#cluster.after(delayMs, "snapshot part", () => this.#readBatch(reading));
   }
 
   #end(reading: Reading): void {
@@ -95,7 +95,7 @@ export class ClientSnapshots {
     reading.done();
   }
 
-  #expectWhole({ replica, source, values, newestRevision }: Reading): void {
+  #checkSnapshot({ replica, source, values, newestRevision }: Reading): void {
     const { revision } = source;
     this.#cluster.note("client snapshots");
     this.#cluster.history.snapshot(hexId(replica.nodeId), { revision, newestRevision, values });

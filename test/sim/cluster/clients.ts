@@ -1,5 +1,5 @@
-// The clients of a run: each does one thing at a time, on whichever member, and goes on when it is answered, when its
-// member is gone, or when it has waited for long. What they are answered is held against the history.
+// The simulated clients. Each sends one request at a time to a random member, and continues after a response, the
+// member's exit or a timeout. Responses are checked against the history.
 
 import type { Replica } from "../../../node/core/replica/replica.ts";
 import { assert } from "../../../node/lib/assert.ts";
@@ -16,10 +16,10 @@ import { Watching } from "./watching.ts";
 
 const keysCount = 8;
 const clientsCount = 6;
-/** How long a client waits for an answer; nothing is known of what it asked for then. */
-const patiencesMs = [250, 1_000, 9_000] as const;
-const nobodyRunsMs = 500;
-/** Between the end of a connection and the next request. */
+/** The possible client timeouts. After a timeout, the request's outcome is unknown. */
+const timeoutsMs = [250, 1_000, 9_000] as const;
+const allDownRetryMs = 500;
+/** The longest delay between a broken connection and the next request. */
 const reconnectMsMax = 50;
 
 export class Clients {
@@ -28,7 +28,7 @@ export class Clients {
   readonly #random: Random;
   readonly #watching: Watching;
   readonly #snapshots: ClientSnapshots;
-  /** How those are told whose member is gone. */
+  /** For each member, the callbacks that resume its waiting clients if it stops. */
   readonly #waiting = new Map<Replica, Set<() => void>>();
   #values = 0;
 
@@ -44,18 +44,18 @@ export class Clients {
     for (let i = 0; i < clientsCount; i++) this.#later();
   }
 
-  /** The member's life ends: its connections break. What it sent before can still be read, unless it was damaged. */
+  /** Breaks the connections of a member that stops. Responses already sent can be read, unless its store was damaged. */
   forget(replica: Replica, isReadable: boolean): void {
     this.#watching.forget(replica, isReadable);
     this.#snapshots.forget(replica);
     const waiting = this.#waiting.get(replica) ?? [];
     this.#waiting.delete(replica);
-    for (const over of waiting) {
-      this.#cluster.after(this.#random.below(reconnectMsMax), "reconnect", over);
+    for (const finish of waiting) {
+      this.#cluster.after(this.#random.below(reconnectMsMax), "reconnect", finish);
     }
   }
 
-  /** Reads everything that the member has for its watches. */
+  /** Reads all pending watch responses from the member. */
   drain(replica: Replica): void {
     this.#watching.drain(replica);
   }
@@ -68,39 +68,39 @@ export class Clients {
     const replicas = this.#cluster.running();
     const replica = replicas[this.#random.below(Math.max(1, replicas.length))];
     if (replica === undefined) {
-      this.#cluster.after(nobodyRunsMs, "patience", () => this.#later());
+      this.#cluster.after(allDownRetryMs, "patience", () => this.#later());
       return;
     }
     const waiting = this.#waiting.get(replica) ?? new Set();
     this.#waiting.set(replica, waiting);
-    let isOver = false;
-    const over = (): void => {
-      if (!isOver) this.#later();
-      isOver = true;
-      waiting.delete(over);
+    let isDone = false;
+    const finish = (): void => {
+      if (!isDone) this.#later();
+      isDone = true;
+      waiting.delete(finish);
     };
-    waiting.add(over);
-    const patienceMs = patiencesMs[this.#random.below(patiencesMs.length)] as number;
-    this.#cluster.after(patienceMs, "patience", over);
+    waiting.add(finish);
+    const timeoutMs = timeoutsMs[this.#random.below(timeoutsMs.length)] as number;
+    this.#cluster.after(timeoutMs, "patience", finish);
     const choice = this.#random.below(100);
     const key = `k${this.#random.below(keysCount)}`;
-    if (choice < 38) this.put(replica, key, noLease, over);
-    else if (choice < 46) this.#delete(replica, key, over);
-    else if (choice < 56) this.#swap(replica, key, over);
-    else if (choice < 77) this.#read(replica, key, over);
-    else if (choice < 81) this.#grant(replica, over);
-    else if (choice < 86) this.leases.renew(over);
-    else if (choice < 88) this.leases.revoke(replica, over);
-    else if (choice < 91) this.#compact(replica, over);
-    else if (choice < 92) this.#snapshots.take(replica, over);
-    else if (choice < 93) this.#defragment(replica, over);
+    if (choice < 38) this.put(replica, key, noLease, finish);
+    else if (choice < 46) this.#delete(replica, key, finish);
+    else if (choice < 56) this.#swap(replica, key, finish);
+    else if (choice < 77) this.#read(replica, key, finish);
+    else if (choice < 81) this.#grant(replica, finish);
+    else if (choice < 86) this.leases.renew(finish);
+    else if (choice < 88) this.leases.revoke(replica, finish);
+    else if (choice < 91) this.#compact(replica, finish);
+    else if (choice < 92) this.#snapshots.take(replica, finish);
+    else if (choice < 93) this.#defragment(replica, finish);
     else {
       this.#watching.act(replica, this.#random);
-      over();
+      finish();
     }
   }
 
-  /** A leader that does not know yet that another one leads: a read there, right after a write, must not miss the write. */
+  /** Returns a leader that has not noticed its successor yet. A read from it must not miss the latest write. */
   #deposed(): Replica | undefined {
     const leaders = this.#cluster.running().filter(({ isLeader }) => isLeader);
     return leaders.length < 2 ? undefined : leaders.reduce((a, b) => (b.term < a.term ? b : a));
@@ -138,7 +138,7 @@ export class Clients {
     });
   }
 
-  /** Writes two keys if one is as it was read a moment ago. */
+  /** Compare-and-swap: writes two keys if the first still has its latest known value. */
   #swap(replica: Replica, key: string, done: () => void): void {
     const { history } = this.#cluster;
     const { floor } = history;
@@ -173,7 +173,7 @@ export class Clients {
     });
   }
 
-  /** Asks again at once when it is told that the leader has changed, as client libraries do. */
+  /** Retries immediately on a leader change, as client libraries do. */
   #read(replica: Replica, key: string, done: () => void): void {
     const { history } = this.#cluster;
     const { floor } = history;
@@ -184,12 +184,12 @@ export class Clients {
       }
       done();
       if (!outcome.ok) return;
-      const answer = replica.store.range(codecs.RangeRequest.create({ key: utf8(key) }));
-      assert(answer.ok, "the current revision can be read");
-      const [kv] = answer.kvs;
+      const result = replica.store.range(codecs.RangeRequest.create({ key: utf8(key) }));
+      assert(result.ok, "the current revision can be read");
+      const [kv] = result.kvs;
       const value = kv === undefined ? undefined : textOf(new KeyValueScan(kv).value);
       this.#cluster.note("reads");
-      history.linearizableRead({ key, value, revision: answer.revision, floor });
+      history.linearizableRead({ key, value, revision: result.revision, floor });
     });
   }
 
@@ -204,7 +204,7 @@ export class Clients {
     });
   }
 
-  /** At some revision of late, now and then at that of a deletion. */
+  /** Compacts at a recent revision, sometimes exactly at a deletion. */
   #compact(replica: Replica, done: () => void): void {
     const { currentRevision, compactRevision } = replica.store;
     const recent = Math.max(1, currentRevision - this.#random.below(20));

@@ -6,7 +6,7 @@ import { rules } from "./rules.ts";
 import { clusterEventsDefault, neverHappened, runClusters } from "./runs.ts";
 import { runCluster } from "./simulation.ts";
 
-/** Lines of seeds.txt that begin with "cluster": seed, events, and what the seed found. */
+/** Parses the lines of seeds.txt that begin with "cluster": seed, event count, and the bug that the seed found. */
 function seedsThatFailed(): { readonly seed: number; readonly events: number }[] {
   const text = readFileSync(new URL("../seeds.txt", import.meta.url), "utf8");
   return [...text.matchAll(/^cluster (\d+) (\d+) /gm)].map(([, seed, events]) => ({
@@ -16,7 +16,7 @@ function seedsThatFailed(): { readonly seed: number; readonly events: number }[]
 }
 
 // `npm run test:sim` runs many more, and checks that every fault happens in them.
-test("a slice of seeds of whole clusters breaks no rule, and asks every rule", () => {
+test("a range of cluster seeds violates no rule, and exercises every rule", () => {
   const { counts, failures } = runClusters({
     first: 1,
     seeds: isFull ? 200 : 10,
@@ -24,19 +24,19 @@ test("a slice of seeds of whole clusters breaks no rule, and asks every rule", (
   });
   assert.deepEqual(failures, []);
   assert.deepEqual(
-    rules.filter((rule) => !counts.asked.get(rule)),
+    rules.filter((rule) => !counts.checked.get(rule)),
     [],
   );
   if (isFull) assert.deepEqual(neverHappened(counts), []);
 });
 
-test("the seeds of clusters that once failed do so no more", () => {
+test("the cluster regression seeds pass", () => {
   for (const { seed, events } of seedsThatFailed()) {
     assert.deepEqual(runClusters({ first: seed, seeds: 1, events }).failures, []);
   }
 });
 
-test("a seed of a cluster repeats itself to the last event", () => {
+test("a cluster seed produces the same trace on every run", () => {
   for (const seed of isFull ? [1, 2, 3, 24] : [1, 24]) {
     const traceOf = (): string => {
       const lines: string[] = [];

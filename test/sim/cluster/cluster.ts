@@ -1,5 +1,5 @@
-// The members of a run and the world that they live in: virtual time, the network between them, and the history that
-// everything they do is held against. Who works on them and what goes wrong is told from outside, through hooks.
+// The simulated cluster: its members, virtual time, the network, and the history that their actions are checked
+// against. Clients and faults are attached from outside, through hooks.
 
 import { encodeMember, type Member } from "../../../node/core/membership/member.ts";
 import type { Replica } from "../../../node/core/replica/replica.ts";
@@ -16,31 +16,31 @@ import { Agreement } from "./agreement.ts";
 import { Feeds } from "./feeds.ts";
 import { History } from "./history.ts";
 import { VirtualNetwork } from "./network.ts";
-import { RuleBook } from "./rules.ts";
+import { RuleCounter } from "./rules.ts";
 import type { ClusterSettings } from "./settings.ts";
 import { type MemberDefect, SimMember } from "./sim-member.ts";
 import { wrapApplier } from "./wrap-applier.ts";
 
 export interface ClusterHooks {
-  /** A granted vote has left this member. */
+  /** Called when this member has sent a granted vote. */
   readonly onVoted: (id: NodeId) => void;
-  /** A heartbeat that is to confirm reads has left this leader. */
-  readonly onConfirms: (id: NodeId) => void;
+  /** Called when this leader has sent a heartbeat that confirms a ReadIndex request. */
+  readonly onReadHeartbeat: (id: NodeId) => void;
   readonly onFatal: (member: SimMember, error: FatalError) => void;
-  /** Once a term. */
+  /** Called once per term, when its leader is elected. */
   readonly onElected: (leader: Replica) => void;
   /** A leader proposes to revoke a lease that has expired. */
   readonly onLeaseExpiring: (leader: Replica, id: LeaseId) => void;
   readonly onLeaseRevoked: (id: LeaseId) => void;
-  /** The life of a member is about to end, and everything that clients had on it. False: nothing can be read any more. */
-  readonly onEnds: (replica: Replica, isReadable: boolean) => void;
+  /** Called just before a member stops. `isReadable` is false if its pending responses can no longer be read. */
+  readonly onExit: (replica: Replica, isReadable: boolean) => void;
 }
 
 export interface SimClusterOptions {
   readonly settings: ClusterSettings;
   readonly defect: MemberDefect | undefined;
   readonly print: ((line: string) => void) | undefined;
-  /** For what happens in members, and for the network. */
+  /** Separate random streams for the members and for the network. */
   readonly faultRandom: Random;
   readonly networkRandom: Random;
   readonly hooks: ClusterHooks;
@@ -48,15 +48,15 @@ export interface SimClusterOptions {
 
 const clusterId = 0x14f7c3a90bd2e681n;
 const checkEveryEvents = 200;
-/** After an end of a connection, and that many see it refused then. */
+/** The delay before peers redial a closed connection; `noticePercent` of them then see it refused. */
 const redialMs = 100;
 const noticePercent = 70;
-/** A sender hears of a store's arrival by then. */
+/** The delay until a sender learns that its snapshot has arrived. */
 const storeReportMs = 600;
 
 export class SimCluster {
   readonly scheduler = new Scheduler();
-  readonly rules = new RuleBook();
+  readonly rules = new RuleCounter();
   readonly history = new History(this.rules);
   readonly agreement = new Agreement(this.rules);
   readonly #feeds = new Feeds(this.history, (what) => this.note(what));
@@ -65,10 +65,10 @@ export class SimCluster {
   readonly members = new Map<NodeId, SimMember>();
   readonly happened = new Map<string, number>();
   readonly #options: SimClusterOptions;
-  readonly #memberOfLife = new Map<number, SimMember>();
-  /** Has met a damaged record of its store. */
+  readonly #memberByIncarnation = new Map<number, SimMember>();
+  /** The member that has just read a damaged record from its store. */
   #damaged: SimMember | undefined;
-  /** Nothing goes wrong any more. */
+  /** True once fault injection has ended. */
   isHealed = false;
   events = 0;
 
@@ -84,11 +84,11 @@ export class SimCluster {
     });
   }
 
-  /** Runs what comes next. */
+  /** Runs the next scheduled event. */
   step(): void {
     const event = this.scheduler.next();
-    assert(event !== undefined, "there is always something to come");
-    const member = this.#memberOfLife.get(event.life);
+    assert(event !== undefined, "an event is always scheduled");
+    const member = this.#memberByIncarnation.get(event.incarnation);
     if (member !== undefined && member.pausedUntilUs > event.timeUs) {
       this.#postpone(event, member);
       return;
@@ -102,7 +102,7 @@ export class SimCluster {
     });
   }
 
-  /** Runs something that reads from members: one that meets a damaged record of its store ends, as its process would. */
+  /** Runs code that reads from members. A member that reads a damaged record crashes, as its process would. */
   attempt(run: () => void): void {
     try {
       run();
@@ -114,7 +114,7 @@ export class SimCluster {
     if (damaged !== undefined) this.crash(damaged, false);
   }
 
-  /** Throws RuleBroken when members that have applied the same are not the same. */
+  /** Throws RuleViolation when members with the same applied index differ. */
   check(): void {
     const replicas = this.running();
     for (const replica of replicas) this.agreement.membershipAgreement(replica);
@@ -137,10 +137,10 @@ export class SimCluster {
   }
 
   after(delayMs: number, kind: string, run: () => void): void {
-    this.scheduler.at(delayMs, { life: 0, kind, run });
+    this.scheduler.at(delayMs, { incarnation: 0, kind, run });
   }
 
-  /** A member with an empty disk, that is down. */
+  /** Adds a stopped member with an empty disk. */
   add(id: NodeId, bootstrap: readonly Entry[]): SimMember {
     const { hooks, defect, faultRandom } = this.#options;
     const member = new SimMember(id, {
@@ -160,7 +160,7 @@ export class SimCluster {
         this.crash(one, false);
       },
       onFatal: (one, error) => {
-        // It is in the middle of something, which ends with what is thrown now.
+        // The member is in the middle of an operation, which the error about to be thrown will abort.
         if (error.reason === "STORE_DAMAGED") this.#damaged = one;
         hooks.onFatal(one, error);
       },
@@ -169,16 +169,16 @@ export class SimCluster {
     return member;
   }
 
-  /** Ends the life of a member; with its machine, what was not synced may be lost. */
+  /** Crashes a member. A power cut may also lose its unsynced writes. */
   crash(member: SimMember, isPowerCut: boolean): void {
     const { replica } = member;
-    if (replica !== undefined) this.#options.hooks.onEnds(replica, !member.isLost);
+    if (replica !== undefined) this.#options.hooks.onExit(replica, !member.isLost);
     member.crash(isPowerCut);
-    if (replica !== undefined && !isPowerCut) this.#tellOthers(member);
+    if (replica !== undefined && !isPowerCut) this.#reportExit(member);
   }
 
-  /** A machine that goes on refuses connections to a process that has ended; those who dial soon enough learn of it. */
-  #tellOthers(gone: SimMember): void {
+  /** After a process crash its machine refuses connections, so peers that redial soon enough detect the crash. */
+  #reportExit(gone: SimMember): void {
     const { networkRandom } = this.#options;
     for (const other of this.members.values()) {
       if (other === gone || networkRandom.below(100) >= noticePercent) continue;
@@ -189,8 +189,8 @@ export class SimCluster {
   }
 
   /**
-   * What a paused member is sent waits for it, as in the buffers of its sockets. It reads one message after the other
-   * and acts between them, so it can act on old answers before it hears of a new term.
+   * Messages to a paused member are queued, as in its socket buffers. It later processes them one at a time, so it can
+   * act on old responses before it learns of a new term.
    */
   #deliver(message: Message, store: MemoryImage | undefined): void {
     const member = this.members.get(message.to);
@@ -206,25 +206,25 @@ export class SimCluster {
 
   #send(message: Message, store: MemoryImage | undefined): void {
     const { type, from, to, term, reject, context } = message;
-    // Who asks for votes has its own.
-    if (type === "MsgVote") this.history.oneVoteATerm(from, term, from);
+    // A candidate has voted for itself.
+    if (type === "MsgVote") this.history.oneVotePerTerm(from, term, from);
     if (type === "MsgVoteResp" && !reject) {
-      this.history.oneVoteATerm(from, term, to);
+      this.history.oneVotePerTerm(from, term, to);
       this.#options.hooks.onVoted(from);
     }
-    if (type === "MsgHeartbeat" && context.length > 0) this.#options.hooks.onConfirms(from);
+    if (type === "MsgHeartbeat" && context.length > 0) this.#options.hooks.onReadHeartbeat(from);
     this.network.send(message, store);
     if (store === undefined) return;
-    this.note("stores sent");
+    this.note("snapshots sent");
     const sender = this.members.get(message.from);
     const replica = sender?.replica;
     const run = (): void => replica?.reportSnapshot(message.to, true, message.snapshot?.metadata.index);
-    this.scheduler.at(storeReportMs, { life: sender?.life ?? 0, kind: "sent", run });
+    this.scheduler.at(storeReportMs, { incarnation: sender?.incarnation ?? 0, kind: "sent", run });
   }
 
-  #postpone({ kind, life, run }: SimEvent, member: SimMember): void {
+  #postpone({ kind, incarnation, run }: SimEvent, member: SimMember): void {
     const delayMs = (member.pausedUntilUs - this.scheduler.nowUs) / 1000;
-    this.scheduler.at(delayMs, { kind, life, run });
+    this.scheduler.at(delayMs, { kind, incarnation, run });
   }
 
   #onLeads(member: SimMember, leader: Replica): void {
@@ -243,7 +243,7 @@ export class SimCluster {
 
   #observe(member: SimMember, replica: Replica): void {
     const { history } = this;
-    this.#memberOfLife.set(member.life, member);
+    this.#memberByIncarnation.set(member.incarnation, member);
     const { applier, hub, store } = replica;
     wrapApplier(applier, {
       applied: (request, outcome, index) => {
@@ -283,7 +283,7 @@ export function memberOf(id: NodeId, isLearner: boolean): Member {
   return { id, name: "", peerUrls: [`http://m${id}:2380`], clientUrls: [], isLearner };
 }
 
-/** The addition of each first member, as a new cluster begins. */
+/** Returns the bootstrap entries of a new cluster, which add each initial member. */
 export function firstEntries(ids: readonly NodeId[]): readonly Entry[] {
   return ids.map((id, at) => {
     const context = utf8(encodeMember({ ...memberOf(id, false), name: `m${id}` }));

@@ -1,4 +1,4 @@
-// What goes wrong in a run, and when: all drawn from one stream of chance, until the run heals.
+// Injects faults into a simulated cluster until the run heals. All choices come from one random stream.
 
 import { assert } from "../../../node/lib/assert.ts";
 import { FatalError } from "../../../node/lib/fatal.ts";
@@ -10,18 +10,18 @@ import { MemberChanges } from "./member-changes.ts";
 import type { SimMember } from "./sim-member.ts";
 
 const pauseMsMax = 4_000;
-/** A process that goes on reads what members sent meanwhile all at once, or takes up to so long for each message. */
+/** After a pause, a member reads its queued messages immediately, or takes up to this long for each. */
 const backlogReadMsMax = 3;
 const stallMsMax = 6_000;
 const restartMsMax = 3_000;
-/** So soon comes back who died right after a vote: the election is not over. */
+/** A member that crashes right after voting restarts within this time, before the election is over. */
 const quickRestartMsMax = 20;
 
 export class Faults {
   readonly #cluster: SimCluster;
   readonly #random: Random;
   readonly #changes: MemberChanges;
-  readonly #table: readonly (readonly [weight: number, strike: (member: SimMember) => void])[];
+  readonly #table: readonly (readonly [weight: number, inject: (member: SimMember) => void])[];
 
   constructor(cluster: SimCluster, random: Random) {
     this.#cluster = cluster;
@@ -35,8 +35,8 @@ export class Faults {
       [4, (member) => this.#stallDisk(member)],
       [9, (member) => this.#partition(member)],
       [6, (member) => this.#cutOneWay(member)],
-      [6, () => this.#tear()],
-      [14, () => cluster.network.mend()],
+      [6, () => this.#cutRandomLinks()],
+      [14, () => cluster.network.reconnect()],
       [6, (member) => this.#setClockRate(member)],
       [3, (member) => this.#failDisk(member)],
       [5, (member) => this.#transferTo(member)],
@@ -48,12 +48,12 @@ export class Faults {
   start(): void {
     this.#cluster.after(200 + this.#random.below(1_500), "fault", () => {
       if (this.#cluster.isHealed) return;
-      this.#strike();
+      this.#inject();
       this.start();
     });
   }
 
-  /** Everything that was done ends, and whoever can run does. */
+  /** Removes all faults, and starts every member that can run. */
   heal(): void {
     const { network, members } = this.#cluster;
     this.#cluster.isHealed = true;
@@ -67,7 +67,7 @@ export class Faults {
     }
   }
 
-  /** Now and then one dies right after its vote has left, and is back before the election is over. */
+  /** Sometimes crashes a member right after it has sent its vote, and restarts it before the election is over. */
   onVoted(id: NodeId): void {
     const member = this.#cluster.members.get(id);
     if (member === undefined || this.#cluster.isHealed || this.#random.below(4) > 0) return;
@@ -77,11 +77,11 @@ export class Faults {
       this.#cluster.crash(member, true);
       this.#startLater(member, quickRestartMsMax);
     };
-    this.#cluster.scheduler.at(0, { life: member.life, kind: "crash after a vote", run });
+    this.#cluster.scheduler.at(0, { incarnation: member.incarnation, kind: "crash after a vote", run });
   }
 
-  /** Now and then a leader stands still when it has asked for answers, which then are old when it reads them. */
-  onConfirms(id: NodeId): void {
+  /** Sometimes pauses a leader after it sends ReadIndex heartbeats, so that the responses are stale when it reads them. */
+  onReadHeartbeat(id: NodeId): void {
     const member = this.#cluster.members.get(id);
     if (member === undefined || this.#cluster.isHealed || this.#random.below(100) > 0) return;
     const run = (): void => {
@@ -89,41 +89,45 @@ export class Faults {
       this.#cluster.note("pauses amid a read");
       this.#pause(member);
     };
-    this.#cluster.scheduler.at(0, { life: member.life, kind: "pause amid a read", run });
+    this.#cluster.scheduler.at(0, { incarnation: member.incarnation, kind: "pause amid a read", run });
   }
 
-  /** A member whose disk has failed ends and comes back; one whose log or store is damaged says so, and does not. */
+  /** After a disk failure, a member exits and restarts. A member that reports a damaged WAL or store stays down. */
   onFatal(member: SimMember, { reason, message }: FatalError): void {
     const { flipped, disk } = member;
     const isFound =
       (reason === "WAL_DAMAGED" && flipped === "log") || (reason === "STORE_DAMAGED" && flipped === "store");
     if (isFound) {
-      if (!member.isLost) this.#cluster.note(`damaged ${flipped}s refused`);
+      if (!member.isLost) this.#cluster.note(`damaged ${flipped}s rejected`);
       member.isLost = true;
       return;
     }
-    const isPlanted = disk.failures > member.failuresSeen;
-    assert(isPlanted && (reason === "IO_ERROR" || reason === "DISK_FULL"), "a member ended without a fault", {
-      member: member.id,
-      reason,
-      message,
-    });
+    const isInjected = disk.failures > member.failuresSeen;
+    assert(
+      isInjected && (reason === "IO_ERROR" || reason === "DISK_FULL"),
+      "a member exited without a fault",
+      {
+        member: member.id,
+        reason,
+        message,
+      },
+    );
     member.failuresSeen = disk.failures;
     this.#cluster.note("disk errors");
-    const { life } = member;
+    const { incarnation } = member;
     this.#cluster.after(1, "exit", () => {
-      if (member.life === life) this.#crash(member, this.#random.below(2) === 0);
+      if (member.incarnation === incarnation) this.#crash(member, this.#random.below(2) === 0);
     });
   }
 
-  #strike(): void {
+  #inject(): void {
     const alive = [...this.#cluster.members.values()].filter(({ isRemoved }) => !isRemoved);
     const member = alive[this.#random.below(alive.length)] as SimMember;
     const sum = this.#table.reduce((total, [weight]) => total + weight, 0);
     let left = this.#random.below(sum);
-    for (const [weight, strike] of this.#table) {
+    for (const [weight, inject] of this.#table) {
       if (left < weight) {
-        strike(member);
+        inject(member);
         return;
       }
       left -= weight;
@@ -140,9 +144,9 @@ export class Faults {
 
   // Processes and machines.
 
-  /** Every other member but a few believes that the process of this one has ended, whatever is true. */
+  /** Tells most other members that this member's process has exited, whether or not it has. */
   #misreport({ id }: SimMember): void {
-    this.#cluster.note("false reports of an end");
+    this.#cluster.note("false exit reports");
     for (const other of this.#cluster.members.values()) {
       if (other.id !== id && this.#random.below(4) > 0) other.replica?.reportGone(id);
     }
@@ -154,14 +158,14 @@ export class Faults {
 
   #crash(member: SimMember, isPowerCut: boolean): void {
     this.#cluster.note(isPowerCut ? "power cuts" : "kills");
-    // Before it is down: nobody else may know yet how few voters are left.
+    // Decide before the crash, because this may be the only member that knows how few voters are left.
     const mayLoseIt = this.#mayLoseOne();
     this.#cluster.crash(member, isPowerCut);
     if (mayLoseIt) this.#loseDisk(member);
     this.#startLater(member, restartMsMax);
   }
 
-  /** The power goes everywhere at once. */
+  /** Cuts the power of all members simultaneously. */
   #blackOut(): void {
     this.#cluster.note("blackouts");
     for (const member of this.#cluster.members.values()) this.#crashIfUp(member, true);
@@ -196,7 +200,7 @@ export class Faults {
       member.start();
     } catch (error) {
       if (!(error instanceof FatalError)) throw error;
-      // Damage to its store it was told of where it was met.
+      // Store damage was already reported where the record was read.
       if (error.reason !== "STORE_DAMAGED" || !member.isLost) this.onFatal(member, error);
       if (member.isLost) this.#cluster.crash(member, false);
     }
@@ -209,41 +213,41 @@ export class Faults {
     this.#cluster.network.partition([member.id], this.#othersThan(member));
   }
 
-  /** Some of the others do not hear the member, and now and then it does not hear some of them. */
+  /** Drops messages from the member to some of the others, and sometimes also from some of them to the member. */
   #cutOneWay(member: SimMember): void {
     this.#cluster.note("one-way cuts");
-    const isDeaf = this.#random.below(2) === 0;
+    const cutsInbound = this.#random.below(2) === 0;
     for (const other of this.#othersThan(member)) {
       if (this.#random.below(2) === 0) this.#cluster.network.cut(member.id, other);
-      if (isDeaf && this.#random.below(2) === 0) this.#cluster.network.cut(other, member.id);
+      if (cutsInbound && this.#random.below(2) === 0) this.#cluster.network.cut(other, member.id);
     }
   }
 
-  #tear(): void {
-    this.#cluster.note("torn networks");
-    this.#cluster.network.tear(this.#ids());
+  #cutRandomLinks(): void {
+    this.#cluster.note("random link cuts");
+    this.#cluster.network.cutRandomLinks(this.#ids());
   }
 
   // Disks.
 
-  /** Writes and syncs of the log and the store take long, while the process goes on. */
+  /** Delays the writes and syncs of the WAL and the store, while the process keeps running. */
   #stallDisk(member: SimMember): void {
     this.#cluster.note("disk stalls");
     member.diskStalledUntilMs = this.#cluster.scheduler.nowMs + this.#random.below(stallMsMax);
   }
 
-  /** A call of its disk fails soon, and a little later the machine may do, too. */
+  /** Fails an upcoming disk operation, and sometimes cuts the power shortly afterwards. */
   #failDisk(member: SimMember): void {
     const random = this.#random;
     member.disk.failAfter(random.below(12), random.below(3) === 0 ? "ENOSPC" : "EIO");
-    const { life } = member;
+    const { incarnation } = member;
     const run = (): void => {
-      if (member.life === life && !this.#cluster.isHealed) this.#crashIfUp(member, true);
+      if (member.incarnation === incarnation && !this.#cluster.isHealed) this.#crashIfUp(member, true);
     };
     if (random.below(2) === 0) this.#cluster.after(random.below(1_000), "power cut", run);
   }
 
-  /** A quorum has to be left: one at a time, of three or more. */
+  /** A quorum must remain, so only one member is lost at a time, and only with at least three voters. */
   #mayLoseOne(): boolean {
     const isAnyLost = [...this.#cluster.members.values()].some(
       (one) => (one.isLost || one.flipped !== "nothing") && !one.isRemoved,
@@ -265,7 +269,7 @@ export class Faults {
     } else if (choice === 1) {
       if (member.flipStoreBit()) this.#cluster.note("bit flips in stores");
     } else {
-      // What a real member finds out from its peers before it starts: it forgot its vote, and must not come back.
+      // A real member learns this from its peers at startup: it has lost its vote, and must not rejoin.
       member.isLost = true;
       this.#cluster.note("wiped disks");
     }

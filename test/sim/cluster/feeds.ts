@@ -1,5 +1,5 @@
-// Reads the entries of every member as an archiver does: one feed keeps up, and another starts far back, where it needs the
-// WAL. Whatever a feed delivers must be what the cluster committed, in order and without a hole.
+// Reads the entries of every member as an archiver does: one feed keeps up, and another starts far back, where it needs
+// the WAL. Each feed must deliver exactly the committed entries, in order and without gaps.
 
 import { readEntry } from "../../../node/core/apply/entry.ts";
 import { EntryFeed } from "../../../node/core/replica/entry-feed.ts";
@@ -8,7 +8,7 @@ import { hexId } from "../../../node/lib/ids.ts";
 import { readCommitted } from "../../../node/storage/wal/committed.ts";
 import type { Entry } from "../../../node/wire/raft.ts";
 import type { History } from "./history.ts";
-import { RuleBroken } from "./rules.ts";
+import { RuleViolation } from "./rules.ts";
 import { memberDir, type SimMember } from "./sim-member.ts";
 
 /** The late feed is slow, so that compactions, snapshots and crashes happen while it reads. */
@@ -36,7 +36,7 @@ export class Feeds {
         Math.max(1, start),
       );
     const { firstIndex } = replica.appliedLog;
-    // This takes no random numbers, so that a seed has the same course with and without it.
+    // This draws no random numbers, so that the feeds do not change the course of a seed.
     const { current = open(firstIndex), late = open(firstIndex - (this.#lateCount++ % 40) - 1) } =
       this.#feeds.get(replica) ?? {};
     this.#feeds.set(replica, {
@@ -59,8 +59,8 @@ export class Feeds {
   #check({ nodeId, appliedIndex }: Replica, entry: Entry, wantedIndex: number): void {
     const { index, term, type, data } = entry;
     const broken = (what: string) =>
-      new RuleBroken("entryFeed", `${hexId(nodeId)} feeds entry ${index} ${what}`);
-    this.#history.rules.ask("entryFeed");
+      new RuleViolation("entryFeed", `${hexId(nodeId)} feeds entry ${index} ${what}`);
+    this.#history.rules.record("entryFeed");
     if (index !== wantedIndex) throw broken(`instead of ${wantedIndex}`);
     if (index > appliedIndex) throw broken(`but has applied only ${appliedIndex}`);
     const known = this.#terms.get(index) ?? term;

@@ -5,7 +5,7 @@ import { nodeId, noLease } from "../../../node/lib/ids.ts";
 import { encodeKeyValue } from "../../../node/wire/hot-kv.ts";
 import type { Entry } from "../../../node/wire/raft.ts";
 import { History } from "./history.ts";
-import { RuleBook } from "./rules.ts";
+import { RuleCounter } from "./rules.ts";
 
 const [one, two, three] = [nodeId(1n), nodeId(2n), nodeId(3n)];
 
@@ -16,7 +16,7 @@ function historyOf(): {
   /** Acknowledges the write of the entry at `index`. */
   readonly acknowledge: (index: number) => void;
 } {
-  const history = new History(new RuleBook());
+  const history = new History(new RuleCounter());
   const lead = (id: typeof one, term: number, lastIndex: number): void => {
     assert.ok(history.electionSafety(id, term));
     history.leaderCompleteness(id, term, lastIndex);
@@ -32,14 +32,14 @@ function historyOf(): {
   return { history, lead, acknowledge };
 }
 
-test("a leader has to hold what was acknowledged before its term", () => {
+test("a leader's log must contain all writes acknowledged before its term", () => {
   const { lead, acknowledge } = historyOf();
   lead(one, 2, 5);
   acknowledge(8);
   assert.throws(() => lead(two, 3, 7), /leaderCompleteness/);
 });
 
-test("a leader that is elected after one of a later term is held to what was acknowledged before its own", () => {
+test("a leader elected after a later term's leader needs only the writes acknowledged before its own term", () => {
   const { lead, acknowledge } = historyOf();
   lead(one, 2, 5);
   acknowledge(8);

@@ -1,5 +1,5 @@
-// What a cluster did, as seen from outside all of its members, and the rules it is held to: one function a rule, and a
-// failure carries the rule's name.
+// Records what a cluster did, as seen from outside its members, and checks it against the rules. Each rule is one
+// method, and a violation carries the rule's name.
 
 import { createHash } from "node:crypto";
 import type { RevisionEvents } from "../../../node/core/watch/watch-event.ts";
@@ -8,18 +8,18 @@ import { textOf } from "../../../node/lib/bytes.ts";
 import { hexId, type LeaseId, type NodeId } from "../../../node/lib/ids.ts";
 import { KeyValueScan } from "../../../node/wire/hot-kv.ts";
 import type { Entry } from "../../../node/wire/raft.ts";
-import { type RuleBook, RuleBroken } from "./rules.ts";
+import { type RuleCounter, RuleViolation } from "./rules.ts";
 
 interface Version {
   readonly revision: number;
-  /** Undefined: deleted. */
+  /** Undefined if the key was deleted. */
   readonly value: string | undefined;
 }
 
 export class History {
-  readonly rules: RuleBook;
+  readonly rules: RuleCounter;
   readonly #leaders = new Map<number, NodeId>();
-  /** By member and term. */
+  /** The candidate voted for, by member and term. */
   readonly #votes = new Map<string, NodeId>();
   readonly #entries = new Map<string, string>();
   /** The indexes of the membership changes in each member's log, in ascending order. */
@@ -28,15 +28,15 @@ export class History {
   readonly #revisions = new Map<number, string>();
   readonly #versions = new Map<string, Version[]>();
   #newestTerm = 0;
-  /** Highest index of an entry whose write was acknowledged while this term was the newest that had a leader. */
+  /** For each term, the highest index acknowledged while that term was the newest with a leader. */
   readonly #acknowledged = new Map<number, number>();
-  /** Lowest revision that a linearizable operation that begins now may see. */
+  /** The lowest revision that a linearizable operation starting now may see. */
   #floor = 1;
   #newest = 1;
   /** Revisions that deleted something, in the order in which they were seen. */
   readonly #deletions: number[] = [];
 
-  constructor(rules: RuleBook) {
+  constructor(rules: RuleCounter) {
     this.rules = rules;
   }
 
@@ -49,28 +49,28 @@ export class History {
     return this.#floor;
   }
 
-  /** At most one leader a term. */
+  /** Each term has at most one leader. */
   electionSafety(id: NodeId, term: number): boolean {
-    this.rules.ask("electionSafety");
+    this.rules.record("electionSafety");
     const known = this.#leaders.get(term);
     if (known === undefined) {
       this.#leaders.set(term, id);
       this.#newestTerm = Math.max(this.#newestTerm, term);
     } else if (known !== id) {
-      throw new RuleBroken("electionSafety", `term ${term} is led by ${hexId(known)} and by ${hexId(id)}`);
+      throw new RuleViolation("electionSafety", `term ${term} is led by ${hexId(known)} and by ${hexId(id)}`);
     }
     return known === undefined;
   }
 
-  /** A vote has left a member: for the only one that it votes for in this term, whatever happens to it in between. */
-  oneVoteATerm(id: NodeId, term: number, candidate: NodeId): void {
-    this.rules.ask("oneVoteATerm");
+  /** Records a sent vote. A member votes for at most one candidate per term, even across crashes. */
+  oneVotePerTerm(id: NodeId, term: number, candidate: NodeId): void {
+    this.rules.record("oneVotePerTerm");
     const vote = `${id}/${term}`;
     const known = this.#votes.get(vote);
     if (known === undefined) this.#votes.set(vote, candidate);
     else if (known !== candidate) {
-      throw new RuleBroken(
-        "oneVoteATerm",
+      throw new RuleViolation(
+        "oneVotePerTerm",
         `${hexId(id)} votes in term ${term} for ${hexId(known)} and for ${hexId(candidate)}`,
       );
     }
@@ -78,13 +78,13 @@ export class History {
 
   /** Entries of one index and term are the same in every log. */
   logMatching(id: NodeId, { index, term, type, data }: Entry): void {
-    this.rules.ask("logMatching");
-    const place = `${index}/${term}`;
+    this.rules.record("logMatching");
+    const key = `${index}/${term}`;
     const digest = `${type} ${createHash("sha1").update(data).digest("base64")}`;
-    const known = this.#entries.get(place);
-    if (known === undefined) this.#entries.set(place, digest);
+    const known = this.#entries.get(key);
+    if (known === undefined) this.#entries.set(key, digest);
     else if (known !== digest) {
-      throw new RuleBroken("logMatching", `${hexId(id)} has another entry ${place} than others`);
+      throw new RuleViolation("logMatching", `${hexId(id)} has another entry ${key} than others`);
     }
   }
 
@@ -106,52 +106,52 @@ export class History {
     const before = changes.at(-1);
     changes.push(index);
     if (appliedIndex === undefined) return;
-    this.rules.ask("oneChangeAtATime");
+    this.rules.record("oneChangeAtATime");
     if (before === undefined || before <= appliedIndex) return;
-    throw new RuleBroken(
+    throw new RuleViolation(
       "oneChangeAtATime",
       `${hexId(id)} leads into another change while that of entry ${before} is not applied, but ${appliedIndex}`,
     );
   }
 
   /**
-   * A new leader's log holds everything that was acknowledged before its term. One that is elected by votes that came
-   * late need not hold what later terms have acknowledged.
+   * A new leader's log holds every write that was acknowledged before its term. A leader elected by delayed votes need
+   * not hold the writes that later terms have acknowledged.
    */
   leaderCompleteness(id: NodeId, term: number, lastIndex: number): void {
-    this.rules.ask("leaderCompleteness");
+    this.rules.record("leaderCompleteness");
     for (const [newestTerm, index] of this.#acknowledged) {
       if (newestTerm >= term || index <= lastIndex) continue;
-      throw new RuleBroken(
+      throw new RuleViolation(
         "leaderCompleteness",
         `${hexId(id)} leads term ${term} with entries up to ${lastIndex}, ` +
-          `${index} was acknowledged when nobody had led a term after ${newestTerm}`,
+          `${index} was acknowledged before any leader of a term after ${newestTerm}`,
       );
     }
   }
 
-  /** Every member applies the same at an index, with the same effect. */
+  /** Every member applies the same request at an index, with the same result. */
   stateMachineSafety(id: NodeId, index: number, requestId: string, effect: string): void {
-    this.rules.ask("stateMachineSafety");
+    this.rules.record("stateMachineSafety");
     const text = `${requestId} ${effect}`;
     const known = this.#applied.get(index);
     if (known === undefined) this.#applied.set(index, text);
     else if (known !== text) {
-      throw new RuleBroken(
+      throw new RuleViolation(
         "stateMachineSafety",
         `entry ${index} did "${text}" on ${hexId(id)}, "${known}" elsewhere`,
       );
     }
   }
 
-  /** Returns the id of the request that was applied at an index, or undefined if that entry is no request. */
+  /** Returns the ID of the request that was applied at an index, or undefined if that entry is not a request. */
   requestAt(index: number): string | undefined {
     return this.#applied.get(index)?.split(" ", 2).join(" ");
   }
 
-  /** What a revision changed, as the hub of a member is told. */
+  /** Records a revision's changes, as they are passed to a member's watch hub. */
   revision(id: NodeId, { revision, events }: RevisionEvents): void {
-    this.rules.ask("stateMachineSafety");
+    this.rules.record("stateMachineSafety");
     const changes = events.map(({ type, key, kv }) => {
       const scan = new KeyValueScan(kv);
       const value = type === "put" ? textOf(scan.value) : undefined;
@@ -161,7 +161,7 @@ export class History {
     const known = this.#revisions.get(revision);
     if (known !== undefined) {
       if (known === text) return;
-      throw new RuleBroken(
+      throw new RuleViolation(
         "stateMachineSafety",
         `revision ${revision} is ${text} on ${hexId(id)}, ${known} elsewhere`,
       );
@@ -176,7 +176,7 @@ export class History {
     }
   }
 
-  /** A write was acknowledged with this revision; it began when the floor was `floor`. */
+  /** Records a write acknowledged at this revision. `floor` is the linearizability floor at the start of the write. */
   acknowledgedWrite(write: {
     readonly key: string;
     readonly value: string | undefined;
@@ -184,14 +184,14 @@ export class History {
     readonly floor: number;
     readonly index: number;
   }): void {
-    this.rules.ask("acknowledgedWrites");
+    this.rules.record("acknowledgedWrites");
     const { key, value, revision, floor, index } = write;
     const found = this.#versions.get(key)?.find((version) => version.revision === revision);
     if (found === undefined || found.value !== value) {
-      throw new RuleBroken("acknowledgedWrites", `revision ${revision} did not set ${key} to ${value}`);
+      throw new RuleViolation("acknowledgedWrites", `revision ${revision} did not set ${key} to ${value}`);
     }
     if (revision <= floor) {
-      throw new RuleBroken(
+      throw new RuleViolation(
         "linearizability",
         `a write got revision ${revision}, ${floor} was seen before it began`,
       );
@@ -201,24 +201,24 @@ export class History {
     this.#floor = Math.max(this.#floor, revision);
   }
 
-  /** A linearizable read was answered. */
+  /** Checks the response to a linearizable read. */
   linearizableRead(read: {
     readonly key: string;
     readonly value: string | undefined;
     readonly revision: number;
     readonly floor: number;
   }): void {
-    this.rules.ask("linearizability");
+    this.rules.record("linearizability");
     const { key, value, revision, floor } = read;
     if (revision < floor) {
-      throw new RuleBroken(
+      throw new RuleViolation(
         "linearizability",
         `a read saw revision ${revision}, ${floor} was seen before it began`,
       );
     }
     const expected = this.valueAt(key, revision);
     if (expected !== value) {
-      throw new RuleBroken("linearizability", `${key} at ${revision} is ${expected}, a read saw ${value}`);
+      throw new RuleViolation("linearizability", `${key} at ${revision} is ${expected}, a read saw ${value}`);
     }
     this.#floor = Math.max(this.#floor, revision);
   }
@@ -235,23 +235,23 @@ export class History {
     return value;
   }
 
-  /** A watch from `from` on saw, in this order, what happened: nothing out of order, twice or left out. */
+  /** A watch must receive every revision in order, without duplicates or gaps. */
   watch(where: string, revision: number, expectedNext: number, keys: readonly string[]): void {
-    this.rules.ask("watch");
+    this.rules.record("watch");
     if (revision < expectedNext) {
-      throw new RuleBroken(
+      throw new RuleViolation(
         "watch",
         `${where} saw revision ${revision} again or late, ${expectedNext} was next`,
       );
     }
     for (let missed = expectedNext; missed < revision; missed++) {
       const text = this.#revisions.get(missed);
-      if (text !== undefined) throw new RuleBroken("watch", `${where} missed revision ${missed}: ${text}`);
+      if (text !== undefined) throw new RuleViolation("watch", `${where} missed revision ${missed}: ${text}`);
     }
     const text = this.#revisions.get(revision);
     const known = text === undefined ? [] : (JSON.parse(text) as readonly { readonly key: string }[]);
     if (known.map(({ key }) => key).join() !== keys.join()) {
-      throw new RuleBroken(
+      throw new RuleViolation(
         "watch",
         `${where} saw ${keys.join()} at revision ${revision}, it changed ${text}`,
       );
@@ -267,16 +267,16 @@ export class History {
       readonly values: ReadonlyMap<string, string | undefined>;
     },
   ): void {
-    this.rules.ask("snapshots");
+    this.rules.record("snapshots");
     const { revision, newestRevision, values } = snapshot;
     if (newestRevision > revision) {
-      throw new RuleBroken("snapshots", `one of ${where} at ${revision} holds revision ${newestRevision}`);
+      throw new RuleViolation("snapshots", `one of ${where} at ${revision} holds revision ${newestRevision}`);
     }
     for (const key of new Set([...this.#versions.keys(), ...values.keys()])) {
       const expected = this.valueAt(key, revision);
       const found = values.get(key);
       if (found !== expected) {
-        throw new RuleBroken(
+        throw new RuleViolation(
           "snapshots",
           `one of ${where} at ${revision} holds ${key}=${found}, it is ${expected}`,
         );
@@ -284,30 +284,30 @@ export class History {
     }
   }
 
-  /** A revocation was acknowledged at this revision: what was put with the lease is gone. */
+  /** Checks that a lease's key is deleted at the revision of its acknowledged revocation. */
   revokedLease(id: LeaseId, key: string, revision: number): void {
-    this.rules.ask("acknowledgedWrites");
+    this.rules.record("acknowledgedWrites");
     const value = this.valueAt(key, revision);
     if (value === undefined) return;
-    throw new RuleBroken(
+    throw new RuleViolation(
       "acknowledgedWrites",
       `lease ${id} was revoked, ${key} is ${value} at revision ${revision}`,
     );
   }
 
-  /** A lease that nobody revoked is gone no earlier than its time after it was last renewed. */
+  /** A lease that no client revoked expires no earlier than its TTL after its last renewal. */
   leaseExpiry(id: LeaseId, elapsedMs: number, ttlMs: number): void {
-    this.rules.ask("leaseExpiry");
+    this.rules.record("leaseExpiry");
     if (elapsedMs >= ttlMs) return;
-    throw new RuleBroken(
+    throw new RuleViolation(
       "leaseExpiry",
       `lease ${id} of ${ttlMs} ms was revoked ${elapsedMs} ms after a renewal`,
     );
   }
 
-  /** Once the faults have ended, the cluster goes on. */
+  /** Once the faults have ended, the cluster must make progress. */
   liveness(isTrue: boolean, text: () => string): void {
-    this.rules.ask("liveness");
-    if (!isTrue) throw new RuleBroken("liveness", text());
+    this.rules.record("liveness");
+    if (!isTrue) throw new RuleViolation("liveness", text());
   }
 }

@@ -1,5 +1,5 @@
-// Clients that hold leases: they are granted, renewed at whoever leads, revoked now and then, and otherwise expire no
-// earlier than they may.
+// Clients that grant leases, renew them at the leader, and sometimes revoke them. The remaining leases must not expire
+// early.
 
 import type { Replica } from "../../../node/core/replica/replica.ts";
 import type { LeaseId } from "../../../node/lib/ids.ts";
@@ -8,26 +8,26 @@ import type { Random } from "../../../node/lib/random.ts";
 import { codecs } from "../../../node/wire/codecs.ts";
 import type { SimCluster } from "./cluster.ts";
 
-/** A clock runs so much faster or slower at most, in percent. */
+/** The maximum clock drift in either direction, in percent. */
 export const clockErrorPercent = 10;
 
-/** A former leader is asked so long after an election: its own view of a lease has parted from the new leader's then. */
-const hearsayMs = 2_000;
+/** A former leader gets renewals this long after an election, when its lease state has diverged from the new leader's. */
+const staleRenewalDelayMs = 2_000;
 
 interface HeldLease {
   readonly ttlMs: number;
-  /** When the last renewal that was answered was asked for. */
+  /** When the last acknowledged renewal was sent. */
   renewedAtMs: number;
 }
 
 export class LeaseClients {
   readonly #cluster: SimCluster;
   readonly #random: Random;
-  /** Those that nobody has asked to revoke. */
+  /** The leases that no client has tried to revoke. */
   readonly #held = new Map<LeaseId, HeldLease>();
-  /** Those that were revoked: the answer to a grant may come behind it. */
+  /** The revoked leases. The response to a grant may arrive after the revocation. */
   readonly #gone = new Set<LeaseId>();
-  /** Clients want no leases any more, and those that are held come to their end. */
+  /** True when clients stop renewing and revoking leases, so that the held leases expire. */
   isAbandoned = false;
   #leader: Replica | undefined;
 
@@ -58,7 +58,7 @@ export class LeaseClients {
     });
   }
 
-  /** At whoever leads, after it has shown that it does. */
+  /** Renews a random lease at the current leader. */
   renew(done: () => void): void {
     const leader = this.#cluster.leader();
     const id = this.#any();
@@ -69,19 +69,19 @@ export class LeaseClients {
     this.#renewAt(leader, id, done);
   }
 
-  /** A member begins to lead. A while later somebody who has not heard of it asks the one before to renew leases. */
+  /** After an election, schedules renewals at the former leader, as a client unaware of the change would send. */
   onElected(leader: Replica): void {
     const former = this.#leader;
     this.#leader = leader;
     if (former === undefined || former === leader) return;
-    this.#cluster.after(hearsayMs, "renewals", () => {
+    this.#cluster.after(staleRenewalDelayMs, "renewals", () => {
       if (former.isLeader || !this.#cluster.running().includes(former)) return;
       this.#cluster.note("renewals at a former leader");
       for (const id of this.#held.keys()) this.#renewAt(former, id, () => {});
     });
   }
 
-  /** Once the member has shown that it has applied what was acknowledged before. */
+  /** Renews after a read barrier, which shows that the member has applied all earlier acknowledged writes. */
   #renewAt(replica: Replica, id: LeaseId, done: () => void): void {
     const beganMs = this.#cluster.scheduler.nowMs;
     replica.readBarrier((outcome) => {
@@ -96,7 +96,7 @@ export class LeaseClients {
     });
   }
 
-  /** Once that is answered, the lease's key is gone for good. */
+  /** Revokes a random lease. Its key must be gone once the revocation is acknowledged. */
   revoke(replica: Replica, done: () => void): void {
     const id = this.#any();
     if (id === undefined || this.isAbandoned) {
@@ -112,7 +112,7 @@ export class LeaseClients {
     });
   }
 
-  /** A revocation was applied on some member. Of a lease that no client has revoked, it is that of an expiry. */
+  /** Called when a member applies a revocation. If no client requested it, the lease has expired. */
   onRevoked(id: LeaseId): void {
     this.#gone.add(id);
     const lease = this.#held.get(id);
@@ -124,7 +124,7 @@ export class LeaseClients {
     this.#cluster.history.leaseExpiry(id, elapsedMs, shortestMs);
   }
 
-  /** Leases that nobody has revoked and that have not expired. */
+  /** The number of leases that are neither revoked nor expired. */
   get heldCount(): number {
     return this.#held.size;
   }

@@ -6,12 +6,12 @@ import type { Replica } from "../../../node/core/replica/replica.ts";
 import { hexId, type LeaseId, leaseId } from "../../../node/lib/ids.ts";
 import { codecs } from "../../../node/wire/codecs.ts";
 import type { SimCluster } from "./cluster.ts";
-import { RuleBroken } from "./rules.ts";
+import { RuleViolation } from "./rules.ts";
 
 const ttlSeconds = 2;
 const roundMs = (ttlSeconds * 1000) / 3;
 const retryMs = 50;
-/** Above the ids that other clients draw. */
+/** These IDs are above the range that other clients use. */
 const ids = [leaseId(2_000_001n), leaseId(2_000_002n)];
 
 export class LeaseHolder {
@@ -39,7 +39,7 @@ export class LeaseHolder {
     this.#held.clear();
   }
 
-  /** The client leaves a former leader that is cut off. One that knows of its demotion has to respond by itself. */
+  /** The client abandons a partitioned former leader. A former leader that knows of its demotion must respond itself. */
   onElected(leader: Replica): void {
     if (leader.term < this.#leaderTerm) return;
     this.#leader = leader;
@@ -48,7 +48,7 @@ export class LeaseHolder {
     if (former !== leader && former?.isLeader === true) this.#retry();
   }
 
-  /** The member's process ends, which breaks the stream. */
+  /** The member's process exits, which breaks the stream. */
   forget(replica: Replica): void {
     if (this.#leader === replica) this.#leader = undefined;
     if (this.#waiting?.replica === replica) this.#retry();
@@ -57,13 +57,13 @@ export class LeaseHolder {
   /** A leader has decided that a lease has expired. */
   onExpiring(replica: Replica, id: LeaseId): void {
     if (replica !== this.#leader || replica.term !== this.#leaderTerm || !this.#held.has(id)) return;
-    throw new RuleBroken(
+    throw new RuleViolation(
       "renewedLeases",
       `${hexId(replica.nodeId)} expires lease ${id}, which is renewed on time`,
     );
   }
 
-  /** A revocation was applied. It can be one that an earlier leader decided on while the client was elsewhere. */
+  /** A revocation was applied. An earlier leader may have proposed it while the client was connected to another member. */
   onRevoked(id: LeaseId): void {
     this.#held.delete(id);
   }
@@ -109,7 +109,7 @@ export class LeaseHolder {
   #renewNow(replica: Replica, at: number, nowMs: number): void {
     const id = ids[at] as LeaseId;
     const renewal = replica.lessor.renew(id, nowMs);
-    if (this.#held.has(id)) this.#cluster.rules.ask("renewedLeases");
+    if (this.#held.has(id)) this.#cluster.rules.record("renewedLeases");
     if (renewal.ok) this.#held.add(id);
     else if (renewal.reason === "expired") this.onExpiring(replica, id);
     else if (renewal.reason === "not found") {

@@ -3,7 +3,7 @@
 //   npm run test:sim -- --seed N --seeds M [--events K] [--trace]
 //   npm run test:sim -- --fresh [--seeds M]           seeds from a random first one on
 //   npm run test:sim -- --mutants [--mutant NAME] [--seeds M]
-// Exits 1 when a rule was broken, a mutant survived, or something that has to happen never did.
+// Exits with 1 when a rule was violated, a mutant survived, or a required event never occurred.
 
 import { randomInt } from "node:crypto";
 import { availableParallelism } from "node:os";
@@ -14,9 +14,9 @@ import { rules } from "./rules.ts";
 import {
   type Counts,
   clusterEventsDefault,
-  happenings,
   neverHappened,
   noCounts,
+  requiredEvents,
   runClusters,
   sum,
   type Task,
@@ -24,8 +24,8 @@ import {
 
 const seedsDefault = 2_000;
 const mutantSeedsMax = 1_000;
-/** Seeds that one task holds. */
-const pieceSeeds = 20;
+/** The number of seeds per task. */
+const seedsPerTask = 20;
 /** Fresh seeds start above those that run by default. From 2^28 on, seeds repeat the runs of lower ones. */
 const freshSeedMin = 1_000_000;
 const freshSeedMax = 250_000_000;
@@ -52,8 +52,8 @@ function number(text: string, what: string): number {
 
 function seedTasks(first: number, seeds: number, events: number): Task[] {
   const tasks: Task[] = [];
-  for (let at = first; at < first + seeds; at += pieceSeeds) {
-    tasks.push({ kind: "seeds", first: at, seeds: Math.min(pieceSeeds, first + seeds - at), events });
+  for (let at = first; at < first + seeds; at += seedsPerTask) {
+    tasks.push({ kind: "seeds", first: at, seeds: Math.min(seedsPerTask, first + seeds - at), events });
   }
   return tasks;
 }
@@ -68,8 +68,8 @@ function mutantTasks(seeds: number, events: number): Task[] {
 }
 
 function print(counts: Counts, cpuSeconds: number): void {
-  for (const what of happenings) console.log(`  ${what.padEnd(28)} ${counts.happened.get(what) ?? 0}`);
-  for (const rule of rules) console.log(`  ${`rule ${rule}`.padEnd(28)} ${counts.asked.get(rule) ?? 0}`);
+  for (const what of requiredEvents) console.log(`  ${what.padEnd(28)} ${counts.happened.get(what) ?? 0}`);
+  for (const rule of rules) console.log(`  ${`rule ${rule}`.padEnd(28)} ${counts.checked.get(rule) ?? 0}`);
   const { seeds, events, virtualMs } = counts;
   console.log(
     `passed seeds: ${events} events, ${Math.round(virtualMs / 3_600_000)} h of cluster time; on one core ` +
@@ -94,7 +94,7 @@ const seeds = number(
   "seeds",
 );
 
-// A run that is interrupted can be repeated, too.
+// Print the seed first, so that an interrupted run can be reproduced too.
 if (values.fresh) console.log(`first seed ${first}`);
 if (values.trace) {
   const { failures } = runClusters({ first, seeds, events, print: (line) => console.log(line) });
@@ -113,17 +113,17 @@ if (values.trace) {
   let killedCount = 0;
   let seedsCpu = 0;
   let cpu = process.cpuUsage();
-  await runTasks(tasks, number(values.workers, "workers"), (answer) => {
+  await runTasks(tasks, number(values.workers, "workers"), (result) => {
     const used = process.cpuUsage(cpu);
     cpu = process.cpuUsage();
-    if (answer.kind === "seeds") {
+    if (result.kind === "seeds") {
       seedsCpu += (used.user + used.system) / 1e6;
-      counts = sum(counts, answer.counts);
-      for (const failure of answer.failures) console.log(failure);
-      failedCount += answer.failures.length;
+      counts = sum(counts, result.counts);
+      for (const failure of result.failures) console.log(failure);
+      failedCount += result.failures.length;
     } else {
-      console.log(answer.line);
-      if (answer.isKilled) killedCount++;
+      console.log(result.line);
+      if (result.isKilled) killedCount++;
       else badCount++;
     }
   });

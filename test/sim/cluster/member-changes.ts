@@ -1,5 +1,5 @@
-// Changes of the membership under way: members join, mostly as learners first, are promoted, get new URLs and leave, and
-// one whose disk is lost is removed before all else. The cluster keeps about its size.
+// Random membership changes: members join (mostly as learners), are promoted, get new URLs and leave. A member that
+// lost its disk is removed first. The cluster stays at about its initial size.
 
 import type { MembershipChange } from "../../../node/core/membership/change.ts";
 import type { Member } from "../../../node/core/membership/member.ts";
@@ -8,16 +8,16 @@ import { nodeId } from "../../../node/lib/ids.ts";
 import type { Random } from "../../../node/lib/random.ts";
 import { memberOf, type SimCluster } from "./cluster.ts";
 
-/** A crash of the leader leaves nobody to answer. */
-const patienceMs = 10_000;
-/** A learner is promoted when it lacks no more entries. */
+/** A change times out after this long, because a crashed leader never responds. */
+const timeoutMs = 10_000;
+/** A learner is promoted when it lags by at most this many entries. */
 const lagMax = 10;
 
 export class MemberChanges {
   readonly #cluster: SimCluster;
   readonly #random: Random;
   #nextId: number;
-  /** One is under way, as far as anybody knows. */
+  /** True while a change is in progress, as far as the client knows. */
   isChanging = false;
 
   constructor(cluster: SimCluster, random: Random) {
@@ -36,10 +36,10 @@ export class MemberChanges {
       this.isChanging = false;
       if (outcome.ok) this.#cluster.note(`members: ${change.kind}`);
     });
-    // Another one at the same time has to wait, or comes to nothing.
+    // A second, concurrent change must wait or be dropped.
     const peerUrls = [`http://m${leader.nodeId}:${this.#nextId}`];
     leader.proposeChange({ kind: "update", id: leader.nodeId, peerUrls }, () => {});
-    this.#cluster.after(patienceMs, "patience", () => {
+    this.#cluster.after(timeoutMs, "patience", () => {
       this.isChanging = false;
     });
   }
@@ -61,7 +61,7 @@ export class MemberChanges {
     return { kind: "update", id, peerUrls: [`http://m${id}:${random.below(60_000)}`] };
   }
 
-  /** Promoted when it has caught up; now and then given up before. */
+  /** Promotes a learner that has caught up, and sometimes removes a learner that has not. */
   #forLearner(leader: Replica, { id }: Member): MembershipChange | undefined {
     const progress = leader.raftStatus.progress.find((one) => one.id === id);
     const isReady = progress !== undefined && progress.match + lagMax >= leader.committedIndex;

@@ -11,9 +11,9 @@ import { noNode } from "../../../node/lib/ids.ts";
 import type { Message } from "../../../node/wire/raft.ts";
 import {
   EagerCompactionEngine,
+  EarlyAckLog,
   EngineWrapper,
-  ForgivingDisk,
-  HastyLog,
+  IgnoredSyncErrorDisk,
   NoDirectorySyncDisk,
   NoSyncDisk,
   TwoFlushEngine,
@@ -24,17 +24,17 @@ import { wrapApplier } from "./wrap-applier.ts";
 
 export interface ClusterMutant {
   readonly name: string;
-  /** One of these is what must be noticed; "invariant" is an assertion of the member itself. */
+  /** One of these rules must be violated; "invariant" means a failed assertion in the member itself. */
   readonly breaks: readonly (RuleName | "invariant")[];
   /** Seeds that are known to find a rare defect. They are tried first, which only saves time. */
   readonly seeds?: readonly number[];
-  /** Fresh for each run. */
-  readonly make: () => MemberDefect;
-  /** Changes code that all members share; answers how to undo it. */
+  /** Creates a new defect for each run. */
+  readonly create: () => MemberDefect;
+  /** Patches code that all members share, and returns a function that undoes the patch. */
   readonly install?: () => () => void;
 }
 
-/** Says at every start that it has applied one entry more, or less, than it has. */
+/** At every start, reports an applied index that is one too high or too low. */
 class ShiftedIndexEngine extends EngineWrapper {
   readonly #by: number;
   #isFirst = true;
@@ -55,18 +55,18 @@ class ShiftedIndexEngine extends EngineWrapper {
   }
 }
 
-/** Asks for every index to read at under the id of its first question, so that an answer to one fits all later ones. */
+/** Treats every ReadIndex response as the response to the member's latest request, as if all requests had one ID. */
 function reusingReadIds(): MemberDefect {
-  const asked = new Map<bigint, Message["entries"]>();
+  const latest = new Map<bigint, Message["entries"]>();
   return {
     outgoing: (message) => {
       if (message.type !== "MsgReadIndex") return message;
-      asked.set(message.from, message.entries);
+      latest.set(message.from, message.entries);
       return message;
     },
     incoming: (message) =>
       message.type === "MsgReadIndexResp"
-        ? { ...message, entries: asked.get(message.to) ?? message.entries }
+        ? { ...message, entries: latest.get(message.to) ?? message.entries }
         : message,
   };
 }
@@ -75,23 +75,23 @@ function patched(patch: (replica: Replica) => void): () => MemberDefect {
   return () => ({ patch });
 }
 
-/** Puts another method in the place of a shared one, for as long as the run takes. */
+/** Replaces a prototype method for the duration of a run. */
 function replacing<T extends object, K extends keyof T>(
   prototype: T,
   name: K,
-  make: (was: T[K]) => T[K],
+  create: (original: T[K]) => T[K],
 ): () => () => void {
   return () => {
-    const was = prototype[name];
-    prototype[name] = make(was);
+    const original = prototype[name];
+    prototype[name] = create(original);
     return () => {
-      prototype[name] = was;
+      prototype[name] = original;
     };
   };
 }
 
 const losses = [
-  "oneVoteATerm",
+  "oneVotePerTerm",
   "electionSafety",
   "leaderCompleteness",
   "acknowledgedWrites",
@@ -105,63 +105,63 @@ const losses = [
 
 export const clusterMutants: readonly ClusterMutant[] = [
   {
-    name: "answers before the log is synced",
+    name: "acknowledges before the WAL is synced",
     breaks: losses,
-    make: () => ({ wrapLog: (log, clock) => new HastyLog(log, clock) }),
+    create: () => ({ wrapLog: (log, clock) => new EarlyAckLog(log, clock) }),
   },
-  { name: "does not sync its files", breaks: losses, make: () => ({ makeDisk: () => new NoSyncDisk() }) },
+  { name: "does not sync its files", breaks: losses, create: () => ({ createDisk: () => new NoSyncDisk() }) },
   {
     name: "does not sync directories",
     breaks: losses,
-    make: () => ({ makeDisk: () => new NoDirectorySyncDisk() }),
+    create: () => ({ createDisk: () => new NoDirectorySyncDisk() }),
   },
   {
-    name: "takes a failed sync for a good one",
+    name: "ignores a failed sync",
     seeds: [11, 17, 73],
     breaks: losses,
-    make: () => ({ makeDisk: () => new ForgivingDisk() }),
+    create: () => ({ createDisk: () => new IgnoredSyncErrorDisk() }),
   },
   {
-    name: "writes the applied index in a flush of its own",
+    name: "writes the applied index in a separate flush",
     seeds: [4, 30, 31],
     breaks: ["equalHashes", "stateMachineSafety", "watch", "linearizability", "snapshots", "invariant"],
-    make: () => ({ wrapEngine: (engine) => new TwoFlushEngine(engine) }),
+    create: () => ({ wrapEngine: (engine) => new TwoFlushEngine(engine) }),
   },
   {
     name: "applies an entry again after a restart",
     breaks: ["stateMachineSafety", "equalHashes", "invariant"],
-    make: () => ({ wrapEngine: (engine) => new ShiftedIndexEngine(engine, -1) }),
+    create: () => ({ wrapEngine: (engine) => new ShiftedIndexEngine(engine, -1) }),
   },
   {
-    name: "leaves an entry out after a restart",
+    name: "skips an entry after a restart",
     breaks: ["stateMachineSafety", "equalHashes", "invariant"],
-    make: () => ({ wrapEngine: (engine) => new ShiftedIndexEngine(engine, 1) }),
+    create: () => ({ wrapEngine: (engine) => new ShiftedIndexEngine(engine, 1) }),
   },
   {
-    name: "reads without asking a quorum",
+    name: "serves reads without confirming with a quorum",
     breaks: ["linearizability"],
-    make: patched((replica) => {
+    create: patched((replica) => {
       replica.readBarrier = (done) => done({ ok: true });
     }),
   },
   {
-    name: "votes for a log that is behind its own",
+    name: "votes for a candidate whose log is behind",
     seeds: [8, 10, 16],
     breaks: losses,
-    make: () => ({}),
+    create: () => ({}),
     install: replacing(RaftLog.prototype, "isUpToDate", () => () => true),
   },
   {
     name: "votes twice in a term",
     breaks: losses,
-    make: () => ({
+    create: () => ({
       outgoing: (message) => (message.type === "MsgVoteResp" ? { ...message, reject: false } : message),
     }),
   },
   {
-    name: "commits whatever a leader sends",
+    name: "commits every entry that a leader sends",
     breaks: losses,
-    make: () => ({
+    create: () => ({
       incoming: (message) =>
         message.type === "MsgApp" ? { ...message, commit: message.index + message.entries.length } : message,
     }),
@@ -169,7 +169,7 @@ export const clusterMutants: readonly ClusterMutant[] = [
   {
     name: "acknowledges one entry more than it has",
     breaks: losses,
-    make: () => ({
+    create: () => ({
       outgoing: (message) =>
         message.type === "MsgAppResp" && !message.reject ? { ...message, index: message.index + 1 } : message,
     }),
@@ -177,7 +177,7 @@ export const clusterMutants: readonly ClusterMutant[] = [
   {
     name: "expires leases by a fast clock",
     breaks: ["leaseExpiry", "renewedLeases"],
-    make: () => ({
+    create: () => ({
       wrapClock: (clock) => ({
         nowMs: () => clock.nowMs() * 1.5,
         after: (delayMs, fn) => clock.after(delayMs, fn),
@@ -189,14 +189,14 @@ export const clusterMutants: readonly ClusterMutant[] = [
     name: "renews leases after it was deposed",
     seeds: [8, 10, 16],
     breaks: ["leaseExpiry", "renewedLeases"],
-    make: patched(({ lessor }) => {
+    create: patched(({ lessor }) => {
       lessor.demote = () => {};
     }),
   },
   {
-    name: "takes back renewals of leases when it begins to lead",
+    name: "shortens lease deadlines when it becomes leader",
     breaks: ["leaseExpiry", "renewedLeases"],
-    make: patched(({ lessor }) => {
+    create: patched(({ lessor }) => {
       const promote = lessor.promote.bind(lessor);
       lessor.promote = (nowMs, extendMs) => promote(nowMs - 3_000, extendMs);
     }),
@@ -204,7 +204,7 @@ export const clusterMutants: readonly ClusterMutant[] = [
   {
     name: "counts the TTL of a lease from before its grant",
     breaks: ["leaseExpiry"],
-    make: patched(({ lessor }) => {
+    create: patched(({ lessor }) => {
       const grant = lessor.grant.bind(lessor);
       lessor.grant = (id, ttlSeconds, nowMs) => grant(id, ttlSeconds, nowMs - 1_000);
     }),
@@ -212,15 +212,15 @@ export const clusterMutants: readonly ClusterMutant[] = [
   {
     name: "expires leases while it cannot renew them",
     breaks: ["renewedLeases"],
-    make: patched(({ lessor }) => {
+    create: patched(({ lessor }) => {
       lessor.clock.run = () => {};
     }),
   },
   {
-    name: "begins leases anew for as long as it leads",
+    name: "keeps resetting lease deadlines while it leads",
     seeds: [16, 32, 48],
     breaks: ["liveness"],
-    make: patched(({ lessor }) => {
+    create: patched(({ lessor }) => {
       const expired = lessor.expired.bind(lessor);
       lessor.expired = (nowMs, max) => {
         if (lessor.isPrimary) lessor.promote(nowMs, 1_000);
@@ -229,9 +229,9 @@ export const clusterMutants: readonly ClusterMutant[] = [
     }),
   },
   {
-    name: "carries out only the first operation of a transaction",
+    name: "executes only the first operation of a transaction",
     breaks: ["acknowledgedWrites"],
-    make: patched(({ applier }) => {
+    create: patched(({ applier }) => {
       wrapApplier(applier, {
         request: ({ txn, ...rest }) =>
           txn === undefined ? rest : { ...rest, txn: { ...txn, success: txn.success.slice(0, 1) } },
@@ -239,29 +239,29 @@ export const clusterMutants: readonly ClusterMutant[] = [
     }),
   },
   {
-    name: "tells progress of a watch before the events up to there",
+    name: "sends a watch progress notification before the preceding events",
     breaks: ["watch"],
-    make: () => ({}),
+    create: () => ({}),
     install: replacing(WatchStream.prototype, "isCurrentAt", () => () => true),
   },
   {
-    name: "makes a second change of the members before the first is applied",
+    name: "proposes a second membership change before the first is applied",
     breaks: ["oneChangeAtATime"],
-    make: () => ({}),
+    create: () => ({}),
     install: replacing(
       Raft.prototype,
       "appendOwn",
-      (was) =>
+      (original) =>
         function (this: Raft, entries) {
           this.pendingConfIndex = 0;
-          return was.call(this, entries);
+          return original.call(this, entries);
         },
     ),
   },
   {
     name: "skips a revision when a watch catches up",
     breaks: ["watch"],
-    make: patched(({ store: { history } }) => {
+    create: patched(({ store: { history } }) => {
       const readEvents = history.readEvents.bind(history);
       history.readEvents = (from, limits) => {
         const read = readEvents(from, limits);
@@ -270,18 +270,18 @@ export const clusterMutants: readonly ClusterMutant[] = [
     }),
   },
   {
-    name: "keeps its leases as they were when a snapshot came",
+    name: "does not reload its leases after installing a snapshot",
     seeds: [2, 6, 16],
     breaks: ["equalHashes", "stateMachineSafety", "invariant"],
-    make: patched(({ lessor }) => {
+    create: patched(({ lessor }) => {
       lessor.restored = () => {};
     }),
   },
   {
-    name: "keeps its members as they were when a snapshot came",
+    name: "does not reload its members after installing a snapshot",
     seeds: [2, 6, 18],
     breaks: ["membershipAgreement", "equalHashes", "invariant"],
-    make: patched(({ members }) => {
+    create: patched(({ members }) => {
       members.restored = () => {};
     }),
   },
@@ -289,28 +289,28 @@ export const clusterMutants: readonly ClusterMutant[] = [
     name: "does not store that a learner was promoted",
     seeds: [27, 35, 49],
     breaks: ["membershipAgreement"],
-    make: patched(({ members }) => {
+    create: patched(({ members }) => {
       members.promote = () => {};
     }),
   },
   {
     name: "does not store the removal of a member",
     breaks: ["membershipAgreement", "invariant"],
-    make: patched(({ members }) => {
+    create: patched(({ members }) => {
       members.remove = () => {};
     }),
   },
   {
     name: "does not store the addition of a member",
     breaks: ["membershipAgreement", "invariant"],
-    make: patched(({ members }) => {
+    create: patched(({ members }) => {
       members.add = () => {};
     }),
   },
   {
-    name: "applies a put by what member it is",
+    name: "applies a put differently depending on its member ID",
     breaks: ["stateMachineSafety", "equalHashes"],
-    make: patched(({ applier, nodeId }) => {
+    create: patched(({ applier, nodeId }) => {
       wrapApplier(applier, {
         request: (request) =>
           request.put !== undefined && nodeId % 2n === 0n
@@ -322,7 +322,7 @@ export const clusterMutants: readonly ClusterMutant[] = [
   {
     name: "leaves out deletions when a watch catches up",
     breaks: ["watch"],
-    make: patched(({ store: { history } }) => {
+    create: patched(({ store: { history } }) => {
       const readEvents = history.readEvents.bind(history);
       history.readEvents = (from, limits) => {
         const read = readEvents(from, limits);
@@ -335,45 +335,45 @@ export const clusterMutants: readonly ClusterMutant[] = [
     name: "forgets its vote when it restarts",
     seeds: [77, 157, 188],
     breaks: losses,
-    make: () => ({
-      recall: (contents) => ({ ...contents, hardState: { ...contents.hardState, vote: noNode } }),
+    create: () => ({
+      alterRecovered: (contents) => ({ ...contents, hardState: { ...contents.hardState, vote: noNode } }),
     }),
   },
   {
     name: "removes the tombstone at the compacted revision",
     seeds: [7, 14, 15],
     breaks: ["watch", "equalHashes", "snapshots", "stateMachineSafety", "invariant"],
-    make: () => ({ wrapEngine: (engine) => new EagerCompactionEngine(engine) }),
+    create: () => ({ wrapEngine: (engine) => new EagerCompactionEngine(engine) }),
   },
   {
-    name: "gives all its questions for an index to read at one id",
+    name: "uses one ID for all its ReadIndex requests",
     seeds: [66, 147, 220],
     breaks: ["linearizability"],
-    make: reusingReadIds,
+    create: reusingReadIds,
   },
   {
-    name: "takes an answer to an earlier heartbeat for one to a read's own",
+    name: "accepts a stale heartbeat response as confirmation of a read",
     seeds: [78, 134, 159],
     breaks: ["linearizability"],
-    make: () => ({}),
+    create: () => ({}),
     install: replacing(
       ReadOnly.prototype,
       "acknowledge",
-      (was) =>
+      (original) =>
         function (this: ReadOnly, from, context) {
-          was.call(this, from, context.length === 0 ? context : this.heartbeatContext());
+          original.call(this, from, context.length === 0 ? context : this.heartbeatContext());
         },
     ),
   },
   {
-    name: "answers reads before an entry of its own term is committed",
+    name: "serves reads before an entry of its own term is committed",
     seeds: [26, 50, 95],
     breaks: ["linearizability"],
-    make: () => ({}),
+    create: () => ({}),
     install: replacing(Raft.prototype, "hasCommittedInTerm", () => () => true),
   },
   {
-    name: "does not look at the checksums of its store",
+    name: "does not verify the checksums of its store",
     seeds: [3, 9, 94],
     breaks: [
       "membershipAgreement",
@@ -385,20 +385,20 @@ export const clusterMutants: readonly ClusterMutant[] = [
       "snapshots",
       "invariant",
     ],
-    make: () => ({ isBlindToDamage: true }),
+    create: () => ({ skipsChecksums: true }),
   },
   {
-    name: "goes on to remove what is compacted while a snapshot is read",
+    name: "keeps deleting compacted revisions while a snapshot is read",
     seeds: [6, 16, 18],
     breaks: ["snapshots", "equalHashes"],
-    make: patched(({ store }) => {
+    create: patched(({ store }) => {
       store.holdRemovals = () => () => {};
     }),
   },
   {
     name: "feeds an archive with entries that are not committed yet",
     breaks: ["entryFeed"],
-    make: patched((replica) => {
+    create: patched((replica) => {
       const { get } = Object.getOwnPropertyDescriptor(Object.getPrototypeOf(replica), "appliedLog") ?? {};
       Object.defineProperty(replica, "appliedLog", {
         get: () => {

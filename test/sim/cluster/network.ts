@@ -1,5 +1,5 @@
-// The network between simulated members: messages are dropped, duplicated, delayed and overtaken, and links are cut in
-// one direction or both. A whole store travels as the image that the receiver would have made of the file.
+// The network between simulated members: messages are dropped, duplicated, delayed and reordered, and links are cut in
+// one direction or both. A snapshot is sent as the store image that the receiver would have built from the file.
 
 import type { NodeId } from "../../../node/lib/ids.ts";
 import type { Random } from "../../../node/lib/random.ts";
@@ -8,11 +8,11 @@ import type { Message } from "../../../node/wire/raft.ts";
 import type { Scheduler } from "../scheduler.ts";
 
 export interface NetworkSettings {
-  /** Percent. */
+  /** Percent of messages that are dropped. */
   readonly drop: number;
   readonly duplicate: number;
   readonly delayMsMax: number;
-  /** Percent of messages that are overtaken by many. */
+  /** Percent of messages that are delayed for a long time. */
   readonly clog: number;
   /** Percent of messages that arrive a second time, long after. */
   readonly replay: number;
@@ -33,7 +33,7 @@ const storeMsMax = 500;
 
 export class VirtualNetwork {
   readonly #ports: NetworkPorts;
-  /** Directions that carry nothing, as "from>to". */
+  /** The directions that drop all messages, as "from>to". */
   #cut = new Set<string>();
   #isHealed = false;
   dropped = 0;
@@ -50,18 +50,19 @@ export class VirtualNetwork {
       this.#cut.has(direction(from, to)) || (!this.#isHealed && random.below(100) < settings.drop);
     if (isLost) {
       this.dropped++;
-      scheduler.at(1, { life: 0, kind: "unreachable", run: () => onUnreachable(from, to) });
+      scheduler.at(1, { incarnation: 0, kind: "unreachable", run: () => onUnreachable(from, to) });
       return;
     }
     const run = (): void => {
       if (!this.#cut.has(direction(from, to))) this.#ports.deliver(message, store);
     };
     const kind = `deliver ${message.type}`;
-    scheduler.at(this.#delayMs(store !== undefined), { life: 0, kind, run });
+    scheduler.at(this.#delayMs(store !== undefined), { incarnation: 0, kind, run });
     if (this.#isHealed || store !== undefined) return;
-    if (random.below(100) < settings.duplicate) scheduler.at(this.#delayMs(false), { life: 0, kind, run });
+    if (random.below(100) < settings.duplicate)
+      scheduler.at(this.#delayMs(false), { incarnation: 0, kind, run });
     if (random.below(100) < settings.replay) {
-      scheduler.at(random.below(replayMsMax), { life: 0, kind: `replay ${message.type}`, run });
+      scheduler.at(random.below(replayMsMax), { incarnation: 0, kind: `replay ${message.type}`, run });
     }
   }
 
@@ -71,7 +72,7 @@ export class VirtualNetwork {
     this.#cut.add(direction(from, to));
   }
 
-  /** Members on one side hear nothing of those on the other. */
+  /** Cuts all links between the two groups, in both directions. */
   partition(side: readonly NodeId[], others: readonly NodeId[]): void {
     for (const a of side) {
       for (const b of others) {
@@ -81,22 +82,22 @@ export class VirtualNetwork {
     }
   }
 
-  /** Every direction between two of these is cut, or not, by chance. */
-  tear(ids: readonly NodeId[]): void {
+  /** Cuts each direction between these members with a probability of 1/2. */
+  cutRandomLinks(ids: readonly NodeId[]): void {
     const { random } = this.#ports;
     for (const from of ids) {
       for (const to of ids) if (from !== to && random.below(2) === 0) this.cut(from, to);
     }
   }
 
-  /** All links carry again. */
-  mend(): void {
+  /** Restores all links. */
+  reconnect(): void {
     this.#cut.clear();
   }
 
-  /** From now on nothing is lost any more. */
+  /** Restores all links and ends all network faults. */
   heal(): void {
-    this.mend();
+    this.reconnect();
     this.#isHealed = true;
   }
 

@@ -1,29 +1,29 @@
-// Workers that take tasks off a list, one each at a time.
+// A pool of worker threads, each of which runs one task at a time.
 
 import { Worker } from "node:worker_threads";
-import type { Answer, Task } from "./runs.ts";
+import type { Task, TaskResult } from "./runs.ts";
 
-/** Calls `onAnswer` as each task is done. Fails when a worker does. */
+/** Calls `onResult` as each task finishes. Rejects when a worker fails. */
 export async function runTasks(
   tasks: readonly Task[],
   workers: number,
-  onAnswer: (answer: Answer) => void,
+  onResult: (result: TaskResult) => void,
 ): Promise<void> {
   let next = 0;
   const work = (): Promise<void> =>
     new Promise((resolve, reject) => {
       const worker = new Worker(new URL("worker.ts", import.meta.url));
-      const give = (): void => {
+      const dispatch = (): void => {
         const task = tasks[next++];
         if (task === undefined) void worker.terminate().then(() => resolve());
         else worker.postMessage(task);
       };
       worker.on("error", reject);
-      worker.on("message", (answer: Answer) => {
-        onAnswer(answer);
-        give();
+      worker.on("message", (result: TaskResult) => {
+        onResult(result);
+        dispatch();
       });
-      give();
+      dispatch();
     });
   await Promise.all(Array.from({ length: workers }, work));
 }

@@ -1,8 +1,8 @@
-// The rules that clusters are held to, and how often each was asked for: a rule that is never asked proves nothing.
+// The rules that clusters must satisfy, and how often each was checked: a rule that is never checked proves nothing.
 
 export const rules = [
   "electionSafety",
-  "oneVoteATerm",
+  "oneVotePerTerm",
   "logMatching",
   "leaderCompleteness",
   "stateMachineSafety",
@@ -20,8 +20,8 @@ export const rules = [
 ] as const;
 export type RuleName = (typeof rules)[number];
 
-export class RuleBroken extends Error {
-  override readonly name = "RuleBroken";
+export class RuleViolation extends Error {
+  override readonly name = "RuleViolation";
   readonly rule: RuleName;
 
   constructor(rule: RuleName, text: string) {
@@ -30,10 +30,10 @@ export class RuleBroken extends Error {
   }
 }
 
-export class RuleBook {
-  readonly asked = new Map<RuleName, number>(rules.map((rule) => [rule, 0]));
+export class RuleCounter {
+  readonly checked = new Map<RuleName, number>(rules.map((rule) => [rule, 0]));
 
-  ask(rule: RuleName): void {
-    this.asked.set(rule, (this.asked.get(rule) ?? 0) + 1);
+  record(rule: RuleName): void {
+    this.checked.set(rule, (this.checked.get(rule) ?? 0) + 1);
   }
 }

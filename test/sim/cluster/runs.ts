@@ -1,12 +1,12 @@
-// Many seeds of whole clusters, and many seeds against a mutant; both go to workers in pieces.
+// Runs ranges of seeds against clusters, with or without a mutant. The work is split into tasks for worker threads.
 
 import { type ClusterMutant, clusterMutants } from "./mutants.ts";
-import { RuleBroken, type RuleName, rules } from "./rules.ts";
+import { type RuleName, RuleViolation, rules } from "./rules.ts";
 import { type ClusterRunResult, runCluster } from "./simulation.ts";
 
 export const clusterEventsDefault = 5_000;
-/** What happens in every long enough range of seeds; one that never does makes the range worthless. */
-export const happenings = [
+/** Events that must occur in any long enough range of seeds; otherwise the range has a coverage gap. */
+export const requiredEvents = [
   "elections",
   "writes",
   "swaps",
@@ -22,7 +22,7 @@ export const happenings = [
   "defragmentations",
   "partitions",
   "one-way cuts",
-  "torn networks",
+  "random link cuts",
   "pauses",
   "pauses amid a read",
   "clock rates",
@@ -33,13 +33,13 @@ export const happenings = [
   "disk errors",
   "disk stalls",
   "bit flips in logs",
-  "damaged logs refused",
+  "damaged logs rejected",
   "bit flips in stores",
-  "damaged stores refused",
+  "damaged stores rejected",
   "wiped disks",
   "transfers",
-  "false reports of an end",
-  "stores sent",
+  "false exit reports",
+  "snapshots sent",
   "members: add",
   "members: promote",
   "members: remove",
@@ -55,15 +55,15 @@ export interface Counts {
   readonly seeds: number;
   readonly events: number;
   readonly virtualMs: number;
-  readonly asked: ReadonlyMap<RuleName, number>;
+  readonly checked: ReadonlyMap<RuleName, number>;
   readonly happened: ReadonlyMap<string, number>;
 }
 
-export type Answer =
+export type TaskResult =
   | { readonly kind: "seeds"; readonly counts: Counts; readonly failures: readonly string[] }
   | { readonly kind: "mutant"; readonly line: string; readonly isKilled: boolean };
 
-export function carryOut(task: Task): Answer {
+export function runTask(task: Task): TaskResult {
   if (task.kind === "seeds") return runClusters(task);
   const mutant = clusterMutants.find(({ name }) => name === task.name);
   if (mutant === undefined) throw new Error(`no mutant is called "${task.name}"`);
@@ -75,7 +75,7 @@ export function runClusters(range: {
   readonly seeds: number;
   readonly events: number;
   readonly print?: (line: string) => void;
-}): Extract<Answer, { kind: "seeds" }> {
+}): Extract<TaskResult, { kind: "seeds" }> {
   const { first, seeds, events, print } = range;
   const failures: string[] = [];
   let counts = noCounts;
@@ -90,25 +90,25 @@ export function runClusters(range: {
 }
 
 /**
- * So many seeds have to find each defect. A defect that one seed in a thousand finds is found by luck, and any change
- * to the order of events in a member can lose it.
+ * At least this many seeds must find each defect. A defect that only 1 in 1,000 seeds finds is found by luck, and any
+ * change to the order of events in a member can hide it again.
  */
 const killsMin = 3;
 
-/** Tries seed after seed until `killsMin` of them have found the defect by a rule that it breaks. */
+/** Tries seeds until `killsMin` of them have found the defect through a rule that it is expected to violate. */
 export function killClusterMutant(
   mutant: ClusterMutant,
   { seeds, events }: { readonly seeds: number; readonly events: number },
-): Extract<Answer, { kind: "mutant" }> {
+): Extract<TaskResult, { kind: "mutant" }> {
   const killers: number[] = [];
   const known = mutant.seeds?.filter((seed) => seed <= seeds) ?? [];
   for (const seed of new Set([...known, ...Array.from({ length: seeds }, (_, i) => i + 1)])) {
     const undo = mutant.install?.();
     try {
-      runCluster({ seed, events, defect: mutant.make() });
+      runCluster({ seed, events, defect: mutant.create() });
     } catch (error) {
       if (!(error instanceof Error)) throw error;
-      const rule = error instanceof RuleBroken ? error.rule : "invariant";
+      const rule = error instanceof RuleViolation ? error.rule : "invariant";
       const what = `${mutant.name} (${rule}: ${error.message.slice(0, 120)})`;
       if (!mutant.breaks.includes(rule)) {
         return { kind: "mutant", isKilled: false, line: `FAIL seed ${seed} broke another rule: ${what}` };
@@ -124,22 +124,30 @@ export function killClusterMutant(
   return { kind: "mutant", isKilled: false, line };
 }
 
-/** What a range of seeds has never done though it should have. */
-export function neverHappened({ asked, happened }: Counts): string[] {
+/** Lists the rules and required events that a range of seeds never exercised. */
+export function neverHappened({ checked, happened }: Counts): string[] {
   return [
-    ...rules.filter((rule) => (asked.get(rule) ?? 0) === 0).map((rule) => `the rule ${rule} was never asked`),
-    ...happenings.filter((what) => !happened.has(what)).map((what) => `no run has seen: ${what}`),
+    ...rules
+      .filter((rule) => (checked.get(rule) ?? 0) === 0)
+      .map((rule) => `the rule ${rule} was never checked`),
+    ...requiredEvents.filter((what) => !happened.has(what)).map((what) => `no run has seen: ${what}`),
   ];
 }
 
-export const noCounts: Counts = { seeds: 0, events: 0, virtualMs: 0, asked: new Map(), happened: new Map() };
+export const noCounts: Counts = {
+  seeds: 0,
+  events: 0,
+  virtualMs: 0,
+  checked: new Map(),
+  happened: new Map(),
+};
 
 export function sum(a: Counts, b: Counts): Counts {
   return {
     seeds: a.seeds + b.seeds,
     events: a.events + b.events,
     virtualMs: a.virtualMs + b.virtualMs,
-    asked: sumOf(a.asked, b.asked),
+    checked: sumOf(a.checked, b.checked),
     happened: sumOf(a.happened, b.happened),
   };
 }
@@ -150,8 +158,8 @@ function sumOf<K>(a: ReadonlyMap<K, number>, b: ReadonlyMap<K, number>): Map<K, 
   return total;
 }
 
-function countsOf({ events, virtualMs, asked, happened }: ClusterRunResult): Counts {
-  return { seeds: 1, events, virtualMs, asked, happened };
+function countsOf({ events, virtualMs, checked, happened }: ClusterRunResult): Counts {
+  return { seeds: 1, events, virtualMs, checked, happened };
 }
 
 function failureText(error: unknown, seed: number, events: number): string {

@@ -1,26 +1,26 @@
-// A store in memory whose records carry the checksums of a real one, so that a bit that flips at rest is met as in a
-// real member: the record is never returned, the member is told and ends.
+// An in-memory store whose records have the real checksums, so that a bit flipped at rest is handled as in a real
+// member: the record is never returned, and the member is notified and exits.
 
 import type { Bucket, Cursor, Engine, EngineOperation, KeyRange } from "../../../node/lib/backend.ts";
 import { emptyBytes } from "../../../node/lib/bytes.ts";
 import { FatalError } from "../../../node/lib/fatal.ts";
 import type { Random } from "../../../node/lib/random.ts";
-import { faultOf, seal, seedOf, trailerBytes } from "../../../node/storage/lmdb/envelope.ts";
+import { checkRecord, seal, seedOf, trailerBytes } from "../../../node/storage/lmdb/envelope.ts";
 import type { MemoryImage } from "../../../node/storage/testing/memory-engine.ts";
 import type { SortedMap } from "../../../node/storage/testing/sorted-map.ts";
 import { EngineWrapper } from "../defects.ts";
 
-export interface SealedEngineOptions {
-  /** Told of damage before it is thrown. */
+export interface ChecksumEngineOptions {
+  /** Called with a corruption error before it is thrown. */
   readonly onDamaged: (error: FatalError) => void;
-  /** A defect: damage is returned as if it were data. */
-  readonly isBlind: boolean;
+  /** An injected defect: skips the checksums, and returns corrupt records as data. */
+  readonly skipsChecksums: boolean;
 }
 
-export class SealedEngine extends EngineWrapper {
-  readonly #options: SealedEngineOptions;
+export class ChecksumEngine extends EngineWrapper {
+  readonly #options: ChecksumEngineOptions;
 
-  constructor(inner: Engine, options: SealedEngineOptions) {
+  constructor(inner: Engine, options: ChecksumEngineOptions) {
     super(inner);
     this.#options = options;
   }
@@ -31,7 +31,7 @@ export class SealedEngine extends EngineWrapper {
   }
 
   override cursor(bucket: Bucket, range: KeyRange): Cursor {
-    return new OpeningCursor(this.inner.cursor(bucket, range), (key, sealed) =>
+    return new VerifyingCursor(this.inner.cursor(bucket, range), (key, sealed) =>
       this.#open(bucket, key, sealed),
     );
   }
@@ -41,16 +41,18 @@ export class SealedEngine extends EngineWrapper {
   }
 
   #open(bucket: Bucket, key: Uint8Array, sealed: Uint8Array): Uint8Array {
-    const fault = this.#options.isBlind ? undefined : faultOf(key, sealed, sealed.length, seedOf(bucket));
-    if (fault === undefined) return sealed.subarray(0, sealed.length - trailerBytes);
-    const text = `bucket ${bucket}, key ${Buffer.from(key).toString("hex")}: ${fault}`;
+    const problem = this.#options.skipsChecksums
+      ? undefined
+      : checkRecord(key, sealed, sealed.length, seedOf(bucket));
+    if (problem === undefined) return sealed.subarray(0, sealed.length - trailerBytes);
+    const text = `bucket ${bucket}, key ${Buffer.from(key).toString("hex")}: ${problem}`;
     const error = new FatalError("STORE_DAMAGED", text);
     this.#options.onDamaged(error);
     throw error;
   }
 }
 
-class OpeningCursor implements Cursor {
+class VerifyingCursor implements Cursor {
   readonly #inner: Cursor;
   readonly #open: (key: Uint8Array, sealed: Uint8Array) => Uint8Array;
   #value: Uint8Array = emptyBytes;
@@ -89,7 +91,7 @@ function sealedOperation(operation: EngineOperation): EngineOperation {
   return { bucket, key, value: bytes.subarray(key.length) };
 }
 
-/** The same store with one bit of one record changed; undefined where there is none. */
+/** Returns a copy of the store with one bit of one record flipped; undefined if the store is empty. */
 export function withFlippedBit(image: MemoryImage, random: Random): MemoryImage | undefined {
   const filled = [...image.records].filter(([, map]) => map.size > 0);
   const chosen = filled[random.below(Math.max(1, filled.length))];

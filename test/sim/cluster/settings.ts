@@ -1,4 +1,4 @@
-// What a run draws before it begins: how large the cluster is, how its members are set, and how bad its network is.
+// The random settings of a run: the cluster's size, its members' configuration, and its network's fault rates.
 
 import type { Random } from "../../../node/lib/random.ts";
 import type { NetworkSettings } from "./network.ts";

@@ -1,5 +1,5 @@
-// One simulated member: its disk and what is left of its store, and the life that it leads between two crashes. The
-// replica is made by the same call as in a real process.
+// One simulated member: its disk and durable store image, and its current incarnation between two crashes. The replica
+// is constructed in the same way as in a real process.
 
 import { Lessor } from "../../../node/core/lease/lessor.ts";
 import { encodeV2Document } from "../../../node/core/membership/v2-document.ts";
@@ -30,7 +30,7 @@ import { SteppedLogStore } from "../../../node/storage/wal/testing/stepped-log-s
 import type { Entry, HardState, Message } from "../../../node/wire/raft.ts";
 import { SimDisk } from "../disk.ts";
 import type { Scheduler } from "../scheduler.ts";
-import { SealedEngine, withFlippedBit } from "./sealed-engine.ts";
+import { ChecksumEngine, withFlippedBit } from "./sealed-engine.ts";
 import { SnapshotRecords } from "./snapshot-records.ts";
 
 const heartbeatIntervalMs = 100;
@@ -42,9 +42,9 @@ export interface MemberSettings {
   readonly snapshotCatchupEntries: number;
   readonly segmentBytes: number;
   readonly flushIntervalMs: number;
-  /** With a small one, applying pauses while the disk stalls. */
+  /** With a small value, applying pauses while the disk stalls. */
   readonly flushBytesMax: number;
-  /** Heartbeats without one before a member campaigns. */
+  /** The number of heartbeat intervals without a heartbeat before a member campaigns. */
   readonly electionTicks: number;
   readonly advancesFirstElection: boolean;
   readonly preVote: boolean;
@@ -53,17 +53,17 @@ export interface MemberSettings {
   readonly flushMsMax: number;
 }
 
-/** Stands between the replica and its ports, to plant a defect. */
+/** Hooks between the replica and its dependencies, for injecting a defect. */
 export interface MemberDefect {
-  readonly makeDisk?: () => SimDisk;
+  readonly createDisk?: () => SimDisk;
   readonly wrapLog?: (log: LogStore, clock: Clock) => LogStore;
   readonly wrapEngine?: (engine: Engine) => Engine;
   readonly wrapClock?: (clock: Clock) => Clock;
-  /** What the member makes of the log that it opens. */
-  readonly recall?: (contents: LogContents) => LogContents;
-  /** Takes damaged records of its store for data. */
-  readonly isBlindToDamage?: boolean;
-  /** What becomes of a message before it leaves, and when it arrives. */
+  /** Alters the WAL contents that the member recovers at startup. */
+  readonly alterRecovered?: (contents: LogContents) => LogContents;
+  /** Treats corrupt store records as valid data. */
+  readonly skipsChecksums?: boolean;
+  /** Alters a message before it is sent; `incoming` does so when it arrives. */
   readonly outgoing?: (message: Message) => Message;
   readonly incoming?: (message: Message) => Message;
   readonly patch?: (replica: Replica) => void;
@@ -74,7 +74,7 @@ export interface SimMemberPorts {
   readonly random: Random;
   readonly settings: MemberSettings;
   readonly clusterId: bigint;
-  /** Of a cluster that begins; empty for a member that joins one. */
+  /** The bootstrap entries of a new cluster; empty for a member that joins an existing cluster. */
   readonly bootstrap: readonly Entry[];
   readonly defect: MemberDefect | undefined;
   readonly send: (message: Message, store: MemoryImage | undefined) => void;
@@ -85,7 +85,7 @@ export interface SimMemberPorts {
   readonly onFatal: (member: SimMember, error: FatalError) => void;
 }
 
-let lives = 0;
+let incarnations = 0;
 
 export class SimMember {
   readonly id: NodeId;
@@ -96,39 +96,39 @@ export class SimMember {
   #engine: MemoryEngine | undefined;
   #store: BackendReader | undefined;
   #replica: Replica | undefined;
-  /** Of virtual time; the member's own clock goes on steadily when it changes. */
+  /** The clock's speed relative to virtual time. The clock does not jump when the rate changes. */
   #clockRate = 1;
   #rateSinceMs = 0;
   #clockAtRateMs = 0;
-  /** Its events wait until then. */
+  /** The member's events are delayed until this time. */
   pausedUntilUs = 0;
-  /** How many messages have arrived during its pause, and how long it takes to read each when the pause is over. */
+  /** The number of messages that arrived during the pause, and the time to read each of them afterwards. */
   backlogCount = 0;
   backlogReadMs = 0;
-  /** Nothing that its log or its store writes or syncs is done before then. */
+  /** No write or sync of the WAL or the store completes before this time. */
   diskStalledUntilMs = 0;
-  life = 0;
+  incarnation = 0;
   lastIndex = 0;
   isRemoved = false;
-  /** Its disk is damaged or empty: under this id it never comes back. */
+  /** True if the member's disk is damaged or wiped, so that it never restarts under this ID. */
   isLost = false;
-  /** A bit of its log or of its store was changed, and nobody has noticed yet. */
+  /** Where a bit was flipped that has not been detected yet. */
   flipped: "nothing" | "log" | "store" = "nothing";
-  /** Failures of its disk that have ended it. */
+  /** The number of disk failures that have made the member exit. */
   failuresSeen = 0;
 
   constructor(id: NodeId, ports: SimMemberPorts) {
     this.id = id;
     this.#ports = ports;
-    this.disk = ports.defect?.makeDisk?.() ?? new SimDisk();
+    this.disk = ports.defect?.createDisk?.() ?? new SimDisk();
   }
 
-  /** Undefined while it is down. */
+  /** Undefined while the member is down. */
   get replica(): Replica | undefined {
     return this.#replica;
   }
 
-  /** What was flushed, of a member that is up. */
+  /** The flushed store of a running member. */
   get store(): BackendReader {
     return must(this.#store, "the member is up");
   }
@@ -137,7 +137,7 @@ export class SimMember {
     return Math.max(0, this.diskStalledUntilMs - this.#ports.scheduler.nowMs);
   }
 
-  /** Opens what is on the disk and begins. */
+  /** Opens the data on the disk and starts the replica. */
   start(): void {
     assert(this.#replica === undefined, "a member that is down starts");
     const { scheduler, random, settings, clusterId, bootstrap, defect } = this.#ports;
@@ -147,15 +147,15 @@ export class SimMember {
       ? openLog(location)
       : createLog(location, { nodeId: this.id, clusterId });
     this.#finishInstall(opened.contents);
-    this.life = ++lives;
-    const { life } = this;
-    const steady = this.#clock(life);
+    this.incarnation = ++incarnations;
+    const { incarnation } = this;
+    const steady = this.#clock(incarnation);
     const clock = defect?.wrapClock?.(steady) ?? steady;
     const memory = new MemoryEngine({
       ...(this.#image === undefined ? {} : { image: this.#image }),
       complete: (finish) => {
         scheduler.at(this.#stalledMs + random.below(settings.flushMsMax), {
-          life,
+          incarnation,
           kind: "flush",
           run: finish,
         });
@@ -171,11 +171,11 @@ export class SimMember {
       position: opened.position,
       schedule: (step, run) => {
         const delayMs = this.#stalledMs + random.below(settings.logStepMsMax);
-        scheduler.at(delayMs, { life, kind: `log ${step}`, run });
+        scheduler.at(delayMs, { incarnation, kind: `log ${step}`, run });
       },
       onFatal: (error) => this.#ports.onFatal(this, error),
     });
-    const contents = defect?.recall?.(opened.contents) ?? opened.contents;
+    const contents = defect?.alterRecovered?.(opened.contents) ?? opened.contents;
     const { snapshot, entries, hardState } = contents;
     this.lastIndex = snapshot.index + entries.length;
     this.#ports.onLogOpened?.(this, entries);
@@ -229,10 +229,10 @@ export class SimMember {
     replica.start(() => {});
   }
 
-  /** The process dies; with the machine, what was not synced may be lost. */
+  /** Kills the process. A power cut may also lose its unsynced writes. */
   crash(isPowerCut: boolean): void {
     const { scheduler, random } = this.#ports;
-    scheduler.endLife(this.life);
+    scheduler.endIncarnation(this.incarnation);
     if (this.#engine !== undefined) {
       this.#image = random.below(2) === 0 ? this.#engine.image() : this.#engine.imageWithFlushUnderWay();
     }
@@ -244,7 +244,7 @@ export class SimMember {
     else this.disk.crash(random, { writes: false, torn: false, names: false });
   }
 
-  /** While it is down: one bit of its store is another. False where there is nothing in it yet. */
+  /** Flips one bit in the store of a stopped member. Returns false if the store is still empty. */
   flipStoreBit(): boolean {
     // A store that is about to be replaced is not read any more.
     if (this.#image === undefined || this.#announced !== undefined) return false;
@@ -255,7 +255,7 @@ export class SimMember {
     return true;
   }
 
-  /** While it is down: one bit of its log is another, well before the end. False where there is no log yet. */
+  /** Flips one bit in the WAL of a stopped member, well before its end. Returns false if there is no WAL yet. */
   flipLogBit(): boolean {
     const { random } = this.#ports;
     const logs = [...this.disk.files()].filter(([path]) => path.endsWith(".wal"));
@@ -271,7 +271,7 @@ export class SimMember {
     return true;
   }
 
-  /** What the member's clock says. */
+  /** Returns the time on the member's clock. */
   nowMs(): number {
     return this.#clockAtRateMs + (this.#ports.scheduler.nowMs - this.#rateSinceMs) * this.#clockRate;
   }
@@ -282,13 +282,13 @@ export class SimMember {
     this.#clockRate = rate;
   }
 
-  /** A message, and with MsgSnap the store that came along. */
+  /** Delivers a message. A MsgSnap comes with the sender's store. */
   receive(message: Message, store: MemoryImage | undefined): void {
     const replica = this.#replica;
     if (replica === undefined) return;
     if (message.type !== "MsgSnap") replica.receive(this.#ports.defect?.incoming?.(message) ?? message);
     else if (store !== undefined && !replica.isInstalling) {
-      // The announcement of a discarded store is removed some time later, here only by the next start.
+      // A real member removes a discarded store's INSTALL file some time later; here only the next start does.
       this.#announced = { image: store, index: must(message.snapshot, "it is a snapshot").metadata.index };
       const onInstalled = (): void => {
         this.#announced = undefined;
@@ -297,10 +297,10 @@ export class SimMember {
     }
   }
 
-  #sealed(memory: MemoryEngine): SealedEngine {
-    return new SealedEngine(memory, {
+  #sealed(memory: MemoryEngine): ChecksumEngine {
+    return new ChecksumEngine(memory, {
       onDamaged: (error) => this.#ports.onFatal(this, error),
-      isBlind: this.#ports.defect?.isBlindToDamage ?? false,
+      skipsChecksums: this.#ports.defect?.skipsChecksums ?? false,
     });
   }
 
@@ -318,12 +318,12 @@ export class SimMember {
     }
   }
 
-  /** As a real member does: the store of this very moment, with the position that it stands at. */
+  /** Sends the current store and its applied index as the snapshot, as a real member does. */
   #sendStore(message: Message): void {
     const { scheduler } = this.#ports;
-    // The replica asks for it in the middle of its own work.
+    // Defer the work, because the replica sends MsgSnap in the middle of its own processing.
     scheduler.at(1, {
-      life: this.life,
+      incarnation: this.incarnation,
       kind: "snapshot",
       run: () => {
         const replica = this.#replica;
@@ -345,7 +345,7 @@ export class SimMember {
     });
   }
 
-  #clock(life: number): Clock {
+  #clock(incarnation: number): Clock {
     const { scheduler, random } = this.#ports;
     return {
       nowMs: () => this.nowMs(),
@@ -354,7 +354,11 @@ export class SimMember {
         const run = (): void => {
           if (!isCancelled) fn();
         };
-        scheduler.at(delayMs / this.#clockRate + random.below(1000) / 1000, { life, kind: "timer", run });
+        scheduler.at(delayMs / this.#clockRate + random.below(1000) / 1000, {
+          incarnation,
+          kind: "timer",
+          run,
+        });
         return {
           cancel: () => {
             isCancelled = true;
@@ -362,17 +366,17 @@ export class SimMember {
         };
       },
       defer: (fn) => {
-        scheduler.at(0, { life, kind: "defer", run: fn });
+        scheduler.at(0, { incarnation, kind: "defer", run: fn });
       },
     };
   }
 }
 
-/** What a receiver makes of the buckets that were sent. */
+/** Builds the store that a receiver would build from the snapshot's buckets. */
 function storeOf(source: SnapshotSource, keys: SnapshotRecords): MemoryImage {
   while (!source.step(unlimited));
   const engine = new MemoryEngine();
-  const overlay = new Overlay(new SealedEngine(engine, { onDamaged: () => {}, isBlind: false }));
+  const overlay = new Overlay(new ChecksumEngine(engine, { onDamaged: () => {}, skipsChecksums: false }));
   for (const [bucket, bytes] of source.small) {
     for (const [key, value] of packedRecords(bytes)) overlay.put(bucket, key, value);
   }

@@ -1,6 +1,6 @@
-// A run of one seed: a cluster of one, three or five members under virtual time, with everything going wrong that
-// chance chooses (faults.ts), and clients that work on it (clients.ts). First only safety is asked for; then the faults
-// end, and the cluster has to make progress and to be one again.
+// Runs one seed: a cluster of one, three or five members on virtual time, with random faults (faults.ts) and client
+// traffic (clients.ts). The first phase checks only safety. Then the faults end, and the cluster must make progress and
+// converge.
 
 import type { Replica } from "../../../node/core/replica/replica.ts";
 import { hexId, type NodeId, nodeId, noLease } from "../../../node/lib/ids.ts";
@@ -16,7 +16,7 @@ import type { MemberDefect } from "./sim-member.ts";
 export interface ClusterRunOptions {
   readonly seed: number;
   readonly events: number;
-  /** Of every member. A new one for each run, as it may remember. */
+  /** The defect of every member. Each run needs a new instance, because a defect may keep state. */
   readonly defect?: MemberDefect;
   readonly print?: (line: string) => void;
 }
@@ -26,17 +26,17 @@ export interface ClusterRunResult {
   readonly members: number;
   readonly events: number;
   readonly virtualMs: number;
-  readonly asked: ReadonlyMap<RuleName, number>;
+  readonly checked: ReadonlyMap<RuleName, number>;
   readonly happened: ReadonlyMap<string, number>;
 }
 
 const livenessMs = 60_000;
-/** One run of so many waits until every lease has expired that nobody renews: it takes time. */
+/** Only one in this many runs waits until all unrenewed leases have expired, because that is slow. */
 const leaseRuns = 16;
-/** A write may have been lost with its leader. */
-const askAgainMs = 10_000;
+/** The retry interval of a write, which may have been lost with its leader. */
+const retryMs = 10_000;
 
-/** Throws RuleBroken, or what an assertion of a member throws. */
+/** Throws RuleViolation, or the error of a failed assertion in a member. */
 export function runCluster(options: ClusterRunOptions): ClusterRunResult {
   return new ClusterSimulation(options).run();
 }
@@ -50,7 +50,7 @@ class ClusterSimulation {
 
   constructor(options: ClusterRunOptions) {
     this.#options = options;
-    // Streams of their own, so that one draw more in one place leaves the others as they are.
+    // Separate random streams, so that an extra draw in one component does not affect the others.
     const stream = (number: number): SeededRandom => new SeededRandom(options.seed * 16 + number);
     const faultRandom = stream(2);
     this.#cluster = new SimCluster({
@@ -61,7 +61,7 @@ class ClusterSimulation {
       networkRandom: stream(3),
       hooks: {
         onVoted: (id) => this.#faults.onVoted(id),
-        onConfirms: (id) => this.#faults.onConfirms(id),
+        onReadHeartbeat: (id) => this.#faults.onReadHeartbeat(id),
         onFatal: (member, error) => this.#faults.onFatal(member, error),
         onElected: (leader) => {
           this.#clients.leases.onElected(leader);
@@ -72,7 +72,7 @@ class ClusterSimulation {
           this.#clients.leases.onRevoked(id);
           this.#holder.onRevoked(id);
         },
-        onEnds: (replica, isReadable) => {
+        onExit: (replica, isReadable) => {
           this.#clients.forget(replica, isReadable);
           this.#holder.forget(replica);
         },
@@ -95,65 +95,65 @@ class ClusterSimulation {
     this.#faults.start();
     while (cluster.events < this.#options.events) cluster.step();
     this.#faults.heal();
-    this.#askForProgress();
+    this.#checkLiveness();
     return {
       seed: this.#options.seed,
       members: voterCount,
       events: cluster.events,
       virtualMs: cluster.scheduler.nowMs,
-      asked: cluster.rules.asked,
+      checked: cluster.rules.checked,
       happened: cluster.happened,
     };
   }
 
-  /** Every member that is one takes a write, leases expire, and then all of them hold the same. */
-  #askForProgress(): void {
+  /** Every current member must complete a write, leases must expire, and then all members must have the same data. */
+  #checkLiveness(): void {
     const { scheduler, history } = this.#cluster;
     const untilMs = scheduler.nowMs + livenessMs;
-    const answered = new Set<NodeId>();
+    const acknowledged = new Set<NodeId>();
     const { leases } = this.#clients;
     const awaitsLeases = this.#options.seed % leaseRuns === 0;
     leases.isAbandoned = awaitsLeases;
     if (awaitsLeases) this.#holder.stop();
-    for (let nextAskMs = 0; !this.#isOne(answered) || (awaitsLeases && leases.heldCount > 0); ) {
+    for (let nextWriteMs = 0; !this.#hasConverged(acknowledged) || (awaitsLeases && leases.heldCount > 0); ) {
       if (!this.#hasQuorum()) {
         this.#cluster.note("quorums lost");
         return;
       }
-      history.liveness(scheduler.nowMs < untilMs, () => this.#standstill());
-      if (scheduler.nowMs >= nextAskMs) {
-        this.#ask(answered);
-        nextAskMs = scheduler.nowMs + askAgainMs;
+      history.liveness(scheduler.nowMs < untilMs, () => this.#describeStall());
+      if (scheduler.nowMs >= nextWriteMs) {
+        this.#writeToAll(acknowledged);
+        nextWriteMs = scheduler.nowMs + retryMs;
       }
       this.#cluster.step();
     }
     this.#cluster.attempt(() => this.#cluster.check());
-    for (const replica of this.#ownMembers()) this.#cluster.attempt(() => this.#clients.drain(replica));
+    for (const replica of this.#currentMembers()) this.#cluster.attempt(() => this.#clients.drain(replica));
   }
 
-  #ask(answered: Set<NodeId>): void {
-    for (const replica of this.#ownMembers()) {
+  #writeToAll(acknowledged: Set<NodeId>): void {
+    for (const replica of this.#currentMembers()) {
       const { nodeId: id } = replica;
-      if (answered.has(id)) continue;
+      if (acknowledged.has(id)) continue;
       if (this.#clients.leases.isAbandoned) this.#clients.leases.grant(replica, () => {});
-      this.#clients.put(replica, "last", noLease, () => answered.add(id));
+      this.#clients.put(replica, "last", noLease, () => acknowledged.add(id));
     }
   }
 
-  #isOne(answered: ReadonlySet<NodeId>): boolean {
-    const replicas = this.#ownMembers();
+  #hasConverged(acknowledged: ReadonlySet<NodeId>): boolean {
+    const replicas = this.#currentMembers();
     const indexes = new Set(replicas.map(({ appliedIndex }) => appliedIndex));
-    return replicas.every(({ nodeId: id }) => answered.has(id)) && indexes.size === 1;
+    return replicas.every(({ nodeId: id }) => acknowledged.has(id)) && indexes.size === 1;
   }
 
-  /** Whether those that can run are a quorum. */
+  /** Reports whether the members that can run form a quorum. */
   #hasQuorum(): boolean {
     const replicas = this.#cluster.running();
     if (replicas.length === 0) return false;
     const voters = newestOf(replicas)
       .members.list()
       .filter(({ isLearner }) => !isLearner);
-    // The newest of those that run may not have heard yet that a member was removed, which never runs again.
+    // The most up-to-date running member may not know yet that a member was removed, which never runs again.
     const { members } = this.#cluster;
     const able = voters.filter(({ id }) => {
       const member = members.get(id);
@@ -162,15 +162,15 @@ class ClusterSimulation {
     return 2 * able.length > voters.length;
   }
 
-  /** Those that the cluster counts as its own; one whose addition was never committed waits in vain. */
-  #ownMembers(): Replica[] {
+  /** Returns the running replicas that are in the membership. One whose addition was never committed is excluded. */
+  #currentMembers(): Replica[] {
     const replicas = this.#cluster.running();
     if (replicas.length === 0) return [];
     const newest = newestOf(replicas);
     return replicas.filter(({ nodeId: id }) => newest.members.get(id) !== undefined);
   }
 
-  #standstill(): string {
+  #describeStall(): string {
     const states = this.#cluster
       .running()
       .map(

@@ -1,4 +1,4 @@
-// What a snapshot holds of the bucket `key`, read as a real member reads it: from the flushed store, a part at a time.
+// Reads a snapshot's records of the `key` bucket as a real member does: from the flushed store, in batches.
 
 import type { SnapshotSource } from "../../../node/core/replica/snapshot/snapshot-source.ts";
 import type { BackendReader } from "../../../node/lib/backend.ts";
@@ -14,13 +14,13 @@ export class SnapshotRecords {
   readonly #end: Uint8Array;
   #start: Uint8Array = emptyBytes;
 
-  /** The member has flushed everything that the source holds. */
+  /** The member must have flushed everything that the snapshot source covers. */
   constructor(store: BackendReader, { keyEnd }: Pick<SnapshotSource, "keyEnd">) {
     this.#store = store;
     this.#end = keyEnd;
   }
 
-  /** Up to so many further records; none behind the last. */
+  /** Returns up to `countMax` more records, or an empty array after the last record. */
   next(countMax: number): SnapshotRecord[] {
     const cursor = this.#store.cursor("key", { start: this.#start, end: this.#end });
     const records: SnapshotRecord[] = [];

@@ -1,5 +1,5 @@
-// A cluster for directed scenarios: nothing goes wrong but what the scenario does. Every message, log entry and applied
-// entry is held to the same rules as in the random runs.
+// A cluster for scripted scenarios, in which the only faults are those that the scenario injects. Its members are
+// checked by the same rules as in the random runs.
 
 import type { MembershipChange } from "../../../node/core/membership/change.ts";
 import type { ReadOutcome } from "../../../node/core/replica/read-barrier.ts";
@@ -17,7 +17,7 @@ import { Agreement } from "./agreement.ts";
 import { firstEntries } from "./cluster.ts";
 import { History } from "./history.ts";
 import { VirtualNetwork } from "./network.ts";
-import { RuleBook } from "./rules.ts";
+import { RuleCounter } from "./rules.ts";
 import { type MemberSettings, SimMember } from "./sim-member.ts";
 
 const settings: MemberSettings = {
@@ -34,30 +34,30 @@ const settings: MemberSettings = {
   flushMsMax: 5,
 };
 
-export interface StageOptions {
+export interface ScriptedClusterOptions {
   readonly voters: number;
   readonly settings?: Partial<MemberSettings>;
   /** Percent of messages that arrive twice. */
   readonly duplicate?: number;
-  /** What becomes of a message on its way: true lets it pass. */
+  /** A message filter: returning false drops the message. */
   readonly passes?: (message: Message) => boolean;
 }
 
-export class Stage {
-  readonly rules = new RuleBook();
+export class ScriptedCluster {
+  readonly rules = new RuleCounter();
   readonly history = new History(this.rules);
   readonly agreement = new Agreement(this.rules);
   readonly network: VirtualNetwork;
-  /** Everything that was sent, and arrived or not. */
+  /** All messages that were sent, whether or not they arrived. */
   readonly sent: Message[] = [];
   readonly fatal: { readonly id: NodeId; readonly error: FatalError }[] = [];
   readonly #scheduler = new Scheduler();
   readonly #random = new SeededRandom(1);
-  readonly #options: StageOptions;
+  readonly #options: ScriptedClusterOptions;
   readonly #members = new Map<NodeId, SimMember>();
-  readonly #memberOfLife = new Map<number, SimMember>();
+  readonly #memberByIncarnation = new Map<number, SimMember>();
 
-  constructor(options: StageOptions) {
+  constructor(options: ScriptedClusterOptions) {
     this.#options = options;
     this.network = new VirtualNetwork({
       scheduler: this.#scheduler,
@@ -91,7 +91,7 @@ export class Stage {
           this.after(600, () => replica?.reportSnapshot(message.to, true, message.snapshot?.metadata.index));
       },
       onAppend: (one, entry) => this.history.logMatching(one.id, entry),
-      onReplica: (one) => this.#memberOfLife.set(one.life, one),
+      onReplica: (one) => this.#memberByIncarnation.set(one.incarnation, one),
       onRemoved: (one) => {
         one.isRemoved = true;
         one.crash(false);
@@ -119,10 +119,10 @@ export class Stage {
   }
 
   after(delayMs: number, run: () => void): void {
-    this.#scheduler.at(delayMs, { life: 0, kind: "stage", run });
+    this.#scheduler.at(delayMs, { incarnation: 0, kind: "stage", run });
   }
 
-  /** The members on one side, and the others, hear each other no more. */
+  /** Partitions a member from all the others. */
   isolate(id: NodeId): void {
     this.network.partition(
       [id],
@@ -140,16 +140,16 @@ export class Stage {
     while (this.nowMs < untilMs) this.#step();
   }
 
-  /** Runs until it is so; fails when it is not so in a minute of virtual time. */
-  runUntil(isSo: () => boolean, what: string): void {
+  /** Runs until the condition holds; fails after one minute of virtual time. */
+  runUntil(condition: () => boolean, what: string): void {
     const untilMs = this.nowMs + 60_000;
-    while (!isSo()) {
-      assert(this.nowMs < untilMs, "it comes to pass in time", { what });
+    while (!condition()) {
+      assert(this.nowMs < untilMs, "the condition holds in time", { what });
       this.#step();
     }
   }
 
-  /** The leader that a majority follows. */
+  /** Waits for a leader that a majority follows, and returns it. */
   awaitLeader(): Replica {
     const found = (): Replica | undefined =>
       this.running.find(
@@ -166,43 +166,43 @@ export class Stage {
     key: string,
     value: string,
     lease = noLease,
-  ): { revision: number | undefined; isOver: boolean } {
-    const answer: { revision: number | undefined; isOver: boolean } = { revision: undefined, isOver: false };
+  ): { revision: number | undefined; isDone: boolean } {
+    const result: { revision: number | undefined; isDone: boolean } = { revision: undefined, isDone: false };
     const put = codecs.PutRequest.create({ key: utf8(key), value: utf8(value), lease });
     this.replica(id).propose({ put }, (outcome) => {
-      answer.isOver = true;
-      if (outcome.ok) answer.revision = outcome.revision;
+      result.isDone = true;
+      if (outcome.ok) result.revision = outcome.revision;
     });
-    return answer;
+    return result;
   }
 
-  /** A put that is acknowledged. */
+  /** Puts a key and waits for the acknowledgement. */
   write(id: NodeId, key: string, value: string, lease = noLease): number {
-    const answer = this.put(id, key, value, lease);
-    this.runUntil(() => answer.isOver, `an answer to ${key}=${value}`);
-    assert(answer.revision !== undefined, "the write was acknowledged", { key, value });
-    return answer.revision;
+    const result = this.put(id, key, value, lease);
+    this.runUntil(() => result.isDone, `a response to ${key}=${value}`);
+    assert(result.revision !== undefined, "the write was acknowledged", { key, value });
+    return result.revision;
   }
 
-  /** A linearizable read: what came of it, and the value seen if it was served. */
+  /** Starts a linearizable read. The result's outcome and value are filled in when it completes. */
   read(id: NodeId, key: string): { outcome: ReadOutcome | undefined; value: string | undefined } {
-    const answer: { outcome: ReadOutcome | undefined; value: string | undefined } = {
+    const result: { outcome: ReadOutcome | undefined; value: string | undefined } = {
       outcome: undefined,
       value: undefined,
     };
     const replica = this.replica(id);
     replica.readBarrier((outcome) => {
-      answer.outcome = outcome;
-      if (outcome.ok) answer.value = valueIn(replica, key);
+      result.outcome = outcome;
+      if (outcome.ok) result.value = valueIn(replica, key);
     });
-    return answer;
+    return result;
   }
 
-  /** Reads again when it is told that the leader has changed. */
+  /** Retries a linearizable read until it succeeds, for example after a leader change. */
   readServed(id: NodeId, key: string): string | undefined {
     for (let left = 20; left > 0; left--) {
       const read = this.read(id, key);
-      this.runUntil(() => read.outcome !== undefined, "an answer to a read");
+      this.runUntil(() => read.outcome !== undefined, "a response to a read");
       if (read.outcome?.ok === true) return read.value;
       this.runFor(100);
     }
@@ -210,15 +210,15 @@ export class Stage {
   }
 
   change(leader: Replica, change: MembershipChange): void {
-    let isMade = false;
+    let isApplied = false;
     leader.proposeChange(change, (outcome) => {
       assert(outcome.ok, "the change is made", { change: change.kind });
-      isMade = true;
+      isApplied = true;
     });
-    this.runUntil(() => isMade, `the change ${change.kind}`);
+    this.runUntil(() => isApplied, `the change ${change.kind}`);
   }
 
-  /** Everybody has applied the same, and holds the same. */
+  /** Waits until all members have the same applied index, and checks that they have the same data. */
   awaitAgreement(): void {
     this.runUntil(
       () => new Set(this.running.map(({ appliedIndex }) => appliedIndex)).size === 1,
@@ -230,11 +230,11 @@ export class Stage {
 
   #step(): void {
     const event = this.#scheduler.next();
-    assert(event !== undefined, "there is always something to come");
-    const member = this.#memberOfLife.get(event.life);
+    assert(event !== undefined, "an event is always scheduled");
+    const member = this.#memberByIncarnation.get(event.incarnation);
     if (member !== undefined && member.pausedUntilUs > event.timeUs) {
-      const { life, kind, run } = event;
-      this.#scheduler.at((member.pausedUntilUs - this.#scheduler.nowUs) / 1000, { life, kind, run });
+      const { incarnation, kind, run } = event;
+      this.#scheduler.at((member.pausedUntilUs - this.#scheduler.nowUs) / 1000, { incarnation, kind, run });
       return;
     }
     event.run();
@@ -244,8 +244,8 @@ export class Stage {
 }
 
 export function valueIn(replica: Replica, key: string): string | undefined {
-  const answer = replica.store.range(codecs.RangeRequest.create({ key: utf8(key) }));
-  assert(answer.ok, "the current revision can be read");
-  const [kv] = answer.kvs;
+  const result = replica.store.range(codecs.RangeRequest.create({ key: utf8(key) }));
+  assert(result.ok, "the current revision can be read");
+  const [kv] = result.kvs;
   return kv === undefined ? undefined : textOf(new KeyValueScan(kv).value);
 }

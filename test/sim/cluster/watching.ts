@@ -1,5 +1,5 @@
-// Watchers of everything, on whichever member: each has to see every revision from where it began, once, in order and
-// whole, whatever becomes of the member's store meanwhile.
+// Watchers of all keys on random members. Each must receive every revision from its start, once, in order and complete,
+// even if the member's store is replaced meanwhile.
 
 import type { Replica } from "../../../node/core/replica/replica.ts";
 import type { WatchStream } from "../../../node/core/watch/watch-stream.ts";
@@ -13,13 +13,13 @@ import type { History } from "./history.ts";
 interface Watch {
   readonly replica: Replica;
   readonly stream: WatchStream;
-  /** The next revision that it may see; the first response tells where it begins. */
+  /** The next revision that the watch may receive. */
   next: number;
-  isOver: boolean;
+  isDone: boolean;
 }
 
 const watchesMax = 4;
-const everyKey = Uint8Array.of(0);
+const allKeys = Uint8Array.of(0);
 
 export class Watching {
   readonly #history: History;
@@ -31,9 +31,9 @@ export class Watching {
     this.#scheduler = scheduler;
   }
 
-  /** Begins a watch on the member, of what is to come, of late or of all that is left, or reads from one. */
+  /** Starts a watch on the member from the next, a recent or the compact revision, or reads from its existing watches. */
   act(replica: Replica, random: Random): void {
-    const own = this.#watches.filter((watch) => watch.replica === replica && !watch.isOver);
+    const own = this.#watches.filter((watch) => watch.replica === replica && !watch.isDone);
     if (own.length >= watchesMax) {
       for (const watch of own) this.#read(watch, 1 + random.below(20));
       return;
@@ -46,11 +46,11 @@ export class Watching {
       replica,
       stream,
       next: startRevision === 0 ? currentRevision + 1 : startRevision,
-      isOver: false,
+      isDone: false,
     };
     stream.create({
-      key: everyKey,
-      rangeEnd: everyKey,
+      key: allKeys,
+      rangeEnd: allKeys,
       startRevision,
       progressNotify: true,
       filters: [],
@@ -58,31 +58,31 @@ export class Watching {
       watchId: 0n,
       fragment: false,
     });
-    // Told at once when nothing lags, and otherwise not at all.
+    // The member responds immediately if no watcher lags, and otherwise not at all.
     stream.requestProgress();
     this.#watches.push(watch);
   }
 
-  /** The member is gone, and its watches with it. What it has sent is read, unless it ended in the middle of sending. */
+  /** Drops the watches of a stopped member. Responses already sent are read first, unless it failed while sending. */
   forget(replica: Replica, isReadable: boolean): void {
     if (isReadable) this.drain(replica);
     this.#watches = this.#watches.filter((watch) => watch.replica !== replica);
   }
 
-  /** Reads everything that is there. */
+  /** Reads all pending responses. */
   drain(replica: Replica): void {
     for (const watch of this.#watches) if (watch.replica === replica) this.#read(watch, 1_000_000);
   }
 
   #read(watch: Watch, responsesMax: number): void {
-    for (let left = responsesMax; left > 0 && !watch.isOver; left--) {
+    for (let left = responsesMax; left > 0 && !watch.isDone; left--) {
       const response = watch.stream.next();
       if (response === undefined) return;
-      if (response.canceled) watch.isOver = true;
+      if (response.canceled) watch.isDone = true;
       const where = `a watch on ${hexId(watch.replica.nodeId)}`;
       let keys: string[] = [];
       let revision = 0;
-      const tell = (): void => {
+      const report = (): void => {
         if (revision === 0) return;
         this.#history.watch(where, revision, watch.next, keys);
         watch.next = revision + 1;
@@ -91,12 +91,12 @@ export class Watching {
       for (const bytes of response.events) {
         const { kv } = codecs.Event.decode(bytes);
         if (kv === undefined) continue;
-        if (kv.modRevision !== revision) tell();
+        if (kv.modRevision !== revision) report();
         revision = kv.modRevision;
         keys.push(textOf(kv.key));
       }
-      tell();
-      // Progress: nothing up to there is still to come.
+      report();
+      // A progress notification: no more events up to this revision will follow.
       if (response.events.length === 0 && !response.created && !response.canceled) {
         watch.next = Math.max(watch.next, response.revision + 1);
       }

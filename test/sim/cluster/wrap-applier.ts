@@ -1,4 +1,4 @@
-// Stands between a replica and its applier, for whoever looks at what is applied or spoils it.
+// Wraps a replica's applier, to observe applied requests or to alter them for a mutant.
 
 import type { Applier } from "../../../node/core/apply/applier.ts";
 import type { Work } from "../../../node/core/apply/long-requests.ts";
@@ -7,9 +7,9 @@ import type { Outcome } from "../../../node/core/apply/outcome.ts";
 type Request = Parameters<Applier["begin"]>[0];
 
 export interface ApplierWrap {
-  /** What is applied in the place of a request. */
+  /** Returns the request to apply instead of the original. */
   readonly request?: (request: Request) => Request;
-  /** Told once the entry at `index` is applied as a whole, however many slices that took. */
+  /** Called once the entry at `index` is completely applied, however many batches that took. */
   readonly applied?: (request: Request, outcome: Outcome, index: number) => void;
 }
 
@@ -20,14 +20,14 @@ export function wrapApplier(
   const begin = applier.begin.bind(applier);
   applier.begin = (request, index, isAwaited) => {
     const begun = begin(replaced(request), index, isAwaited);
-    const tell = (outcome: Outcome): Outcome => {
+    const report = (outcome: Outcome): Outcome => {
       applied?.(request, outcome, index);
       return outcome;
     };
-    return "ok" in begun ? tell(begun) : told(begun, tell);
+    return "ok" in begun ? report(begun) : reporting(begun, report);
   };
 }
 
-function* told(work: Work, tell: (outcome: Outcome) => Outcome): Work {
-  return tell(yield* work);
+function* reporting(work: Work, report: (outcome: Outcome) => Outcome): Work {
+  return report(yield* work);
 }
