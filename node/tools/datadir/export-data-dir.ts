@@ -6,7 +6,7 @@ import { rmSync } from "node:fs";
 import { dataVersionOf } from "../../core/membership/cluster-version.ts";
 import { wholeRecords } from "../../core/mvcc/unfinished.ts";
 import { checkDataDir } from "../../datadir/check-data-dir.ts";
-import { misfitOf } from "../../datadir/store-fit.ts";
+import { findMismatch } from "../../datadir/store-fit.ts";
 import { withStore } from "../../datadir/stored-state.ts";
 import { type BackendReader, type Bucket, etcdBucketsByName } from "../../lib/backend.ts";
 import { compareBytes, emptyBytes, textOf, utf8 } from "../../lib/bytes.ts";
@@ -74,7 +74,7 @@ async function partsOf(
   const checked = await checkDataDir({ memberDir, walDir });
   if (checked?.own === undefined) throw new Error(`there is no write-ahead log in ${walDir}`);
   const { own, takeover, reading } = checked;
-  if (takeover !== undefined && (own.index === 0 || misfitOf(own, checked) !== undefined)) {
+  if (takeover !== undefined && (own.index === 0 || findMismatch(own, checked) !== undefined)) {
     throw new Error(
       `${takeover.path} is newer than ${own.path}, so there is nothing to export: etcd starts on this data ` +
         "directory as it is",
