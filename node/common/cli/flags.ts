@@ -150,13 +150,9 @@ export class Arguments {
 
   /** Returns a copy from which the named flags are removed. */
   without(names: readonly string[]): Arguments {
-    const kept = [...this.#values.keys()].filter((name) => !names.includes(name));
-    const rest = this.rest === undefined ? [] : ["--", ...this.rest];
-    return new Arguments(
-      [...this.positionals, ...this.toArgv(kept), ...rest],
-      this.#flags,
-      this.#environment,
-    );
+    const copy = new Arguments([], this.#flags, this.#environment);
+    for (const [name, values] of this.#values) if (!names.includes(name)) copy.#values.set(name, values);
+    return Object.assign(copy, { positionals: this.positionals, rest: this.rest });
   }
 }
 
