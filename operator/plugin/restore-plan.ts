@@ -131,12 +131,7 @@ function latestPlan(current: CurrentState): Plan {
 }
 
 function timelinePlan(timeline: number, { cluster, nowMs }: CurrentState): Plan {
-  const { metadata, spec, status } = cluster;
-  if (spec.backup?.continuous === undefined)
-    throw new Error(
-      `--timeline needs a continuous archive, but cluster ${metadata.name} has no spec.backup.continuous`,
-    );
-  const last = status?.archive?.ranges?.findLast((one) => one.timeline === timeline)?.last;
+  const last = archiveFor("--timeline", cluster)?.ranges?.findLast((one) => one.timeline === timeline)?.last;
   const end = last === undefined ? "" : `, revision ${last.revision} at ${timeText(last.time, nowMs)}`;
   return {
     source: { timeline },
@@ -149,11 +144,7 @@ function archivePlan(
   target: Target & { readonly kind: "time" | "revision" },
   { cluster, revision, nowMs }: CurrentState,
 ): Plan {
-  const { metadata, spec, status: { archive } = {} } = cluster;
-  if (spec.backup?.continuous === undefined)
-    throw new Error(
-      `--to-${target.kind} needs a continuous archive, but cluster ${metadata.name} has no spec.backup.continuous`,
-    );
+  const archive = archiveFor(`--to-${target.kind}`, cluster);
   const timeline = target.timeline && { timeline: target.timeline };
   const where =
     target.timeline === undefined
@@ -178,6 +169,11 @@ function archivePlan(
     restores: `the state at ${toTime} from ${where}`,
     loses: `every write since ${timeText(toTime, nowMs)}${revision === undefined ? "" : `, up to the current revision ${revision}`}`,
   };
+}
+
+function archiveFor(flag: string, { metadata: { name }, spec, status }: Cluster) {
+  if (spec.backup?.continuous !== undefined) return status?.archive;
+  throw new Error(`${flag} needs a continuous archive, but cluster ${name} has no spec.backup.continuous`);
 }
 
 function revisionsText(restored: number | undefined, current: number | undefined): string {

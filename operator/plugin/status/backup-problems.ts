@@ -6,7 +6,16 @@ import { isWithin } from "../../lib/time.ts";
 import type { Cluster } from "../../model/objects.ts";
 import { type Snapshot, takenMsOf } from "../../model/snapshot-objects.ts";
 import { durationText, timeText } from "../text.ts";
-import { commandText, conditionOf, type Facts, failureOf, newestFirst, type Problem } from "./facts.ts";
+import {
+  commandText,
+  conditionOf,
+  type Facts,
+  failureOf,
+  newestFirst,
+  notice,
+  type Problem,
+  warning,
+} from "./facts.ts";
 
 /** Advice for each reason of the ArchiveReady condition. */
 const remedies: Readonly<Record<string, string>> = {
@@ -41,18 +50,11 @@ export function* backupProblems(facts: Facts): Generator<Problem> {
     const failed = failing(snapshots.filter((one) => scheduleOf(one) === name));
     if (failed !== undefined) yield problemOf(failed, ` of schedule ${name}`, "--schedule", name);
     if (schedule.spec.suspend) {
-      const advice = [`Set spec.suspend of elss/${name} to false.`];
-      yield { code: "ScheduleSuspended", severity: "Notice", cause: `Schedule ${name} is suspended`, advice };
+      const advice = `Set spec.suspend of elss/${name} to false.`;
+      yield notice("ScheduleSuspended", `Schedule ${name} is suspended`, advice);
     } else if (scheduled !== undefined && scheduled.reason !== "Scheduled") {
-      const advice = [
-        `Check the schedule with "kubectl describe elss ${name} -n ${cluster.metadata.namespace}".`,
-      ];
-      yield {
-        code: "BackupFailing",
-        severity: "Warning",
-        cause: `Schedule ${name}: ${scheduled.message}`,
-        advice,
-      };
+      const advice = `Check the schedule with "kubectl describe elss ${name} -n ${cluster.metadata.namespace}".`;
+      yield warning("BackupFailing", `Schedule ${name}: ${scheduled.message}`, advice);
     }
   }
   const other = failing(snapshots);
@@ -64,8 +66,8 @@ export function* backupProblems(facts: Facts): Generator<Problem> {
     cluster.spec.backup?.continuous === undefined &&
     !listErrors.has(resources.schedule.plural)
   ) {
-    const advice = ["Create an EtcdLikeSnapshotSchedule, or set spec.backup.continuous."];
-    yield { code: "NoBackup", severity: "Notice", cause: "Nothing backs up this cluster regularly", advice };
+    const advice = "Create an EtcdLikeSnapshotSchedule, or set spec.backup.continuous.";
+    yield notice("NoBackup", "Nothing backs up this cluster regularly", advice);
   }
 }
 
@@ -85,22 +87,12 @@ function* archiveProblems({ cluster, nowMs }: Facts): Generator<Problem> {
   const whileDown = isDown(cluster) ? ["The archiver continues once the cluster is available."] : undefined;
   const { reason = "", message: cause = "" } = conditionOf(cluster, "ArchiveReady") ?? {};
   if (reason === "Healed") {
-    const advice = [`${commandText(cluster, "archive status")} lists the times that can be restored.`];
-    yield {
-      code: "ArchiveDamaged",
-      severity: "Notice",
-      cause: `In the continuous archive, ${cause}`,
-      advice,
-    };
+    const advice = `${commandText(cluster, "archive status")} lists the times that can be restored.`;
+    yield notice("ArchiveDamaged", `In the continuous archive, ${cause}`, advice);
   }
   const remedy = remedies[reason];
   if (remedy !== undefined) {
-    yield {
-      code: reason,
-      severity: "Warning",
-      cause: `ArchiveReady is false: ${cause}`,
-      advice: [remedy, logs],
-    };
+    yield warning(reason, `ArchiveReady is false: ${cause}`, remedy, logs);
   } else if (message !== undefined) {
     // The operator's own messages are about the archiver's Pod, its version or the rehearsal.
     const isOwnError = /^(starting the archiver|the archiver|an archive needs|(the )?rehearsal)/.test(
@@ -108,29 +100,20 @@ function* archiveProblems({ cluster, nowMs }: Facts): Generator<Problem> {
     );
     const check = "If this lasts, check the destination in spec.backup.continuous and its credentials.";
     const advice = whileDown ?? (isOwnError ? [logs] : [check, logs]);
-    yield {
-      code: "ArchiveFailing",
-      severity: "Warning",
-      cause: `The continuous archive reports: ${message}`,
-      advice,
-    };
+    yield warning("ArchiveFailing", `The continuous archive reports: ${message}`, ...advice);
   } else if (
     archivedUntil !== undefined &&
     nowMs - Date.parse(archivedUntil) > 1000 * alerts.ArchiveLagging.threshold
   ) {
     const cause = `The continuous archive has no writes after ${timeText(archivedUntil, nowMs)}`;
-    yield { code: "ArchiveLagging", severity: "Warning", cause, advice: whileDown ?? [logs] };
+    yield warning("ArchiveLagging", cause, ...(whileDown ?? [logs]));
   }
   if (lastGapAt !== undefined && isWithin(1000 * alerts.ArchiveGap.threshold, lastGapAt, nowMs)) {
     const cause = `The archiver found a gap at ${timeText(lastGapAt, nowMs)}, and times within it cannot be restored`;
-    yield { code: "ArchiveGap", severity: "Notice", cause, advice: [logs] };
+    yield notice("ArchiveGap", cause, logs);
   }
   if (rehearsal?.result === "Failed") {
-    const cause = `The last restore rehearsal failed: ${rehearsal.message}`;
-    const advice = [
-      `Take a snapshot with ${commandText(cluster, "backup")}, since the archive may not be restorable.`,
-      logs,
-    ];
-    yield { code: "RehearsalFailed", severity: "Warning", cause, advice };
+    const advice = `Take a snapshot with ${commandText(cluster, "backup")}, since the archive may not be restorable.`;
+    yield warning("RehearsalFailed", `The last restore rehearsal failed: ${rehearsal.message}`, advice, logs);
   }
 }

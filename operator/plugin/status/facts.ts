@@ -28,6 +28,13 @@ export interface Problem {
   readonly advice: readonly string[];
 }
 
+function problemWith(severity: Problem["severity"]) {
+  return (code: string, cause: string, ...advice: string[]): Problem => ({ code, severity, cause, advice });
+}
+
+export const warning = problemWith("Warning");
+export const notice = problemWith("Notice");
+
 export function conditionOf(
   { status }: { readonly status?: { readonly conditions?: readonly Condition[] } },
   type: string,

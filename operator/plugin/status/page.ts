@@ -197,22 +197,9 @@ export function timelineLines(archive: ArchiveStatus | null): readonly string[] 
   const { ranges = [] } = archive ?? {};
   const rows = ranges.flatMap(({ timeline, parentTimeline, clusterId, first, last }, i) => {
     const earlier = ranges.slice(0, i).findLast((one) => one.timeline === timeline);
-    const gap = earlier && [
-      timeline,
-      parentTimeline,
-      clusterId,
-      earlier.last.time,
-      first.time,
-      "gap: cannot be restored",
-    ];
-    const row = [
-      timeline,
-      parentTimeline,
-      clusterId,
-      first.time,
-      last.time,
-      `${first.revision} to ${last.revision}`,
-    ];
+    const cells = [timeline, parentTimeline, clusterId];
+    const gap = earlier && [...cells, earlier.last.time, first.time, "gap: cannot be restored"];
+    const row = [...cells, first.time, last.time, `${first.revision} to ${last.revision}`];
     return gap === undefined ? [row] : [gap, row];
   });
   return titledTable(["TIMELINE", "PARENT", "CLUSTER ID", "FROM", "TO", "REVISIONS"], rows);

@@ -10,7 +10,15 @@ import type { Cluster } from "../../model/objects.ts";
 import { quorumOf } from "../../model/quorum.ts";
 import { bytesText, countText, durationText, timeText } from "../text.ts";
 import { backupProblems } from "./backup-problems.ts";
-import { commandText, conditionOf, type Facts, type Problem, quotaBytesOf } from "./facts.ts";
+import {
+  commandText,
+  conditionOf,
+  type Facts,
+  notice,
+  type Problem,
+  quotaBytesOf,
+  warning,
+} from "./facts.ts";
 
 /** The operator writes `lastProbeTime` every minute. */
 const probeAgeMsMax = 3 * 60_000;
@@ -42,11 +50,11 @@ function* operatorProblems({ cluster, nowMs }: Facts): Generator<Problem> {
       'Check the operator with "kubectl get pods -A -l app.kubernetes.io/component=operator".',
       `If its chart value scope.namespaces is set, it must include ${cluster.metadata.namespace}.`,
     ];
-    yield { code: "OperatorSilent", severity: "Warning", cause, advice };
+    yield warning("OperatorSilent", cause, ...advice);
   }
   if (cluster.spec.paused) {
     const cause = "The operator neither heals nor updates this cluster, because spec.paused is set";
-    yield { code: "Paused", severity: "Notice", cause, advice: ["Set spec.paused to false."] };
+    yield notice("Paused", cause, "Set spec.paused to false.");
   }
 }
 
@@ -152,13 +160,8 @@ function* memberProblems({ cluster, nodeProblems, nowMs }: Facts): Generator<Pro
     // An aborted migration has removed this member from the member list.
     if (member.role === undefined && isInPhase(cluster, "Aborting")) continue;
     if (health === "Fenced") {
-      const advice = [`Start it again with ${commandText(cluster, "unfence", name)}.`];
-      yield {
-        code: "MemberFenced",
-        severity: "Warning",
-        cause: `Member ${name} is fenced. ${toleranceText(cluster)}`,
-        advice,
-      };
+      const advice = `Start it again with ${commandText(cluster, "unfence", name)}.`;
+      yield warning("MemberFenced", `Member ${name} is fenced. ${toleranceText(cluster)}`, advice);
       continue;
     }
     const why = node === undefined ? reason : `${node} (${reason})`;
@@ -173,7 +176,7 @@ function* memberProblems({ cluster, nodeProblems, nowMs }: Facts): Generator<Pro
             ...(node === undefined ? [diagnosisOf(cluster, member)] : back),
             ...healingAdvice(cluster, member, nowMs),
           ];
-    yield { code: "MemberDown", severity: "Warning", cause, advice };
+    yield warning("MemberDown", cause, ...advice);
   }
 }
 
@@ -196,12 +199,7 @@ function* sourceProblems({ cluster }: Facts): Generator<Problem> {
   if (!isJoined(cluster) || isOwnDown || conditionOf(cluster, "Available")?.reason !== "QuorumDegraded")
     return;
   const cause = `A member of the source is down. ${toleranceText(cluster)}`;
-  yield {
-    code: "SourceMemberDown",
-    severity: "Warning",
-    cause,
-    advice: ["Check the source's Pods or hosts."],
-  };
+  yield warning("SourceMemberDown", cause, "Check the source's Pods or hosts.");
 }
 
 function toleranceText({ status }: Cluster): string {
@@ -252,7 +250,7 @@ function* progressProblems({ cluster }: Facts): Generator<Problem> {
   if (["QuorumLost", "LoginRefused", "Hibernated"].includes(availability) && operation?.type !== "Restore")
     return;
   if (reason === "MigrationPaused") {
-    yield { code: reason, severity: "Notice", cause: sentenceOf(message), advice: [] };
+    yield notice(reason, sentenceOf(message));
     return;
   }
   const isStuck = status === "False" && reason !== "Idle";
@@ -262,12 +260,8 @@ function* progressProblems({ cluster }: Facts): Generator<Problem> {
   // A member without a Pod counts as outdated, although no update is due. A migration postpones updates.
   const running = members.filter(({ health }) => health !== "Stopped" && health !== "Fenced");
   const outdated = migrationOf(cluster) === undefined ? running.length - updatedReplicas : 0;
-  const waiting = (why: string, advice: string): Problem => ({
-    code: "UpdateWaiting",
-    severity: "Warning",
-    cause: `The rolling update is waiting, with ${updatedReplicas} of ${countText(members.length, "member")} up to date: ${why}`,
-    advice: [advice],
-  });
+  const progress = `The rolling update is waiting, with ${updatedReplicas} of ${countText(members.length, "member")} up to date`;
+  const waiting = (why: string, advice: string) => warning("UpdateWaiting", `${progress}: ${why}`, advice);
   const blocker = members.find(
     ({ name, health }) => health !== "Healthy" && message.includes(`while ${name} `),
   );
@@ -285,13 +279,7 @@ function* progressProblems({ cluster }: Facts): Generator<Problem> {
     yield waiting(message, `${step}. The update continues once all members are healthy.`);
   } else if (isStuck && (operation === undefined ? outdated > 0 : operation.type === "Update"))
     yield waiting(message, remedy);
-  else if (isStuck)
-    yield {
-      code: reason,
-      severity: "Warning",
-      cause: `The operator cannot continue: ${message}`,
-      advice: [remedy],
-    };
+  else if (isStuck) yield warning(reason, `The operator cannot continue: ${message}`, remedy);
 }
 
 function largestStoreOf({ status }: Cluster): { readonly sizeBytes: number; readonly inUseBytes: number } {
@@ -327,12 +315,7 @@ function* quotaProblems({ cluster }: Facts): Generator<Problem> {
   if (share * staleSizeFactor <= threshold || conditionOf(cluster, "Available")?.reason === "AlarmNoSpace")
     return;
   const cause = `${usageText(cluster)}. ${explanation.slice(0, -1)}`;
-  yield {
-    code: "NearQuota",
-    severity: share > threshold ? "Warning" : "Notice",
-    cause,
-    advice: spaceAdvice(cluster),
-  };
+  yield (share > threshold ? warning : notice)("NearQuota", cause, ...spaceAdvice(cluster));
 }
 
 function* certificateProblems({ cluster, nowMs }: Facts): Generator<Problem> {
@@ -376,11 +359,11 @@ const otherConditions: Readonly<Record<string, readonly [advice: string, ...beni
 function* conditionProblems({ cluster }: Facts): Generator<Problem> {
   // The condition's message already contains the advice.
   const { reason: code, message: cause = "" } = conditionOf(cluster, "Degraded") ?? {};
-  if (code === "SecretMissing") yield { code, severity: "Warning", cause: sentenceOf(cause), advice: [] };
+  if (code === "SecretMissing") yield warning(code, sentenceOf(cause));
   for (const [type, [advice, ...benign]] of Object.entries(otherConditions)) {
     const { status, reason = "", message = "" } = conditionOf(cluster, type) ?? {};
     if (status === "False" && !benign.includes(reason))
-      yield { code: reason, severity: "Warning", cause: `${type} is false: ${message}`, advice: [advice] };
+      yield warning(reason, `${type} is false: ${message}`, advice);
   }
 }
 
