@@ -159,9 +159,7 @@ async function top({ source }: Task): Promise<Top | null> {
     .catch(() => ({ members: [] }));
   const clientOf = ({ user, address }: { user: string; address: string }) =>
     nameText(user === "" ? address : `${user} at ${address}`);
-  const trafficOf = ({
-    traffic = codecs.Traffic.create(),
-  }: (typeof found.clients)[number] | (typeof found.prefixes)[number]) => ({
+  const trafficOf = (traffic = codecs.Traffic.create()) => ({
     readCount: traffic.readCount,
     writeCount: traffic.writeCount,
     bytes: traffic.receivedBytes + traffic.sentBytes,
@@ -173,8 +171,8 @@ async function top({ source }: Task): Promise<Top | null> {
       isSupported: error.status !== "UNIMPLEMENTED",
     })),
     unaskedCount: Math.max(0, members.length - source.cluster.clients.length),
-    clients: found.clients.map((one) => ({ client: clientOf(one), ...trafficOf(one) })),
-    prefixes: found.prefixes.map((one) => ({ prefix: keyText(one.prefix), ...trafficOf(one) })),
+    clients: found.clients.map((one) => ({ client: clientOf(one), ...trafficOf(one.traffic) })),
+    prefixes: found.prefixes.map((one) => ({ prefix: keyText(one.prefix), ...trafficOf(one.traffic) })),
     rewrittenKeys: found.rewrittenKeys.map((one) => ({
       key: keyText(one.key),
       writeCount: one.writeCount,

@@ -21,13 +21,13 @@ const chartMs = 5 * 60_000;
 
 interface Probe {
   readonly client: MemberClient;
-  readonly status: StatusResponse | undefined;
-  /** Empty if the member responded, even with "permission denied". */
-  readonly error: string;
-  readonly rates: Rates | undefined;
+  readonly status?: StatusResponse;
+  /** Absent if the member responded, even with "permission denied". */
+  readonly error?: string;
+  readonly rates?: Rates | undefined;
   /** Undefined if the member's metrics were not read, or do not name its peers. */
   readonly peers?: MemberMetrics["peers"] | undefined;
-  readonly note: string | undefined;
+  readonly note?: string;
 }
 
 export class Monitor {
@@ -100,7 +100,6 @@ export class Monitor {
   async #probe(client: MemberClient, withMetrics: boolean): Promise<Probe> {
     const { endpoint } = client;
     const { dialTimeoutMs, access } = this.#cluster.options;
-    const failed = { client, status: undefined, rates: undefined };
     let status: StatusResponse;
     try {
       status = await client.call(
@@ -112,15 +111,11 @@ export class Monitor {
     } catch (error) {
       if (!(error instanceof RequestError)) throw error;
       if (error.status === "PERMISSION_DENIED")
-        return { ...failed, error: "", note: `${endpoint} shows its status to the root role only.` };
-      return {
-        ...failed,
-        error: nameText(error.details),
-        note: undefined,
-      };
+        return { client, note: `${endpoint} shows its status to the root role only.` };
+      return { client, error: nameText(error.details) };
     }
     this.#idsByEndpoint.set(endpoint, status.header?.memberId ?? 0n);
-    if (!withMetrics) return { ...failed, status, error: "", note: undefined };
+    if (!withMetrics) return { client, status };
     try {
       const [before, after] = [
         this.#metrics.get(endpoint),
@@ -131,27 +126,24 @@ export class Monitor {
       return {
         client,
         status: { ...status, dbSizeQuota },
-        error: "",
         rates: before && ratesBetween(before, after),
         // Behind a load balancer or proxy, the metrics may come from another process.
         peers:
           after.peers.size === 0 || after.peers.has(hexId(status.header?.memberId ?? 0n))
             ? undefined
             : after.peers,
-        note: undefined,
       };
     } catch (error) {
       return {
-        ...failed,
+        client,
         status,
-        error: "",
         note: `The load, disk and peers of ${endpoint} were not checked, because its metrics cannot be read: ${(error as Error).message}`,
       };
     }
   }
 
   async #listMembers(probes: readonly Probe[]): Promise<void> {
-    const responding = probes.filter(({ error, status }) => error === "" && status?.isLearner !== true);
+    const responding = probes.filter(({ error, status }) => !error && status?.isLearner !== true);
     const client =
       responding.find((probe) => probe.client === this.#cluster.current)?.client ?? responding[0]?.client;
     const list = client?.call(

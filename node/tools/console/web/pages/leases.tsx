@@ -3,7 +3,7 @@
 import type { Lease, Lock } from "../../calls.ts";
 import { countText, numberText, secondsText } from "../format.ts";
 import { useCall, useInterval } from "../hooks.ts";
-import { Badge, Bar, Card, Empty, KeyLink, Shown, Table } from "../parts/layout.tsx";
+import { Badge, Bar, Card, Empty, KeyLink, keyCell, Shown, Table } from "../parts/layout.tsx";
 import { linkTo, type RouteParams } from "../route.ts";
 
 const waitersMax = 10;
@@ -56,9 +56,7 @@ function lockCells({ name, queue }: Lock) {
     </a>
   ));
   return [
-    <span key="name" class="key">
-      {name}
-    </span>,
+    keyCell(name),
     <Badge key="holder" tone="good">
       {holder}
     </Badge>,
@@ -71,9 +69,7 @@ function lockCells({ name, queue }: Lock) {
 
 function leaseCells({ id, ttlSeconds, remainingSeconds, keyCount, keys }: Lease) {
   return [
-    <span key="id" class="key whole">
-      {id}
-    </span>,
+    keyCell(id, { isWhole: true }),
     secondsText(ttlSeconds),
     remainingSeconds === null ? (
       "–"

@@ -5,7 +5,7 @@ import type { MemberRow, Overview } from "../../calls.ts";
 import { bytesText, numberText, timeText } from "../format.ts";
 import { useAbout, usePoll } from "../hooks.ts";
 import { Chart } from "../parts/chart.tsx";
-import { Badge, Bar, Card, Notice, Shown, Table } from "../parts/layout.tsx";
+import { Badge, Bar, Card, keyCell, Notice, Shown, Table } from "../parts/layout.tsx";
 import { Runbook } from "../parts/runbook.tsx";
 
 const throughput = [
@@ -144,15 +144,11 @@ function cellsOf(
   const fault = error !== "" ? "not responding" : isUnchecked && missedBy.length > 0 && "unreachable";
   const first = [
     <b key="name">{name}</b>,
-    <span key="id" class="key whole">
-      {id}
-    </span>,
+    keyCell(id, { isWhole: true }),
     <Badge key="role" tone={fault ? "critical" : role === "leader" ? "accent" : "neutral"}>
       {fault || (isUnchecked && role === "follower" && reachedBy.length === 0 ? "not checked" : role)}
     </Badge>,
-    <span key="url" class="key whole">
-      {url}
-    </span>,
+    keyCell(url, { isWhole: true }),
   ];
   if (status === undefined) return [...first, "–", "–", "–", "–", "–"];
   const { sizeBytes, sizeInUseBytes, quotaBytes } = status;

@@ -4,7 +4,7 @@ import type { ComponentChildren } from "preact";
 import type { Footprint, Top, Traffic } from "../../calls.ts";
 import { bytesText, countText, numberText, secondsText } from "../format.ts";
 import { useAbout, useCall, usePoll } from "../hooks.ts";
-import { Bar, Card, Empty, KeyLink, Notice, Path, Shown, Table } from "../parts/layout.tsx";
+import { Bar, Card, Empty, KeyLink, keyCell, Notice, Path, Shown, Table } from "../parts/layout.tsx";
 import { branching, sizeOf, Treemap } from "../parts/treemap.tsx";
 import { linkTo, type RouteParams, separator } from "../route.ts";
 
@@ -147,12 +147,7 @@ function TopLists({ top }: { readonly top: Top }) {
         aside={aside}
         none={none}
         headings={["Client", ...counts]}
-        rows={top.clients.map((one) => [
-          <span key="name" class="key">
-            {one.client}
-          </span>,
-          ...cellsOf(one),
-        ])}
+        rows={top.clients.map((one) => [keyCell(one.client), ...cellsOf(one)])}
       />
       <List
         title="Busiest prefixes"
@@ -182,13 +177,7 @@ function TopLists({ top }: { readonly top: Top }) {
         aside={aside}
         none="No slow watcher was seen."
         headings={["Client", "Key", ">Revisions behind"]}
-        rows={top.slowWatchers.map((one) => [
-          one.client,
-          <span key="name" class="key">
-            {one.key}
-          </span>,
-          numberText(one.lag),
-        ])}
+        rows={top.slowWatchers.map((one) => [one.client, keyCell(one.key), numberText(one.lag)])}
       />
     </>
   );

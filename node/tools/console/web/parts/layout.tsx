@@ -137,6 +137,11 @@ export function Bar({
   );
 }
 
+/** Returns a table cell in the font of keys. With `isWhole`, the text never wraps. */
+export function keyCell(text: string, { isWhole = false } = {}) {
+  return <span class={isWhole ? "key whole" : "key"}>{text}</span>;
+}
+
 export function KeyLink({ name }: { readonly name: string }) {
   return (
     <a class="key" href={linkTo("keys", { key: name })}>

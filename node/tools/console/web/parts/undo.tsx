@@ -6,7 +6,7 @@ import { call } from "../api.ts";
 import { countText, numberText, timeText } from "../format.ts";
 import { useAbout, useAction, useCall, useTimes } from "../hooks.ts";
 import { Dialog } from "./dialog.tsx";
-import { Badge, Empty, Notice, Progress, Scope, Shown, Table } from "./layout.tsx";
+import { Badge, Empty, keyCell, Notice, Progress, Scope, Shown, Table } from "./layout.tsx";
 
 const actions = {
   create: ["good", "create"],
@@ -72,9 +72,7 @@ export function UndoDialog({ undo, onClose }: { readonly undo: Undo; readonly on
                   <Badge key="action" tone={actions[action][0]}>
                     {actions[action][1]}
                   </Badge>,
-                  <span key="key" class="key">
-                    {key}
-                  </span>,
+                  keyCell(key),
                 ])}
               />
               {steps.length < total + counts.leaseGone && (
