@@ -126,6 +126,16 @@ export class MemberClient {
   }
 }
 
+/** Calls `use` with a new client, and closes the client afterwards. */
+export async function withClient<T>(
+  endpoint: string,
+  access: MemberAccess,
+  use: (client: MemberClient) => Promise<T>,
+): Promise<T> {
+  const client = new MemberClient(endpoint, access);
+  return use(client).finally(() => client.close());
+}
+
 /** Returns a client for the first endpoint where `probe` succeeds, and its result. Rejects with all errors otherwise. */
 export async function firstResponding<T>(
   { endpoints, access }: ClusterAccess,

@@ -8,6 +8,7 @@ import {
   ArchivedArtifact,
   type ArtifactStore,
   MissingArtifact,
+  readSmall,
   type StoredFile,
   StoreError,
 } from "../object-store/store.ts";
@@ -125,21 +126,9 @@ export class Archive {
   }
 
   /** Returns undefined for a missing file. */
-  async read(name: string): Promise<Uint8Array | undefined> {
-    const chunks: Uint8Array[] = [];
-    let bytes = 0;
-    try {
-      for await (const chunk of this.at(name).read()) {
-        bytes += chunk.length;
-        if (bytes > fileBytesMax) throw new ArchiveError(`${name} has more than ${fileBytesMax} bytes`);
-        chunks.push(chunk);
-      }
-    } catch (error) {
-      if (error instanceof ArchivedArtifact) throw new ArchiveError(error.message);
-      if (error instanceof MissingArtifact) return undefined;
-      throw error;
-    }
-    return Buffer.concat(chunks);
+  read(name: string): Promise<Uint8Array | undefined> {
+    const tooLarge = `${name} has more than ${fileBytesMax} bytes`;
+    return readSmall(this.at(name), { bytesMax: fileBytesMax, tooLarge }, ArchiveError);
   }
 }
 

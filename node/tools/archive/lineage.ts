@@ -38,13 +38,7 @@ export function coveredMsOf({ tail, spans }: RangeState): number {
 }
 
 /** A new cluster has at least 2 more Raft entries than revisions. A restore keeps the revision but resets the log. */
-export function looksRestored({
-  index,
-  revision,
-}: {
-  readonly index: number;
-  readonly revision: number;
-}): boolean {
+export function looksRestored({ index, revision }: Omit<BaseRecord["mark"], "timeMs">): boolean {
   return revision > index - 2;
 }
 

@@ -42,6 +42,12 @@ export interface Workspace {
   readonly onProgress: (text: string) => void;
 }
 
+export interface RestoreJob {
+  readonly archive: Archive;
+  readonly point: Point;
+  readonly workspace: Workspace;
+}
+
 /** A replayed entry that created a revision. */
 export interface Replayed {
   readonly request: ReadEntry;
@@ -55,11 +61,7 @@ export interface Replayed {
  * `onRevision` can stop the replay early by returning true.
  */
 export async function withReplay<T>(
-  {
-    archive,
-    point,
-    workspace,
-  }: { readonly archive: Archive; readonly point: Point; readonly workspace: Workspace },
+  { archive, point, workspace }: RestoreJob,
   use: (replay: Replay) => T | Promise<T>,
   onRevision?: (replayed: Replayed) => boolean,
 ): Promise<T> {

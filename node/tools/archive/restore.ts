@@ -7,22 +7,16 @@ import { join } from "node:path";
 import type { HashKv } from "../../core/mvcc/hash-kv.ts";
 import type { Store } from "../../core/mvcc/store.ts";
 import { assert, must } from "../../lib/assert.ts";
-import { nodeDisk } from "../../storage/disk.ts";
-import { writeBuckets } from "../datadir/export-data-dir.ts";
+import { nodeDisk, withoutSyncs } from "../../storage/disk.ts";
+import { writeBuckets, writeNew } from "../datadir/export-data-dir.ts";
 import { loginProblemOf } from "../snapshot/login-check.ts";
 import type { Content, VerifyOptions } from "../snapshot/verify.ts";
-import { type Archive, faultOf } from "./archive.ts";
+import { faultOf } from "./archive.ts";
 import type { Point } from "./points.ts";
-import { type Replay, type Workspace, withReplay } from "./replay.ts";
+import { type Replay, type RestoreJob, withReplay } from "./replay.ts";
 
 const countedBytesMax = 256 << 20;
 const countedSegmentsMax = 1_000;
-
-export interface RestoreJob {
-  readonly archive: Archive;
-  readonly point: Point;
-  readonly workspace: Workspace;
-}
 
 export interface Restored {
   readonly timeline: number;
@@ -38,12 +32,7 @@ export async function restoreToSnapshot(job: RestoreJob): Promise<Restored & { r
   const reached = await withReplay(job, async (replay) => {
     await replay.complete();
     onProgress("writing the snapshot");
-    const file = nodeDisk.create(path);
-    try {
-      writeBuckets(replay.backend, file);
-    } finally {
-      nodeDisk.close(file);
-    }
+    writeNew(withoutSyncs(nodeDisk), path, (file) => writeBuckets(replay.backend, file));
     return restoredBy(replay, job.point);
   });
   const sha = createHash("sha256");

@@ -4,7 +4,6 @@
 import { existsSync } from "node:fs";
 import { Overlay } from "../../core/mvcc/overlay/overlay.ts";
 import type { DefragmentOutcome } from "../../lib/backend.ts";
-import type { FatalError } from "../../lib/fatal.ts";
 import type { Logger } from "../../lib/log.ts";
 import { dataDirPaths, openDataDir } from "../../storage/data-dir.ts";
 import { LmdbEngine } from "../../storage/lmdb/engine.ts";
@@ -27,11 +26,8 @@ export async function defragmentDataDir(dataDir: string, log: Logger): Promise<v
 }
 
 async function defragment(memberPath: string, log: Logger): Promise<void> {
-  let fail: (error: FatalError) => void = () => {};
-  const failure = new Promise<never>((_resolve, reject) => {
-    fail = reject;
-  });
-  const engine = new LmdbEngine({ memberPath, onFatal: (error) => fail(error) });
+  const { promise: failure, reject: onFatal } = Promise.withResolvers<never>();
+  const engine = new LmdbEngine({ memberPath, onFatal });
   const before = engine.size();
   const running = new Promise<DefragmentOutcome>((resolve) => engine.defragment(resolve));
   const outcome = await Promise.race([running, failure]);

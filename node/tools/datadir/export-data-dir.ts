@@ -156,7 +156,7 @@ function* recordsOf(reader: BackendReader, bucket: Bucket): Generator<readonly [
   if (isVersionDue) yield [versionKey, utf8(storageVersion)];
 }
 
-function writeNew(disk: Disk, path: string, write: (file: DiskFile) => void): void {
+export function writeNew(disk: Disk, path: string, write: (file: DiskFile) => void): void {
   const file = disk.create(path);
   try {
     write(file);

@@ -5,7 +5,7 @@ import { isTombstoneKey, mainOf, type Revision, recordKeyBytes } from "../../cor
 import { utf8 } from "../../lib/bytes.ts";
 import { updateCrc32c } from "../../lib/crc32c.ts";
 import { BoltReader, type ByteSource } from "../../storage/bbolt/reader.ts";
-import { type OutputFormat, tableOf } from "./snapshot-status.ts";
+import { formatRecord, type OutputFormat } from "./snapshot-status.ts";
 
 export interface FileHash {
   readonly hash: number;
@@ -30,22 +30,11 @@ export function hashOfFile(file: ByteSource, revision: Revision): FileHash {
 }
 
 export function formatHash(file: FileHash, format: OutputFormat): string {
-  const { hash, hashRevision, compactRevision } = file;
-  const row = [hash, hashRevision, compactRevision].map(String);
-  switch (format) {
-    case "json":
-      return JSON.stringify({ hash, hashRevision, compactRevision });
-    case "fields":
-      return [
-        `"Hash" : ${hash}`,
-        `"Hash revision" : ${hashRevision}`,
-        `"Compact revision" : ${compactRevision}`,
-      ].join("\n");
-    case "simple":
-      return row.join(", ");
-    case "table":
-      return tableOf(["HASH", "HASH REVISION", "COMPACT REVISION"], row);
-  }
+  return formatRecord(format, file, [
+    ["Hash", file.hash, "HASH"],
+    ["Hash revision", file.hashRevision, "HASH REVISION"],
+    ["Compact revision", file.compactRevision, "COMPACT REVISION"],
+  ]);
 }
 
 /** A member uses its key index to find the records that compaction keeps. Here, an extra pass finds them. */

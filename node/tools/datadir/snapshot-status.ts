@@ -53,31 +53,30 @@ export function snapshotStatus(file: ByteSource): SnapshotStatus {
 }
 
 export function formatStatus(status: SnapshotStatus, format: OutputFormat): string {
-  const { hash, revision, totalKey, totalSize, version } = status;
-  switch (format) {
-    case "json":
-      return JSON.stringify({ hash, revision, totalKey, totalSize, version });
-    case "fields":
-      return [
-        `"Hash" : ${hash}`,
-        `"Revision" : ${revision}`,
-        `"Keys" : ${totalKey}`,
-        `"Size" : ${totalSize}`,
-        `"Version" : ${plainLine(version)}`,
-      ].join("\n");
-    case "simple":
-      return rowOf(status).join(", ");
-    case "table":
-      return tableOf(["HASH", "REVISION", "TOTAL KEYS", "TOTAL SIZE", "VERSION"], rowOf(status));
-  }
+  const { hash, revision, totalKey, totalSize } = status;
+  const version = plainLine(status.version);
+  return formatRecord(format, status, [
+    ["Hash", hash, "HASH", hash.toString(16)],
+    ["Revision", revision, "REVISION"],
+    ["Keys", totalKey, "TOTAL KEYS"],
+    ["Size", totalSize, "TOTAL SIZE", humanBytes(totalSize)],
+    ["Version", version, "VERSION"],
+  ]);
 }
 
-function rowOf({ hash, revision, totalKey, totalSize, version }: SnapshotStatus): readonly string[] {
-  return [hash.toString(16), String(revision), String(totalKey), humanBytes(totalSize), plainLine(version)];
+/** The "fields" format prints `name` and `value`. The others print `cell`, which defaults to the value, under `heading`. */
+type Column = readonly [name: string, value: string | number, heading: string, cell?: string];
+
+export function formatRecord(format: OutputFormat, json: object, columns: readonly Column[]): string {
+  if (format === "json") return JSON.stringify(json);
+  if (format === "fields") return columns.map(([name, value]) => `"${name}" : ${value}`).join("\n");
+  const header = columns.map(([, , heading]) => heading);
+  const row = columns.map(([, value, , cell = String(value)]) => cell);
+  return format === "simple" ? row.join(", ") : tableOf(header, row);
 }
 
 /** Draws a table with one row. */
-export function tableOf(header: readonly string[], row: readonly string[]): string {
+function tableOf(header: readonly string[], row: readonly string[]): string {
   const widths = header.map((title, i) => Math.max(title.length, (row[i] as string).length));
   const rule = `+${widths.map((width) => "-".repeat(width + 2)).join("+")}+`;
   const line = (cells: readonly string[], pad: (text: string, width: number) => string): string =>

@@ -1,7 +1,7 @@
 // Stores an artifact as a file. It is written under a temporary name, synced, and hard-linked to its final name.
 
 import { randomBytes } from "node:crypto";
-import { createReadStream } from "node:fs";
+import { createReadStream, type Stats } from "node:fs";
 import { link, mkdir, open, readdir, rename, rmdir, stat, unlink } from "node:fs/promises";
 import { basename, dirname, join } from "node:path";
 import { nodeDisk, syncParent } from "../../storage/disk.ts";
@@ -36,7 +36,7 @@ export class FileStore implements ArtifactStore {
   }
 
   async exists(): Promise<boolean> {
-    return (await sizeOf(this.#path).catch(failed)) !== undefined;
+    return (await statIfExists(this.#path)) !== undefined;
   }
 
   write(chunks: Pieces): Promise<boolean> {
@@ -90,8 +90,7 @@ export class FileStore implements ArtifactStore {
       yield* createReadStream(this.#path, { highWaterMark: blockBytes });
     } catch (cause) {
       // Retention may have deleted the file meanwhile.
-      if ((await sizeOf(this.#path).catch(failed)) === undefined)
-        throw new MissingArtifact(this.#path, { cause });
+      if ((await statIfExists(this.#path)) === undefined) throw new MissingArtifact(this.#path, { cause });
       failed(cause);
     }
   }
@@ -187,18 +186,13 @@ async function* filesBelow(
     if (entry.isDirectory() && entry.name !== "lost+found") yield* filesBelow(dir, `${name}/`, isWanted);
     if (!entry.isFile() || !isWanted(name)) continue;
     // Retention may delete a file concurrently.
-    const found = await stat(join(dir, name)).catch(ignoreMissing).catch(failed);
+    const found = await statIfExists(join(dir, name));
     if (found !== undefined) yield { name, sizeBytes: found.size, modifiedMs: found.mtimeMs };
   }
 }
 
-async function sizeOf(path: string): Promise<number | undefined> {
-  try {
-    return (await stat(path)).size;
-  } catch (error) {
-    ignoreMissing(error);
-    return undefined;
-  }
+function statIfExists(path: string): Promise<Stats | undefined> {
+  return stat(path).catch(ignoreMissing).catch(failed);
 }
 
 /** Rethrows a file system error as a StoreError. Other errors, such as those of the data source, pass through. */

@@ -366,10 +366,8 @@ async function* untilStopped(
   stop: AbortSignal,
 ): AsyncGenerator<Uint8Array> {
   stop.throwIfAborted();
-  let onAbort = () => {};
-  const stopped = new Promise<never>((_resolve, reject) => {
-    onAbort = () => reject(stop.reason);
-  });
+  const { promise: stopped, reject } = Promise.withResolvers<never>();
+  const onAbort = () => reject(stop.reason);
   stopped.catch(() => {});
   stop.addEventListener("abort", onAbort, { once: true });
   try {

@@ -102,6 +102,28 @@ export interface ArtifactStore {
   extendedBy(suffix: string): ArtifactStore;
 }
 
+/** Reads a whole file, or returns undefined if it is missing. Rejects with `Damaged` if it is in Glacier or too large. */
+export async function readSmall(
+  store: ArtifactStore,
+  { bytesMax, tooLarge }: { readonly bytesMax: number; readonly tooLarge: string },
+  Damaged: new (message: string) => Error,
+): Promise<Uint8Array | undefined> {
+  const chunks: Uint8Array[] = [];
+  let bytes = 0;
+  try {
+    for await (const chunk of store.read()) {
+      bytes += chunk.length;
+      if (bytes > bytesMax) throw new Damaged(tooLarge);
+      chunks.push(chunk);
+    }
+  } catch (error) {
+    if (error instanceof ArchivedArtifact) throw new Damaged(error.message);
+    if (error instanceof MissingArtifact) return undefined;
+    throw error;
+  }
+  return Buffer.concat(chunks);
+}
+
 /** Whether `list` failed because the directory is missing or listing is denied, rather than with a transient error. */
 export function isUnlistable(error: Error): boolean {
   return error instanceof StoreError && error.reason !== "failed";

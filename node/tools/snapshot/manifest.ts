@@ -1,8 +1,8 @@
 // The manifest is a small JSON file beside a snapshot. With it, a snapshot can be chosen from the bucket alone, after
 // the Kubernetes objects that described it are gone. This is a stored format: docs/operations/snapshots.md defines it.
 
-import { concatBytes, utf8 } from "../../lib/bytes.ts";
-import { ArchivedArtifact, type ArtifactStore, MissingArtifact } from "../object-store/store.ts";
+import { utf8 } from "../../lib/bytes.ts";
+import { type ArtifactStore, readSmall } from "../object-store/store.ts";
 
 export const manifestSuffix = ".manifest.json";
 const format = 1;
@@ -45,20 +45,9 @@ export function writeManifest(snapshot: ArtifactStore, manifest: Manifest): Prom
 export async function readManifest(snapshot: ArtifactStore): Promise<Manifest | undefined> {
   const store = snapshot.extendedBy(manifestSuffix);
   if (!(await store.exists())) return undefined;
-  const chunks: Uint8Array[] = [];
-  let bytes = 0;
-  try {
-    for await (const chunk of store.read()) {
-      bytes += chunk.length;
-      if (bytes > manifestBytesMax) throw new ManifestError(`the manifest exceeds ${manifestBytesMax} bytes`);
-      chunks.push(chunk);
-    }
-  } catch (error) {
-    if (error instanceof ArchivedArtifact) throw new ManifestError(error.message);
-    if (error instanceof MissingArtifact) return undefined;
-    throw error;
-  }
-  return parseManifest(new TextDecoder().decode(concatBytes(chunks)));
+  const limit = { bytesMax: manifestBytesMax, tooLarge: `the manifest exceeds ${manifestBytesMax} bytes` };
+  const bytes = await readSmall(store, limit, ManifestError);
+  return bytes && parseManifest(new TextDecoder().decode(bytes));
 }
 
 export async function removeManifest(snapshot: ArtifactStore): Promise<void> {

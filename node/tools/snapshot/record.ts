@@ -15,12 +15,11 @@ export interface Findings {
   readonly takenMs: number | undefined;
   /** Undefined when the file was not verified. */
   readonly verdict: Verdict | undefined;
-  readonly nowMs: number;
 }
 
 /** An existing manifest keeps its recorded origin and checksum. Rejects with an Error. */
 export async function recordFindings(store: ArtifactStore, findings: Findings): Promise<void> {
-  const { verdict, nowMs } = findings;
+  const { verdict } = findings;
   const known = (await readManifest(store)) ?? (await firstManifest(store, findings));
   if (known === undefined) return;
   if (verdict === undefined) return writeManifest(store, known);
@@ -30,7 +29,7 @@ export async function recordFindings(store: ArtifactStore, findings: Findings): 
     ...known,
     ...(content && { revision: content.revision, storageVersion: content.storageVersion }),
     verified: isSound,
-    verifiedAt: new Date(nowMs).toISOString(),
+    verifiedAt: new Date().toISOString(),
   });
 }
 

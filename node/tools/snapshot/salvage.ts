@@ -13,10 +13,10 @@ import { setTimeout as sleep } from "node:timers/promises";
 import { withStore } from "../../datadir/stored-state.ts";
 import type { Logger } from "../../lib/log.ts";
 import { dataDirPaths } from "../../storage/data-dir.ts";
-import { nodeDisk } from "../../storage/disk.ts";
+import { nodeDisk, withoutSyncs } from "../../storage/disk.ts";
 import { logExists } from "../../storage/wal/open-log.ts";
 import { commitLog } from "../datadir/commit-log.ts";
-import { writeBuckets } from "../datadir/export-data-dir.ts";
+import { writeBuckets, writeNew } from "../datadir/export-data-dir.ts";
 import { digestOf } from "./digest.ts";
 import { type Bootstrapped, bootstrapMember, type FirstMemberOptions } from "./first-member.ts";
 
@@ -42,12 +42,9 @@ export function salvage(options: SalvageOptions): Promise<Bootstrapped> {
     options.log.info("treating every entry of the survivor's log as committed", { "added-entries": count });
     await applyWal(data, options);
     const path = join(dir, "snapshot.db");
-    const file = nodeDisk.create(path);
-    try {
-      await withStore({ memberPath: location.memberDir }, (store) => writeBuckets(store, file));
-    } finally {
-      nodeDisk.close(file);
-    }
+    await withStore({ memberPath: location.memberDir }, (store) =>
+      writeNew(withoutSyncs(nodeDisk), path, (file) => writeBuckets(store, file)),
+    );
     return { path, digest: await digestOf(createReadStream(path)), hashCheck: "ifPresent" };
   });
 }

@@ -1,5 +1,6 @@
 // The commands `snapshot list|fetch|bootstrap|salvage|delete`, and helpers that they share with verify-commands.ts.
 
+import { join } from "node:path";
 import type { Flags } from "../../common/cli/flags.ts";
 import {
   type Command,
@@ -13,8 +14,8 @@ import {
 import { serverOf, storageFlags, storageHelp } from "../object-store/flags.ts";
 import { locationIn, openStore, parseFolder, parseLocation } from "../object-store/location.ts";
 import { type ArtifactStore, uriOf } from "../object-store/store.ts";
-import { bootstrap } from "./bootstrap.ts";
 import { latestVerified, listSnapshots } from "./catalog.ts";
+import { bootstrapMember } from "./first-member.ts";
 import {
   firstMemberFlags,
   firstMemberOf,
@@ -27,7 +28,7 @@ import { snapshotJson, snapshotTable } from "./list-output.ts";
 import { removeManifest } from "./manifest.ts";
 import { reporting, resultFlag } from "./result.ts";
 import { salvage } from "./salvage.ts";
-import { digestFault, fetchTo } from "./verify.ts";
+import { digestFault, fetchTo, hashCheckOf } from "./verify.ts";
 
 export const locationHelp = `LOCATION is the snapshot file: s3://BUCKET/KEY or a local path. The result is one line of JSON.\n${storageHelp}`;
 
@@ -98,13 +99,15 @@ export const bootstrapCommand: Command = {
   run: reporting(async (context) => {
     checkChoice(context);
     let chosen: Chosen | undefined;
-    const result = await bootstrap({
-      ...firstMemberOf(context),
-      identities: identitiesOf(context),
-      choose: async () => {
-        chosen = await choose(context);
-        return chosen;
-      },
+    const member = { ...firstMemberOf(context), identities: identitiesOf(context) };
+    // The storage is accessed only if a restore is needed, so a member can restart while the storage is unreachable.
+    const result = await bootstrapMember(member, async (dir) => {
+      const path = join(dir, "artifact.db");
+      chosen = await choose(context);
+      const digest = await fetchTo(chosen.store, path);
+      const fault = digestFault(digest, chosen.sha256);
+      if (fault !== undefined) throw new Error(`the artifact is refused: ${fault.message}`);
+      return { path, digest, hashCheck: hashCheckOf(chosen.sha256 !== undefined) };
     });
     return context.given.isSet("latest") && chosen ? { ...result, artifact: chosen.artifact } : result;
   }),

@@ -1,10 +1,6 @@
 // Takes a snapshot from a member and streams it directly to storage, without a copy on the local disk.
 
-import {
-  type MemberAccess,
-  MemberClient,
-  type MemberStatus,
-} from "../../common/etcd-client/member-client.ts";
+import { type ClusterAccess, type MemberStatus, withClient } from "../../common/etcd-client/member-client.ts";
 import type { Logger } from "../../lib/log.ts";
 import type { ArtifactStore } from "../object-store/store.ts";
 import { chooseMember } from "./choose-member.ts";
@@ -18,10 +14,8 @@ export interface Uploaded extends Digest {
   readonly takenMs?: number;
 }
 
-export interface UploadOptions {
+export interface UploadOptions extends ClusterAccess {
   readonly store: ArtifactStore;
-  readonly endpoints: readonly string[];
-  readonly access: MemberAccess;
   readonly packing: Packing;
   readonly log: Logger;
 }
@@ -33,20 +27,18 @@ export async function upload(options: UploadOptions): Promise<Uploaded> {
   if (await store.exists()) return { ...(await digestOf(store.read())), member: undefined };
   const member = await sourceMember(options);
   log.info("taking a snapshot", { endpoint: member.endpoint, "is-leader": member.isLeader });
-  const client = new MemberClient(member.endpoint, access);
-  try {
+  return withClient(member.endpoint, access, async (client) => {
     const digest = new Digester();
     const takenMs = Date.now();
     const isWritten = await store.write(digest.through(pack(client.snapshot(), packing)));
     if (!isWritten) return { ...(await digestOf(store.read())), member: undefined };
     return { ...digest.result(), member, takenMs };
-  } finally {
-    client.close();
-  }
+  });
 }
 
 async function sourceMember({ endpoints, access }: UploadOptions): Promise<MemberStatus> {
-  const requests = await Promise.allSettled(endpoints.map((endpoint) => statusOf(endpoint, access)));
+  const statusOf = (endpoint: string) => withClient(endpoint, access, (client) => client.status());
+  const requests = await Promise.allSettled(endpoints.map(statusOf));
   const chosen = chooseMember(requests.flatMap((one) => (one.status === "fulfilled" ? [one.value] : [])));
   if (chosen !== undefined) return chosen;
   const reasons = requests.map((one, i) =>
@@ -55,13 +47,4 @@ async function sourceMember({ endpoints, access }: UploadOptions): Promise<Membe
       : `${endpoints[i]} has no leader, is a learner or is far behind`,
   );
   throw new Error(`no member can give a snapshot: ${reasons.join("; ")}`);
-}
-
-async function statusOf(endpoint: string, access: MemberAccess): Promise<MemberStatus> {
-  const client = new MemberClient(endpoint, access);
-  try {
-    return await client.status();
-  } finally {
-    client.close();
-  }
 }

@@ -122,13 +122,9 @@ async function earlierFile({ given, log }: Context, location: ArtifactLocation) 
 }
 
 /** A snapshot without a manifest can still be restored, so a failure here is only a warning in the result. */
-async function record(
-  { given }: Context,
-  store: ArtifactStore,
-  findings: Omit<Findings, "cluster" | "nowMs">,
-) {
+async function record({ given }: Context, store: ArtifactStore, findings: Omit<Findings, "cluster">) {
   try {
-    await recordFindings(store, { ...findings, cluster: given.value("cluster"), nowMs: Date.now() });
+    await recordFindings(store, { ...findings, cluster: given.value("cluster") });
     return {};
   } catch (error) {
     return { warning: `the manifest was not written: ${(error as Error).message}`.slice(0, warningCharsMax) };
