@@ -1,4 +1,4 @@
-// A chaos run that is killed takes everything with it that it started: members and network namespaces.
+// Killing a chaos run must also remove everything that it started: members and network namespaces.
 import assert from "node:assert/strict";
 import { readdirSync, readFileSync } from "node:fs";
 import { join } from "node:path";
@@ -8,7 +8,7 @@ import { checkout, nodePath, Running } from "./support/command.ts";
 
 const memberCount = 3;
 const startTimeoutMs = 120_000;
-/** All scenarios take minutes: a run that goes on is still there then. */
+/** Every scenario takes minutes, so the processes of a run that survived would still exist after this timeout. */
 const endTimeoutMs = 30_000;
 
 test("a chaos run that is killed leaves no process behind", { timeout: 2 * startTimeoutMs }, async () => {
@@ -30,7 +30,7 @@ test("a chaos run that is killed leaves no process behind", { timeout: 2 * start
   run.child.kill("SIGKILL");
   const left = (): readonly number[] =>
     started.filter((pid) => commandOf(pid) !== "" && commandOf(pid) === commands.get(pid));
-  await eventually("all have ended", async () => left().length === 0, endTimeoutMs).catch(
+  await eventually("all processes have exited", async () => left().length === 0, endTimeoutMs).catch(
     (error: unknown) => {
       const texts = left().map((pid) => commandOf(pid));
       for (const pid of left()) process.kill(pid, "SIGKILL");
@@ -39,7 +39,7 @@ test("a chaos run that is killed leaves no process behind", { timeout: 2 * start
   );
 });
 
-/** Empty for one that has ended. */
+/** Returns an empty string if the process has exited. */
 function commandOf(pid: number): string {
   return procFile(pid, "cmdline").replaceAll("\0", " ");
 }
@@ -63,7 +63,7 @@ function procFile(pid: number, name: string): string {
   try {
     return readFileSync(`/proc/${pid}/${name}`, "utf8");
   } catch {
-    // It has ended, or is no process.
+    // The process has exited, or the entry is not a PID.
     return "";
   }
 }

@@ -38,20 +38,20 @@ test("--help prints every implemented flag on stdout, and exits 0", async () => 
   }
 });
 
-test("an unknown flag is named with the usage on stderr, exit 2", async () => {
+test("an unknown flag prints its name and the usage on stderr, and exits with 2", async () => {
   const { code, stdout, stderr } = await runCommand(["--no-such-flag", "1"]);
   assert.deepEqual([code, stdout], [2, ""]);
   assert.match(stderr, /\nflag provided but not defined: -no-such-flag\n$/);
-  assert.ok(stderr.startsWith("Usage:"), "the reason stands last");
+  assert.ok(stderr.startsWith("Usage:"), "the reason comes last");
 });
 
-test("a value that does not parse is refused with the usage, exit 2", async () => {
+test("an invalid flag value is rejected with the usage and exit code 2", async () => {
   const { code, stderr } = await runCommand(["--snapshot-count", "many"]);
   assert.equal(code, 2);
   assert.match(stderr, /\ninvalid value "many" for flag -snapshot-count: .*\n$/);
 });
 
-test("flags that are not implemented are refused by name, exit 1, and nothing is created", async (t) => {
+test("an unimplemented flag is rejected by name with exit code 1, and no data directory is created", async (t) => {
   const cwd = scratchFolder(t);
   for (const flag of ["--memory-mlock", "--discovery=x"]) {
     const { code, stderr } = await runCommand([flag], { cwd });
@@ -63,7 +63,7 @@ test("flags that are not implemented are refused by name, exit 1, and nothing is
   await assert.rejects(stat(`${cwd}/default.etcd`), { code: "ENOENT" });
 });
 
-test("settings that contradict each other are refused in etcd's words, exit 1", async () => {
+test("contradictory settings are rejected with etcd's message and exit code 1", async () => {
   const { code, stderr } = await runCommand(["--heartbeat-interval=1000", "--election-timeout=1000"]);
   assert.equal(code, 1);
   const line = logLines(stderr).find(({ msg }) => msg === "failed to verify flags");
@@ -73,7 +73,7 @@ test("settings that contradict each other are refused in etcd's words, exit 1", 
   );
 });
 
-test("the member logs in etcd's keys, creates its directory 0700, and SIGTERM ends it with 0", async (t) => {
+test("a member logs with etcd's JSON keys, creates its directory with mode 0700, and exits with 0 on SIGTERM", async (t) => {
   const cwd = scratchFolder(t);
   const port = await freePort();
   const member = startCommand(listenFlags(port), { cwd });
@@ -107,7 +107,7 @@ test("the member logs in etcd's keys, creates its directory 0700, and SIGTERM en
   assert.equal((await again.finished).code, 0);
 });
 
-test("a member that waits for its quorum ends on SIGTERM, too", async (t) => {
+test("a member that is waiting for a quorum also exits on SIGTERM", async (t) => {
   const cwd = scratchFolder(t);
   const [client, peer, other] = [await freePort(), await freePort(), await freePort()];
   const member = startCommand(
@@ -125,7 +125,7 @@ test("a member that waits for its quorum ends on SIGTERM, too", async (t) => {
   assert.equal((await member.finished).code, 0);
 });
 
-test("environment variables set flags, unknown ones are warned about, a flag and its variable conflict", async (t) => {
+test("environment variables set flags, unknown variables cause a warning, and a flag conflicts with its variable", async (t) => {
   const cwd = scratchFolder(t);
   const port = await freePort();
   const url = `http://127.0.0.1:${port}`;
@@ -157,7 +157,7 @@ test("environment variables set flags, unknown ones are warned about, a flag and
   assert.match(both.stderr, /conflicting environment variable ETCD_NAME is shadowed/);
 });
 
-test("the configuration file rules alone, in etcd's YAML", async (t) => {
+test("a configuration file in etcd's YAML format overrides all flags and environment variables", async (t) => {
   const cwd = scratchFolder(t);
   const port = await freePort();
   const file = `${cwd}/member.yaml`;
@@ -197,7 +197,7 @@ test("the configuration file rules alone, in etcd's YAML", async (t) => {
   assert.match(missing.stderr, /none\.yaml: no such file or directory/);
 });
 
-test("--log-format=console and --log-outputs write where and how they say", async (t) => {
+test("--log-format=console and --log-outputs set the format and the destinations of the log", async (t) => {
   const cwd = scratchFolder(t);
   const flags = [
     ...listenFlags(await freePort()),
@@ -212,7 +212,7 @@ test("--log-format=console and --log-outputs write where and how they say", asyn
   assert.equal(await readFile(`${cwd}/log`, "utf8"), stdout);
 });
 
-test("a port that is taken ends the start with 1 and its name, and leaves no lock behind", async (t) => {
+test("a port that is in use fails the start with exit code 1, is named in the error, and leaves no lock behind", async (t) => {
   const cwd = scratchFolder(t);
   const port = await freePort();
   const first = startCommand([...listenFlags(port), "--data-dir", `${cwd}/one`], { cwd });
@@ -232,7 +232,7 @@ test("a port that is taken ends the start with 1 and its name, and leaves no loc
   assert.equal((await third.finished).code, 0);
 });
 
-test("npm start passes flags on", async (t) => {
+test("npm start forwards flags and signals to the member", async (t) => {
   const cwd = scratchFolder(t);
   const flags = ["--name", "x", "--initial-cluster", "x=http://localhost:2380", "--data-dir", `${cwd}/data`];
   const npm = new Running(["npm", "start", "--silent", "--", ...flags, ...listenFlags(await freePort())], {

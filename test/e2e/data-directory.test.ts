@@ -1,4 +1,4 @@
-// What a data directory goes through: a second process, snapshots that release the log, and damage.
+// Data directory handling: locking against a second process, snapshots that release WAL segments, and corruption.
 
 import assert from "node:assert/strict";
 import { chmod, open, readdir, readFile, stat, truncate } from "node:fs/promises";
@@ -27,8 +27,11 @@ async function runOn(dataDir: string, terminationLog: string): Promise<Finished>
   ]);
 }
 
-/** The last words: one JSON line, the same on stderr and in the termination log. */
-async function lastWords({ stderr }: Finished, terminationLog: string): Promise<Record<string, unknown>> {
+/** Parses the termination message: one JSON line that is identical on stderr and in the termination log. */
+async function terminationMessage(
+  { stderr }: Finished,
+  terminationLog: string,
+): Promise<Record<string, unknown>> {
   const written = await readFile(terminationLog, "utf8");
   assert.equal(written.trimEnd().split("\n").length, 1);
   const last = stderr.trimEnd().split("\n").at(-1);
@@ -46,15 +49,15 @@ async function snapshotsSaved({ logFile }: Member): Promise<number> {
   return lines.filter(({ msg }) => msg === savedSnapshot).length;
 }
 
-test("a second process on the directory is refused with LOCKED, and the first goes on", async (t) => {
+test("a second process on the same data directory exits with LOCKED, and the first keeps running", async (t) => {
   const scratch = scratchFolder(t);
   const member = await startOn(t, `${scratch}/data`);
   const second = await runOn(`${scratch}/data`, `${scratch}/last-words`);
   assert.equal(second.code, exitCodes.LOCKED);
-  const words = await lastWords(second, `${scratch}/last-words`);
-  assert.equal(words["reason"], "LOCKED");
-  assert.equal(words["exit-code"], exitCodes.LOCKED);
-  assert.equal(words["file"], `${scratch}/data/member/lock`);
+  const message = await terminationMessage(second, `${scratch}/last-words`);
+  assert.equal(message["reason"], "LOCKED");
+  assert.equal(message["exit-code"], exitCodes.LOCKED);
+  assert.equal(message["file"], `${scratch}/data/member/lock`);
   const client = new TestClient(member.endpoint);
   await put(client, "a", "1");
   client.close();
@@ -66,7 +69,7 @@ test("a second process on the directory is refused with LOCKED, and the first go
   reader.close();
 });
 
-test("a directory that others can read is warned about", async (t) => {
+test("a data directory that other users can read causes a warning", async (t) => {
   const scratch = scratchFolder(t);
   const first = await startOn(t, `${scratch}/data`);
   await first.stop();
@@ -78,7 +81,7 @@ test("a directory that others can read is warned about", async (t) => {
   assert.match(String(warning?.["error"]), /the permission is "755"/);
 });
 
-test("snapshots are saved, older segments released, and etcd-dump-logs reads what is left", async (t) => {
+test("snapshots are saved, older WAL segments are released, and etcd-dump-logs reads the remaining ones", async (t) => {
   const scratch = scratchFolder(t);
   const dataDir = `${scratch}/data`;
   const flags = [
@@ -89,7 +92,7 @@ test("snapshots are saved, older segments released, and etcd-dump-logs reads wha
   let revision = 0;
   for (let i = 0; i < 400; i++) {
     revision = await put(client, `key/${i % 40}`, `${i}`.padEnd(1000, "."));
-    // Snapshots come with flushes, which follow the clock: however few came meanwhile, one is due by now.
+    // Snapshots are saved during flushes, which run on a timer. At least one more snapshot is due by now.
     if (i % 80 === 79)
       await eventually("another snapshot", async () => (await snapshotsSaved(member)) > i / 80);
   }
@@ -122,25 +125,25 @@ test("snapshots are saved, older segments released, and etcd-dump-logs reads wha
   reader.close();
 });
 
-test("a truncated store is refused with STORE_DAMAGED, file and offset", async (t) => {
+test("a truncated store is rejected with STORE_DAMAGED, the file and the offset", async (t) => {
   const scratch = scratchFolder(t);
   const dataDir = `${scratch}/data`;
   await fill(t, dataDir);
   const file = `${dataDir}/member/store-1/data.mdb`;
   const { size } = await stat(file);
-  // The last page alone may be a free one, and then nothing is lost with it.
+  // Cut off half of the file: the last page may be free, and removing only that page would lose nothing.
   const left = Math.floor(size / 2 / 8192) * 8192;
   await truncate(file, left);
-  const refused = await runOn(dataDir, `${scratch}/last-words`);
-  assert.equal(refused.code, exitCodes.STORE_DAMAGED);
-  const words = await lastWords(refused, `${scratch}/last-words`);
-  assert.equal(words["reason"], "STORE_DAMAGED");
-  assert.equal(words["file"], file);
-  assert.equal(words["offset"], left);
+  const rejected = await runOn(dataDir, `${scratch}/last-words`);
+  assert.equal(rejected.code, exitCodes.STORE_DAMAGED);
+  const message = await terminationMessage(rejected, `${scratch}/last-words`);
+  assert.equal(message["reason"], "STORE_DAMAGED");
+  assert.equal(message["file"], file);
+  assert.equal(message["offset"], left);
   assert.equal((await stat(file)).size, left, "the file is left as it was found");
 });
 
-test("a flipped byte in the middle of the log is refused with WAL_DAMAGED, file and offset", async (t) => {
+test("a flipped byte in the middle of the WAL is rejected with WAL_DAMAGED, the file and the offset", async (t) => {
   const scratch = scratchFolder(t);
   const dataDir = `${scratch}/data`;
   await fill(t, dataDir);
@@ -153,19 +156,19 @@ test("a flipped byte in the middle of the log is refused with WAL_DAMAGED, file 
   await handle.write(Uint8Array.of((before[at] ?? 0) ^ 1), 0, 1, at);
   await handle.close();
 
-  const refused = await runOn(dataDir, `${scratch}/last-words`);
-  assert.equal(refused.code, exitCodes.WAL_DAMAGED);
-  const words = await lastWords(refused, `${scratch}/last-words`);
-  assert.equal(words["reason"], "WAL_DAMAGED");
-  assert.equal(words["file"], file);
-  const offset = Number(words["offset"]);
+  const rejected = await runOn(dataDir, `${scratch}/last-words`);
+  assert.equal(rejected.code, exitCodes.WAL_DAMAGED);
+  const message = await terminationMessage(rejected, `${scratch}/last-words`);
+  assert.equal(message["reason"], "WAL_DAMAGED");
+  assert.equal(message["file"], file);
+  const offset = Number(message["offset"]);
   assert.ok(offset <= at && at - offset < 4096, `offset ${offset} is that of the record around ${at}`);
   const after = await readFile(file);
   before[at] = (before[at] ?? 0) ^ 1;
   assert.ok(after.equals(before), "nothing was truncated or repaired");
 });
 
-/** A stopped member's directory with fifty keys. */
+/** Creates the data directory of a stopped member with 50 keys. */
 async function fill(t: TestContext, dataDir: string): Promise<void> {
   const member = await startOn(t, dataDir);
   const client = new TestClient(member.endpoint);

@@ -1,4 +1,4 @@
-// Defragmentation of a running member and of a stopped one: what comes back, what goes on, what a crash leaves.
+// Online and offline defragmentation: reclaimed space, concurrent requests, and crash safety.
 
 import assert from "node:assert/strict";
 import { readdirSync, readFileSync, statSync } from "node:fs";
@@ -18,15 +18,15 @@ import { latencyText, putsDuring } from "./support/latency.ts";
 
 const kind = "etcdlike";
 const noSpaceCode = 8;
-/** Kills of one test, spread over the length of a defragmentation. */
+/** The number of kills, spread over the duration of a defragmentation. */
 const rounds = isFull ? 40 : 3;
 
-test("after 90 % are deleted, Defragment under puts gives the room back and changes no hash", async (t) => {
+test("after 90 % of the keys are deleted, Defragment reclaims the space during puts and keeps the KV hash", async (t) => {
   const member = await startMember(t, { kind });
   const client = clientOf(t, member);
   const keys = isFull ? 1_000_000 : 20_000;
   await fill(client, keys, 1000);
-  const revision = await withoutNineTenths(client, keys);
+  const revision = await deleteMostKeys(client, keys);
   const hash = await hashKv(client, revision);
   const before = await sizesOf(client);
   const latencies = await putsDuring(client, succeed(client, "Defragment", {}));
@@ -44,7 +44,7 @@ test("after 90 % are deleted, Defragment under puts gives the room back and chan
   assert.equal(await keyValue(again, "later"), "x");
 });
 
-test("X1: transactions of thousands of keys go through during and after a defragmentation", async (t) => {
+test("transactions with thousands of keys succeed during and after a defragmentation", async (t) => {
   const client = clientOf(t, await startMember(t, { kind, flags: ["--max-txn-ops=5000"] }));
   await fill(client, 5000, 500);
   for (let round = 0; round < (isFull ? 3 : 1); round++) {
@@ -60,15 +60,15 @@ test("X1: transactions of thousands of keys go through during and after a defrag
   }
 });
 
-test("O1: out of space, a member deletes, compacts, defragments, disarms and takes puts again", async (t) => {
+test("a member recovers from NOSPACE after a delete, a compaction, a defragmentation and an alarm disarm", async (t) => {
   const client = clientOf(
     t,
     await startMember(t, { kind, flags: [`--quota-backend-bytes=${4 * 1024 * 1024}`] }),
   );
   let i = 0;
   while ((await client.call("Put", { key: bulkKey(i), value: "x".repeat(50_000) })).ok) i++;
-  const refused = await client.call("Put", { key: "refused", value: "x" });
-  assert.ok(!refused.ok && refused.code === noSpaceCode, JSON.stringify(refused));
+  const rejected = await client.call("Put", { key: "refused", value: "x" });
+  assert.ok(!rejected.ok && rejected.code === noSpaceCode, JSON.stringify(rejected));
   const { header } = await succeed(client, "DeleteRange", { key: "bulk/", range_end: "bulk0" });
   await succeed(client, "Compact", { revision: revisionOf({ header } as Message), physical: true });
   await succeed(client, "Defragment", {});
@@ -81,7 +81,7 @@ test("O1: out of space, a member deletes, compacts, defragments, disarms and tak
   assert.ok(dbSize < 1024 * 1024, `${dbSize}`);
 });
 
-test("M2: kill -9 at any moment of a defragmentation under load loses nothing and applies nothing twice", async (t) => {
+test("kill -9 at any moment of a defragmentation under load loses nothing and applies nothing twice", async (t) => {
   const dataDir = scratchFolder(t);
   let member = await startMember(t, { kind, dataDir });
   let client = clientOf(t, member);
@@ -110,7 +110,7 @@ test("M2: kill -9 at any moment of a defragmentation under load loses nothing an
     const kv = (range["kvs"] as readonly Message[] | undefined)?.[0];
     const value = kv === undefined ? 0 : Number(new TextDecoder().decode(kv["value"] as Uint8Array));
     assert.ok(value === acknowledged || value === acknowledged + 1, `${value} of ${acknowledged}`);
-    // Every put was applied once: the value and the key's version count the same.
+    // Every put was applied exactly once, so the counter equals the key's version.
     if (kv !== undefined) assert.equal(Number(kv["version"]), value);
     if (kv !== undefined) assert.equal(Number(kv["mod_revision"]), revisionOf(range));
     await succeed(client, "DeleteRange", { key: "counter" });
@@ -119,16 +119,16 @@ test("M2: kill -9 at any moment of a defragmentation under load loses nothing an
   assert.ok(switched > 0);
 });
 
-test("a stopped member is defragmented by the command, and only then", async (t) => {
+test("the defrag command defragments a stopped member and rejects a running one", async (t) => {
   const dataDir = scratchFolder(t);
   const member = await startMember(t, { kind, dataDir });
   const client = clientOf(t, member);
   await fill(client, 5000, 1000);
-  const revision = await withoutNineTenths(client, 5000);
+  const revision = await deleteMostKeys(client, 5000);
   const hash = await hashKv(client, revision);
-  const refused = await runCommand(["defrag", "--data-dir", dataDir]);
-  assert.equal(refused.code, 1);
-  assert.match(refused.stderr, /member\/lock is held by another process/);
+  const rejected = await runCommand(["defrag", "--data-dir", dataDir]);
+  assert.equal(rejected.code, 1);
+  assert.match(rejected.stderr, /member\/lock is held by another process/);
   await member.stop();
   const before = statSync(join(dataDir, "member", "store-1", "data.mdb")).size;
   const done = await runCommand(["defrag", "--data-dir", dataDir]);
@@ -143,25 +143,25 @@ test("a stopped member is defragmented by the command, and only then", async (t)
   assert.match(missing.stderr, /holds no store of etcdlike/);
 });
 
-test("a member defragments at its start where that frees as much as it is told", async (t) => {
+test("a member defragments at startup if that frees at least --bootstrap-defrag-threshold-megabytes", async (t) => {
   const dataDir = scratchFolder(t);
   const first = await startMember(t, { kind, dataDir });
   const client = clientOf(t, first);
   await fill(client, 5000, 1000);
-  await withoutNineTenths(client, 5000);
+  await deleteMostKeys(client, 5000);
   await first.stop();
   const withThreshold = (megabytes: number): Promise<Member> =>
     startMember(t, { kind, dataDir, flags: ["--bootstrap-defrag-threshold-megabytes", String(megabytes)] });
-  const patient = await withThreshold(1000);
-  assert.match(readFileSync(patient.logFile, "utf8"), /"msg":"Skipping defragmentation"/);
+  const highThreshold = await withThreshold(1000);
+  assert.match(readFileSync(highThreshold.logFile, "utf8"), /"msg":"Skipping defragmentation"/);
   assert.deepEqual(storesIn(dataDir), ["store-1"]);
-  await patient.stop();
+  await highThreshold.stop();
   await withThreshold(1);
   await eventually("the new store is the only one", () => storesIn(dataDir).join() === "store-2");
 });
 
-/** Deletes and compacts. Returns the revision behind, whose hash depends on nothing that is remembered. */
-async function withoutNineTenths(client: TestClient, keys: number): Promise<number> {
+/** Deletes 90 % of the keys and compacts. Returns the next revision, whose hash is not one that a compaction cached. */
+async function deleteMostKeys(client: TestClient, keys: number): Promise<number> {
   const range = { key: bulkKey(0), range_end: bulkKey(Math.floor(keys * 0.9)) };
   const revision = revisionOf(await succeed(client, "DeleteRange", range));
   await succeed(client, "Compact", { revision, physical: true });
@@ -178,11 +178,11 @@ interface Sizes {
   readonly dbSizeInUse: number;
 }
 
-/** Waits until the store has written all of what came before, so that its sizes mean something. */
+/** Waits until the store has flushed all earlier writes, so that its sizes are accurate. */
 async function sizesOf(client: TestClient): Promise<Sizes> {
   let last: Sizes = { dbSize: 0, dbSizeInUse: 0 };
   await eventually(
-    "the sizes stand still",
+    "the sizes are stable",
     async () => {
       const before = last;
       const status = await succeed(client, "Status", {});

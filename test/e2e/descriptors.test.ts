@@ -1,4 +1,4 @@
-// A member whose process may open few files keeps those that it needs for itself, however many clients come.
+// A member with a low file descriptor limit reserves the descriptors that it needs, however many clients connect.
 
 import assert from "node:assert/strict";
 import { readFile } from "node:fs/promises";
@@ -10,9 +10,9 @@ import { clientOf, put, succeed } from "./support/kv.ts";
 const descriptorLimit = 200;
 const connectionCount = 400;
 const writeCount = 200;
-const refusal = "refusing connections";
+const limitWarning = "refusing connections";
 
-test("a member out of file descriptors for clients goes on writing, and says so once", async (t) => {
+test("a member with no file descriptors left for clients keeps writing, and logs one warning", async (t) => {
   const member = await startMember(t, {
     kind: "etcdlike",
     prefix: ["prlimit", `--nofile=${descriptorLimit}:${descriptorLimit}`],
@@ -36,14 +36,16 @@ test("a member out of file descriptors for clients goes on writing, and says so 
       sockets.push(socket);
     }
   });
-  // Large enough for flushes of the store meanwhile.
+  // Large enough to trigger store flushes during the test.
   const value = "x".repeat(100_000);
   await Promise.all([
     settled,
     ...Array.from({ length: writeCount }, (_, i) => put(client, `key/${i}`, value)),
   ]);
   await succeed(client, "Defragment", {});
-  const lines = (await readFile(member.logFile, "utf8")).split("\n").filter((line) => line.includes(refusal));
+  const lines = (await readFile(member.logFile, "utf8"))
+    .split("\n")
+    .filter((line) => line.includes(limitWarning));
   assert.equal(lines.length, 1);
   assert.match(lines[0] ?? "", new RegExp(`"limit":${descriptorLimit}`));
 });

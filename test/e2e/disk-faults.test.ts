@@ -1,5 +1,5 @@
-// X2: what a member does when the kernel fails a call on its store or its log, and when its store is cut short under it.
-// It ends with its reason and nothing else, and what it had acknowledged is there afterwards, or the start is refused.
+// Injects system call failures on the store and the WAL, and truncates the store of a running member. The member must
+// exit with the matching reason. Afterwards it either has every acknowledged write or fails to start.
 
 import assert from "node:assert/strict";
 import { readFile, stat, truncate, writeFile } from "node:fs/promises";
@@ -21,7 +21,7 @@ const writersCount = 4;
 
 interface Fault {
   readonly what: string;
-  /** A part of the path of the files meant. */
+  /** A substring of the paths of the affected files. */
   readonly path: string;
   readonly call: "write" | "sync";
   readonly errno: number;
@@ -31,22 +31,22 @@ interface Fault {
 const faults: readonly Fault[] = [
   { what: "a write to the store", path: "/store-", call: "write", errno: EIO, reason: "IO_ERROR" },
   { what: "a sync of the store", path: "/store-", call: "sync", errno: EIO, reason: "IO_ERROR" },
-  { what: "room for the store", path: "/store-", call: "write", errno: ENOSPC, reason: "DISK_FULL" },
-  { what: "a write to the log", path: "/wal/", call: "write", errno: EIO, reason: "IO_ERROR" },
-  { what: "a sync of the log", path: "/wal/", call: "sync", errno: EIO, reason: "IO_ERROR" },
-  { what: "room for the log", path: "/wal/", call: "write", errno: ENOSPC, reason: "DISK_FULL" },
+  { what: "disk space for the store", path: "/store-", call: "write", errno: ENOSPC, reason: "DISK_FULL" },
+  { what: "a write to the WAL", path: "/wal/", call: "write", errno: EIO, reason: "IO_ERROR" },
+  { what: "a sync of the WAL", path: "/wal/", call: "sync", errno: EIO, reason: "IO_ERROR" },
+  { what: "disk space for the WAL", path: "/wal/", call: "write", errno: ENOSPC, reason: "DISK_FULL" },
 ];
 
 for (const fault of faults) {
-  test(`X2: a member that is denied ${fault.what} ends as ${fault.reason}, and keeps what it acknowledged`, async (t) => {
+  test(`a member that is denied ${fault.what} exits with ${fault.reason}, and keeps its acknowledged writes`, async (t) => {
     const scratch = scratchFolder(t);
     const dataDir = join(scratch, "data");
     const trigger = join(scratch, "trigger");
-    const lastWords = join(scratch, "last-words");
+    const terminationLog = join(scratch, "last-words");
     const member = await startMember(t, {
       kind: "etcdlike",
       dataDir,
-      flags: ["--termination-log", lastWords],
+      flags: ["--termination-log", terminationLog],
       env: {
         LD_PRELOAD: preloadLibrary(join(import.meta.dirname, "support", "disk-fault.c")),
         FAULT_TRIGGER: trigger,
@@ -56,10 +56,10 @@ for (const fault of faults) {
         UV_USE_IO_URING: "0",
       },
     });
-    const acknowledged = await writeUntilItEnds(member, () => writeFile(trigger, ""));
+    const acknowledged = await writeUntilExit(member, () => writeFile(trigger, ""));
     assert.equal(await member.exited, exitCodes[fault.reason]);
-    // LMDB prints about it, too, without an end of the line; this file holds the last words alone.
-    assert.equal(JSON.parse(await readFile(lastWords, "utf8")).reason, fault.reason);
+    // LMDB also prints the error to stderr, without a newline. This file has only the termination message.
+    assert.equal(JSON.parse(await readFile(terminationLog, "utf8")).reason, fault.reason);
 
     const again = await startMember(t, { kind: "etcdlike", dataDir });
     const client = clientOf(t, again);
@@ -69,7 +69,7 @@ for (const fault of faults) {
   });
 }
 
-test("X2: a store that is cut short under a running member is served no more, and refused at the next start", async (t) => {
+test("a member whose store is truncated while it runs exits, and rejects the store at the next start", async (t) => {
   const scratch = scratchFolder(t);
   const dataDir = join(scratch, "data");
   const first = await start({ kind: "etcdlike", dataDir });
@@ -93,25 +93,25 @@ test("X2: a store that is cut short under a running member is served no more, an
       "what is served is what was written",
     );
   }
-  // It gets a SIGBUS in LMDB, or its own reader meets what is missing.
+  // The member gets a SIGBUS in LMDB, or its own page reader detects the missing data.
   const code = await member.exited;
   assert.ok(code === exitCodes.IO_ERROR || code === exitCodes.STORE_DAMAGED, `it ended with ${code}`);
 
-  const refused = await runCommand(["--data-dir", dataDir, ...(await freeListenFlags())]);
-  assert.equal(refused.code, exitCodes.STORE_DAMAGED, refused.stderr);
+  const rejected = await runCommand(["--data-dir", dataDir, ...(await freeListenFlags())]);
+  assert.equal(rejected.code, exitCodes.STORE_DAMAGED, rejected.stderr);
   assert.equal((await stat(file)).size, bytes, "the file is left as it was found");
 });
 
-/** Puts from several writers at once until the member is gone. What was acknowledged, by key. */
-async function writeUntilItEnds(
+/** Runs concurrent writers until the member exits. Returns the acknowledged values by key. */
+async function writeUntilExit(
   member: Member,
-  strike: () => Promise<void>,
+  injectFault: () => Promise<void>,
 ): Promise<ReadonlyMap<string, string>> {
   const acknowledged = new Map<string, string>();
   const client = new TestClient(member.endpoint);
   const write = async (writer: number): Promise<void> => {
     for (let i = 0; ; i++) {
-      // Each once: one that was not answered may have happened all the same.
+      // Write each key once, because a put without a response may still have been applied.
       const key = `key ${writer} ${i}`;
       const value = `${i}`.padEnd(1_000, ".");
       if (!(await client.call("Put", { key, value })).ok) return;
@@ -120,7 +120,7 @@ async function writeUntilItEnds(
   };
   const writers = Array.from({ length: writersCount }, (_, writer) => write(writer));
   await eventually("some writes", async () => acknowledged.size >= writesBefore);
-  await strike();
+  await injectFault();
   await Promise.all(writers);
   client.close();
   return acknowledged;

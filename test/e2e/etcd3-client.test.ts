@@ -1,4 +1,4 @@
-// The npm client etcd3: keys, leases, watches, and its lock, election and transactions in memory.
+// The npm client etcd3: keys, leases, watches, locks, elections and software transactional memory (STM).
 import assert from "node:assert/strict";
 import { EventEmitter, once } from "node:events";
 import { after, before, test } from "node:test";
@@ -28,7 +28,7 @@ async function currentRevision(): Promise<number> {
   return Number((await client.get("nothing").exec()).header.revision);
 }
 
-/** What a watcher delivers, one event after the other. */
+/** Returns a function that waits for the watcher's next `count` events. */
 function eventsOf(watcher: Watcher): (count: number) => Promise<readonly string[]> {
   const seen: string[] = [];
   const more = new EventEmitter();
@@ -80,12 +80,12 @@ test("etcd3: a transaction compares and takes one branch", { timeout: timeoutMs 
       .commit();
   await client.put("txn/a").value("1");
   assert.equal((await swap("1", "2")).succeeded, true);
-  const refused = await swap("1", "3");
-  assert.equal(refused.succeeded, false);
-  assert.equal(refused.responses[0]?.response_range?.kvs[0]?.value.toString(), "2");
+  const rejected = await swap("1", "3");
+  assert.equal(rejected.succeeded, false);
+  assert.equal(rejected.responses[0]?.response_range?.kvs[0]?.value.toString(), "2");
 });
 
-test("etcd3: a compacted revision is refused", { timeout: timeoutMs }, async () => {
+test("etcd3: a read at a compacted revision is rejected", { timeout: timeoutMs }, async () => {
   await client.put("compact/a").value("1");
   await client.put("compact/a").value("2");
   const revision = await currentRevision();
@@ -104,8 +104,8 @@ test("etcd3: a lease is granted, kept alive and revoked with its keys", { timeou
   const lease = client.lease(2);
   await lease.put("lease/a").value("x");
   const id = await lease.grant();
-  const answer = await lease.keepaliveOnce();
-  assert.equal(Number(answer.TTL), 2);
+  const response = await lease.keepaliveOnce();
+  assert.equal(Number(response.TTL), 2);
   await new Promise((resolve) => setTimeout(resolve, 3000));
   assert.equal(await client.get("lease/a").string(), "x", "kept alive beyond its time");
   const left = await client.leaseClient.leaseTimeToLive({ ID: id, keys: true });
@@ -117,7 +117,7 @@ test("etcd3: a lease is granted, kept alive and revoked with its keys", { timeou
   assert.equal(await client.get("lease/a").string(), null);
 });
 
-test("etcd3: a lease that nobody keeps expires, and keeping it fails then", {
+test("etcd3: a lease without keepalives expires, and a later keepalive fails", {
   timeout: timeoutMs,
 }, async () => {
   const lease = client.lease(1, { autoKeepAlive: false });
@@ -158,7 +158,7 @@ test("etcd3: a watch resumes from a revision", { timeout: timeoutMs }, async () 
   await watcher.cancel();
 });
 
-test("etcd3: many watchers share a stream, and one that ends leaves the others", {
+test("etcd3: many watchers share a stream, and canceling one does not affect the others", {
   timeout: timeoutMs,
 }, async () => {
   const watchers = await Promise.all(
@@ -171,7 +171,7 @@ test("etcd3: many watchers share a stream, and one that ends leaves the others",
   await Promise.all(watchers.slice(1).map((watcher) => watcher.cancel()));
 });
 
-test("etcd3: a lock is held once", { timeout: timeoutMs }, async () => {
+test("etcd3: a lock has only one holder at a time", { timeout: timeoutMs }, async () => {
   const other = connect();
   const held = await client.lock("lock/a").ttl(5).acquire();
   await assert.rejects(other.lock("lock/a").ttl(5).acquire(), EtcdLockFailedError);
@@ -181,7 +181,7 @@ test("etcd3: a lock is held once", { timeout: timeoutMs }, async () => {
   other.close();
 });
 
-test("etcd3: an election has a leader, observers see it, and the next takes over", {
+test("etcd3: observers see an election's leader, and the next candidate takes over when it resigns", {
   timeout: timeoutMs,
 }, async () => {
   const other = connect();
@@ -203,7 +203,7 @@ test("etcd3: an election has a leader, observers see it, and the next takes over
   other.close();
 });
 
-test("etcd3: transactions in memory retry until each change counted", { timeout: timeoutMs }, async () => {
+test("etcd3: STM transactions retry until every increment is applied", { timeout: timeoutMs }, async () => {
   await client.put("stm/count").value(0);
   const increment = () =>
     client.stm({ retries: 50 }).transact(async (txn) => {

@@ -1,5 +1,5 @@
-// Every field of every unary request takes the most extreme values of its type. Whatever the answers are, the member lives, and
-// starts again on the entries that they have left.
+// Sets every field of every unary request to the extreme values of its type. Whatever it responds, the member must stay
+// up, and must restart on the resulting log entries.
 
 import assert from "node:assert/strict";
 import { join } from "node:path";
@@ -10,11 +10,11 @@ import { enums, type Field, fieldsOf, type Input, type InputMessage } from "../c
 import { startMember } from "../tools/member.ts";
 import { clientOf, succeed } from "./support/kv.ts";
 
-/** These are just above the longest keys of LMDB and bbolt, and above what 16 bits count. */
+/** Just above the maximum key sizes of LMDB and bbolt, and above the range of a 16-bit length. */
 const longTexts = [4_027, 32_769, 70_000].flatMap((bytes) => ["n".repeat(bytes), "\0".repeat(bytes)]);
 const numbers = [-1n, 2n ** 32n, 2n ** 53n, 2n ** 63n - 1n, -(2n ** 63n)];
 const nestingMax = 2;
-/** A lock that is taken is never given, so its call ends by this deadline. */
+/** A held lock is never released here, so a second Lock request ends only at this deadline. */
 const callTimeoutMs = 1_000;
 
 function isText({ type }: Field): boolean {
@@ -30,7 +30,7 @@ function extremesOf(field: Field, depth: number): readonly Input[] {
   return depth < nestingMax ? requestsOf(field.type, depth + 1) : [];
 }
 
-/** Each request has one extreme field, and a short text in every other that takes one. */
+/** Each request has one extreme field, and a short value in every other string or bytes field. */
 function requestsOf(type: string, depth = 0): readonly InputMessage[] {
   const fields = fieldsOf(type);
   const entryOf = (field: Field, value: Input) => [field.name, field.repeated ? [value] : value] as const;
@@ -40,7 +40,7 @@ function requestsOf(type: string, depth = 0): readonly InputMessage[] {
   );
 }
 
-test("no extreme value of any field ends a member, or keeps it from starting again", async (t) => {
+test("no extreme field value crashes a member or prevents its restart", async (t) => {
   const options = {
     kind: "etcdlike",
     dataDir: join(scratchFolder(t), "data"),

@@ -4,11 +4,11 @@ import { test } from "node:test";
 import { type Member, start, startMember } from "../tools/member.ts";
 import { freePorts } from "../tools/ports.ts";
 
-/** Of the main thread, the log's and the store's. */
+/** Failpoints on the main thread, the WAL thread and the store thread. */
 const points = ["raftBeforeLeaderSend", "beforeWritebackBuf", "raftAfterSave", "beforeCommit"] as const;
 const readyTimeoutMs = 90_000;
 
-test("a panic ends the process at once, whichever thread reaches the point, and no acknowledged put is lost", async () => {
+test("a failpoint panic on any thread kills the process immediately, and no acknowledged put is lost", async () => {
   const { client: port } = await freePorts();
   const url = `http://127.0.0.1:${port}`;
   const env = { GOFAIL_HTTP: `127.0.0.1:${port}` };
@@ -18,7 +18,7 @@ test("a panic ends the process at once, whichever thread reaches the point, and 
   for (const [i, point] of points.entries()) {
     await call(member, "put", { key: "key", value: String(i) });
     assert.equal((await fetch(`${url}/${point}`, { method: "PUT", body: "panic" })).status, 204);
-    // The put reaches the point, if nothing else has by now.
+    // The put triggers the failpoint, unless something else already has.
     call(member, "put", { key: "other" }).catch(() => {});
     assert.equal(await member.exited, null, point);
     assert.match(
@@ -33,7 +33,7 @@ test("a panic ends the process at once, whichever thread reaches the point, and 
   for (const one of started.reverse()) await one.stop();
 });
 
-test("a member whose log hangs is alive, but neither healthy nor ready", async (t) => {
+test("a member whose WAL sync hangs is live, but neither healthy nor ready", async (t) => {
   const { client: port } = await freePorts();
   const point = `http://127.0.0.1:${port}/walBeforeSync`;
   const member = await startMember(t, {

@@ -1,4 +1,4 @@
-// The JSON gateway as curl sees it, and what is too much for one turn of the member.
+// The JSON gateway as curl sees it, including responses too large for one event loop iteration.
 
 import assert from "node:assert/strict";
 import { execFile } from "node:child_process";
@@ -39,8 +39,8 @@ test("curl writes, reads and watches", async (t) => {
   await watch.printed(`"value":"${put.value}"`);
   watch.child.kill();
   await watch.finished;
-  const answer = JSON.parse(await curl(url("kv/range"), "-d", JSON.stringify({ key: put.key })));
-  assert.deepEqual(answer.kvs, [{ ...put, create_revision: "2", mod_revision: "2", version: "1" }]);
+  const response = JSON.parse(await curl(url("kv/range"), "-d", JSON.stringify({ key: put.key })));
+  assert.deepEqual(response.kvs, [{ ...put, create_revision: "2", mod_revision: "2", version: "1" }]);
   const metrics = await curl(`${member.clientUrl}/metrics`);
   const ended = (method: string): string | undefined =>
     metrics
@@ -51,7 +51,7 @@ test("curl writes, reads and watches", async (t) => {
   assert.equal(ended("Range"), "1");
 });
 
-test("a snapshot that came in JSON is a snapshot", async (t) => {
+test("a snapshot streamed as JSON is a valid snapshot file", async (t) => {
   const member = await startMember(t, { kind: subject });
   for (let i = 0; i < 20; i++) {
     const put = { key: btoa(`key ${i}`), value: btoa("x".repeat(100_000)) };
@@ -67,7 +67,7 @@ test("a snapshot that came in JSON is a snapshot", async (t) => {
   }
 });
 
-test("long ranges leave as JSON, several at once", async (t) => {
+test("several large ranges are served as JSON concurrently", async (t) => {
   const member = await startMember(t, { kind: subject });
   const value = btoa("v".repeat(1000));
   for (let i = 0; i < 300; i++) {
@@ -86,7 +86,7 @@ test("long ranges leave as JSON, several at once", async (t) => {
   }
 });
 
-test("--enable-grpc-gateway=false removes it", async (t) => {
+test("--enable-grpc-gateway=false disables the gateway", async (t) => {
   const member = await startMember(t, { kind: subject, flags: ["--enable-grpc-gateway=false"] });
   const status = ["--write-out", "%{http_code}", "-d", "{}"];
   assert.equal(await curl(`${member.clientUrl}/v3/kv/range`, ...status), "404 page not found\n404");

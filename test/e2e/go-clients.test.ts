@@ -1,4 +1,4 @@
-// Go's clientv3 and its lock and election recipes, by a program in go/ that checks for itself.
+// Go's clientv3 and its lock and election recipes. The program in go/ runs the checks and prints their results.
 
 import assert from "node:assert/strict";
 import { test } from "node:test";

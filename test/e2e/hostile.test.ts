@@ -1,10 +1,11 @@
-// Hostile clients of a real member: names that JavaScript knows, protobuf bombs, messages of Raft from nobody, storms of
-// connections, watches and leases. After each the member serves somebody honest, and at the end it is still the same
-// process.
+// Hostile clients against a real member: Object.prototype property names, protobuf bombs, Raft messages from unknown
+// senders, and floods of connections, watches and leases. After each test the same process must still serve a
+// well-behaved client.
 //
-// What the parts do alone is tested beside them: node/network/grpc/hostile*.test.ts (frames, messages), node/member/clients/hostile-http.test.ts
-// (HTTP routes), node/network/peer/hostile.test.ts (peer port), node/member/peers/hostile-peer.test.ts (Raft), node/network/tls/hostile.test.ts (TLS),
-// test/conformance (edges of values).
+// The individual components have their own tests: node/network/grpc/hostile*.test.ts (frames, messages),
+// node/member/clients/hostile-http.test.ts (HTTP routes), node/network/peer/hostile.test.ts (peer port),
+// node/member/peers/hostile-peer.test.ts (Raft), node/network/tls/hostile.test.ts (TLS), test/conformance (boundary
+// values).
 
 import assert from "node:assert/strict";
 import { once } from "node:events";
@@ -39,23 +40,23 @@ import { inMebibytes, type Memory, mebibyte, memoryOf } from "./support/memory.t
 
 const prototypeNames = ["__proto__", "constructor", "prototype", "toString", "hasOwnProperty", "valueOf"];
 const idleConnections = 10_000;
-/** What one of them may cost: several times what it does. */
+/** The memory limit per idle connection, several times the actual cost. */
 const silentBytesMax = 16 * 1024;
-const greetedBytesMax = 32 * 1024;
+const prefaceOnlyBytesMax = 32 * 1024;
 const slowConnections = 500;
-/** Twice as many as one stream may have. */
+/** Twice the limit of one stream. */
 const watches = 200_000;
 const leases = isFull ? 100_000 : 10_000;
-/** What a storm may leave in memory: room that V8 and the allocator keep. */
-const leftBytesMax = 128 * mebibyte;
+/** The memory that may remain after a flood, because V8 and the allocator keep freed space. */
+const retainedBytesMax = 128 * mebibyte;
 const liveness = { timeout: 300_000 };
-/** Node itself would let slow heads go after 60 to 90 s. */
+/** Node's own timeout would close connections with slow headers only after 60 to 90 s. */
 const deadlines = { timeout: 45_000 };
 const kv = "/etcdserverpb.KV";
 
 let member: Member;
 let client: TestClient;
-let hasEnded = false;
+let hasExited = false;
 let descriptorsBefore = 0;
 
 before(async () => {
@@ -63,7 +64,7 @@ before(async () => {
   const flags = ["--name", "__proto__", "--initial-cluster", `__proto__=http://127.0.0.1:${ports.peer}`];
   member = await start({ kind: "etcdlike", ports, flags });
   void member.exited.then(() => {
-    hasEnded = true;
+    hasExited = true;
   });
   client = new TestClient(member.endpoint);
   await put(client, "honest", "0");
@@ -71,7 +72,7 @@ before(async () => {
 });
 
 afterEach(async () => {
-  assert.equal(hasEnded, false, "the member is alive");
+  assert.equal(hasExited, false, "the member is alive");
   await put(client, "honest", "1");
   assert.equal(await keyValue(client, "honest"), "1");
   assert.equal((await fetch(`${member.clientUrl}/health`)).status, 200);
@@ -83,7 +84,7 @@ after(async () => {
   await member.stop();
 });
 
-test("names that every object of JavaScript knows: the member's, keys, values, leases, watches", async () => {
+test("Object.prototype property names work as member names, keys and values, also in watches and transactions", async () => {
   assert.deepEqual(
     (await membersOf(client)).map(({ name }) => name),
     ["__proto__"],
@@ -107,8 +108,8 @@ test("names that every object of JavaScript knows: the member's, keys, values, l
   stream.cancel();
 });
 
-/** What comes of a request whose bytes are these. */
-async function ask(path: string, body: Uint8Array): Promise<{ code: string; text: string }> {
+/** Sends a gRPC request with this raw body, and returns its status. */
+async function sendRaw(path: string, body: Uint8Array): Promise<{ code: string; text: string }> {
   const raw = await RawClient.open(member.ports.client);
   raw.headers(1, path);
   const framed = message(body);
@@ -138,19 +139,19 @@ function varint(value: number): Buffer {
   }
 }
 
-/** A field that holds these bytes. */
+/** Encodes a length-delimited protobuf field. */
 function field(number: number, bytes: Uint8Array): Buffer {
   return Buffer.concat([varint(number * 8 + 2), varint(bytes.length), bytes]);
 }
 
-/** A transaction in a transaction, and so on. */
+/** Encodes transactions that are nested `levels` deep. */
 function nested(levels: number): Buffer {
   let bytes: Buffer = Buffer.alloc(0);
   for (let level = 0; level < levels; level++) bytes = field(2, field(4, bytes));
   return bytes;
 }
 
-test("protobuf that is made to be costly is refused, or read as etcd reads it", async () => {
+test("expensive or malformed protobuf is rejected, or decoded as etcd decodes it", async () => {
   const millions = Buffer.alloc(1_500_000, Buffer.from("1200", "hex"));
   const [exhausted, internal, invalid] = ["8", "13", "3"];
   const table: readonly (readonly [string, string, Uint8Array, string, RegExp])[] = [
@@ -173,18 +174,18 @@ test("protobuf that is made to be costly is refused, or read as etcd reads it", 
     ["more than a message may be", "Put", field(2, Buffer.alloc(3 * mebibyte)), exhausted, /larger than max/],
   ];
   for (const [what, name, body, code, text] of table) {
-    const answer = await ask(`${kv}/${name}`, body);
-    assert.equal(answer.code, code, `${what}: ${answer.text}`);
-    assert.match(answer.text, text, what);
+    const response = await sendRaw(`${kv}/${name}`, body);
+    assert.equal(response.code, code, `${what}: ${response.text}`);
+    assert.match(response.text, text, what);
   }
   const put = Buffer.concat([field(1, Buffer.from("k")), field(2, Buffer.from("v"))]);
   const unknown = Buffer.concat([put, field(999, Buffer.alloc(1000)), Buffer.from("f83e01", "hex"), put]);
-  assert.equal((await ask(`${kv}/Put`, unknown)).code, "0", "fields that nobody knows are skipped");
+  assert.equal((await sendRaw(`${kv}/Put`, unknown)).code, "0", "unknown fields are skipped");
   const twice = field(
     2,
     Buffer.concat([field(2, field(1, Buffer.from("k"))), field(1, field(1, Buffer.from("k")))]),
   );
-  assert.equal((await ask(`${kv}/Txn`, twice)).code, "0", "of two operations in one the last counts");
+  assert.equal((await sendRaw(`${kv}/Txn`, twice)).code, "0", "of two operations in one the last counts");
 });
 
 function plain(port: number, opening: string | Uint8Array): Socket {
@@ -195,7 +196,7 @@ function plain(port: number, opening: string | Uint8Array): Socket {
   return socket;
 }
 
-/** What each connection that the member holds costs it. */
+/** Checks the memory per connection that the member holds open. */
 async function assertIdleBytes(bytesMax: number, before: Memory): Promise<void> {
   const sockets = (await descriptorsOf(member.pid)) - descriptorsBefore;
   const bytes = ((await memoryOf(member.pid)).anonymous - before.anonymous) / sockets;
@@ -203,9 +204,9 @@ async function assertIdleBytes(bytesMax: number, before: Memory): Promise<void> 
   assert.ok(bytes < bytesMax, `${sockets} connections take ${bytes} bytes each`);
 }
 
-async function assertLittleLeft(before: Memory): Promise<void> {
+async function assertMemoryReleased(before: Memory): Promise<void> {
   const left = (await memoryOf(member.pid)).anonymous - before.anonymous;
-  assert.ok(left < leftBytesMax, `${inMebibytes(left)} are left`);
+  assert.ok(left < retainedBytesMax, `${inMebibytes(left)} are left`);
 }
 
 async function allClosed(sockets: readonly Socket[]): Promise<void> {
@@ -218,7 +219,7 @@ async function descriptorsOf(pid: number): Promise<number> {
   return (await readdir(`/proc/${pid}/fd`)).length;
 }
 
-test("ten thousand connections that say nothing cost little, and are let go", liveness, async () => {
+test("10,000 silent connections use little memory, and are closed", liveness, async () => {
   const before = await memoryOf(member.pid);
   const sockets: Socket[] = [];
   for (let i = 0; i < idleConnections; i++) {
@@ -227,10 +228,10 @@ test("ten thousand connections that say nothing cost little, and are let go", li
   }
   await assertIdleBytes(silentBytesMax, before);
   await allClosed(sockets);
-  await assertLittleLeft(before);
+  await assertMemoryReleased(before);
 });
 
-test("connections that say a byte at a time are let go", deadlines, async () => {
+test("connections that send one byte per second are closed", deadlines, async () => {
   const preface = "PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n";
   const settings = frameBytes(4, 0, 0, new Uint8Array());
   const block = Buffer.from([...settings, ...frameBytes(1, 0, 1, Buffer.of(0x82)), 0, 0, 5, 9]);
@@ -260,57 +261,65 @@ test("connections that say a byte at a time are let go", deadlines, async () => 
   }
   await allClosed(sockets);
   for (const drip of drips) clearInterval(drip);
-  await assertLittleLeft(before);
+  await assertMemoryReleased(before);
 });
 
-test("ten thousand clients that say hello and nothing more are held, and cost little", liveness, async () => {
-  const before = await memoryOf(member.pid);
-  const hello = Buffer.concat([
-    Buffer.from("PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n"),
-    frameBytes(FrameType.settings, 0, 0, new Uint8Array()),
-  ]);
-  const sockets: Socket[] = [];
-  for (let i = 0; i < idleConnections; i += 100) {
-    const wave = Array.from({ length: 100 }, () => plain(member.ports.client, hello));
-    await Promise.all(wave.map((socket) => once(socket, "data")));
-    sockets.push(...wave);
-    await put(client, `greeted ${i}`, "1");
-  }
-  await assertIdleBytes(greetedBytesMax, before);
-  // Longer than a silent connection is held.
-  await delay(12_000);
-  assert.ok(sockets.every(({ closed }) => !closed));
-  assert.equal((await fetch(`${member.clientUrl}/health`)).status, 200);
-  for (const socket of sockets) socket.destroy();
-  await eventually(
-    "they are gone",
-    async () => (await descriptorsOf(member.pid)) < descriptorsBefore + 100,
-    60_000,
-  );
-  await assertLittleLeft(before);
-});
+test(
+  "10,000 connections that send only the HTTP/2 preface stay open, and use little memory",
+  liveness,
+  async () => {
+    const before = await memoryOf(member.pid);
+    const hello = Buffer.concat([
+      Buffer.from("PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n"),
+      frameBytes(FrameType.settings, 0, 0, new Uint8Array()),
+    ]);
+    const sockets: Socket[] = [];
+    for (let i = 0; i < idleConnections; i += 100) {
+      const wave = Array.from({ length: 100 }, () => plain(member.ports.client, hello));
+      await Promise.all(wave.map((socket) => once(socket, "data")));
+      sockets.push(...wave);
+      await put(client, `greeted ${i}`, "1");
+    }
+    await assertIdleBytes(prefaceOnlyBytesMax, before);
+    // Longer than the timeout for a silent connection.
+    await delay(12_000);
+    assert.ok(sockets.every(({ closed }) => !closed));
+    assert.equal((await fetch(`${member.clientUrl}/health`)).status, 200);
+    for (const socket of sockets) socket.destroy();
+    await eventually(
+      "the connections are closed",
+      async () => (await descriptorsOf(member.pid)) < descriptorsBefore + 100,
+      60_000,
+    );
+    await assertMemoryReleased(before);
+  },
+);
 
-test("clients that are gone without a word are let go, and one that answers is not", liveness, async (t) => {
-  const flags = ["--grpc-keepalive-interval", "1s", "--grpc-keepalive-timeout", "1s"];
-  const strict = await startMember(t, { kind: "etcdlike", flags });
-  const honest = clientOf(t, strict);
-  const stream = honest.watch();
-  stream.send({ create_request: { key: "k" } });
-  // They never answer a ping.
-  const gone = await Promise.all(Array.from({ length: 100 }, () => RawClient.open(strict.ports.client)));
-  for (const raw of gone) {
-    raw.headers(1, "/etcdserverpb.Watch/Watch");
-    raw.data(1, message(field(1, field(1, Buffer.from("k")))), false);
-  }
-  await Promise.all(gone.map((raw) => raw.until(() => raw.isClosed)));
-  await put(honest, "k", "1");
-  const hasEvent = (received: readonly Message[]): boolean =>
-    received.some(({ events }) => ((events ?? []) as Message[]).length > 0);
-  assert.ok(await stream.until(hasEvent, 30_000));
-  stream.cancel();
-});
+test(
+  "clients that ignore keepalive pings are disconnected, and a client that responds stays connected",
+  liveness,
+  async (t) => {
+    const flags = ["--grpc-keepalive-interval", "1s", "--grpc-keepalive-timeout", "1s"];
+    const strict = await startMember(t, { kind: "etcdlike", flags });
+    const honest = clientOf(t, strict);
+    const stream = honest.watch();
+    stream.send({ create_request: { key: "k" } });
+    // These clients never acknowledge a ping.
+    const gone = await Promise.all(Array.from({ length: 100 }, () => RawClient.open(strict.ports.client)));
+    for (const raw of gone) {
+      raw.headers(1, "/etcdserverpb.Watch/Watch");
+      raw.data(1, message(field(1, field(1, Buffer.from("k")))), false);
+    }
+    await Promise.all(gone.map((raw) => raw.until(() => raw.isClosed)));
+    await put(honest, "k", "1");
+    const hasEvent = (received: readonly Message[]): boolean =>
+      received.some(({ events }) => ((events ?? []) as Message[]).length > 0);
+    assert.ok(await stream.until(hasEvent, 30_000));
+    stream.cancel();
+  },
+);
 
-/** What the peer port answers to a message that says to be from a member with the id 2. */
+/** Posts a Raft message that claims to be from member 2, and returns the peer port's response. */
 async function post(sent: RaftMessage): Promise<string> {
   const { cluster_id, member_id } = (await succeed(client, "Range", { key: "honest" }))["header"] as Message;
   const to = nodeId(BigInt(member_id as bigint));
@@ -326,7 +335,7 @@ async function raftTerm(): Promise<unknown> {
   return ((await succeed(client, "Range", { key: "honest" }))["header"] as Message)["raft_term"];
 }
 
-test("a proposal that no member could apply, or from nobody proven to change the membership, is not taken", async () => {
+test("a proposal that cannot be applied, or a membership change from an unverified sender, is dropped", async () => {
   const propose = (...entries: readonly RaftEntry[]): Promise<string> =>
     post(raftMessage("MsgProp", { entries }));
   const normal = { type: "EntryNormal", term: 0, index: 0 } as const;
@@ -340,74 +349,78 @@ test("a proposal that no member could apply, or from nobody proven to change the
   ]) {
     assert.equal(await propose(entry), "204 ");
   }
-  await eventually("the log tells of them", async () => {
+  await eventually("the rejections are logged", async () => {
     const text = await readFile(member.logFile, "utf8");
     return (text.match(/refused a proposal/g) ?? []).length === 5;
   });
   const put = codecs.PutRequest.create({ key: Buffer.from("proposed"), value: Buffer.from("1") });
   const header = { ID: 1n, username: "", authRevision: 0 };
-  const sound = codecs.InternalRaftRequest.encode(codecs.InternalRaftRequest.create({ header, put }));
-  assert.equal(await propose({ ...normal, data: sound }), "204 ");
-  await eventually("a sound one is applied", async () => (await keyValue(client, "proposed")) === "1");
+  const valid = codecs.InternalRaftRequest.encode(codecs.InternalRaftRequest.create({ header, put }));
+  assert.equal(await propose({ ...normal, data: valid }), "204 ");
+  await eventually("a valid proposal is applied", async () => (await keyValue(client, "proposed")) === "1");
 });
 
-test("Raft messages that would end the member, or that it could not read again, are refused by their values", async () => {
+test("Raft messages whose values would crash the member or be unreadable after a restart are rejected", async () => {
   const term = await raftTerm();
   const beyond = { term: 1000, commit: 1_000_000 };
   assert.equal(await post(raftMessage("MsgHeartbeat", beyond)), "204 ");
-  await eventually("the log tells of it", async () => {
+  await eventually("the rejection is logged", async () => {
     const lines = (await readFile(member.logFile, "utf8")).split("\n");
     return lines.some(
       (line) => /refused a Raft message.*beyond the log/.test(line) && /"commit":1000000\b/.test(line),
     );
   });
   for (const type of ["MsgHeartbeat", "MsgApp", "MsgVote", "MsgPreVote"] as const) {
-    const answer = await post(raftMessage(type, { term: 2 ** 53 - 2 }));
-    assert.equal(answer, `400 raft message with a term or index above ${2 ** 52}`);
+    const response = await post(raftMessage(type, { term: 2 ** 53 - 2 }));
+    assert.equal(response, `400 raft message with a term or index above ${2 ** 52}`);
     assert.equal(await post(raftMessage(type, { term: 0 })), "400 malformed raft message");
   }
   assert.equal(await raftTerm(), term);
 });
 
-test("a storm of watches on one stream is answered, and goes with its stream", liveness, async () => {
-  const before = await memoryOf(member.pid);
-  const raw = await RawClient.open(member.ports.client);
-  raw.frame(8, 0, 0, uint32(0x7000_0000));
-  raw.headers(1, "/etcdserverpb.Watch/Watch");
-  const create = message(field(1, field(1, Buffer.from("storm"))));
-  const perFrame = 500;
-  const frame = Buffer.concat(Array.from({ length: perFrame }, () => create));
-  const window = { connection: 65_535, stream: 256 * 1024 };
-  let answers = "";
-  /** Takes what came: answers, whose room is given back, and room for more requests. */
-  const take = (): void => {
-    for (const { type, payload, streamId } of raw.frames.splice(0)) {
-      if (type === 8) window[streamId === 0 ? "connection" : "stream"] += payload.readUInt32BE();
-      if (type !== 0) continue;
-      answers = payload.toString("latin1");
-      raw.frame(8, 0, 1, uint32(payload.length));
+test(
+  "a flood of watches on one stream gets responses, and its memory is freed when the stream closes",
+  liveness,
+  async () => {
+    const before = await memoryOf(member.pid);
+    const raw = await RawClient.open(member.ports.client);
+    raw.frame(8, 0, 0, uint32(0x7000_0000));
+    raw.headers(1, "/etcdserverpb.Watch/Watch");
+    const create = message(field(1, field(1, Buffer.from("storm"))));
+    const perFrame = 500;
+    const frame = Buffer.concat(Array.from({ length: perFrame }, () => create));
+    const window = { connection: 65_535, stream: 256 * 1024 };
+    let responses = "";
+    /** Consumes the received frames: returns flow control credit for responses, and records credit for more requests. */
+    const take = (): void => {
+      for (const { type, payload, streamId } of raw.frames.splice(0)) {
+        if (type === 8) window[streamId === 0 ? "connection" : "stream"] += payload.readUInt32BE();
+        if (type !== 0) continue;
+        responses = payload.toString("latin1");
+        raw.frame(8, 0, 1, uint32(payload.length));
+      }
+    };
+    for (let count = 0; count < watches && !raw.isClosed; count += perFrame) {
+      await raw.until(() => {
+        take();
+        return raw.isClosed || Math.min(window.connection, window.stream) >= frame.length;
+      });
+      raw.data(1, frame, false);
+      window.connection -= frame.length;
+      window.stream -= frame.length;
     }
-  };
-  for (let count = 0; count < watches && !raw.isClosed; count += perFrame) {
     await raw.until(() => {
       take();
-      return raw.isClosed || Math.min(window.connection, window.stream) >= frame.length;
+      return raw.isClosed || responses.includes("too many watches on one stream");
     });
-    raw.data(1, frame, false);
-    window.connection -= frame.length;
-    window.stream -= frame.length;
-  }
-  await raw.until(() => {
-    take();
-    return raw.isClosed || answers.includes("too many watches on one stream");
-  });
-  assert.equal(raw.isClosed, false);
-  await put(client, "storm", "1");
-  raw.close();
-  await put(client, "storm", "2");
-  const left = (await memoryOf(member.pid)).anonymous - before.anonymous;
-  assert.ok(left < 4 * leftBytesMax, `${inMebibytes(left)} are left`);
-});
+    assert.equal(raw.isClosed, false);
+    await put(client, "storm", "1");
+    raw.close();
+    await put(client, "storm", "2");
+    const left = (await memoryOf(member.pid)).anonymous - before.anonymous;
+    assert.ok(left < 4 * retainedBytesMax, `${inMebibytes(left)} are left`);
+  },
+);
 
 test(`${leases} leases are granted, listed and looked up`, liveness, async () => {
   const raw = await RawClient.open(member.ports.client);
@@ -429,6 +442,6 @@ test(`${leases} leases are granted, listed and looked up`, liveness, async () =>
   raw.close();
   const listed = (await succeed(client, "LeaseLeases", {}))["leases"] as readonly Message[];
   assert.ok(listed.length >= leases);
-  const { ID } = must(listed[leases / 2], "there are as many");
+  const { ID } = must(listed[leases / 2], "the list has that many leases");
   assert.ok(Number((await succeed(client, "LeaseTimeToLive", { ID: ID as bigint }))["TTL"]) > 0);
 });

@@ -1,4 +1,4 @@
-// The client port over HTTP/1.1 and gRPC side by side: health, version, metrics, and services that are not built.
+// HTTP/1.1 and gRPC on the same client port: health, version, metrics, and unimplemented services.
 
 import assert from "node:assert/strict";
 import { after, before, test } from "node:test";
@@ -26,7 +26,7 @@ async function get(path: string, base = member.clientUrl, method = "GET") {
 
 const ok = (body: string) => ({ status: 200, type: "text/plain; charset=utf-8", body });
 
-test("/health answers as etcd does, with its options", async () => {
+test("/health responds as etcd does, and accepts its query parameters", async () => {
   for (const path of ["/health", "/health?serializable=true", "/health?exclude=NOSPACE&exclude=CORRUPT"]) {
     const { status, body } = await get(path);
     assert.deepEqual([status, body], [200, '{"health":"true","reason":""}'], path);
@@ -34,7 +34,7 @@ test("/health answers as etcd does, with its options", async () => {
   assert.equal((await get("/health", member.clientUrl, "POST")).status, 405);
 });
 
-test("/livez and /readyz list, exclude and single out their checks", async () => {
+test("/livez and /readyz support verbose output, exclusions and individual checks", async () => {
   assert.deepEqual(await get("/livez"), ok("ok\n"));
   assert.deepEqual(await get("/livez?verbose"), ok("[+]serializable_read ok\nok\n"));
   assert.deepEqual(await get("/readyz"), ok("ok\n"));
@@ -50,14 +50,14 @@ test("/livez and /readyz list, exclude and single out their checks", async () =>
   assert.equal((await get("/livez/linearizable_read")).status, 404);
 });
 
-test("health and metrics are served at --listen-metrics-urls, too, and nothing else", async () => {
+test("--listen-metrics-urls serves health and metrics, and nothing else", async () => {
   assert.deepEqual(await get("/readyz", metricsUrl), ok("ok\n"));
   assert.equal((await get("/health", metricsUrl)).status, 200);
   assert.match((await get("/metrics", metricsUrl)).body, /^etcd_server_has_leader 1$/m);
   assert.equal((await get("/version", metricsUrl)).status, 404);
 });
 
-test("/version names etcd's versions and ours", async () => {
+test("/version reports etcd's version fields first", async () => {
   const { status, type, body } = await get("/version");
   assert.deepEqual([status, type], [200, "application/json"]);
   const versions = JSON.parse(body) as Record<string, string>;
@@ -73,7 +73,7 @@ interface Sample {
   readonly value: number;
 }
 
-/** Reads the text format strictly: a type before its samples, no sample twice, histograms that add up. */
+/** Parses the Prometheus text format strictly: a TYPE line must precede its samples, and no sample may repeat. */
 function parseMetrics(text: string): ReadonlyMap<string, { type: string; samples: Map<string, Sample[]> }> {
   const families = new Map<string, { type: string; samples: Map<string, Sample[]> }>();
   const seen = new Set<string>();
@@ -102,7 +102,7 @@ function parseMetrics(text: string): ReadonlyMap<string, { type: string; samples
   return families;
 }
 
-test("/metrics parses, names what dashboards ask for, and counts what was done", async () => {
+test("/metrics parses, has the metrics that dashboards use, and counts the requests", async () => {
   const client = new TestClient(member.endpoint);
   const read = async () => {
     const { status, type, body } = await get("/metrics");
@@ -171,7 +171,7 @@ function checkBuckets(name: string, samples: ReadonlyMap<string, readonly Sample
   }
 }
 
-test("methods and services that do not exist answer UNIMPLEMENTED", async () => {
+test("unknown methods and services return UNIMPLEMENTED", async () => {
   const client = new Client(member.endpoint, credentials.createInsecure());
   const pass = (bytes: Buffer) => bytes;
   for (const path of ["/etcdserverpb.KV/NoSuchMethod", "/no.such.Service/Method"]) {
@@ -186,10 +186,10 @@ test("methods and services that do not exist answer UNIMPLEMENTED", async () => 
   client.close();
 });
 
-test("the gRPC health service says that the member serves", async () => {
+test("the gRPC health service reports SERVING", async () => {
   const client = new Client(member.endpoint, credentials.createInsecure());
   const pass = (bytes: Buffer) => bytes;
-  const answer = await new Promise<Buffer | undefined>((resolve, reject) => {
+  const response = await new Promise<Buffer | undefined>((resolve, reject) => {
     const deadline = Date.now() + 10_000;
     client.makeUnaryRequest(
       "/grpc.health.v1.Health/Check",
@@ -200,6 +200,6 @@ test("the gRPC health service says that the member serves", async () => {
       (error, bytes) => (error === null ? resolve(bytes) : reject(error)),
     );
   });
-  assert.deepEqual([...(answer ?? [])], [0x08, 0x01], "status 1, SERVING");
+  assert.deepEqual([...(response ?? [])], [0x08, 0x01], "status 1, SERVING");
   client.close();
 });

@@ -1,4 +1,5 @@
-// A deletion that is too large for memory, as watchers get it over gRPC and JSON: one response, whatever compactions follow.
+// Watchers over gRPC and JSON must receive a deletion that is too large for memory as one response, even if a
+// compaction follows.
 
 import assert from "node:assert/strict";
 import { request } from "node:http";
@@ -14,14 +15,14 @@ import { type Member, startMember } from "../tools/member.ts";
 import { fill, wholeBulk } from "./support/bulk.ts";
 import { clientOf, succeed } from "./support/kv.ts";
 
-/** Without previous values the events are too many for one response in memory, and with them too large as well. */
+/** The events exceed the count limit of an in-memory response. With previous values they exceed its size limit too. */
 const keyCount = 52_000;
 const valueBytes = 400;
 
-/** Collects what a watch stream sends. A summary has one text for each complete response. */
+/** Collects the responses of a watch stream, as one summary string per complete response. */
 abstract class Watch {
   readonly summaries: string[] = [];
-  /** The bytes that have arrived of an incomplete response. */
+  /** The bytes received so far of an incomplete response. */
   protected chunks: Buffer[] = [];
   /** The gRPC status of the stream, or "broken" if it ended without one. */
   end: string | undefined;
@@ -151,7 +152,7 @@ const whole = `${keyCount} events, 0 previous`;
 const wholeWithPrevious = `${keyCount} events, ${keyCount} previous`;
 const onePut = "1 events, 0 previous";
 
-test("a large deletion is one response for every watcher, although a compaction follows at once", async (t) => {
+test("every watcher gets a large deletion as one response, although a compaction follows immediately", async (t) => {
   const { member, client } = await filledMember(t);
   const watchesWith = (create: InputMessage) =>
     [GrpcWatch, JsonWatch].flatMap((Kind) =>
@@ -163,7 +164,7 @@ test("a large deletion is one response for every watcher, although a compaction 
   const start_revision = Number(revisionOf(await succeed(client, "DeleteRange", wholeBulk)));
   const catchingUp = watchesWith({ start_revision });
   for (const { watch } of catchingUp) watch.pauseWithinResponse();
-  // A watcher that catches up is only protected once its revision is being read.
+  // An unsynced watcher is protected from compaction only once the member has started to read its revision.
   await Promise.all(
     catchingUp.map(async ({ watch }) => {
       await eventually(() => watch.isPaused);
@@ -184,7 +185,7 @@ test("a large deletion is one response for every watcher, although a compaction 
   );
 });
 
-test("a client that stops within a response neither blocks compaction nor gets half a revision", async (t) => {
+test("a client that stops reading mid-response neither blocks compaction nor gets half a revision", async (t) => {
   const { member, client } = await filledMember(t);
   const grpc = new GrpcWatch(t, member, { prev_kv: true });
   const json = new JsonWatch(t, member, { prev_kv: true });
@@ -196,13 +197,13 @@ test("a client that stops within a response neither blocks compaction nor gets h
   await succeed(client, "DeleteRange", wholeBulk);
   await eventually(() => grpc.isPaused && json.isPaused && canceling.isPaused);
 
-  await t.test("a cancel request is answered after the response", async () => {
+  await t.test("a cancel request takes effect after the current response", async () => {
     canceling.send({ cancel_request: { watch_id: 0 } });
     canceling.resume();
     assert.deepEqual(await canceling.until(3), ["created", wholeWithPrevious, "canceled"]);
   });
 
-  await t.test("the compaction finishes, and the streams end within the response", async () => {
+  await t.test("the compaction finishes, and the paused streams end mid-response", async () => {
     const revision = revisionOf(await succeed(client, "Put", { key: "other", value: "v" }));
     await succeed(client, "Compact", { revision, physical: true });
     for (const watch of [grpc, json]) watch.resume();

@@ -1,14 +1,13 @@
-// Memory of long ranges, and what puts feel of them.
+// The memory use of long ranges, and their effect on put latency.
 //
-// How it is measured: from outside, by the kernel. A process's memory here is its anonymous memory (RssAnon): heap,
-// array buffers, stacks. Pages of the data file that LMDB has mapped (RssFile) are page cache, which the kernel
-// shares and takes back at will, and are printed only.
-// RangeStream: V8 lets garbage grow to limits of its own before it collects, once in the life of a process, and keeps
-// that room. So the stream is read until the process has its size; then the kernel's high-water mark of all resident
-// memory begins anew (clear_refs), which misses no peak between samples, and one more stream may raise it by 16 MiB.
-// Three are read, and the middle one counts. They follow without a pause, in which the member would give that room
-// back. What the very first stream costs is printed.
-// Range: the first one of the process, sampled every 5 ms, garbage and all.
+// Memory is measured from outside, as the process's anonymous memory (RssAnon): heap, array buffers and stacks. Pages
+// of the data file that LMDB has mapped (RssFile) are reclaimable page cache, and are only printed.
+// RangeStream: V8 grows its heap to its own limits before it collects garbage, once per process, and keeps that memory.
+// So the test first reads the stream until the process stops growing. It then resets the kernel's RSS high-water mark
+// (clear_refs), which misses no peak between samples, and one more stream may raise the mark by 16 MiB. The median of 3
+// streams counts. They run back to back, because an idle member would release the memory. The cost of the very first
+// stream is printed.
+// Range: the first Range of the process is sampled every 5 ms, including garbage.
 
 import assert from "node:assert/strict";
 import { join } from "node:path";
@@ -32,21 +31,21 @@ const streamBytesMax = 16 * mebibyte;
 const rangeFactorMax = 2;
 const warmUpStreams = 3;
 const rangesCount = 64;
-/** Keys of each of the ranges that differ; all their answers take 2.5 GiB. */
-const crowdLimit = 40_000;
-/** Above what answers may hold together, 512 MiB, by what V8 leaves uncollected. */
-const crowdBytesMax = 1024 * mebibyte;
-/** Keys of each of the ranges that are equal; answers of their own would take 1.3 GiB together. */
+/** Keys per range in the test with different ranges. All responses together take 2.5 GiB. */
+const distinctLimit = 40_000;
+/** The 512 MiB budget for all responses, plus an allowance for garbage that V8 has not collected. */
+const distinctBytesMax = 1024 * mebibyte;
+/** Keys per range in the test with identical ranges. Unshared responses would take 1.3 GiB in total. */
 const equalLimit = 20_000;
 const equalBytesMax = 256 * mebibyte;
-/** As many as a connection may have waiting: 64 MiB of them. */
+/** The most responses that one connection may have pending, given its limit of 64 MiB. */
 const stalledPerClient = 5;
 const stalledCount = 10_000;
 const stalledLimit = 10 * 1024;
-/** A piece of its own for each of them would take 1.2 GiB. */
+/** A separate chunk for each stalled range would take 1.2 GiB in total. */
 const stalledBytesMax = 256 * mebibyte;
 
-test("long ranges stay within their memory, and puts go on", async (t) => {
+test("long ranges stay within their memory budget, and do not block puts", async (t) => {
   const member = await startMember(t, { kind: "etcdlike" });
   const client = clientOf(t, member);
   await fill(client, keyCount, valueBytes);
@@ -74,22 +73,22 @@ test("long ranges stay within their memory, and puts go on", async (t) => {
     assert.ok(middle <= streamBytesMax, `${inMebibytes(middle)}`);
   });
 
-  await t.test("a unary Range raises memory by at most twice its answer", async (t) => {
+  await t.test("a unary Range raises memory by at most twice the size of its response", async (t) => {
     const { bytes, rise } = await anonymousRise(member, "range");
     assert.ok(bytes > keyCount * valueBytes, `${bytes} bytes are all keys`);
     t.diagnostic(`${inMebibytes(bytes)}, memory +${inMebibytes(rise)}: ${(rise / bytes).toFixed(2)} times`);
     assert.ok(rise <= rangeFactorMax * bytes, `${rise / bytes} times`);
   });
 
-  await t.test("64 equal ranges at once are all answered with one reading", async (t) => {
+  await t.test("64 identical concurrent ranges are served from a single read", async (t) => {
     const before = await memoryOf(member.pid);
-    const rise = (await rangesAtOnce(member, () => equalLimit)) - before.anonymous;
+    const rise = (await concurrentRanges(member, () => equalLimit)) - before.anonymous;
     t.diagnostic(`${inMebibytes(equalLimit * valueBytes)} each; memory +${inMebibytes(rise)}`);
     assert.ok(rise <= equalBytesMax, inMebibytes(rise));
   });
 
   await t.test(
-    "10,000 equal ranges of 10 MiB that nobody reads to the end are one, and cost little",
+    "10,000 identical ranges of 10 MiB whose clients stop reading share one response, and use little memory",
     async (t) => {
       const before = await memoryOf(member.pid);
       const clients = await Promise.all(
@@ -100,7 +99,7 @@ test("long ranges stay within their memory, and puts go on", async (t) => {
       t.diagnostic(`${stalledCount} ranges over ${clients.length} connections; memory +${inMebibytes(rise)}`);
       assert.ok(rise <= stalledBytesMax, inMebibytes(rise));
       assert.ok((await client.call("Put", { key: "beside", value: "x" })).ok);
-      // What stopped goes on where somebody reads it.
+      // A stalled response continues when its client reads again.
       const [one, ...others] = clients as [RawClient, ...RawClient[]];
       for (const other of others) other.close();
       one.frame(FrameType.settings, 0, 0, setting(Setting.initialWindowSize, 0x7fff_ffff));
@@ -115,20 +114,20 @@ test("long ranges stay within their memory, and puts go on", async (t) => {
   );
 
   await t.test(
-    "O3: 64 different ranges at once take turns in the memory, and all are answered",
+    "64 different concurrent ranges wait for the memory budget in turn, and all succeed",
     async (t) => {
       const before = await memoryOf(member.pid);
-      const rise = (await rangesAtOnce(member, (i) => crowdLimit - i)) - before.anonymous;
-      t.diagnostic(`${inMebibytes(crowdLimit * valueBytes)} each; memory +${inMebibytes(rise)}`);
-      assert.ok(rise <= crowdBytesMax, inMebibytes(rise));
-      // Everything that they held is free again.
+      const rise = (await concurrentRanges(member, (i) => distinctLimit - i)) - before.anonymous;
+      t.diagnostic(`${inMebibytes(distinctLimit * valueBytes)} each; memory +${inMebibytes(rise)}`);
+      assert.ok(rise <= distinctBytesMax, inMebibytes(rise));
+      // The ranges have released their memory budget.
       assert.ok((await read(member, "range")) > keyCount * valueBytes);
       assert.ok((await client.call("Put", { key: "after", value: "x" })).ok);
     },
   );
 
   await t.test(
-    "O3: 64 ranges over everything that nobody reads are evicted in turn, and the member goes on",
+    "64 full ranges whose clients do not read are evicted in turn, and the member keeps serving",
     async (t) => {
       const before = await memoryOf(member.pid);
       const clients = await Promise.all(
@@ -143,13 +142,13 @@ test("long ranges stay within their memory, and puts go on", async (t) => {
       const evictions = eventually("four responses are evicted", () => countWith(FrameType.rstStream) >= 4);
       const rise = (await peakAnonymous(member.pid, evictions)) - before.anonymous;
       t.diagnostic(`${countWith(FrameType.data)} responses have begun; memory +${inMebibytes(rise)}`);
-      assert.ok(rise <= crowdBytesMax, inMebibytes(rise));
+      assert.ok(rise <= distinctBytesMax, inMebibytes(rise));
       for (const raw of clients) raw.close();
       assert.ok((await read(member, "range")) > keyCount * valueBytes);
     },
   );
 
-  await t.test("puts are answered while long ranges are read", async (t) => {
+  await t.test("puts complete while long ranges are being read", async (t) => {
     for (const [what, during] of [
       ["alone", () => delay(isFull ? 2000 : 200)],
       ["during RangeStream", () => read(member, "stream")],
@@ -162,7 +161,7 @@ test("long ranges stay within their memory, and puts go on", async (t) => {
   });
 });
 
-/** Begins the ranges, and waits until each is under way: what the first windows let out of it has come. */
+/** Starts the ranges, and waits until each connection has received its initial flow control window of data. */
 async function stall(clients: readonly RawClient[]): Promise<void> {
   const request = message(encode("RangeRequest", { ...wholeBulk, limit: stalledLimit }));
   for (const raw of clients) {
@@ -177,7 +176,7 @@ async function stall(clients: readonly RawClient[]): Promise<void> {
     raw.isClosed ||
     raw.frames.some(({ streamId, flags, type }) => streamId > 0 && type === 1 && (flags & 1) !== 0);
   await Promise.all(clients.map((raw) => raw.until(() => isOver(raw) || bodyBytes(raw) === 65_535)));
-  assert.equal(clients.filter(isOver).length, 0, "none is refused");
+  assert.equal(clients.filter(isOver).length, 0, "no range is rejected");
 }
 
 async function read(member: Member, how: "stream" | "range"): Promise<number> {
@@ -190,10 +189,10 @@ async function read(member: Member, how: "stream" | "range"): Promise<number> {
 }
 
 /**
- * All of them begin at once, each on a connection of its own and with a limit of its own. Returns the member's most
- * anonymous memory meanwhile, and rejects if one is refused.
+ * Starts all ranges concurrently, each with its own connection and limit. Returns the member's peak anonymous memory,
+ * and throws if a range fails.
  */
-async function rangesAtOnce(member: Member, limitOf: (i: number) => number): Promise<number> {
+async function concurrentRanges(member: Member, limitOf: (i: number) => number): Promise<number> {
   const readers = Array.from({ length: rangesCount }, () => new RawReader(member.endpoint));
   const ranges = Promise.allSettled(readers.map((reader, i) => reader.range({ limit: limitOf(i) })));
   const peak = await peakAnonymous(member.pid, ranges);

@@ -2,9 +2,9 @@
 //
 //   npm run test:e2e -- [--full] [--subject etcd] [--concurrency N] [--except PART]... [PART...]
 //
-// Every *.test.ts below this folder whose path contains one of the parts (all without any) and none of those
-// excepted. The files spend much of their time waiting for elections and timeouts, so two run at a time.
-// --full runs the long forms. --subject etcd runs the clients against a real etcd, which checks the tests.
+// Runs every *.test.ts below this directory whose path contains a PART (all files if none is given) and no excepted
+// PART. The files spend much of their time waiting for elections and timeouts, so two run at a time.
+// --full runs the long variants. --subject etcd runs the client tests against a real etcd, to validate the tests.
 import { parseArgs } from "node:util";
 import { modeVariable } from "../../node/lib/testing/mode.ts";
 import { runSuite } from "../tools/suite.ts";

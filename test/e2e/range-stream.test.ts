@@ -20,7 +20,7 @@ async function fill({ endpoint }: Member, count: number, valueBytes: number): Pr
   client.close();
 }
 
-test("every sort option has the result that it has in etcd 3.7", async (t) => {
+test("every sort option returns the same result as in etcd 3.7", async (t) => {
   const members = [
     await startMember(t, { kind: "etcdlike" }),
     await startMember(t, { kind: "etcd", tool: "etcd-3.7" }),

@@ -1,13 +1,14 @@
-// Starting with many keys costs what starting with few does, in time and in memory: the index is on disk, and only
-// the log that was not flushed yet is read again.
+// Startup time and memory do not depend on the number of keys: the index is on disk, and only the unflushed part of the
+// WAL is replayed.
 //
-// How it is measured. What a start reads, by the kernel's count: bytes of read calls, and pages of the store that are
-// mapped when the member is ready. Before each start the process was ended by SIGTERM, or by SIGKILL right behind an
-// acknowledged put. The times to the ready line are printed, the two members in turn. Memory: heap and array buffers
-// that are alive after a full collection (support/live-memory.ts), of the main thread, which holds all there is; and
-// again after every key was read once. Both members take snapshots of the log often, in small segments, and end with
-// the same small puts: the part of the log that a start reads, and the entries that stay in memory, are then the
-// same, which by default depends on where in a segment of 64 MB the log happens to be.
+// Reads at startup are taken from the kernel's counters: the bytes of read calls, plus the store pages that are mapped
+// when the member is ready. Before each start, the process was stopped by SIGTERM, or by SIGKILL right after an
+// acknowledged put. The two members start alternately, and their times to readiness are printed.
+// Memory is the live heap and array buffers of the main thread, which holds all data, after a full GC
+// (support/live-memory.ts). It is measured after the start, and again after every key was read once.
+// Both members use frequent snapshots and small WAL segments, and finish with the same small puts. They therefore read
+// the same amount of WAL at startup and keep the same entries in memory. With the defaults, both amounts would depend
+// on the position within a 64 MB segment.
 
 import assert from "node:assert/strict";
 import { test } from "node:test";
@@ -26,7 +27,7 @@ const fewKeys = 1_000;
 const valueBytes = 100;
 const startsEach = isFull ? 9 : 1;
 const memoryDifferenceMax = 64 * mebibyte;
-/** One log may have kept a segment or two more than the other; the store of many keys has 20 MB. */
+/** One WAL may have kept a segment or two more than the other. For comparison, the larger store has 20 MB. */
 const readDifferenceMax = 4 * mebibyte;
 const flags = [
   ...["--snapshot-count", "1000", "--snapshot-catchup-entries", "100", "--wal-segment-bytes", "500000"],
@@ -39,7 +40,7 @@ interface Store {
   readonly keys: number;
 }
 
-test(`a start with ${manyKeys} keys takes what one with ${fewKeys} takes`, async (t) => {
+test(`starting with ${manyKeys} keys costs the same as starting with ${fewKeys}`, async (t) => {
   const scratch = scratchFolder(t);
   const few: Store = { name: "few", dataDir: `${scratch}/few`, keys: fewKeys };
   const many: Store = { name: "many", dataDir: `${scratch}/many`, keys: manyKeys };
@@ -60,17 +61,17 @@ test(`a start with ${manyKeys} keys takes what one with ${fewKeys} takes`, async
   }
 
   for (const how of ["SIGTERM", "SIGKILL"] as const) {
-    await t.test(`what a start reads after ${how}`, async (t) => {
+    await t.test(`the bytes read at startup after ${how} do not depend on the key count`, async (t) => {
       const readyMs = { few: [] as number[], many: [] as number[] };
       const bytesRead = { few: 0, many: 0 };
       for (let i = 0; i <= startsEach; i++) {
         for (const [name, store] of Object.entries({ few, many }) as ["few" | "many", Store][]) {
           const member = await startOn(store);
-          // The first start of each follows another kind of end.
+          // Skip each store's first start, which follows a different kind of shutdown.
           if (i > 0) readyMs[name].push(member.readyMs);
-          const { called, mapped } = await bytesReadBy(member.pid, store.dataDir);
-          assert.ok(called > 0 && mapped > 0, `${called} bytes read, ${mapped} mapped`);
-          bytesRead[name] = Math.max(bytesRead[name], called + mapped);
+          const { syscallBytes, mapped } = await bytesReadBy(member.pid, store.dataDir);
+          assert.ok(syscallBytes > 0 && mapped > 0, `${syscallBytes} bytes read, ${mapped} mapped`);
+          bytesRead[name] = Math.max(bytesRead[name], syscallBytes + mapped);
           const client = new TestClient(member.endpoint);
           await put(client, "started", `${i}`);
           client.close();
@@ -88,15 +89,18 @@ test(`a start with ${manyKeys} keys takes what one with ${fewKeys} takes`, async
     });
   }
 
-  await t.test("live memory after the start, and after reading every key once", async (t) => {
-    const [ofFew, ofMany] = [await memoryOfStore(few), await memoryOfStore(many)];
-    for (const moment of ["afterStart", "afterReading"] as const) {
-      const [a, b] = [ofFew[moment], ofMany[moment]];
-      t.diagnostic(`${moment}: ${fewKeys} keys ${textOf(a)}; ${manyKeys} keys ${textOf(b)}`);
-      const difference = b.heapBytes + b.arrayBufferBytes - (a.heapBytes + a.arrayBufferBytes);
-      assert.ok(difference <= memoryDifferenceMax, `${moment}: ${inMebibytes(difference)} more`);
-    }
-  });
+  await t.test(
+    "live memory does not depend on the key count, after the start and after reading every key",
+    async (t) => {
+      const [ofFew, ofMany] = [await memoryOfStore(few), await memoryOfStore(many)];
+      for (const moment of ["afterStart", "afterReading"] as const) {
+        const [a, b] = [ofFew[moment], ofMany[moment]];
+        t.diagnostic(`${moment}: ${fewKeys} keys ${textOf(a)}; ${manyKeys} keys ${textOf(b)}`);
+        const difference = b.heapBytes + b.arrayBufferBytes - (a.heapBytes + a.arrayBufferBytes);
+        assert.ok(difference <= memoryDifferenceMax, `${moment}: ${inMebibytes(difference)} more`);
+      }
+    },
+  );
 });
 
 function startOn({ dataDir }: Store, env: Readonly<Record<string, string>> = {}): Promise<Member> {

@@ -18,7 +18,7 @@ import { keyValue, put, succeed } from "./support/kv.ts";
 
 const limitBytes = 512 * 1024 * 1024;
 const value = new Uint8Array(1_000_000);
-/** With this limit, a response of so many keys exceeds the pool, and all keys together exceed every budget. */
+/** With this memory limit, a response of `large` keys exceeds the pool, and `all` keys exceed every budget. */
 const counts = { large: 80, all: 250 } as const;
 const resourceExhausted = 8;
 
@@ -28,7 +28,10 @@ const jsonRange = JSON.stringify({
   limit: counts.large,
 });
 
-/** Each asks for a large range and stops reading once it begins. The result reads on, and expects a broken response. */
+/**
+ * Each client requests a large range and stops reading once it starts. The returned function resumes and expects an
+ * abort.
+ */
 const pausedClients: Record<string, (member: Member) => Promise<() => Promise<void>>> = {
   async gRPC({ ports }) {
     const client = await RawClient.open(ports.client);
@@ -85,16 +88,19 @@ test("a member with 512 MiB serves all clients, whatever one of them does", asyn
   for (let i = 0; i < counts.all; i++) filledRevision = await put(client, bulkKey(i), value);
 
   for (const [name, pause] of Object.entries(pausedClients)) {
-    await t.test(`a client that stops reading is evicted when another one waits: ${name}`, async () => {
-      const expectEvicted = await pause(member);
-      assert.ok((await reader.range({ limit: 3 })) > 3 * value.length);
-      assert.ok((await reader.range({ limit: counts.large + 1 })) > counts.large * value.length);
-      await expectEvicted();
-    });
+    await t.test(
+      `a client that stops reading is evicted when another client is waiting: ${name}`,
+      async () => {
+        const expectEvicted = await pause(member);
+        assert.ok((await reader.range({ limit: 3 })) > 3 * value.length);
+        assert.ok((await reader.range({ limit: counts.large + 1 })) > counts.large * value.length);
+        await expectEvicted();
+      },
+    );
   }
 
   await t.test(
-    "many large values that are requested at once on one connection are all answered",
+    "many large values that are requested concurrently on one connection are all returned",
     async () => {
       const gets = Array.from({ length: counts.all }, (_, i) =>
         reader.range({ key: bulkKey(i), range_end: "" }),
@@ -111,19 +117,23 @@ test("a member with 512 MiB serves all clients, whatever one of them does", asyn
     assert.equal(await keyValue(client, "beside"), undefined);
   };
 
-  await t.test("a write whose range sorts too much is rejected before it changes anything", () =>
-    expectRejected({ request_range: { ...wholeBulk, limit: 1, sort_order: 1, sort_target: 4 } }),
+  await t.test(
+    "a write transaction whose range sorts too much data is rejected before it changes anything",
+    () => expectRejected({ request_range: { ...wholeBulk, limit: 1, sort_order: 1, sort_target: 4 } }),
   );
 
-  await t.test("so is one that reads its own large value many times", () =>
+  await t.test("a transaction that reads its own large value many times is rejected", () =>
     expectRejected(
       { request_put: { key: "own", value } },
       ...Array(120).fill({ request_range: { key: "own" } }),
     ),
   );
 
-  await t.test("so is one whose range is too large at an earlier revision", async () => {
-    await succeed(client, "DeleteRange", wholeBulk);
-    await expectRejected({ request_range: { ...wholeBulk, revision: filledRevision } });
-  });
+  await t.test(
+    "a write transaction whose range is too large at an earlier revision is rejected",
+    async () => {
+      await succeed(client, "DeleteRange", wholeBulk);
+      await expectRejected({ request_range: { ...wholeBulk, revision: filledRevision } });
+    },
+  );
 });

@@ -1,4 +1,5 @@
-// An archive restores exactly what the cluster had, through leader changes, killed archivers and two archivers at once.
+// A restore from an archive matches the cluster exactly, despite leader changes, killed archivers and two concurrent
+// archivers.
 
 import assert from "node:assert/strict";
 import { createWriteStream, globSync, mkdirSync, readFileSync, rmSync } from "node:fs";
@@ -40,7 +41,7 @@ import {
 const { kv, lease, auth } = services;
 const login = { name: "root", password: "secret" };
 
-/** Makes one random change of keys, leases, users or history. */
+/** Returns a function that makes one random change to keys, leases, users or history. */
 function workload(seed: number): (client: MemberClient) => Promise<unknown> {
   const random = new SeededRandom(seed);
   const key = () => `k/${random.below(4)}/${random.below(8)}`;
@@ -86,10 +87,10 @@ function workload(seed: number): (client: MemberClient) => Promise<unknown> {
     }) as Promise<unknown>;
 }
 
-test("random revisions have the cluster's keys, leases, users and hash, whatever failed meanwhile", async (t) => {
+test("restores at random revisions match the cluster's keys, leases, users and KV hash despite failures", async (t) => {
   const sampleCount = isFull ? 100 : 10;
-  const folder = scratchFolder(t);
-  const location = join(folder, "archive");
+  const dir = scratchFolder(t);
+  const location = join(dir, "archive");
   const cluster = await TestCluster.start(t, {
     kinds: ["etcdlike", "etcdlike", "etcdlike"],
     flags: ["--bcrypt-cost=4"],
@@ -102,11 +103,11 @@ test("random revisions have the cluster's keys, leases, users and hash, whatever
 
   const leaderOf = async () => {
     for (let attempt = 0; attempt < 100; attempt++, await sleep(200)) {
-      for (const place of cluster.places) {
-        const status = await connect(t, place.process.clientUrl, { login })
+      for (const member of cluster.places) {
+        const status = await connect(t, member.process.clientUrl, { login })
           .status()
           .catch(() => undefined);
-        if (status?.isLeader === true) return place;
+        if (status?.isLeader === true) return member;
       }
     }
     return assert.fail("there is no leader");
@@ -119,7 +120,7 @@ test("random revisions have the cluster's keys, leases, users and hash, whatever
     for (let j = 0; j <= (i * 7) % 10; j++) await change(client);
     tokens.push((await client.call(auth.authenticate, login)).token);
     const revision = await put(client, "sample", String(i));
-    const path = join(folder, "live.db");
+    const path = join(dir, "live.db");
     await pipeline(client.snapshot(), createWriteStream(path));
     samples.push({ revision, buckets: await bucketsOf(path), hash: (await client.hashKv(revision)).hash });
     if (i % (sampleCount / 2) === 4) {
@@ -147,7 +148,7 @@ test("random revisions have the cluster's keys, leases, users and hash, whatever
 
   const archive = new Archive(new FileStore(`${location}/`));
   for (const { revision, buckets, hash } of samples) {
-    const directory = join(folder, "work");
+    const directory = join(dir, "work");
     mkdirSync(directory);
     const point = await findPoint(archive, { kind: "revision", revision });
     const { path } = await restoreToSnapshot({
@@ -180,8 +181,8 @@ test("random revisions have the cluster's keys, leases, users and hash, whatever
 });
 
 test("a gap starts a new range, and a restore with the same cluster ID a new timeline", async (t) => {
-  const folder = scratchFolder(t);
-  const location = join(folder, "archive");
+  const dir = scratchFolder(t);
+  const location = join(dir, "archive");
   const flags = ["--snapshot-count=20", "--snapshot-catchup-entries=5", "--wal-segment-bytes=65536"];
   const member = await startMember(t, { kind: "etcdlike", flags });
   const client = connect(t, member.clientUrl);
@@ -218,7 +219,7 @@ test("a gap starts a new range, and a restore with the same cluster ID a new tim
     location,
     `--to-revision=${beforeGap + 1}`,
     "--out",
-    join(folder, "no"),
+    join(dir, "no"),
   ]);
   assert.match(inGap.stderr, /does not hold revision \d+\. It has .*timeline 1, revisions/);
 
@@ -226,7 +227,7 @@ test("a gap starts a new range, and a restore with the same cluster ID a new tim
   await archiver.printed("archiving");
   const { clusterId } = await client.status();
   await member.kill();
-  const dataDir = join(folder, "restored");
+  const dataDir = join(dir, "restored");
   const peerUrl = `http://127.0.0.1:${member.ports.peer}`;
   const identity = [`--initial-cluster=default=${peerUrl}`, `--initial-advertise-peer-urls=${peerUrl}`];
   await succeeding([

@@ -1,4 +1,5 @@
-// Which history is archived, restored and deleted, with real members. The simulator (test/sim/archive) explores the combinations.
+// Tests with real members which timeline is archived, restored and deleted. The simulator (test/sim/archive) explores
+// the combinations.
 
 import assert from "node:assert/strict";
 import { globSync, rmSync, writeFileSync } from "node:fs";
@@ -28,7 +29,7 @@ async function verdictOf(location: string, ...target: readonly string[]) {
   return JSON.parse(await succeeding(["archive", "rehearse", location, ...target])).verification;
 }
 
-test("a cluster that comes back empty needs consent, and never replaces the history with data", async (t) => {
+test("a cluster that restarts empty is archived only with --adopt-cluster, and never replaces a timeline with data", async (t) => {
   const location = join(scratchFolder(t), "archive");
   const member = await startMember(t, { kind: "etcdlike" });
   const client = connect(t, member.clientUrl);
@@ -65,9 +66,9 @@ test("a cluster that comes back empty needs consent, and never replaces the hist
   assert.equal((await verdictOf(location)).totalKeys, 1);
 });
 
-test("restores with new cluster IDs are archived without consent, and replace their ancestors after a window", async (t) => {
-  const folder = scratchFolder(t);
-  const location = join(folder, "archive");
+test("restored clusters with new IDs are archived without --adopt-cluster, and their ancestor timelines expire", async (t) => {
+  const dir = scratchFolder(t);
+  const location = join(dir, "archive");
   let member = await startMember(t, { kind: "etcdlike" });
   const { ports, clientUrl } = member;
   const peerUrl = `http://127.0.0.1:${ports.peer}`;
@@ -75,7 +76,7 @@ test("restores with new cluster IDs are archived without consent, and replace th
   await untilArchived([location], 1);
   await untilArchived([location], await put(connect(t, clientUrl), "a", "first"));
   const restore = async (name: string, ...command: string[]) => {
-    const dataDir = join(folder, name);
+    const dataDir = join(dir, name);
     const identity = [
       "--name=default",
       `--initial-cluster=default=${peerUrl}`,
@@ -95,23 +96,13 @@ test("restores with new cluster IDs are archived without consent, and replace th
     await statusWhen([location], ({ ranges }) => ranges.at(-1)?.last.revision === revision);
     return { revision, stderr };
   };
-  await etcdctl(member, "snapshot", "save", join(folder, "s.db"));
+  await etcdctl(member, "snapshot", "save", join(dir, "s.db"));
   const bump = ["--bump-revision=1000", "--mark-compacted"];
-  assert.equal(
-    (await restore("second", "snapshot", "restore", join(folder, "s.db"), ...bump)).revision,
-    1003,
-  );
+  assert.equal((await restore("second", "snapshot", "restore", join(dir, "s.db"), ...bump)).revision, 1003);
   assert.equal((await verdictOf(location)).revision, 1003);
 
   const early = [location, "--timeline=1", "--to-revision=2"];
-  const warned = await runCommand([
-    "archive",
-    "restore",
-    ...early,
-    "--data-dir",
-    join(folder, "low"),
-    ...bump,
-  ]);
+  const warned = await runCommand(["archive", "restore", ...early, "--data-dir", join(dir, "low"), ...bump]);
   assert.match(warned.stderr, /already been at revision 1003\..* above 1001/);
   const third = await restore(
     "third",
@@ -133,9 +124,9 @@ test("restores with new cluster IDs are archived without consent, and replace th
   );
 });
 
-test("after a member's clock was wrong, a time gives the right state or a rejection, also in an undo", async (t) => {
-  const folder = scratchFolder(t);
-  const [location, offset] = [join(folder, "archive"), join(folder, "offset")];
+test("after a member's clock was wrong, a restore or undo by time yields the correct state or is rejected", async (t) => {
+  const dir = scratchFolder(t);
+  const [location, offset] = [join(dir, "archive"), join(dir, "offset")];
   writeFileSync(offset, "+0");
   const env = {
     ...{ LD_PRELOAD: await debianTool("libfaketime"), FAKETIME_TIMESTAMP_FILE: offset },
@@ -176,7 +167,7 @@ test("after a member's clock was wrong, a time gives the right state or a reject
   assert.deepEqual(await valuesOf(client), { a: "before", b: "after" });
 });
 
-test("the archiver reports and heals lost files, survives `auth enable`, and stores the last write when it stops", async (t) => {
+test("the archiver reports and repairs lost files, survives `auth enable`, and stores the last write on shutdown", async (t) => {
   const location = join(scratchFolder(t), "archive");
   const member = await startMember(t, { kind: "etcdlike", flags: ["--bcrypt-cost=4"] });
   await etcdctl(member, "user", "add", "root:secret");
@@ -219,9 +210,9 @@ test("the archiver reports and heals lost files, survives `auth enable`, and sto
   assert.match(await loginProblemOf("root:wrong"), /another password/);
 });
 
-test("an archive that 0.2.0 has written, with a restore and a lost record, is continued without a gap", async (t) => {
-  const folder = scratchFolder(t);
-  const location = join(folder, "archive");
+test("an archive written by 0.2.0, with a restore and a lost range record, is continued without a gap", async (t) => {
+  const dir = scratchFolder(t);
+  const location = join(dir, "archive");
   const member = await startMember(t, { kind: "etcdlike" });
   const args = [location, "--endpoints", member.clientUrl];
   const program = await releasedProgram("1b8264f");
@@ -233,7 +224,7 @@ test("an archive that 0.2.0 has written, with a restore and a lost record, is co
   for (const key of "abcdefg") await put(connect(t, member.clientUrl), key, "old");
   await untilArchived([location], 8);
   await member.kill();
-  const [dataDir, peerUrl] = [join(folder, "data"), `http://127.0.0.1:${member.ports.peer}`];
+  const [dataDir, peerUrl] = [join(dir, "data"), `http://127.0.0.1:${member.ports.peer}`];
   const identity = [`--initial-cluster=default=${peerUrl}`, `--initial-advertise-peer-urls=${peerUrl}`];
   await succeeding(["archive", "restore", location, "--to-revision=7", "--data-dir", dataDir, ...identity]);
   await startMember(t, { kind: "etcdlike", dataDir, ports: member.ports });

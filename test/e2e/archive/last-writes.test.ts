@@ -1,4 +1,4 @@
-// What members do so that their last acknowledged write reaches the archive: the write fence, and the order of a shutdown.
+// A member's last acknowledged write must reach the archive. Tests the write fence and the shutdown order.
 
 import assert from "node:assert/strict";
 import { join } from "node:path";

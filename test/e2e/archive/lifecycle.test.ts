@@ -1,4 +1,5 @@
-// An archive in a real bucket with versioning, Object Lock and an expiry by age, through several windows, a restore and an outage.
+// An archive in a real bucket with versioning, Object Lock and a lifecycle expiry rule. The test spans several
+// retention windows, a restore and an outage.
 
 import assert from "node:assert/strict";
 import { mkdtempSync, rmSync } from "node:fs";
@@ -23,21 +24,21 @@ import {
 } from "./support.ts";
 
 const [windowMs, baseIntervalMs] = [15_000, 5_000];
-/** Above the window plus one base interval, and below the age that the outage gives the oldest files. */
+/** Longer than the window plus one base interval, and shorter than the age of the oldest files after the outage. */
 const expiryMs = 30_000;
 
-test("every second that status lists can be restored, and has the writes up to it", async (t) => {
-  const folder = scratchFolder(t);
+test("every second that `archive status` lists can be restored, with exactly the writes up to that second", async (t) => {
+  const dir = scratchFolder(t);
   const minio = await startMinio();
   t.after(() => minio.stop());
   const bucket = await minio.createBucket("locked", { lockDays: 1 });
   Object.assign(process.env, { AWS_ACCESS_KEY_ID: minio.accessKey, AWS_SECRET_ACCESS_KEY: minio.secretKey });
-  const place = ["s3://locked/archive", "--s3-endpoint", minio.endpoint, "--s3-path-style"];
+  const locationArgs = ["s3://locked/archive", "--s3-endpoint", minio.endpoint, "--s3-path-style"];
   const member = await startMember(t, { kind: "etcdlike" });
   const settings = [`--window=${windowMs}ms`, `--base-interval=${baseIntervalMs}ms`, "--segment-interval=1s"];
-  const args = [...place, "--endpoints", member.clientUrl, ...settings];
+  const args = [...locationArgs, "--endpoints", member.clientUrl, ...settings];
   let archiver = startArchiver(t, args);
-  await untilArchived(place, 1);
+  await untilArchived(locationArgs, 1);
 
   const writes: { readonly revision: number; readonly sentMs: number; readonly acknowledgedMs: number }[] =
     [];
@@ -55,9 +56,9 @@ test("every second that status lists can be restored, and has the writes up to i
       expired.push(...(await bucket.expire(Date.now() - expiryMs)));
     }
   };
-  /** The archiver must be stopped, so that the archive stays as it is listed. */
+  /** The archiver must be stopped, so that the archive does not change after it is listed. */
   const checkEverySecond = async () => {
-    const { ranges } = await statusWhen(place, () => true);
+    const { ranges } = await statusWhen(locationArgs, () => true);
     const server = { endpoint: minio.endpoint, region: "us-east-1", isPathStyle: true };
     const archive = new Archive(await openStore(parseFolder("s3://locked/archive", server)));
     let count = 0;
@@ -67,7 +68,7 @@ test("every second that status lists can be restored, and has the writes up to i
         timeMs <= Date.parse(last.time);
         timeMs += 1000, count++
       ) {
-        const directory = mkdtempSync(join(folder, "work-"));
+        const directory = mkdtempSync(join(dir, "work-"));
         const point = await findPoint(archive, { kind: "time", timeMs });
         const { revision } = await restoreOnTrial({
           archive,
@@ -90,18 +91,18 @@ test("every second that status lists can be restored, and has the writes up to i
   await live(windowMs, false);
   await live(windowMs / 2, true);
 
-  await untilArchived(place, writes.at(-1)?.revision ?? 0);
+  await untilArchived(locationArgs, writes.at(-1)?.revision ?? 0);
   await member.kill();
-  const [dataDir, peerUrl] = [join(folder, "restored"), `http://127.0.0.1:${member.ports.peer}`];
+  const [dataDir, peerUrl] = [join(dir, "restored"), `http://127.0.0.1:${member.ports.peer}`];
   const identity = [`--initial-cluster=default=${peerUrl}`, `--initial-advertise-peer-urls=${peerUrl}`];
   const bump = ["--bump-revision=1000", "--mark-compacted"];
-  await succeeding(["archive", "restore", ...place, "--data-dir", dataDir, ...identity, ...bump]);
+  await succeeding(["archive", "restore", ...locationArgs, "--data-dir", dataDir, ...identity, ...bump]);
   const restoredAt = (writes.at(-1)?.revision ?? 0) + 1000;
   await live(windowMs / 3, false);
   const restartMs = Date.now();
   await startMember(t, { kind: "etcdlike", dataDir, ports: member.ports });
   writes.push({ revision: restoredAt, sentMs: restartMs, acknowledgedMs: restartMs });
-  await statusWhen(place, ({ ranges }) => ranges.at(-1)?.timeline === 2);
+  await statusWhen(locationArgs, ({ ranges }) => ranges.at(-1)?.timeline === 2);
   await live(1_000, true);
   await stopArchiver(archiver);
   await checkEverySecond();
@@ -126,5 +127,5 @@ test("every second that status lists can be restored, and has the writes up to i
   await checkEverySecond();
   assert.ok(expired.length > 0, "the expiry has removed files before the retention did");
   assert.ok((await bucket.versions("archive/segments/")).some(({ isDeleteMarker }) => isDeleteMarker));
-  assert.match(await succeeding(["archive", "verify", ...place]), /intact/);
+  assert.match(await succeeding(["archive", "verify", ...locationArgs]), /intact/);
 });

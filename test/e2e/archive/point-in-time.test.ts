@@ -1,4 +1,4 @@
-// The shortest way through an archive: a member is archived, restored to a time, and etcd starts on the result.
+// The basic archive workflow: a member is archived and restored to a point in time, and etcd starts on the result.
 
 import assert from "node:assert/strict";
 import { globSync } from "node:fs";
@@ -10,9 +10,9 @@ import { etcdctl, tool } from "../../tools/etcdctl.ts";
 import { startMember } from "../../tools/member.ts";
 import { connect, put, startArchiver, stopArchiver, succeeding, untilArchived } from "./support.ts";
 
-test("a restore to a second has exactly the writes up to it, also those made while no archiver ran", async (t) => {
-  const folder = scratchFolder(t);
-  const location = join(folder, "archive");
+test("a point-in-time restore has exactly the writes up to that time, including writes while no archiver ran", async (t) => {
+  const dir = scratchFolder(t);
+  const location = join(dir, "archive");
   const member = await startMember(t, { kind: "etcdlike" });
   const client = connect(t, member.clientUrl);
   const args = [location, "--endpoints", member.clientUrl];
@@ -38,7 +38,7 @@ test("a restore to a second has exactly the writes up to it, also those made whi
   await untilArchived([location], await put(client, "n", "last"));
 
   for (const timeMs of [secondMs, secondMs + 1000]) {
-    const out = join(folder, `${timeMs}.db`);
+    const out = join(dir, `${timeMs}.db`);
     await succeeding([
       "archive",
       "restore",
@@ -59,9 +59,9 @@ test("a restore to a second has exactly the writes up to it, also those made whi
   assert.equal(files(), before, "an idle cluster adds no files");
   await stopArchiver(second);
 
-  await succeeding(["archive", "restore", location, "--out", join(folder, "latest.db")]);
-  await tool("etcdutl", "snapshot", "restore", join(folder, "latest.db"), "--data-dir", join(folder, "etcd"));
-  const etcd = await startMember(t, { kind: "etcd", dataDir: join(folder, "etcd") });
+  await succeeding(["archive", "restore", location, "--out", join(dir, "latest.db")]);
+  await tool("etcdutl", "snapshot", "restore", join(dir, "latest.db"), "--data-dir", join(dir, "etcd"));
+  const etcd = await startMember(t, { kind: "etcd", dataDir: join(dir, "etcd") });
   assert.equal(await etcdctl(etcd, "get", "n", "--print-value-only"), "last\n");
   assert.deepEqual(await connect(t, etcd.clientUrl).hashKv(0), await client.hashKv(0));
 });

@@ -30,7 +30,7 @@ async function newKey(path: string): Promise<string> {
   return execFileSync(keygen, ["-y", path], { encoding: "utf8" }).trim();
 }
 
-/** Returns the revision that etcdutl finds after the public tools have unpacked the bytes. */
+/** Unpacks the snapshot with the age and zstd commands, and returns the revision that etcdutl reports. */
 async function revisionByPublicTools(input: Uint8Array, identity: string): Promise<number> {
   const compressed = execFileSync(await debianTool("age"), ["--decrypt", "-i", identity], { input });
   const path = `${identity}.db`;
@@ -41,14 +41,14 @@ async function revisionByPublicTools(input: Uint8Array, identity: string): Promi
   return JSON.parse(await tool("etcdutl", "snapshot", "status", path, "-w", "json")).revision;
 }
 
-test("an encrypted archive in a bucket outlasts an outage, and needs the right key", async (t) => {
-  const folder = scratchFolder(t);
+test("an encrypted archive in a bucket survives an outage, and can only be read with the right key", async (t) => {
+  const dir = scratchFolder(t);
   const minio = await startMinio();
   t.after(() => minio.stop());
   const env = { AWS_ACCESS_KEY_ID: minio.accessKey, AWS_SECRET_ACCESS_KEY: minio.secretKey };
   const s3 = ["--s3-endpoint", minio.endpoint, "--s3-path-style"];
-  const place = [`s3://${minio.bucket}/archive`, ...s3];
-  const [right, second, wrong] = ["right", "second", "wrong"].map((name) => join(folder, name)) as [
+  const locationArgs = [`s3://${minio.bucket}/archive`, ...s3];
+  const [right, second, wrong] = ["right", "second", "wrong"].map((name) => join(dir, name)) as [
     string,
     string,
     string,
@@ -66,8 +66,12 @@ test("an encrypted archive in a bucket outlasts an outage, and needs the right k
   const endpoints = ["--endpoints", member.clientUrl];
   const baseRevision = await put(client, "a", "in the base");
   const port = await freePort();
-  const archiver = startArchiver(t, [...place, ...endpoints, ...packing, `--listen=127.0.0.1:${port}`], env);
-  await untilArchived(place, baseRevision, env);
+  const archiver = startArchiver(
+    t,
+    [...locationArgs, ...endpoints, ...packing, `--listen=127.0.0.1:${port}`],
+    env,
+  );
+  await untilArchived(locationArgs, baseRevision, env);
 
   minio.pause();
   let revision = 0;
@@ -82,33 +86,33 @@ test("an encrypted archive in a bucket outlasts an outage, and needs the right k
   } finally {
     minio.resume();
   }
-  assert.equal((await untilArchived(place, revision, env)).ranges.length, 1);
+  assert.equal((await untilArchived(locationArgs, revision, env)).ranges.length, 1);
   await stopArchiver(archiver);
 
   assert.ok(
     !Buffer.from(await minio.get("archive/segments/000001/0000000/0000000001.seg")).includes("secret"),
   );
-  assert.match(await succeeding(["archive", "verify", ...place], env), /intact/);
-  await succeeding(["archive", "status", ...place, "--age-identity", second], env);
-  const unfit = await runCommand(["archive", "status", ...place, "--age-identity", wrong], { env });
-  assert.deepEqual([unfit.code, /cannot be read: wrong key/.test(unfit.stderr)], [1, true]);
-  const dataDir = join(folder, "data");
+  assert.match(await succeeding(["archive", "verify", ...locationArgs], env), /intact/);
+  await succeeding(["archive", "status", ...locationArgs, "--age-identity", second], env);
+  const wrongKey = await runCommand(["archive", "status", ...locationArgs, "--age-identity", wrong], { env });
+  assert.deepEqual([wrongKey.code, /cannot be read: wrong key/.test(wrongKey.stderr)], [1, true]);
+  const dataDir = join(dir, "data");
   const restore = (...more: string[]) =>
-    runCommand(["archive", "restore", ...place, "--data-dir", dataDir, ...more], { env });
+    runCommand(["archive", "restore", ...locationArgs, "--data-dir", dataDir, ...more], { env });
   assert.match((await restore()).stderr, /bases\/000001-\d+\.db\.zst\.age cannot be read: it is encrypted/);
-  const refusal = (await restore("--age-identity", wrong)).stderr;
-  assert.match(refusal, /bases\/000001-\d+\.db\.zst\.age cannot be read: wrong key/);
-  assert.ok(!existsSync(dataDir) && globSync(`${folder}/etcdlike-*`).length === 0, "nothing is written");
+  const wrongKeyError = (await restore("--age-identity", wrong)).stderr;
+  assert.match(wrongKeyError, /bases\/000001-\d+\.db\.zst\.age cannot be read: wrong key/);
+  assert.ok(!existsSync(dataDir) && globSync(`${dir}/etcdlike-*`).length === 0, "nothing is written");
   assert.match(
     (await restore("--age-identity", second)).stdout,
     new RegExp(`^Restored revision ${revision} of timeline 1`),
   );
   const restored = await startMember(t, { kind: "etcdlike", dataDir });
   assert.deepEqual(await valuesOf(connect(t, restored.clientUrl)), { a: "in the base", b: "a secret value" });
-  const base = await minio.get(`archive/${/bases\/\S+/.exec(refusal)?.[0]}`);
+  const base = await minio.get(`archive/${/bases\/\S+/.exec(wrongKeyError)?.[0]}`);
   assert.equal(await revisionByPublicTools(base, right), baseRevision);
 
-  const snapshot = [`s3://${minio.bucket}/one.db.zst.age`, ...s3, "--scratch-dir", join(folder, "scratch")];
+  const snapshot = [`s3://${minio.bucket}/one.db.zst.age`, ...s3, "--scratch-dir", join(dir, "scratch")];
   const uploaded = JSON.parse(
     await succeeding(["snapshot", "upload", ...snapshot, ...endpoints, ...packing], env),
   );
@@ -121,15 +125,15 @@ test("an encrypted archive in a bucket outlasts an outage, and needs the right k
   );
   assert.match(JSON.parse(unverified.stdout).error, /wrong key/);
   assert.match(Buffer.from(await minio.get("one.db.zst.age.manifest.json")).toString(), /"verified": true/);
-  writeFileSync(join(folder, "one"), bytes);
+  writeFileSync(join(dir, "one"), bytes);
   await succeeding([
     "snapshot",
     "restore",
-    join(folder, "one"),
+    join(dir, "one"),
     "--age-identity",
     right,
     "--data-dir",
-    join(folder, "d2"),
+    join(dir, "d2"),
   ]);
 });
 

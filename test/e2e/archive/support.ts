@@ -45,7 +45,7 @@ export async function valuesOf(client: MemberClient): Promise<Readonly<Record<st
   return Object.fromEntries(kvs.map(({ key, value }) => [textOf(key), textOf(value)]));
 }
 
-/** It closes segments quickly, and is killed at the end of the test. */
+/** Starts an archiver with a short segment interval. The archiver is killed at the end of the test. */
 export function startArchiver(
   t: TestContext,
   args: readonly string[],
@@ -87,24 +87,27 @@ export interface Status {
   readonly gaps: readonly { readonly after: Moment; readonly before: Moment }[];
 }
 
-/** `place` is the location with its flags. */
+/** Polls `archive status` until `isReached` holds. `locationArgs` is the archive's location and its flags. */
 export async function statusWhen(
-  place: readonly string[],
+  locationArgs: readonly string[],
   isReached: (status: Status) => boolean,
   env: CommandOptions["env"] = {},
 ): Promise<Status> {
   let last = "";
-  const ask = async () => {
-    const { code, stdout, stderr } = await runStatus([...place, "-w", "json"], env);
+  const poll = async () => {
+    const { code, stdout, stderr } = await runStatus([...locationArgs, "-w", "json"], env);
     last = `${stdout}${stderr}`;
     return code === 0 && isReached(JSON.parse(stdout)) && (JSON.parse(stdout) as Status);
   };
-  return eventually("the archive has the status", ask).catch((cause: unknown) => {
+  return eventually("the archive has the status", poll).catch((cause: unknown) => {
     throw new Error(`the archive stays at ${last}`, { cause });
   });
 }
 
-/** Polling in this process is much cheaper. Other variables need another process, because the AWS SDK reads `process.env`. */
+/**
+ * Polling in-process is much cheaper. Extra environment variables need a child process, because the AWS SDK reads
+ * `process.env`.
+ */
 async function runStatus(
   args: readonly string[],
   env: NonNullable<CommandOptions["env"]>,
@@ -115,11 +118,11 @@ async function runStatus(
 }
 
 export function untilArchived(
-  place: readonly string[],
+  locationArgs: readonly string[],
   revision: number,
   env: CommandOptions["env"] = {},
 ): Promise<Status> {
-  return statusWhen(place, ({ ranges }) => (ranges.at(-1)?.last.revision ?? 0) >= revision, env);
+  return statusWhen(locationArgs, ({ ranges }) => (ranges.at(-1)?.last.revision ?? 0) >= revision, env);
 }
 
 /** Returns the number of records and their hash, for each bucket that a restore keeps. */

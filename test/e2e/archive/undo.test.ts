@@ -16,7 +16,7 @@ import { runCommand, startCommand } from "../support/command.ts";
 import { connect, put, startArchiver, succeeding, untilArchived, valuesOf } from "./support.ts";
 
 for (const kind of ["etcdlike", "etcd"] as const) {
-  test(`${kind}: only the prefix is put back, after a confirmation, without keys that changed or lost their lease`, async (t) => {
+  test(`${kind}: undo reverts only the prefix after confirmation, and skips keys that changed or lost their lease`, async (t) => {
     const member = await startMember(t, { kind });
     const client = connect(t, member.clientUrl);
     const [alive, gone, late] = [1n, 2n, 3n].map(leaseId) as [never, never, never];
@@ -64,10 +64,10 @@ for (const kind of ["etcdlike", "etcd"] as const) {
   });
 }
 
-test("a tenant with TLS and a login undoes by time, and from an archive or a snapshot after a compaction", async (t) => {
-  const folder = scratchFolder(t);
-  const authority = await Authority.create(folder);
-  const pair = await authority.issue({ name: "server", hosts: ["127.0.0.1"] });
+test("a tenant with TLS and a password undoes by time, and from an archive or a snapshot after a compaction", async (t) => {
+  const dir = scratchFolder(t);
+  const ca = await Authority.create(dir);
+  const pair = await ca.issue({ name: "server", hosts: ["127.0.0.1"] });
   const [ports, { client: port }] = [await freePorts(), await freePorts()];
   const urls = `--listen-client-urls=http://127.0.0.1:${ports.client},https://127.0.0.1:${port}`;
   const flags = [urls, "--cert-file", pair.certFile, "--key-file", pair.keyFile, "--bcrypt-cost=4"];
@@ -79,16 +79,16 @@ test("a tenant with TLS and a login undoes by time, and from an archive or a sna
   const root = connect(t, member.clientUrl, { login: { name: "root", password: "r" } });
   const env = {
     ETCDCTL_ENDPOINTS: `127.0.0.1:${port}`,
-    ETCDCTL_CACERT: authority.caFile,
+    ETCDCTL_CACERT: ca.caFile,
     ETCDCTL_USER: "tenant:t",
   };
-  const location = join(folder, "archive");
-  const denied = await startArchiver(t, [join(folder, "denied")], env).finished;
+  const location = join(dir, "archive");
+  const denied = await startArchiver(t, [join(dir, "denied")], env).finished;
   assert.deepEqual([denied.code, /permission denied/.test(denied.stdout)], [1, true]);
   startArchiver(t, [location, "--user=root:r"], env);
   await untilArchived([location], 1);
   const revision = await put(root, "app/a", "good");
-  await etcdctl(member, "--user=root:r", "snapshot", "save", join(folder, "s.db"));
+  await etcdctl(member, "--user=root:r", "snapshot", "save", join(dir, "s.db"));
   await sleep(200);
   const time = `--to-time=${new Date().toISOString()}`;
   await sleep(200);
@@ -112,14 +112,14 @@ test("a tenant with TLS and a login undoes by time, and from an archive or a sna
     /is compacted .* pass --archive/,
   );
   await undone(/from timeline 1 of the archive/, time, "--archive", location);
-  await undone(/from the snapshot/, "--snapshot", join(folder, "s.db"));
-  const foreign = await runCommand(["undo", "--prefix=", "--yes", "--snapshot", join(folder, "s.db")], {
+  await undone(/from the snapshot/, "--snapshot", join(dir, "s.db"));
+  const foreign = await runCommand(["undo", "--prefix=", "--yes", "--snapshot", join(dir, "s.db")], {
     env,
   });
   assert.match(foreign.stderr, /permission denied/);
 });
 
-test("one key or a printed binary prefix is put back, and a key that cannot be written is skipped", async (t) => {
+test("undo reverts a single key or an escaped binary prefix, and skips a key that the user cannot write", async (t) => {
   const member = await startMember(t, { kind: "etcdlike", flags: ["--bcrypt-cost=4"] });
   await etcdctlLines(member, [
     ...[
@@ -168,8 +168,8 @@ test("one key or a printed binary prefix is put back, and a key that cannot be w
 });
 
 test("the archive and the snapshot of another cluster are rejected, even if it has the same IDs", async (t) => {
-  const folder = scratchFolder(t);
-  const [location, snapshot] = [join(folder, "archive"), join(folder, "s.db")];
+  const dir = scratchFolder(t);
+  const [location, snapshot] = [join(dir, "archive"), join(dir, "s.db")];
   const theirs = await startMember(t, { kind: "etcdlike" });
   await put(connect(t, theirs.clientUrl), "app/a", "theirs");
   startArchiver(t, [location, "--endpoints", theirs.clientUrl]);

@@ -1,4 +1,5 @@
-// Restores of data with authentication: a survivor needs no login, and a trial restore says whether a login will work.
+// Restores of data with authentication enabled: salvage needs no credentials, and a trial restore reports whether given
+// credentials will work.
 
 import assert from "node:assert/strict";
 import { execFile } from "node:child_process";
@@ -18,9 +19,9 @@ async function agent(env: Readonly<Record<string, string>>, ...args: readonly st
   return JSON.parse(stdout.trim().split("\n").at(-1) ?? "");
 }
 
-test("a survivor with authentication is salvaged without a working login", async (t) => {
-  const folder = scratchFolder(t);
-  const [from, dataDir] = [join(folder, "old"), join(folder, "new", "data")];
+test("a surviving member with authentication enabled is salvaged without valid credentials", async (t) => {
+  const dir = scratchFolder(t);
+  const [from, dataDir] = [join(dir, "old"), join(dir, "new", "data")];
   const survivor = await startMember(t, { kind: "etcdlike", dataDir: from });
   await etcdctlLines(survivor, [...enabling, "--user=root:right put last write"]);
   await survivor.kill();
@@ -34,16 +35,16 @@ test("a survivor with authentication is salvaged without a working login", async
   );
 });
 
-test("a trial restore reports why the snapshot would reject a login", async (t) => {
-  const folder = scratchFolder(t);
-  const member = await startMember(t, { kind: "etcdlike", dataDir: join(folder, "data") });
-  const [open, locked] = [join(folder, "open.db"), join(folder, "locked.db")];
+test("a trial restore reports why the restored cluster would reject the credentials", async (t) => {
+  const dir = scratchFolder(t);
+  const member = await startMember(t, { kind: "etcdlike", dataDir: join(dir, "data") });
+  const [open, locked] = [join(dir, "open.db"), join(dir, "locked.db")];
   await etcdctl(member, "snapshot", "save", open);
   await etcdctlLines(member, enabling);
   await etcdctl(member, "--user=root:right", "snapshot", "save", locked);
   const problemOf = async (file: string, user: string, check = "true") => {
     const env = { ETCDCTL_USER: user, ETCDLIKE_CHECK_LOGIN: check };
-    const { verification } = await agent(env, "verify", file, `--scratch-dir=${folder}`);
+    const { verification } = await agent(env, "verify", file, `--scratch-dir=${dir}`);
     assert.equal(verification.isSound, true);
     return verification.loginProblem;
   };

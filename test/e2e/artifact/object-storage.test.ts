@@ -35,7 +35,7 @@ before(async () => {
 });
 after(() => minio.stop());
 
-function folderIn(bucket: string, more: Partial<S3Server> = {}): Promise<ArtifactStore> {
+function dirIn(bucket: string, more: Partial<S3Server> = {}): Promise<ArtifactStore> {
   const server = { endpoint: minio.endpoint, region: "us-east-1", isPathStyle: true, ...more };
   return openStore(parseFolder(`s3://${bucket}/folder`, server));
 }
@@ -46,54 +46,54 @@ async function textOf(store: ArtifactStore): Promise<string> {
   return Buffer.concat(pieces).toString();
 }
 
-async function namesIn(folder: ArtifactStore): Promise<readonly string[]> {
+async function namesIn(dir: ArtifactStore): Promise<readonly string[]> {
   const names: string[] = [];
-  for await (const { name } of folder.list()) names.push(name);
+  for await (const { name } of dir.list()) names.push(name);
   return names;
 }
 
-test("the S3 store keeps the contract of all stores", async (t) =>
-  checkStoreContract(t, await folderIn((await minio.createBucket("contract", {})).bucket)));
+test("the S3 back end passes the object storage contract suite", async (t) =>
+  checkStoreContract(t, await dirIn((await minio.createBucket("contract", {})).bucket)));
 
-test("the probe finds conditional writes and the time of its object, also under Object Lock", async () => {
+test("the probe detects conditional writes and reports its object's modification time, also under Object Lock", async () => {
   const locked = await minio.createBucket("probed", { lockDays: 1 });
-  const folder = await folderIn(locked.bucket);
-  const probe = await folder.extendedBy("probe").probe();
+  const dir = await dirIn(locked.bucket);
+  const probe = await dir.extendedBy("probe").probe();
   const written = (await locked.versions()).filter(({ isDeleteMarker }) => !isDeleteMarker);
   assert.deepEqual(
     [probe],
     written.map(({ modifiedMs }) => ({ isExclusive: true, modifiedMs: modifiedMs - (modifiedMs % 1000) })),
   );
-  assert.deepEqual(await namesIn(folder), []);
-  const writes = ["1", "2", "3"].map((text) => folder.extendedBy("a").write([utf8(text)]));
+  assert.deepEqual(await namesIn(dir), []);
+  const writes = ["1", "2", "3"].map((text) => dir.extendedBy("a").write([utf8(text)]));
   assert.deepEqual((await Promise.all(writes)).sort(), [false, false, true]);
 });
 
-test("a deleted file does not come back under Object Lock, and its name can be used again", async () => {
+test("a deleted file does not reappear under Object Lock, and its name can be reused", async () => {
   const locked = await minio.createBucket("locked", { lockDays: 1 });
-  const folder = await folderIn(locked.bucket);
+  const dir = await dirIn(locked.bucket);
   for (const isPermanent of [false, true]) {
-    const file = folder.extendedBy("a");
+    const file = dir.extendedBy("a");
     assert.equal(await file.write([utf8("a")]), true);
     await file.remove({ isPermanent });
     await assert.rejects(textOf(file), MissingArtifact);
-    assert.deepEqual(await namesIn(folder), []);
+    assert.deepEqual(await namesIn(dir), []);
   }
   assert.equal((await locked.versions()).filter(({ isDeleteMarker }) => !isDeleteMarker).length, 2);
 });
 
 test("a permanent deletion removes the versions and multipart uploads of that file only", async () => {
   const versioned = await minio.createBucket("versioned", { isVersioned: true });
-  const folder = await folderIn(versioned.bucket);
-  for (const name of ["a", "a", "ab"]) await folder.extendedBy(name).replace(utf8(name));
+  const dir = await dirIn(versioned.bucket);
+  for (const name of ["a", "a", "ab"]) await dir.extendedBy(name).replace(utf8(name));
   const [Bucket, Key] = [versioned.bucket, "folder/a"];
   await minio.client.send(new CreateMultipartUploadCommand({ Bucket, Key }));
   const uploadCount = async () =>
     (await minio.client.send(new ListMultipartUploadsCommand({ Bucket, Prefix: Key }))).Uploads?.length ?? 0;
-  await folder.removeUnfinished();
-  await folder.extendedBy("a").removeUnfinished();
+  await dir.removeUnfinished();
+  await dir.extendedBy("a").removeUnfinished();
   assert.equal(await uploadCount(), 1, "a recent upload may still be in progress");
-  await folder.extendedBy("a").remove({ isPermanent: true });
+  await dir.extendedBy("a").remove({ isPermanent: true });
   assert.equal(await uploadCount(), 0);
   assert.deepEqual(
     (await versioned.versions()).map(({ key }) => key),
@@ -103,16 +103,16 @@ test("a permanent deletion removes the versions and multipart uploads of that fi
 
 test("a file that a lifecycle rule has expired is missing", async () => {
   const bucket = await minio.createBucket("expiring", { lockDays: 1 });
-  const folder = await folderIn(bucket.bucket);
-  await folder.extendedBy("a").write([utf8("a")]);
+  const dir = await dirIn(bucket.bucket);
+  await dir.extendedBy("a").write([utf8("a")]);
   const [{ modifiedMs } = assert.fail("no version")] = await bucket.versions();
   assert.deepEqual(await bucket.expire(modifiedMs), []);
   assert.deepEqual(await bucket.expire(modifiedMs + 1), ["folder/a"]);
-  await assert.rejects(textOf(folder.extendedBy("a")), MissingArtifact);
+  await assert.rejects(textOf(dir.extendedBy("a")), MissingArtifact);
 });
 
 test("a wrong key and an invalid session token count as rejected credentials, and a missing bucket does not", async (t) => {
-  const missing = (await folderIn("missing")).extendedBy("a");
+  const missing = (await dirIn("missing")).extendedBy("a");
   await assert.rejects(
     textOf(missing),
     (error) => !(error instanceof MissingArtifact || isRejectedCredentials(error)),
@@ -123,15 +123,11 @@ test("a wrong key and an invalid session token count as rejected credentials, an
   });
   for (const name of ["AWS_ACCESS_KEY_ID", "AWS_SECRET_ACCESS_KEY", "AWS_SESSION_TOKEN"]) {
     process.env = { ...env, [name]: "wrong" };
-    const folder = await folderIn(minio.bucket);
-    await assert.rejects(folder.extendedBy("a").write([utf8("a")]), isRejectedCredentials, name);
-    await assert.rejects(
-      folder.extendedBy("a").write([new Uint8Array(15 << 20)]),
-      isRejectedCredentials,
-      name,
-    );
-    await assert.rejects(textOf(folder.extendedBy("a")), isRejectedCredentials, name);
-    await assert.rejects(namesIn(folder), isRejectedCredentials, name);
+    const dir = await dirIn(minio.bucket);
+    await assert.rejects(dir.extendedBy("a").write([utf8("a")]), isRejectedCredentials, name);
+    await assert.rejects(dir.extendedBy("a").write([new Uint8Array(15 << 20)]), isRejectedCredentials, name);
+    await assert.rejects(textOf(dir.extendedBy("a")), isRejectedCredentials, name);
+    await assert.rejects(namesIn(dir), isRejectedCredentials, name);
   }
 });
 
@@ -141,14 +137,14 @@ async function encryptionOf(Key: string): Promise<string> {
 }
 
 test("small, multipart and replaced objects are encrypted by the server", async () => {
-  const folder = await folderIn(minio.bucket, { sse: "AES256" });
-  await folder.extendedBy("probe").probe();
-  await folder.extendedBy("small").write([utf8("a")]);
-  await folder.extendedBy("large").write([new Uint8Array(17 << 20)]);
-  await folder.extendedBy("replaced").replace(utf8("a"));
+  const dir = await dirIn(minio.bucket, { sse: "AES256" });
+  await dir.extendedBy("probe").probe();
+  await dir.extendedBy("small").write([utf8("a")]);
+  await dir.extendedBy("large").write([new Uint8Array(17 << 20)]);
+  await dir.extendedBy("replaced").replace(utf8("a"));
   for (const name of ["small", "large", "replaced"])
     assert.equal(await encryptionOf(`folder/${name}`), "AES256");
-  assert.equal(await textOf(folder.extendedBy("small")), "a");
+  assert.equal(await textOf(dir.extendedBy("small")), "a");
 });
 
 test("upload takes the server-side encryption of a snapshot and its manifest from flags or variables", async (t) => {

@@ -1,5 +1,5 @@
-// A cluster of five loses three disks while one of the two others was behind: the operator's choice has every write that
-// was acknowledged, and its disk gives all of them back.
+// A five-member cluster loses three disks while one of the two survivors lags. The operator must choose the survivor
+// that has every acknowledged write, and salvage must recover all of them from its disk.
 
 import assert from "node:assert/strict";
 import { execFile } from "node:child_process";
@@ -17,29 +17,29 @@ import { binPath, nodePath } from "../support/command.ts";
 import { put } from "../support/kv.ts";
 
 const writes = 25;
-/** All of them do not fit into the buffers of a connection, which a member that was stopped still reads. */
+/** Large enough that the writes overflow the socket buffers, which a paused member still reads when it resumes. */
 const value = "x".repeat(1_000_000);
 
 function isLeader({ leaderId, memberId }: { readonly leaderId: string; readonly memberId: string }): boolean {
   return leaderId === memberId;
 }
 
-test("the furthest of the members that are left has all that was acknowledged", async (t) => {
-  const folder = scratchFolder(t);
+test("the most up-to-date surviving member has every acknowledged write", async (t) => {
+  const dir = scratchFolder(t);
   const cluster = await Cluster.start({ kinds: Array.from({ length: 5 }, () => "etcdlike" as const) });
   t.after(() => cluster.stop());
   const members = new GrpcMembers();
   t.after(() => members.close());
-  const ask = async ({ process: running }: ClusterMember) => {
+  const probeOf = async ({ process: running }: ClusterMember) => {
     const address = running?.endpoint ?? "";
-    // Clients find the metrics on their own port, too.
+    // The client port serves metrics too.
     const { probe } = await members.probeMember({ address, metricsAddress: address });
     assert.ok(probe.hasResponded);
     return probe;
   };
-  // The leader is among the lost.
+  // The leader is one of the lost members.
   const probes = await Promise.all(
-    cluster.members.map(async (member) => ({ member, probe: await ask(member) })),
+    cluster.members.map(async (member) => ({ member, probe: await probeOf(member) })),
   );
   const order = probes.toSorted((a, b) => Number(isLeader(a.probe)) - Number(isLeader(b.probe)));
   const [ahead, behind, ...lost] = order.map(({ member }) => member);
@@ -53,7 +53,7 @@ test("the furthest of the members that are left has all that was acknowledged", 
 
   const candidates = await Promise.all(
     [behind, ahead].map(async (member) => {
-      const { raftIndex, lastLog, isParticipating } = await ask(member);
+      const { raftIndex, lastLog, isParticipating } = await probeOf(member);
       assert.ok(lastLog !== undefined, "a member tells where its log ends");
       return { name: member.name, raftIndex, lastLog, isCurrent: isParticipating };
     }),
@@ -62,7 +62,7 @@ test("the furthest of the members that are left has all that was acknowledged", 
   assert.equal(chooseSurvivor({ member: behind.name }, candidates).ok, false);
 
   await cluster.kill(ahead);
-  const dataDir = join(folder, "data");
+  const dataDir = join(dir, "data");
   const url = [
     "--initial-advertise-peer-urls",
     "http://127.0.0.1:2380",

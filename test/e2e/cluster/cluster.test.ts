@@ -1,4 +1,4 @@
-// Three members of ours that form a cluster by their flags: what clients and etcdctl see while members come and go.
+// Three etcdlike members bootstrapped with static flags, as seen by clients and etcdctl while members join and leave.
 
 import assert from "node:assert/strict";
 import { rm } from "node:fs/promises";
@@ -12,33 +12,41 @@ import { keyValue, put, succeed } from "../support/kv.ts";
 const timeout = 240_000;
 const three = ["etcdlike", "etcdlike", "etcdlike"] as const;
 
-test("three members form a cluster, and each of them answers for all", { timeout }, async (t) => {
+test("three members form a cluster, and each member serves the writes of the others", {
+  timeout,
+}, async (t) => {
   const cluster = await TestCluster.start(t, { kinds: three });
-  for (const place of cluster.places) {
-    await put(place.client, `from ${place.name}`, place.name);
+  for (const member of cluster.places) {
+    await put(member.client, `from ${member.name}`, member.name);
     for (const other of cluster.places)
-      assert.equal(await keyValue(other.client, `from ${place.name}`), place.name, "reads are linearizable");
+      assert.equal(
+        await keyValue(other.client, `from ${member.name}`),
+        member.name,
+        "reads are linearizable",
+      );
   }
   const members = await membersOf(cluster.place(0).client);
   assert.deepEqual(
     members.map(({ name }) => name).sort(),
     cluster.places.map(({ name }) => name),
   );
-  for (const place of cluster.places) {
-    const listed = members.find(({ name }) => name === place.name);
-    assert.deepEqual(listed?.peerUrls, [place.peerUrl]);
-    assert.deepEqual(listed?.clientUrls, [`http://${place.endpoint}`]);
-    const health = await etcdctl(place, "endpoint", "health", "--cluster");
+  for (const member of cluster.places) {
+    const listed = members.find(({ name }) => name === member.name);
+    assert.deepEqual(listed?.peerUrls, [member.peerUrl]);
+    assert.deepEqual(listed?.clientUrls, [`http://${member.endpoint}`]);
+    const health = await etcdctl(member, "endpoint", "health", "--cluster");
     assert.equal(health.match(/is healthy/g)?.length ?? 0, 3, health);
     await eventually("the cluster has settled on its version", async () => {
-      const version = await (await fetch(`http://${place.endpoint}/version`)).json();
+      const version = await (await fetch(`http://${member.endpoint}/version`)).json();
       return (version as { readonly etcdcluster: string }).etcdcluster === "3.6.0";
     });
   }
   await expectAgreement(cluster);
 });
 
-test("a cluster goes on without its leader, and takes it back", { timeout }, async (t) => {
+test("a cluster stays available when its leader is killed, and the old leader rejoins", {
+  timeout,
+}, async (t) => {
   const cluster = await TestCluster.start(t, { kinds: three });
   for (let round = 0; round < (isFull ? 3 : 1); round++) {
     const leader = await cluster.leader();
@@ -55,7 +63,7 @@ test("a cluster goes on without its leader, and takes it back", { timeout }, asy
   await expectAgreement(cluster);
 });
 
-test("a cluster without a quorum answers nothing linearizable, and goes on when it has one", {
+test("a cluster without a quorum serves no linearizable requests, and recovers when the quorum returns", {
   timeout,
 }, async (t) => {
   const cluster = await TestCluster.start(t, { kinds: three });
@@ -67,9 +75,9 @@ test("a cluster without a quorum answers nothing linearizable, and goes on when 
   const write = await leader.client.call("Put", { key: "key", value: "new" });
   assert.ok(!write.ok, "a write without a quorum is not acknowledged");
   const read = await leader.client.call("Range", { key: "key" });
-  assert.ok(!read.ok, "a read without a quorum is not answered");
+  assert.ok(!read.ok, "a linearizable read without a quorum fails");
   const { kvs } = await succeed(leader.client, "Range", { key: "key", serializable: true });
-  assert.equal((kvs as readonly unknown[]).length, 1, "a serializable read is");
+  assert.equal((kvs as readonly unknown[]).length, 1, "a serializable read succeeds");
   await one.start();
   await cluster.leader();
   await put(one.client, "key", "newest");
@@ -78,17 +86,17 @@ test("a cluster without a quorum answers nothing linearizable, and goes on when 
   await expectAgreement(cluster);
 });
 
-test("all members killed at once come back with everything", { timeout }, async (t) => {
+test("no write is lost when all members are killed at the same time", { timeout }, async (t) => {
   const cluster = await TestCluster.start(t, { kinds: three });
-  const place = cluster.place(0);
-  for (let i = 0; i < 50; i++) await put(place.client, `key ${i}`, String(i));
+  const member = cluster.place(0);
+  for (let i = 0; i < 50; i++) await put(member.client, `key ${i}`, String(i));
   await Promise.all(cluster.places.map((one) => one.kill()));
   await Promise.all(cluster.places.map((one) => one.start()));
-  for (let i = 0; i < 50; i++) assert.equal(await keyValue(place.client, `key ${i}`), String(i));
+  for (let i = 0; i < 50; i++) assert.equal(await keyValue(member.client, `key ${i}`), String(i));
   await expectAgreement(cluster);
 });
 
-test("SIGTERM hands leadership over before the member ends", { timeout }, async (t) => {
+test("a leader transfers leadership on SIGTERM before it exits", { timeout }, async (t) => {
   const cluster = await TestCluster.start(t, { kinds: three });
   const leader = await cluster.leader();
   await put(leader.client, "key", "value");
@@ -101,21 +109,21 @@ test("SIGTERM hands leadership over before the member ends", { timeout }, async 
   await put(next.client, "key", "next");
 });
 
-test("members are added as learners, promoted, moved to and removed while the cluster serves", {
+test("a learner is added, promoted, made leader and removed while the cluster serves requests", {
   timeout,
 }, async (t) => {
   const cluster = await TestCluster.start(t, { kinds: three });
   const first = cluster.place(0);
   for (let i = 0; i < 100; i++) await put(first.client, `key ${i}`, "value");
   const learner = await cluster.join("etcdlike", first, { isLearner: true });
-  const refused = await learner.client.call("Range", { key: "key 1" });
-  assert.deepEqual(refused, {
+  const rejected = await learner.client.call("Range", { key: "key 1" });
+  assert.deepEqual(rejected, {
     ok: false,
     code: 9,
     text: "etcdserver: rpc not supported for learner",
   });
   await cluster.promote(learner, first);
-  await eventually("the new voter knows that it is one", async () => {
+  await eventually("the new voter reports that it is no longer a learner", async () => {
     const status = await succeed(learner.client, "Status", {});
     return status["isLearner"] !== true;
   });
@@ -125,7 +133,7 @@ test("members are added as learners, promoted, moved to and removed while the cl
   await put(first.client, "under the new leader", "value");
   await expectAgreement(cluster);
 
-  // A leader takes itself out.
+  // The leader removes itself.
   await cluster.remove(learner, learner);
   const { code, log } = await learner.ended();
   assert.notEqual(code, 0);
@@ -136,7 +144,7 @@ test("members are added as learners, promoted, moved to and removed while the cl
   await expectAgreement(cluster);
 });
 
-test("a voter whose disk was wiped is refused under its id, and replaced through the API", {
+test("a voter with a wiped disk cannot rejoin under its old ID, and is replaced through the API", {
   timeout,
 }, async (t) => {
   const cluster = await TestCluster.start(t, { kinds: three });

@@ -1,4 +1,4 @@
-// Members that find each other through the v3 discovery service, which is a real etcd here, and so is one of them.
+// Members find each other through v3 discovery. The discovery service and one of the members are real etcd processes.
 
 import assert from "node:assert/strict";
 import { test } from "node:test";

@@ -1,5 +1,5 @@
-// kill -9 of the leader under load, time after time: how long until a write that began after it is acknowledged, and
-// whether everything that was acknowledged is still there. `--subject etcd` measures a real cluster.
+// Repeatedly kills the leader with SIGKILL under load. Measures the time until a write sent after the kill is
+// acknowledged, and checks that no acknowledged write is lost. `--subject etcd` measures a real etcd cluster.
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { setTimeout as delay } from "node:timers/promises";
@@ -14,7 +14,7 @@ const probeIntervalMs = 10;
 const probeTimeoutMs = 60_000;
 const writesBetween = 200;
 
-test(`the leader killed under load ${kills} times loses nothing that was acknowledged`, {
+test(`killing the leader ${kills} times under load loses no acknowledged write`, {
   timeout,
 }, async (t) => {
   const cluster = await TestCluster.start(t, { kinds: [subject, subject, subject] });
@@ -22,17 +22,17 @@ test(`the leader killed under load ${kills} times loses nothing that was acknowl
   load.start();
   const tookMs: number[] = [];
   for (let round = 0; round < kills; round++) {
-    await load.goesOn(writesBetween);
+    await load.waitForWrites(writesBetween);
     const leader = await cluster.leader();
-    const survivors = cluster.places.filter((place) => place !== leader);
+    const survivors = cluster.places.filter((member) => member !== leader);
     const killedAt = performance.now();
     await leader.kill();
     tookMs.push((await firstWrite(survivors, round)) - killedAt);
-    await load.goesOn(writesBetween);
+    await load.waitForWrites(writesBetween);
     await leader.start();
   }
   await load.stop();
-  await load.expectKept();
+  await load.expectNoLostWrites();
   await expectAgreement(cluster);
   tookMs.sort((a, b) => a - b);
   const at = (share: number) => (tookMs[Math.min(kills - 1, Math.floor(kills * share))] ?? 0).toFixed(0);
@@ -40,7 +40,7 @@ test(`the leader killed under load ${kills} times loses nothing that was acknowl
   t.diagnostic(load.summary());
 });
 
-/** When the first write was acknowledged that was sent after this call. New ones are sent all the time, to both. */
+/** Keeps sending writes to both survivors, and returns the time of the first acknowledgement. */
 async function firstWrite(survivors: readonly Place[], round: number): Promise<number> {
   let acknowledgedAt: number | undefined;
   const end = performance.now() + probeTimeoutMs;

@@ -1,5 +1,5 @@
-// Large responses as production has them: on a follower of three members with a memory limit, over TLS, for a user with
-// a password, and read by etcdctl. The cgroups need root.
+// Large responses in a production-like setup: etcdctl reads from a follower of a three-member cluster, with a memory
+// limit, TLS and password authentication. The cgroups need root.
 
 import assert from "node:assert/strict";
 import { spawn } from "node:child_process";
@@ -19,10 +19,10 @@ import { TestCluster } from "../support/clusters.ts";
 import { put } from "../support/kv.ts";
 
 const keyCount = 52_000;
-/** So many values of 1 MB exceed the pool for responses. */
+/** This many 1 MB values exceed the memory pool for responses. */
 const largeCount = 80;
 
-test("large responses on a follower with TLS, authentication and 512 MiB", {
+test("a follower with TLS, authentication and 512 MiB serves large responses", {
   timeout: 600_000,
 }, async (t) => {
   const groups = [1, 2, 3].map(() => new MemoryGroup(512 * 1024 * 1024));
@@ -74,7 +74,7 @@ test("large responses on a follower with TLS, authentication and 512 MiB", {
     return (await once(sent.end(JSON.stringify(body)), "response"))[0];
   };
 
-  await t.test("a client that stops reading is evicted when another one waits", async () => {
+  await t.test("a client that stops reading is evicted when another client is waiting", async () => {
     const login = await post("auth/authenticate", { name: "app", password: "secret" });
     const { token } = (await json(login)) as { token: string };
     const range = { key: btoa("large/"), range_end: btoa("large0"), limit: largeCount - 1 };

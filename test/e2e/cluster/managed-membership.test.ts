@@ -57,8 +57,8 @@ test("a managed member changes the membership only with the override", { timeout
 
   await t.test("etcdctl prints the message and does not retry, and nothing is proposed", async () => {
     const { raftIndex } = await succeed(client, "Status", {});
-    for (const words of changes) {
-      await assert.rejects(etcdctl(member, "member", ...words), (error) => String(error).includes(text));
+    for (const args of changes) {
+      await assert.rejects(etcdctl(member, "member", ...args), (error) => String(error).includes(text));
     }
     assert.equal((await succeed(client, "Status", {}))["raftIndex"], raftIndex);
     await eventually("the log has the last one", async () => (await rejections()).length >= 3);
@@ -111,7 +111,7 @@ test("a managed member changes the membership only with the override", { timeout
   });
 });
 
-test("a managed leader accepts the changes that come through an etcd member", { timeout }, async (t) => {
+test("a managed leader accepts membership changes that an etcd member forwards", { timeout }, async (t) => {
   const cluster = await TestCluster.start(t, { kinds: ["etcd", "etcdlike"] });
   const [etcd, ours] = [cluster.place(0), cluster.place(1)];
   await ours.stop();

@@ -1,5 +1,5 @@
-// A voter whose volume went back to an older state (a copy, a snapshot of the disk) has forgotten entries that it
-// acknowledged. It must not count for them again.
+// A voter whose volume was rolled back (from a copy or a disk snapshot) has lost entries that it acknowledged. It must
+// not count toward the quorum for those entries again.
 import assert from "node:assert/strict";
 import { cp, rm } from "node:fs/promises";
 import { test } from "node:test";
@@ -11,7 +11,7 @@ import { keyValue, put } from "../support/kv.ts";
 const timeout = 180_000;
 
 for (const leaderKind of ["etcdlike", "etcd"] as const satisfies readonly MemberKind[]) {
-  test(`a voter restored to an older state ends with DATA_LOST under a leader of kind ${leaderKind}`, {
+  test(`a voter restored to an older state exits with DATA_LOST under an ${leaderKind} leader`, {
     timeout,
   }, async (t) => {
     const cluster = await TestCluster.start(t, { kinds: [leaderKind, leaderKind, "etcdlike"] });
@@ -28,7 +28,7 @@ for (const leaderKind of ["etcdlike", "etcd"] as const satisfies readonly Member
     await voter.stop();
     await rm(voter.dataDir, { recursive: true });
     await cp(copy, voter.dataDir, { recursive: true });
-    // It may be ready before the leader tells it on a stream: what is only posted does not count.
+    // The voter may become ready first: it trusts only the leader's messages on a Raft stream, not pipeline POSTs.
     assert.match(await voter.logOfFailedStart(), /"reason":"DATA_LOST"/);
     assert.equal(await keyValue(leader.client, "after/19"), "1");
   });

@@ -1,4 +1,5 @@
-// Members that must not begin: both kinds are started with the same flags, refuse, and say why in the same words.
+// Invalid bootstrap configurations. etcd and etcdlike are started with the same flags, and must exit with the same
+// message.
 
 import assert from "node:assert/strict";
 import { lookup } from "node:dns/promises";
@@ -18,18 +19,18 @@ const timeout = 180_000;
 const processTimeoutMs = 60_000;
 const mismatchExit = 66;
 
-interface Surroundings {
+interface Addresses {
   readonly peerUrl: string;
-  /** Nobody listens there. */
+  /** A URL on which nothing listens. */
   readonly deadUrl: string;
   readonly neighbour: Member;
 }
 
-interface Refusal {
+interface InvalidConfig {
   readonly what: string;
-  readonly flags: (place: Surroundings) => readonly string[];
-  /** How both say it; one may say more behind it. */
-  readonly text: (place: Surroundings) => string;
+  readonly flags: (addresses: Addresses) => readonly string[];
+  /** Text that both error messages contain. Either message may add details. */
+  readonly text: (addresses: Addresses) => string;
 }
 
 const noCluster =
@@ -37,7 +38,7 @@ const noCluster =
 const noName = `couldn't find local name "m" in the initial cluster configuration`;
 const existing = "--initial-cluster-state=existing";
 
-const refusals: readonly Refusal[] = [
+const invalidConfigs: readonly InvalidConfig[] = [
   {
     what: "whose name is not in a new cluster",
     flags: ({ peerUrl }) => [`--initial-cluster=a=${peerUrl}`],
@@ -49,21 +50,21 @@ const refusals: readonly Refusal[] = [
     text: () => noName,
   },
   {
-    what: "that advertises another URL than the cluster has for it",
+    what: "that advertises a different URL than --initial-cluster lists for it",
     flags: ({ deadUrl }) => [`--initial-cluster=m=${deadUrl}`],
     text: ({ peerUrl, deadUrl }) =>
       `--initial-cluster has m=${deadUrl} but missing from --initial-advertise-peer-urls=${peerUrl} ` +
       `(resolved urls: "${peerUrl}" != "${deadUrl}")`,
   },
   {
-    what: "that advertises the address of localhost, by which the cluster calls it",
+    what: "that advertises 127.0.0.1 while --initial-cluster lists localhost",
     flags: ({ peerUrl }) => [`--initial-cluster=m=${peerUrl.replace("127.0.0.1", "localhost")}`],
     text: ({ peerUrl }) =>
       `--initial-cluster has m=${peerUrl.replace("127.0.0.1", "localhost")} but missing from ` +
       `--initial-advertise-peer-urls=${peerUrl} (resolved urls: "${peerUrl}" != "`,
   },
   {
-    what: "that advertises a URL more than the cluster has for it",
+    what: "that advertises one more URL than --initial-cluster lists for it",
     flags: ({ peerUrl, deadUrl }) => [
       `--initial-advertise-peer-urls=${peerUrl},${deadUrl}`,
       `--initial-cluster=m=${peerUrl}`,
@@ -77,12 +78,12 @@ const refusals: readonly Refusal[] = [
     text: ({ peerUrl }) => `initial cluster a=${peerUrl},m=${peerUrl} has duplicate url`,
   },
   {
-    what: "that joins a cluster of which nobody answers",
+    what: "that joins a cluster in which no member responds",
     flags: ({ peerUrl, deadUrl }) => [`--initial-cluster=m=${peerUrl},a=${deadUrl}`, existing],
     text: () => noCluster,
   },
   {
-    what: "that joins a cluster of itself alone",
+    what: "that joins an existing cluster that lists only itself",
     flags: ({ peerUrl }) => [`--initial-cluster=m=${peerUrl}`, existing],
     text: () => noCluster,
   },
@@ -104,8 +105,8 @@ async function commandOf(kind: MemberKind): Promise<readonly [string, ...string[
   return kind === "etcd" ? [await toolPath("etcd")] : [nodePath, binPath];
 }
 
-/** Starts a member that should end of itself, on ports and with a directory of its own. */
-async function runToEnd(
+/** Runs a member that is expected to exit, with its own ports and data directory. */
+async function runUntilExit(
   t: TestContext,
   kind: MemberKind,
   flagsAt: (peerUrl: string) => readonly string[],
@@ -122,25 +123,25 @@ async function runToEnd(
   return new Running([...command, ...flags], { timeoutMs: processTimeoutMs }).finished;
 }
 
-/** What the last line says about the end. */
+/** Returns the error of the last fatal log line. */
 function reasonOf({ stderr }: Finished): string {
   const fatal = logLines(stderr).findLast(({ level }) => level === "fatal");
   return String(fatal?.["error"] ?? fatal?.["msg"]);
 }
 
-test("a member is refused in the words of a real one", { timeout }, async (t) => {
+test("an invalid bootstrap configuration is rejected with etcd's message", { timeout }, async (t) => {
   const neighbour = await startAlone("etcd", []);
   t.after(() => neighbour.stop());
-  for (const { what, flags, text } of refusals)
+  for (const { what, flags, text } of invalidConfigs)
     await t.test(`a member ${what}`, async (t) => {
       const deadUrl = `http://127.0.0.1:${await freePort()}`;
       await Promise.all(
         (["etcd", "etcdlike"] as const).map(async (kind) => {
           let wanted = "";
-          const finished = await runToEnd(t, kind, (peerUrl) => {
-            const place = { peerUrl, deadUrl, neighbour };
-            wanted = text(place);
-            return flags(place);
+          const finished = await runUntilExit(t, kind, (peerUrl) => {
+            const addresses = { peerUrl, deadUrl, neighbour };
+            wanted = text(addresses);
+            return flags(addresses);
           });
           assert.equal(finished.code, 1, `${kind}: ${finished.stderr}`);
           const reason = reasonOf(finished);
@@ -150,7 +151,9 @@ test("a member is refused in the words of a real one", { timeout }, async (t) =>
     });
 });
 
-test("a member of a new cluster may be called by any name of its address", { timeout }, async (t) => {
+test("--initial-cluster may list a member under any name that resolves to its address", {
+  timeout,
+}, async (t) => {
   const name = hostname();
   const { address } = await lookup(name, { family: 4 });
   for (const kind of ["etcd", "etcdlike"] as const) {
@@ -163,13 +166,13 @@ test("a member of a new cluster may be called by any name of its address", { tim
   }
 });
 
-test("told to, a member whose flags make another cluster than its neighbour's ends as CLUSTER_MISMATCH", {
+test("with --exit-on-cluster-mismatch, a member whose flags yield a different cluster ID than its peer's exits", {
   timeout,
 }, async (t) => {
   for (const kind of ["etcd", "etcdlike"] as const) {
     const neighbour = await startAlone(kind, []);
     t.after(() => neighbour.stop());
-    const { code, stderr } = await runToEnd(t, "etcdlike", (peerUrl) => [
+    const { code, stderr } = await runUntilExit(t, "etcdlike", (peerUrl) => [
       `--initial-cluster=m=${peerUrl},default=${neighbour.peerUrl}`,
       "--initial-cluster-token=another",
       "--exit-on-cluster-mismatch",
@@ -180,19 +183,19 @@ test("told to, a member whose flags make another cluster than its neighbour's en
   }
 });
 
-test("told to, a member on the data of another cluster ends as CLUSTER_MISMATCH, and on its own goes on", {
+test("with --exit-on-cluster-mismatch, a member exits on another cluster's data, and starts again on its own data", {
   timeout,
 }, async (t) => {
   const cluster = await TestCluster.start(t, { kinds: ["etcdlike", "etcdlike", "etcdlike"] });
-  const [place] = await cluster.followers();
-  assert.ok(place !== undefined);
-  await put(place.client, "key", "kept");
-  await place.stop();
+  const [member] = await cluster.followers();
+  assert.ok(member !== undefined);
+  await put(member.client, "key", "kept");
+  await member.stop();
   const own = join(scratchFolder(t), "own");
-  await cp(place.dataDir, own, { recursive: true });
-  await rm(place.dataDir, { recursive: true });
+  await cp(member.dataDir, own, { recursive: true });
+  await rm(member.dataDir, { recursive: true });
 
-  const { peerUrl, dataDir } = place;
+  const { peerUrl, dataDir } = member;
   const [, port] = peerUrl.split("127.0.0.1:");
   const foreign = await start({
     kind: "etcdlike",
@@ -202,25 +205,25 @@ test("told to, a member on the data of another cluster ends as CLUSTER_MISMATCH,
     readyTimeoutMs: processTimeoutMs,
   });
   await foreign.stop();
-  const again = place.start("new", { flags: ["--exit-on-cluster-mismatch"] });
+  const again = member.start("new", { flags: ["--exit-on-cluster-mismatch"] });
   await assert.rejects(again, /belongs to the cluster [0-9a-f]+, but .*"reason":"CLUSTER_MISMATCH"/);
 
   await rm(dataDir, { recursive: true });
   await cp(own, dataDir, { recursive: true });
-  await place.start();
-  assert.equal(await keyValue(place.client, "key"), "kept");
+  await member.start();
+  assert.equal(await keyValue(member.client, "key"), "kept");
 });
 
-test("members are replaced one by one by those of another cluster, who wait for each other", {
+test("members are replaced one by one by members of another cluster, which wait for each other", {
   timeout,
 }, async (t) => {
   const cluster = await TestCluster.start(t, { kinds: ["etcdlike", "etcdlike", "etcdlike"] });
   const [first, second, third] = [cluster.place(0), cluster.place(1), cluster.place(2)];
   await put(first.client, "key", "old");
-  const replace = async (place: Place): Promise<void> => {
-    await place.stop();
-    await rm(place.dataDir, { recursive: true });
-    await place.start("new", { flags: ["--initial-cluster-token=another"] });
+  const replace = async (member: Place): Promise<void> => {
+    await member.stop();
+    await rm(member.dataDir, { recursive: true });
+    await member.start("new", { flags: ["--initial-cluster-token=another"] });
   };
   await Promise.all([replace(first), replace(second)]);
   assert.equal(await keyValue(first.client, "key"), undefined);

@@ -1,5 +1,4 @@
-// What a cluster does for its clients beside keys: leases that outlive a paused leader, learners that become voters by
-// themselves, and users.
+// Cluster features other than keys: leases that outlive a paused leader, automatic promotion of learners, and users.
 
 import assert from "node:assert/strict";
 import { test } from "node:test";
@@ -14,7 +13,7 @@ const timeout = 240_000;
 const three = ["etcdlike", "etcdlike", "etcdlike"] as const;
 const streamTimeoutMs = 30_000;
 
-/** The TTL that one keepalive is answered with. */
+/** Sends one keepalive and returns the TTL of the response. */
 async function keepAlive(client: TestClient, id: number): Promise<number> {
   const stream = client.keepAlive();
   stream.send({ ID: id });
@@ -24,7 +23,7 @@ async function keepAlive(client: TestClient, id: number): Promise<number> {
   return Number(stream.received[0]?.["TTL"] ?? 0);
 }
 
-test("L1 a leader that was stopped for longer than a lease lives revokes nothing when it wakes", {
+test("a leader that was paused for longer than a lease's TTL revokes nothing when it resumes", {
   timeout,
 }, async (t) => {
   const cluster = await TestCluster.start(t, { kinds: three });
@@ -38,7 +37,8 @@ test("L1 a leader that was stopped for longer than a lease lives revokes nothing
   const { pid } = leader.process;
   process.kill(pid, "SIGSTOP");
   try {
-    // A request now could be lost on its way to the paused leader, and take longer than the lease lives.
+    // Wait for the election: a request forwarded to the paused leader could be lost, and time out after the lease
+    // expires.
     await eventually("another leader", async () => {
       const { leader: seen } = await succeed(follower.client, "Status", {});
       return seen !== undefined && seen !== deposed;
@@ -51,7 +51,7 @@ test("L1 a leader that was stopped for longer than a lease lives revokes nothing
   } finally {
     process.kill(pid, "SIGCONT");
   }
-  // The woken member still has expired deadlines in its memory, and has to be told that it leads no more.
+  // The resumed member still has expired deadlines in memory, and does not know yet that it is no longer the leader.
   for (let i = 0; i < 2 * ttlSeconds; i++) {
     assert.equal(await keepAlive(other.client, 7), ttlSeconds);
     assert.equal(await keyValue(other.client, "session"), "mine");
@@ -74,7 +74,7 @@ test("with --auto-promote a learner becomes a voter once it has caught up", {
   assert.equal(await keyValue(joined.client, "key 99"), "1");
 });
 
-test("a member of ours among real ones knows the users that they make, and they know its own", {
+test("users replicate in both directions between etcdlike and etcd members", {
   timeout,
 }, async (t) => {
   const cluster = await TestCluster.start(t, { kinds: ["etcd", "etcd"] });

@@ -1,16 +1,16 @@
-// A member that fell far behind gets the leader's store. Its process ends at three steps of the installation, and comes
-// back with either store.
+// A lagging member receives a snapshot from the leader. It crashes at three steps of the installation, and must restart
+// with either the old or the new store.
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { must } from "../../../node/lib/assert.ts";
 import { expectAgreement, TestCluster } from "../support/clusters.ts";
 import { put } from "../support/kv.ts";
 
-/** The first two leave the member as it was. With the third, its log is the new one already. */
+/** The first two failpoints leave the member unchanged. At the third, the WAL already records the new snapshot. */
 const points = ["raftBeforeSaveSnap", "raftBeforeWALSaveSnaphot", "applyBeforeOpenSnapshot"] as const;
 const timeout = 300_000;
 
-test("a member that ends while it installs the leader's store comes back and catches up", {
+test("a member that crashes while installing the leader's snapshot restarts and catches up", {
   timeout,
 }, async (t) => {
   const cluster = await TestCluster.start(t, {

@@ -1,4 +1,4 @@
-// A follower receives a store of many pieces while clients write, and the transfer is interrupted in its middle.
+// A follower receives a snapshot in many chunks while clients write, and the transfer is interrupted halfway.
 import assert from "node:assert/strict";
 import { readdirSync, readFileSync } from "node:fs";
 import { connect, createServer, type Socket } from "node:net";
@@ -18,10 +18,10 @@ const valueBytes = 250_000;
 const storeBytes = valueCount * valueBytes;
 
 /**
- * Starts a member behind a proxy at its peer URL. When half of the store has passed, the proxy breaks all connections, and
- * accepts none until `onHalf` has ended. Resolves after that.
+ * Starts a member behind a proxy at its peer URL. After half of the snapshot, the proxy closes all connections and
+ * accepts no new ones until `onHalf` has finished. Resolves at that point.
  */
-async function startInterrupted(t: TestContext, place: Place, onHalf: () => Promise<unknown>) {
+async function startInterrupted(t: TestContext, member: Place, onHalf: () => Promise<unknown>) {
   const { peer } = await freePorts();
   const sockets = new Set<Socket>();
   const half = Promise.withResolvers<void>();
@@ -44,9 +44,11 @@ async function startInterrupted(t: TestContext, place: Place, onHalf: () => Prom
       half.resolve();
     });
   });
-  await new Promise<void>((resolve) => server.listen(Number(new URL(place.peerUrl).port), loopback, resolve));
+  await new Promise<void>((resolve) =>
+    server.listen(Number(new URL(member.peerUrl).port), loopback, resolve),
+  );
   t.after(() => server.close());
-  await place.start("new", { flags: proxy.flags });
+  await member.start("new", { flags: proxy.flags });
   await half.promise;
   await onHalf();
   isDown = false;
@@ -61,7 +63,7 @@ function hasApplied(follower: Place): Promise<unknown> {
   );
 }
 
-/** Has a follower miss a store's worth of writes. */
+/** Starts a cluster in which one stopped follower has missed so many writes that it needs a snapshot. */
 async function withLaggingFollower(t: TestContext) {
   const cluster = await TestCluster.start(t, { kinds: ["etcdlike", "etcdlike", "etcdlike"], flags });
   const [leader, follower] = [cluster.place(0), cluster.place(1)];
@@ -84,7 +86,9 @@ async function expectCaughtUp(cluster: TestCluster, follower: Place): Promise<vo
   await eventually("no partial store is left", () => stores().length === 1);
 }
 
-test("a transfer resumes where the connection broke, while clients write", { timeout }, async (t) => {
+test("a snapshot transfer resumes where the connection broke, while clients write", {
+  timeout,
+}, async (t) => {
   const { cluster, leader, follower } = await withLaggingFollower(t);
   const load = new ClusterLoad(cluster);
   load.start();
@@ -92,15 +96,15 @@ test("a transfer resumes where the connection broke, while clients write", { tim
     eventually("the leader resumes", async () => (await leader.log()).includes("resuming an interrupted")),
   );
   await hasApplied(follower);
-  await load.goesOn();
+  await load.waitForWrites();
   await load.stop();
-  await load.expectKept();
+  await load.expectNoLostWrites();
   assert.equal((await follower.log()).match(/receiving database snapshot/g)?.length, 1);
   assert.ok(proxy.bytes < 1.3 * storeBytes, `${proxy.bytes} bytes were sent`);
   await expectCaughtUp(cluster, follower);
 });
 
-test("the transfer of a new leader replaces that of a leader that was killed", { timeout }, async (t) => {
+test("a new leader's snapshot transfer replaces the transfer of a killed leader", { timeout }, async (t) => {
   const { cluster, leader, follower } = await withLaggingFollower(t);
   await startInterrupted(t, follower, () => leader.kill());
   await hasApplied(follower);
@@ -111,7 +115,7 @@ test("the transfer of a new leader replaces that of a leader that was killed", {
 });
 
 for (const signal of ["SIGKILL", "SIGTERM"] as const)
-  test(`a follower that gets ${signal} during a transfer receives the store again`, {
+  test(`a follower that gets ${signal} during a transfer receives the snapshot again`, {
     timeout,
   }, async (t) => {
     const { cluster, follower } = await withLaggingFollower(t);
@@ -128,9 +132,9 @@ test("a follower receives a store with postponed index changes while it is compa
   timeout,
 }, async (t) => {
   const { cluster, leader, follower } = await withLaggingFollower(t);
-  const format = (place: Place): string => {
-    const member = `${place.dataDir}/member`;
-    return readFileSync(`${member}/${readFileSync(`${member}/CURRENT`, "utf8").trim()}/FORMAT`, "utf8");
+  const format = (member: Place): string => {
+    const memberDir = `${member.dataDir}/member`;
+    return readFileSync(`${memberDir}/${readFileSync(`${memberDir}/CURRENT`, "utf8").trim()}/FORMAT`, "utf8");
   };
   const random = new SeededRandom(1);
   const key = (): string => `${random.below(2 ** 30)}`.padEnd(400, "k");

@@ -1,4 +1,5 @@
-// Members whose disk hangs for as long as the test wants. Whatever responds meanwhile has not waited for it.
+// Members whose disk hangs until the test releases it. A request that completes meanwhile cannot have waited for the
+// disk.
 import assert from "node:assert/strict";
 import { readdirSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
@@ -16,11 +17,11 @@ const responseTimeoutMs = 60_000;
 const lease = { ID: 7n, TTL: 600n };
 
 async function startCluster(t: TestContext, flags: readonly string[] = []) {
-  const folder = scratchFolder(t);
+  const dir = scratchFolder(t);
   const library = preloadLibrary(join(import.meta.dirname, "..", "support", "hung-disk.c"));
-  const prefix = ["env", `LD_PRELOAD=${library}`, `HUNG_DISK_FOLDER=${folder}`, "UV_USE_IO_URING=0"];
+  const prefix = ["env", `LD_PRELOAD=${library}`, `HUNG_DISK_FOLDER=${dir}`, "UV_USE_IO_URING=0"];
   const host = { address: loopback, prefix };
-  const report = join(folder, "main-thread");
+  const report = join(dir, "main-thread");
   writeFileSync(report, "");
   const cluster = await TestCluster.start(t, {
     kinds: ["etcdlike", "etcdlike", "etcdlike"],
@@ -32,7 +33,7 @@ async function startCluster(t: TestContext, flags: readonly string[] = []) {
     mainThreadCalls: (): string => readFileSync(report, "utf8"),
     /** Returns the function that ends the stall. */
     hang({ process }: Place): () => void {
-      const trigger = join(folder, `hang-${process.pid}`);
+      const trigger = join(dir, `hang-${process.pid}`);
       writeFileSync(trigger, "");
       return () => rmSync(trigger);
     },
@@ -58,14 +59,14 @@ test("leases are renewed through every member while the disk of a follower or of
     const stalled = role === "leader" ? await cluster.leader() : one;
     const resume = hang(stalled);
     await put(other.client, "key", role);
-    for (const place of cluster.places) await renew(place);
+    for (const member of cluster.places) await renew(member);
     assert.equal((await fetch(`${stalled.process.clientUrl}/metrics`)).status, 200);
     await eventually(
       "another member leads",
       async () => (await cluster.leader()) !== stalled,
       responseTimeoutMs,
     );
-    for (const place of cluster.places) await renew(place);
+    for (const member of cluster.places) await renew(member);
     resume();
     assert.equal(await keyValue(stalled.client, "key"), role);
   }
@@ -93,16 +94,18 @@ test("no member writes or syncs on its main thread, also for snapshots and defra
     async () => /applied snapshot/.test(await follower.log()),
     responseTimeoutMs,
   );
-  for (const place of cluster.places) {
-    await succeed(place.client, "Defragment", {});
-    await put(place.client, "key", place.name);
+  for (const member of cluster.places) {
+    await succeed(member.client, "Defragment", {});
+    await put(member.client, "key", member.name);
   }
   await expectAgreement(cluster);
   await follower.stop();
   assert.equal(mainThreadCalls(), "");
 });
 
-test("the threads of the WAL and the store run before a member serves", { timeout }, async (t) => {
+test("the WAL thread and the store thread are running before a member serves requests", {
+  timeout,
+}, async (t) => {
   const cluster = await TestCluster.start(t, { kinds: ["etcdlike"] });
   const tasks = `/proc/${cluster.place(0).process.pid}/task`;
   const names = readdirSync(tasks).map((id) => readFileSync(`${tasks}/${id}/comm`, "utf8").trim());

@@ -17,7 +17,7 @@ import {
   withMember,
 } from "../../../node/member/testing/data-dirs.ts";
 
-/** The short form takes a sample. This is a prime, so every file still comes from every origin. */
+/** Without --full, only every 13th combination runs. 13 is prime, so every file still comes from every origin. */
 const stride = isFull ? 1 : 13;
 
 for (const hasSnapshots of [true, false]) {
@@ -33,7 +33,7 @@ for (const hasSnapshots of [true, false]) {
   }
 }
 
-test("a member's own store always fits its WAL, whatever the last requests were", async (t) => {
+test("a member's own store always matches its WAL, whatever the last requests were", async (t) => {
   const dataDir = join(scratchFolder(t), "data");
   const random = new SeededRandom(23);
   const key = (): string => base64(`key${random.below(3)}`);

@@ -1,4 +1,5 @@
-// What a start says about files in conflict, and what it leaves of them. combinations.test.ts has all combinations.
+// The errors that a member reports at startup for conflicting files, and the files that it leaves. combinations.test.ts
+// covers all combinations.
 
 import assert from "node:assert/strict";
 import { cpSync, existsSync, mkdirSync, readdirSync, readFileSync, rmSync, writeFileSync } from "node:fs";
@@ -28,27 +29,27 @@ const ours: Combination = {
   current: "present",
   store: "present",
 };
-const ofEtcd: Combination = { ...ours, db: "present", current: "missing", store: "missing" };
+const etcdFiles: Combination = { ...ours, db: "present", current: "missing", store: "missing" };
 
 function restore(from: string, dataDir: string): ReturnType<typeof runInProcess> {
   const urls = [`--initial-cluster=default=${peerUrl}`, `--initial-advertise-peer-urls=${peerUrl}`];
   return runInProcess(["snapshot", "restore", from, "--skip-hash-check", `--data-dir=${dataDir}`, ...urls]);
 }
 
-test("a data directory is judged by all of its files", async (t) => {
-  const folder = scratchFolder(t);
-  const sources = await makeSources(folder, true);
+test("a member checks all files of a data directory against each other", async (t) => {
+  const dir = scratchFolder(t);
+  const sources = await makeSources(dir, true);
 
-  await t.test("what a crash or a takeover leaves is served", async () => {
-    for (const combination of [ofEtcd, { ...ours, db: "older", current: "missing" }] as const) {
+  await t.test("a member starts on the files left by a crash or by a takeover from etcd", async () => {
+    for (const combination of [etcdFiles, { ...ours, db: "older", current: "missing" }] as const) {
       await expectRightOrRejected(sources, combination);
     }
   });
 
-  await t.test("a rejection names both sides", async () => {
+  await t.test("the error names both conflicting files", async () => {
     const cases: [Combination, string, RegExp][] = [
       [
-        { ...ofEtcd, wal: "missing" },
+        { ...etcdFiles, wal: "missing" },
         "DATA_LOST",
         /no write-ahead log in \S+\/wal, but .*snap\/db.*--wal-dir.*restore \S+\/db /,
       ],
@@ -64,7 +65,7 @@ test("a data directory is judged by all of its files", async (t) => {
       ],
       [{ ...ours, wal: "older" }, "WAL_DAMAGED", /\.snap does not fit the WAL in \S+\/wal: .*WAL is older/],
       [
-        { ...ofEtcd, db: "older" },
+        { ...etcdFiles, db: "older" },
         "STORE_DAMAGED",
         /snap\/db does not fit the WAL .*store is older than the WAL/,
       ],
@@ -77,7 +78,7 @@ test("a data directory is judged by all of its files", async (t) => {
       ],
       [{ ...ours, current: "older" }, "STORE_DAMAGED", /CURRENT names store-1, .*the directory has store-2/],
       [
-        { ...ofEtcd, db: "missing" },
+        { ...etcdFiles, db: "missing" },
         "STORE_DAMAGED",
         /neither \S+CURRENT nor \S+snap\/db .*starts from the snapshot \S+\.snap/,
       ],
@@ -87,10 +88,10 @@ test("a data directory is judged by all of its files", async (t) => {
       assert.match(rejection?.message ?? "served", text);
       assert.equal(rejection?.reason, reason, rejection?.message);
     }
-    const elsewhere = await rejectionOf(combine(sources, ours), { flags: [`--wal-dir=${folder}/unmounted`] });
+    const elsewhere = await rejectionOf(combine(sources, ours), { flags: [`--wal-dir=${dir}/unmounted`] });
     assert.match(elsewhere?.message ?? "", /There is one in \S+\/member\/wal: start without --wal-dir/);
     for (const combination of [
-      { ...ofEtcd, wal: "missing" },
+      { ...etcdFiles, wal: "missing" },
       { ...ours, store: "otherHistory" },
     ] as const) {
       const inspected = await runInProcess(["inspect", combine(sources, combination)]);
@@ -99,7 +100,7 @@ test("a data directory is judged by all of its files", async (t) => {
     }
   });
 
-  await t.test("an old CURRENT does not cost the newer store", async () => {
+  await t.test("a stale CURRENT file does not cause the newer store to be deleted", async () => {
     const dataDir = combine(sources, { ...ours, current: "older" });
     cpSync(`${sources.older.member}/store-1`, `${dataDir}/member/store-1`, { recursive: true });
     assert.equal((await rejectionOf(dataDir))?.reason, "STORE_DAMAGED");
@@ -110,7 +111,7 @@ test("a data directory is judged by all of its files", async (t) => {
   await t.test(
     "a store without its WAL can be restored, but a restored WAL is not replayed without its store",
     async () => {
-      const restored = join(folder, "restored");
+      const restored = join(dir, "restored");
       const { exitCode, stderr } = await restore(combine(sources, { ...ours, wal: "missing" }), restored);
       assert.equal(exitCode, 0, stderr);
       assert.equal(await withMember(restored, {}, allKeys), sources.present.keys);
@@ -120,22 +121,25 @@ test("a data directory is judged by all of its files", async (t) => {
     },
   );
 
-  await t.test("a takeover warns once and leaves a note, which goes when the stale file does", async () => {
-    const dataDir = combine(sources, ofEtcd);
-    const note = `${dataDir}/member/snap/db.STALE.txt`;
-    const levels: string[] = [];
-    const at = (level: string) => (message: string) => message === staleStoreMessage && levels.push(level);
-    const log: Logger = { ...silentLogger, info: at("info"), warn: at("warn") };
-    for (let starts = 0; starts < 2; starts++) assert.equal(await rejectionOf(dataDir, { log }), undefined);
-    assert.deepEqual(levels, ["warn", "info"]);
-    assert.match(readFileSync(note, "utf8"), /is STALE/);
-    rmSync(`${dataDir}/member/snap/db`);
-    assert.equal(await rejectionOf(dataDir), undefined);
-    assert.ok(!existsSync(note));
-  });
+  await t.test(
+    "a takeover from etcd warns once and writes a note, which is removed after the stale snap/db is deleted",
+    async () => {
+      const dataDir = combine(sources, etcdFiles);
+      const note = `${dataDir}/member/snap/db.STALE.txt`;
+      const levels: string[] = [];
+      const at = (level: string) => (message: string) => message === staleStoreMessage && levels.push(level);
+      const log: Logger = { ...silentLogger, info: at("info"), warn: at("warn") };
+      for (let starts = 0; starts < 2; starts++) assert.equal(await rejectionOf(dataDir, { log }), undefined);
+      assert.deepEqual(levels, ["warn", "info"]);
+      assert.match(readFileSync(note, "utf8"), /is STALE/);
+      rmSync(`${dataDir}/member/snap/db`);
+      assert.equal(await rejectionOf(dataDir), undefined);
+      assert.ok(!existsSync(note));
+    },
+  );
 });
 
-test("what an interrupted first start of etcd leaves is a new member", async (t) => {
+test("the files left by an interrupted first start of etcd count as a new member", async (t) => {
   const pages: Uint8Array[] = [];
   const writer = new BoltWriter((page) => pages.push(page.slice()));
   for (const bucket of ["key", "meta"]) writer.beginBucket(bucket);

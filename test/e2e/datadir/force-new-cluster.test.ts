@@ -1,4 +1,4 @@
-// What is left of a cluster whose other members are lost for good: one member's data directory.
+// --force-new-cluster recovers a cluster from one member's data directory after the other members are permanently lost.
 
 import assert from "node:assert/strict";
 import { test } from "node:test";
@@ -12,7 +12,7 @@ import { hashKv, keyValue, put } from "../support/kv.ts";
 const timeout = 300_000;
 
 for (const kind of ["etcdlike", "etcd"] as const satisfies readonly MemberKind[])
-  test(`a new cluster is forced out of one of three ${kind} members and a learner, with a change at the tail (R18)`, {
+  test(`--force-new-cluster recovers one of three ${kind} voters despite a learner and an uncommitted membership change`, {
     timeout,
   }, async (t) => {
     const flags = ["--snapshot-count", "10"];
@@ -22,13 +22,13 @@ for (const kind of ["etcdlike", "etcd"] as const satisfies readonly MemberKind[]
     const before = await membersOf(survivor.client);
     assert.equal(before.length, 4);
     await cluster.moveLeader(survivor);
-    // More than a snapshot's worth, so one lies right before the end of the log.
+    // More writes than --snapshot-count, so that there is a snapshot just before the end of the log.
     for (let i = 0; i < 25; i++) await put(survivor.client, `key${i}`, "value");
     const revision = await put(survivor.client, "last", "acknowledged");
     const hash = await hashKv(survivor.client, revision);
 
-    for (const place of [cluster.place(1), cluster.place(2), learner]) await place.kill();
-    // It leads until it notices, and takes the change into its log: no other member will ever have it.
+    for (const member of [cluster.place(1), cluster.place(2), learner]) await member.kill();
+    // The survivor remains leader until it notices the loss, so it appends a change that no other member will receive.
     const add = ["member", "add", "never", "--peer-urls", `http://127.0.0.1:${await freePort()}`];
     await assert.rejects(etcdctl(survivor, ...add, "--command-timeout=3s"));
     const write = await survivor.client.call("Put", { key: "never", value: "committed" });
@@ -48,14 +48,14 @@ for (const kind of ["etcdlike", "etcd"] as const satisfies readonly MemberKind[]
     await put(survivor.client, "after", "1");
     await survivor.kill();
 
-    // Without the flag and with it: it stays what it is, and it can grow again.
+    // Restarts with and without the flag keep the single-member cluster, which can then grow again.
     for (const again of [[], ["--force-new-cluster"]]) {
       await survivor.start("new", { kind: "etcdlike", flags: again });
       assert.equal((await membersOf(survivor.client)).length, 1);
       assert.equal(await keyValue(survivor.client, "after"), "1");
       if (again.length === 0) await survivor.kill();
     }
-    for (const place of cluster.places.slice(1)) place.forget();
+    for (const member of cluster.places.slice(1)) member.forget();
     cluster.places.length = 1;
     const joined = await cluster.join("etcdlike", survivor);
     await eventually(
@@ -64,14 +64,14 @@ for (const kind of ["etcdlike", "etcd"] as const satisfies readonly MemberKind[]
     );
   });
 
-test("a learner that is the only one left becomes the voter of the new cluster (R18)", {
+test("--force-new-cluster turns a surviving learner into the voter of the new cluster", {
   timeout,
 }, async (t) => {
   const cluster = await TestCluster.start(t, { kinds: ["etcdlike"] });
   const voter = cluster.place(0);
   const learner = await cluster.join("etcdlike", voter, { isLearner: true });
   await put(voter.client, "key", "value");
-  await eventually("the learner has it", async () => {
+  await eventually("the learner has the key", async () => {
     const { client } = learner;
     const outcome = await client.call("Range", { key: "key", serializable: true });
     return outcome.ok && outcome.response["count"] !== undefined;

@@ -1,4 +1,4 @@
-// A cluster of three changes its program member by member, each on its own data directory, while clients write.
+// A three-member cluster swaps its binary one member at a time, keeping the data directories, while clients write.
 
 import assert from "node:assert/strict";
 import { join } from "node:path";
@@ -7,7 +7,7 @@ import { scratchFolder } from "../../../node/lib/testing/scratch.ts";
 import { etcdctl, tool } from "../../tools/etcdctl.ts";
 import { startMember } from "../../tools/member.ts";
 import { freePort } from "../../tools/ports.ts";
-import { hashKv, makeHistory } from "../snapshot/support.ts";
+import { hashKv, writeHistory } from "../snapshot/support.ts";
 import { ClusterLoad } from "../support/cluster-load.ts";
 import { expectAgreement, expectNoPanic, TestCluster } from "../support/clusters.ts";
 import { etcdlike } from "../support/command.ts";
@@ -16,10 +16,10 @@ import { exportInPlace } from "./support.ts";
 
 const timeout = 300_000;
 
-test("three real members become ours one by one under load, and real again by export", {
+test("three etcd members are swapped to etcdlike one by one under load, and back to etcd with an export", {
   timeout,
 }, async (t) => {
-  // Small enough that segments are released and snapshots saved on the way.
+  // Small enough that snapshots are saved and WAL segments are released during the test.
   const flags = ["--snapshot-count", "500", "--experimental-snapshot-catchup-entries", "100"];
   const cluster = await TestCluster.start(t, { kinds: ["etcd", "etcd", "etcd"], flags });
   const first = cluster.place(0);
@@ -33,21 +33,21 @@ test("three real members become ours one by one under load, and real again by ex
 
   const load = new ClusterLoad(cluster);
   load.start();
-  await load.goesOn();
+  await load.waitForWrites();
   for (const kind of ["etcdlike", "etcd"] as const) {
-    for (const place of cluster.places) {
-      await place.stop();
-      await load.goesOn();
-      if (kind === "etcd") await exportInPlace(place);
-      await place.start("new", { kind });
-      await load.goesOn(300);
+    for (const member of cluster.places) {
+      await member.stop();
+      await load.waitForWrites();
+      if (kind === "etcd") await exportInPlace(member);
+      await member.start("new", { kind });
+      await load.waitForWrites(300);
     }
-    for (const place of cluster.places) assert.equal(place.kind, kind);
+    for (const member of cluster.places) assert.equal(member.kind, kind);
     await cluster.moveLeader(cluster.place(1));
-    await load.goesOn();
+    await load.waitForWrites();
   }
   await load.stop();
-  await load.expectKept();
+  await load.expectNoLostWrites();
   t.diagnostic(load.summary());
   await expectAgreement(cluster);
   await expectNoPanic(cluster);
@@ -61,13 +61,13 @@ test("three real members become ours one by one under load, and real again by ex
   assert.equal(Buffer.from(kv?.value ?? []).toString(), "old");
 });
 
-test("three members restore one snapshot each for itself, and are a cluster then, ours and a real one alike", {
+test("etcdlike and etcd members each restore the same snapshot and form one cluster", {
   timeout,
 }, async (t) => {
-  const folder = scratchFolder(t);
-  const source = await startMember(t, { kind: "etcd", dataDir: join(folder, "source") });
-  await makeHistory(source);
-  const file = join(folder, "snapshot.db");
+  const dir = scratchFolder(t);
+  const source = await startMember(t, { kind: "etcd", dataDir: join(dir, "source") });
+  await writeHistory(source);
+  const file = join(dir, "snapshot.db");
   await etcdctl(source, "snapshot", "save", file);
   const names = ["m0", "m1", "m2"];
   const ports = await Promise.all(
@@ -79,7 +79,7 @@ test("three members restore one snapshot each for itself, and are a cluster then
   const members = await Promise.all(
     names.map(async (name, i) => {
       const kind = name === "m2" ? "etcd" : "etcdlike";
-      const dataDir = join(folder, name);
+      const dataDir = join(dir, name);
       const flags = ["--name", name, "--initial-cluster", initialCluster];
       const own = ["--initial-advertise-peer-urls", peerUrl(i), "--data-dir", dataDir];
       const restore = ["snapshot", "restore", file, ...flags, ...own, ...bump];

@@ -1,4 +1,4 @@
-// `etcdlike inspect` on directories that are damaged, in use, or none.
+// `etcdlike inspect` on directories that are damaged, in use, or not data directories.
 
 import assert from "node:assert/strict";
 import { open, readdir, readFile, rm, truncate } from "node:fs/promises";
@@ -10,7 +10,7 @@ import { etcdctl, tool } from "../../tools/etcdctl.ts";
 import { startMember } from "../../tools/member.ts";
 import { etcdlike } from "../support/command.ts";
 import { putEach } from "../support/kv.ts";
-import { sums, without } from "./support.ts";
+import { checksums, without } from "./support.ts";
 
 async function inspect(
   dataDir: string,
@@ -20,7 +20,7 @@ async function inspect(
   return { code, seen: JSON.parse(stdout) as Inspection };
 }
 
-/** A stopped member's directory with a released log and a snapshot. */
+/** Creates the data directory of a stopped member with a snapshot and a compacted Raft log. */
 async function filled(t: TestContext): Promise<string> {
   const dataDir = join(scratchFolder(t), "data");
   const flags = ["--snapshot-count", "20", "--snapshot-catchup-entries", "5"];
@@ -40,9 +40,9 @@ async function flipByte(file: string, text: string): Promise<number> {
   return at;
 }
 
-test("a sound directory is told from both sides, and a running one, and nothing is changed", async (t) => {
+test("inspect reports the WAL and the store of an intact directory, also of a running member, and changes nothing", async (t) => {
   const dataDir = await filled(t);
-  const before = await sums(dataDir);
+  const before = await checksums(dataDir);
   const { code, seen } = await inspect(dataDir);
   assert.equal(code, 0);
   assert.deepEqual(seen.problems, []);
@@ -64,9 +64,9 @@ test("a sound directory is told from both sides, and a running one, and nothing 
     store.members.map(({ id, name }) => ({ id, name })),
     [{ id: log.memberId, name: "default" }],
   );
-  // The table of readers, which LMDB keeps even for those who only read.
+  // LMDB's reader table, which changes even with read-only access.
   const lock = "member/store-1/lock.mdb";
-  assert.deepEqual(without([lock], await sums(dataDir)), without([lock], before));
+  assert.deepEqual(without([lock], await checksums(dataDir)), without([lock], before));
 
   const member = await startMember(t, { kind: "etcdlike", dataDir });
   await etcdctl(member, "put", "while", "it runs");
@@ -74,7 +74,7 @@ test("a sound directory is told from both sides, and a running one, and nothing 
   await etcdctl(member, "put", "and", "it goes on");
 });
 
-test("a damaged log is named with file and offset, and what lies before it and the store are told", async (t) => {
+test("inspect reports a damaged WAL with file and offset, and still reports the earlier entries and the store", async (t) => {
   const dataDir = await filled(t);
   const whole = await inspect(dataDir);
   const [name = ""] = (await readdir(join(dataDir, "member/wal"))).filter((one) => one.endsWith(".wal"));
@@ -92,11 +92,11 @@ test("a damaged log is named with file and offset, and what lies before it and t
   assert.deepEqual(seen.store, whole.seen.store);
 });
 
-test("a store that is cut short or holds a flipped byte is named, and the log is told", async (t) => {
+test("inspect reports a truncated or corrupted store, and still reports the WAL", async (t) => {
   const dataDir = await filled(t);
   const whole = await inspect(dataDir);
   const file = join(dataDir, "member/store-1/data.mdb");
-  const sound = await readFile(file);
+  const original = await readFile(file);
   await flipByte(file, "scheduledCompactRev");
   const flipped = await inspect(dataDir);
   assert.equal(flipped.code, 1);
@@ -107,7 +107,7 @@ test("a store that is cut short or holds a flipped byte is named, and the log is
   assert.deepEqual(flipped.seen.log, whole.seen.log);
   assert.equal(flipped.seen.store, null);
 
-  await truncate(file, Math.floor(sound.length / 2 / 8192) * 8192);
+  await truncate(file, Math.floor(original.length / 2 / 8192) * 8192);
   const cut = await inspect(dataDir);
   assert.equal(cut.code, 1);
   assert.equal(cut.seen.problems[0]?.part, "store");
@@ -117,9 +117,9 @@ test("a store that is cut short or holds a flipped byte is named, and the log is
   assert.match(gone.seen.problems[0]?.message ?? "", /the file is missing/);
 });
 
-test("what is no data directory is an error, and arguments are checked", async (t) => {
-  const folder = scratchFolder(t);
-  const none = await etcdlike("inspect", folder);
+test("inspect rejects a path that is not a data directory, and checks its arguments", async (t) => {
+  const dir = scratchFolder(t);
+  const none = await etcdlike("inspect", dir);
   assert.equal(none.code, 1);
   assert.match(none.stderr, /^Error: \S+ is not a data directory: it has no folder \S+\/member\n$/);
   const bare = await etcdlike("inspect");
@@ -127,18 +127,18 @@ test("what is no data directory is an error, and arguments are checked", async (
   assert.match((await etcdlike("inspect", "--help")).stdout, /^Usage:\n {2}etcdlike inspect DIR/);
 });
 
-test("an export is refused while the member runs, into a directory with content, and from one of etcd", async (t) => {
-  const folder = scratchFolder(t);
-  const dataDir = join(folder, "data");
-  const out = join(folder, "out");
+test("export-datadir rejects a running member, a non-empty target and an etcd data directory", async (t) => {
+  const dir = scratchFolder(t);
+  const dataDir = join(dir, "data");
+  const out = join(dir, "out");
   const exportTo = (from: string, to: string) => etcdlike("export-datadir", "--data-dir", from, "--out", to);
   const member = await startMember(t, { kind: "etcdlike", dataDir });
   assert.match((await exportTo(dataDir, out)).stderr, /Error: \S+\/member\/lock is held by another process/);
   await member.stop();
-  assert.match((await exportTo(dataDir, folder)).stderr, /Error: "\S+" is not an empty directory/);
-  const etcd = await startMember(t, { kind: "etcd", dataDir: join(folder, "etcd") });
+  assert.match((await exportTo(dataDir, dir)).stderr, /Error: "\S+" is not an empty directory/);
+  const etcd = await startMember(t, { kind: "etcd", dataDir: join(dir, "etcd") });
   await etcd.stop();
-  assert.match((await exportTo(join(folder, "etcd"), out)).stderr, /holds no store of etcdlike/);
+  assert.match((await exportTo(join(dir, "etcd"), out)).stderr, /holds no store of etcdlike/);
   assert.match((await etcdlike("export-datadir", "--out", out)).stderr, /Error: --data-dir is required\n$/);
-  assert.ok(!(await readdir(folder)).includes("out"));
+  assert.ok(!(await readdir(dir)).includes("out"));
 });

@@ -1,4 +1,4 @@
-// Names of users and roles are keys of the store, and may be longer than the engine's keys.
+// User and role names are keys in the store, and may be longer than LMDB's maximum key size.
 
 import assert from "node:assert/strict";
 import { join } from "node:path";
@@ -10,19 +10,19 @@ import { etcdlike } from "../support/command.ts";
 import { clientOf, succeed } from "../support/kv.ts";
 
 const flags = ["--bcrypt-cost", "4"];
-/** They are in order, and those from the third on begin with the same 4,026 bytes. The last one is etcd's longest. */
+/** Sorted. The names from 4,026 bytes up share their first 4,026 bytes. 32,768 bytes is etcd's maximum. */
 const names = ["a", ...[4_025, 4_026, 4_027, 5_000, 32_768].map((bytes) => "n".repeat(bytes)), "z"];
 
-async function holdsAll(t: TestContext, member: Member): Promise<void> {
+async function expectAllNames(t: TestContext, member: Member): Promise<void> {
   const client = clientOf(t, member);
   assert.deepEqual((await succeed(client, "UserList", {}))["users"], names);
   assert.deepEqual((await succeed(client, "RoleList", {}))["roles"], names);
   for (const name of names) assert.deepEqual((await succeed(client, "UserGet", { name }))["roles"], [name]);
 }
 
-test("users and roles with long names go from etcd to us and back, by data directory and by snapshot", async (t) => {
-  const folder = scratchFolder(t);
-  const dataDir = join(folder, "data");
+test("users and roles with long names move from etcd to etcdlike and back, by data directory and by snapshot", async (t) => {
+  const dir = scratchFolder(t);
+  const dataDir = join(dir, "data");
   const add = async (member: Member, some: readonly string[]) => {
     const client = clientOf(t, member);
     for (const name of some) {
@@ -36,21 +36,21 @@ test("users and roles with long names go from etcd to us and back, by data direc
   await etcd.stop();
   const ours = await startMember(t, { kind: "etcdlike", dataDir, flags });
   await add(ours, names.slice(0, 4));
-  await holdsAll(t, ours);
+  await expectAllNames(t, ours);
   const { hash } = await succeed(clientOf(t, ours), "Hash", {});
-  const [file, restored, out] = [join(folder, "file.db"), join(folder, "restored"), join(folder, "out")];
+  const [file, restored, out] = [join(dir, "file.db"), join(dir, "restored"), join(dir, "out")];
   await etcdctl(ours, "snapshot", "save", file);
   await ours.stop();
 
   assert.equal((await etcdlike("export-datadir", "--data-dir", dataDir, "--out", out)).code, 0);
   const onExport = await startMember(t, { kind: "etcd", dataDir: out, ports: ours.ports });
-  await holdsAll(t, onExport);
+  await expectAllNames(t, onExport);
   assert.equal((await succeed(clientOf(t, onExport), "Hash", {}))["hash"], hash);
   await tool("etcdutl", "snapshot", "restore", file, "--data-dir", restored);
-  await holdsAll(t, await startMember(t, { kind: "etcd", dataDir: restored }));
+  await expectAllNames(t, await startMember(t, { kind: "etcd", dataDir: restored }));
 });
 
-test("no name ends a member, not even that of a stranger who signs in", async (t) => {
+test("no user or role name crashes a member, even in an Authenticate request for an unknown user", async (t) => {
   const member = await startMember(t, { kind: "etcdlike", dataDir: join(scratchFolder(t), "data"), flags });
   const client = clientOf(t, member);
   const tooLong = "n".repeat(32_769);

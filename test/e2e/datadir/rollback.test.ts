@@ -1,4 +1,5 @@
-// Going back to etcd without an export works only until the member's first Raft snapshot. The member's log says which.
+// A rollback to etcd without an export works only until the member's first Raft snapshot. The member logs whether it is
+// still possible.
 
 import assert from "node:assert/strict";
 import { readFileSync } from "node:fs";
@@ -17,8 +18,8 @@ function logged({ logFile }: Member, message: string) {
 }
 
 test("after a takeover, the log field etcd-can-start-on-it says whether etcd starts on the directory", async (t) => {
-  const place = { dataDir: scratchFolder(t), ports: await freePorts() };
-  const serve = (kind: MemberKind, ...flags: string[]) => startMember(t, { kind, flags, ...place });
+  const location = { dataDir: scratchFolder(t), ports: await freePorts() };
+  const serve = (kind: MemberKind, ...flags: string[]) => startMember(t, { kind, flags, ...location });
   const expectField = async (expected: boolean): Promise<void> => {
     const member = await serve("etcdlike");
     assert.equal((await logged(member, staleStoreMessage))["etcd-can-start-on-it"], expected);

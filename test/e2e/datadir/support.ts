@@ -1,4 +1,4 @@
-// Data directories of real members, and what a member says of its whole state.
+// Helpers that work on data directories of real members and read a member's complete state.
 
 import assert from "node:assert/strict";
 import { createHash } from "node:crypto";
@@ -10,7 +10,7 @@ import { TestClient } from "../../conformance/client.ts";
 import type { Message } from "../../conformance/messages.ts";
 import { etcdctl } from "../../tools/etcdctl.ts";
 import type { Member } from "../../tools/member.ts";
-import { allKeys, hashKv, leaseText, makeHistory } from "../snapshot/support.ts";
+import { allKeys, hashKv, leaseText, writeHistory } from "../snapshot/support.ts";
 import { etcdlike, type Finished, freeListenFlags } from "../support/command.ts";
 import { succeed } from "../support/kv.ts";
 
@@ -23,10 +23,10 @@ export async function exportInPlace({ dataDir }: { readonly dataDir: string }): 
   await rename(out, dataDir);
 }
 
-/** All that must be the same when a member goes on under another program. */
+/** The state that must not change when a member restarts with another binary. */
 export interface MemberState {
   readonly hashKv: string;
-  /** Over everything: keys, leases, alarms, members, configuration. */
+  /** The hash of the whole backend: keys, leases, alarms, members and configuration. */
   readonly hash: string;
   readonly keys: string;
   readonly lease: string;
@@ -35,7 +35,7 @@ export interface MemberState {
   readonly clusterId: string;
 }
 
-/** `lease`: hexadecimal, one of `makeHistory`. */
+/** `lease` is the hexadecimal ID of a lease that `writeHistory` granted. */
 export async function stateOf(member: Member, lease: string): Promise<MemberState> {
   const client = new TestClient(member.endpoint);
   try {
@@ -57,7 +57,7 @@ export async function stateOf(member: Member, lease: string): Promise<MemberStat
   }
 }
 
-/** A version is decided some time after the start, and stored. */
+/** Waits for the cluster version, which the leader decides and stores some time after the start. */
 export async function clusterVersionIs(member: Member, version: string): Promise<void> {
   await eventually(
     `cluster version ${version}`,
@@ -69,9 +69,9 @@ export async function clusterVersionIs(member: Member, version: string): Promise
   );
 }
 
-/** What `makeHistory` does, and an alarm behind it. */
+/** Runs `writeHistory`, then raises an alarm. Returns the lease ID. */
 export async function fill(member: Member): Promise<string> {
-  const { lease } = await makeHistory(member);
+  const { lease } = await writeHistory(member);
   const client = new TestClient(member.endpoint);
   const alarm = { action: 1, alarm: 1, memberID: memberId(await succeed(client, "Status", {})) };
   await succeed(client, "Alarm", alarm);
@@ -87,27 +87,27 @@ export function copyOf(dataDir: string, to: string): Promise<string> {
   return cp(dataDir, to, { recursive: true, preserveTimestamps: true }).then(() => to);
 }
 
-/** A sum over every file below a folder, by path. */
-export async function sums(folder: string): Promise<ReadonlyMap<string, string>> {
-  const entries = await readdir(folder, { recursive: true, withFileTypes: true });
+/** Returns the SHA-256 of every file below a directory, by relative path. */
+export async function checksums(dir: string): Promise<ReadonlyMap<string, string>> {
+  const entries = await readdir(dir, { recursive: true, withFileTypes: true });
   const files = entries.filter((entry) => entry.isFile()).map((entry) => join(entry.parentPath, entry.name));
   const found = new Map<string, string>();
   for (const file of files.sort()) {
     const sum = createHash("sha256")
       .update(await readFile(file))
       .digest("hex");
-    found.set(file.slice(folder.length + 1), sum);
+    found.set(file.slice(dir.length + 1), sum);
   }
   return found;
 }
 
-/** The original's files: our lock is a file of its own. */
+/** Drops the named files, such as etcdlike's lock file, from a result of `checksums`. */
 export function without(names: readonly string[], files: ReadonlyMap<string, string>): unknown {
   return [...files].filter(([name]) => !names.includes(name));
 }
 
-/** Runs etcdlike on a directory where it is expected to end by itself. */
+/** Runs etcdlike on a data directory on which it is expected to exit. */
 export async function runOn(dataDir: string, ...flags: readonly string[]): Promise<Finished> {
-  const lastWords = ["--termination-log", join(dataDir, "..", "last-words")];
-  return etcdlike("--data-dir", dataDir, ...(await freeListenFlags()), ...lastWords, ...flags);
+  const terminationFlags = ["--termination-log", join(dataDir, "..", "last-words")];
+  return etcdlike("--data-dir", dataDir, ...(await freeListenFlags()), ...terminationFlags, ...flags);
 }

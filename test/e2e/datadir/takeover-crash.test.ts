@@ -1,4 +1,5 @@
-// A takeover that is cut short, at any time: the next start does it again or finds it done, and the original stays.
+// A takeover of etcd's data directory may be interrupted at any time. The next start repeats it or finds it complete,
+// and etcd's database file is unchanged.
 
 import assert from "node:assert/strict";
 import { readFile } from "node:fs/promises";
@@ -14,11 +15,11 @@ import { freeListenFlags, startCommand } from "../support/command.ts";
 
 const timeout = 300_000;
 
-test("a member killed while it takes over a large store does it again, and the original is never changed", {
+test("a member killed while taking over a large etcd database repeats the takeover, and never modifies the original", {
   timeout,
 }, async (t) => {
-  const folder = scratchFolder(t);
-  const dataDir = join(folder, "data");
+  const dir = scratchFolder(t);
+  const dataDir = join(dir, "data");
   const etcd = await startMember(t, { kind: "etcd", dataDir });
   const load = [
     "put",
@@ -38,7 +39,7 @@ test("a member killed while it takes over a large store does it again, and the o
   const db = await readFile(join(dataDir, "member/snap/db"));
 
   const flags = ["--data-dir", dataDir, ...(await freeListenFlags())];
-  let wasCut = 0;
+  let interruptedCount = 0;
   for (const afterMs of isFull ? [0, 30, 100, 200, 400, 800] : [0, 200]) {
     const running = startCommand(flags, { timeoutMs: timeout });
     await running.printed("taking over the store of a real etcd");
@@ -46,9 +47,9 @@ test("a member killed while it takes over a large store does it again, and the o
     running.child.kill("SIGKILL");
     const { stderr } = await running.finished;
     if (stderr.includes("took over the store of a real etcd")) break;
-    wasCut++;
+    interruptedCount++;
   }
-  assert.ok(wasCut > 0, "it was cut short once at least");
+  assert.ok(interruptedCount > 0, "the takeover was interrupted at least once");
   const ours = await startMember(t, { kind: "etcdlike", dataDir, ports });
   assert.equal(await hashKv(ours), hash);
   assert.ok(db.equals(await readFile(join(dataDir, "member/snap/db"))));

@@ -1,4 +1,4 @@
-// The image of a member is swapped: ours starts on the data directory of a real etcd, and back by export.
+// Swapping a member's image: etcdlike starts on the data directory of a real etcd, and an export converts it back.
 
 import assert from "node:assert/strict";
 import { readFile, rm, truncate, writeFile } from "node:fs/promises";
@@ -15,7 +15,7 @@ import { freePort } from "../../tools/ports.ts";
 import { hashKv } from "../snapshot/support.ts";
 import { etcdlike, logLines } from "../support/command.ts";
 import { putEach, succeed } from "../support/kv.ts";
-import { clusterVersionIs, copyOf, fill, runOn, stateOf, sums, without } from "./support.ts";
+import { checksums, clusterVersionIs, copyOf, fill, runOn, stateOf, without } from "./support.ts";
 
 const lockFile = "member/lock";
 
@@ -26,18 +26,18 @@ for (const ending of ["stop", "kill"] as const) {
     ["3.7", "etcd-3.7", "3.7", "etcd-3.7"],
   ] as const) {
     if (!isFull && (ending === "kill") !== (version === "3.6")) continue;
-    test(`a member goes on where etcd ${version} was ended by ${ending}, as a real etcd ${next} would (O10, M1)`, async (t) => {
-      const folder = scratchFolder(t);
-      const dataDir = join(folder, "data");
+    test(`a member takes over from etcd ${version} after a ${ending}, with the same state as etcd ${next}`, async (t) => {
+      const dir = scratchFolder(t);
+      const dataDir = join(dir, "data");
       const flags = ["--snapshot-count", "20"];
       const before = await startMember(t, { kind: "etcd", tool: name, dataDir, flags });
       const { ports } = before;
       const lease = await fill(before);
-      // etcd 3.5 does not say of which revision its answer is.
+      // etcd 3.5 does not report the revision of the hash.
       const [hash] = (await hashKv(before)).split(", ");
       await before[ending]();
 
-      const reference = await copyOf(dataDir, join(folder, "reference"));
+      const reference = await copyOf(dataDir, join(dir, "reference"));
       const etcd = await startMember(t, { kind: "etcd", tool: nextName, dataDir: reference, ports });
       await clusterVersionIs(etcd, `${next}.0`);
       const expected = await stateOf(etcd, lease);
@@ -54,13 +54,13 @@ for (const ending of ["stop", "kill"] as const) {
       const later = await hashKv(ours);
       await ours.stop();
 
-      // The next start finds the original still there, and it is behind.
+      // The next start finds etcd's database file still present, and now stale.
       const again = await startMember(t, { kind: "etcdlike", dataDir, ports });
       assert.equal(await hashKv(again), later);
       const swapped = await stateOf(again, lease);
       await again.stop();
 
-      const out = join(folder, "out");
+      const out = join(dir, "out");
       const exported = await etcdlike("export-datadir", "--data-dir", dataDir, "--out", out);
       assert.equal(exported.code, 0, exported.stderr);
       const env = { ETCD_VERIFY: "all" };
@@ -77,10 +77,10 @@ for (const [version, name] of [
   ["3.6", "etcd"],
 ] as const) {
   if (!isFull && version !== "3.5") continue;
-  test(`a store of etcd ${version} that is far behind its log is caught up from it, as a real etcd 3.6 does (M1)`, async (t) => {
-    const folder = scratchFolder(t);
-    const dataDir = join(folder, "data");
-    // Nothing is written to the store before the end, which is a kill: members, versions and keys are in the log only.
+  test(`a member catches up from the WAL when the database of etcd ${version} is far behind it, as etcd 3.6 does`, async (t) => {
+    const dir = scratchFolder(t);
+    const dataDir = join(dir, "data");
+    // etcd commits nothing to its backend before it is killed, so members, versions and keys are only in the WAL.
     const flags = ["--backend-batch-interval", "1h", "--backend-batch-limit", "1000000"];
     const before = await startMember(t, { kind: "etcd", tool: name, dataDir, flags });
     const { ports } = before;
@@ -96,7 +96,7 @@ for (const [version, name] of [
     const { log, store } = JSON.parse((await etcdlike("inspect", dataDir)).stdout);
     assert.ok(log.commit - (store.appliedIndex ?? 0) > 25, JSON.stringify({ log, store }));
 
-    const reference = await copyOf(dataDir, join(folder, "reference"));
+    const reference = await copyOf(dataDir, join(dir, "reference"));
     const etcd = await startMember(t, { kind: "etcd", dataDir: reference, ports });
     await clusterVersionIs(etcd, "3.6.0");
     const expected = await stateOf(etcd, lease);
@@ -107,9 +107,9 @@ for (const [version, name] of [
   });
 }
 
-test("a 3.7 member that was lowered to 3.6 is taken over at 3.6", async (t) => {
-  const folder = scratchFolder(t);
-  const dataDir = join(folder, "data");
+test("a 3.7 member that was downgraded to 3.6 is taken over at 3.6", async (t) => {
+  const dir = scratchFolder(t);
+  const dataDir = join(dir, "data");
   const etcd = await startMember(t, { kind: "etcd", tool: "etcd-3.7", dataDir });
   const { ports } = etcd;
   const lease = await fill(etcd);
@@ -119,7 +119,7 @@ test("a 3.7 member that was lowered to 3.6 is taken over at 3.6", async (t) => {
   const before = await stateOf(etcd, lease);
   await etcd.stop();
 
-  const reference = await copyOf(dataDir, join(folder, "reference"));
+  const reference = await copyOf(dataDir, join(dir, "reference"));
   const real = await startMember(t, { kind: "etcd", dataDir: reference, ports });
   await downgradeIsOver(real);
   const expected = await stateOf(real, lease);
@@ -128,11 +128,11 @@ test("a 3.7 member that was lowered to 3.6 is taken over at 3.6", async (t) => {
   await downgradeIsOver(ours);
   const after = await stateOf(ours, lease);
   assert.deepEqual(after, expected);
-  // The record of the downgrade is part of the hash over everything, and is another one now.
+  // The backend hash covers the downgrade record, which has changed.
   assert.deepEqual({ ...after, hash: "" }, { ...before, hash: "" });
 });
 
-/** The first one at the lower version ends it, some seconds after its start. */
+/** The first member at the lower version finishes the downgrade a few seconds after its start. */
 async function downgradeIsOver({ endpoint }: Member): Promise<void> {
   const client = new TestClient(endpoint);
   await eventually(
@@ -146,9 +146,9 @@ async function downgradeIsOver({ endpoint }: Member): Promise<void> {
   client.close();
 }
 
-test("a directory with users is taken over with them, and goes back with them", async (t) => {
-  const folder = scratchFolder(t);
-  const dataDir = join(folder, "data");
+test("users survive a takeover from etcd and an export back to etcd", async (t) => {
+  const dir = scratchFolder(t);
+  const dataDir = join(dir, "data");
   const etcd = await startMember(t, { kind: "etcd", dataDir });
   const { ports } = etcd;
   await etcdctl(etcd, "put", "key", "value");
@@ -163,24 +163,24 @@ test("a directory with users is taken over with them, and goes back with them", 
   const ours = await startMember(t, { kind: "etcdlike", dataDir, ports });
   await expectGuarded(ours);
   await ours.stop();
-  const out = join(folder, "exported");
+  const out = join(dir, "exported");
   const { code, stderr } = await etcdlike("export-datadir", "--data-dir", dataDir, "--out", out);
   assert.equal(code, 0, stderr);
   await expectGuarded(await startMember(t, { kind: "etcd", dataDir: out, ports }));
 });
 
 test("a cluster that etcdutl restored with other members is taken over, before and after etcd ran on it", async (t) => {
-  const folder = scratchFolder(t);
-  const source = await startMember(t, { kind: "etcd", dataDir: join(folder, "source") });
+  const dir = scratchFolder(t);
+  const source = await startMember(t, { kind: "etcd", dataDir: join(dir, "source") });
   await etcdctl(source, "put", "a", "1");
-  await etcdctl(source, "snapshot", "save", join(folder, "s.db"));
+  await etcdctl(source, "snapshot", "save", join(dir, "s.db"));
   await source.stop();
   const { ports, peerUrl } = source;
-  const dataDir = join(folder, "data");
+  const dataDir = join(dir, "data");
   const cluster = [`--initial-cluster=default=${peerUrl}`, `--initial-advertise-peer-urls=${peerUrl}`];
-  const restore = ["snapshot", "restore", join(folder, "s.db"), `--data-dir=${dataDir}`];
+  const restore = ["snapshot", "restore", join(dir, "s.db"), `--data-dir=${dataDir}`];
   await tool("etcdutl", ...restore, ...cluster, "--initial-cluster-token=restored");
-  const unused = await copyOf(dataDir, join(folder, "unused"));
+  const unused = await copyOf(dataDir, join(dir, "unused"));
   await (await startMember(t, { kind: "etcd", dataDir, ports })).stop();
   for (const one of [unused, dataDir]) {
     const ours = await startMember(t, { kind: "etcdlike", dataDir: one, ports });
@@ -191,16 +191,16 @@ test("a cluster that etcdutl restored with other members is taken over, before a
 });
 
 test("v2 keys of etcd 3.5 are rejected in the WAL and in a snapshot, and the advice of each error works", async (t) => {
-  const folder = scratchFolder(t);
-  const dataDir = join(folder, "data");
+  const dir = scratchFolder(t);
+  const dataDir = join(dir, "data");
   const old = { kind: "etcd", tool: "etcd-3.5", dataDir } as const;
   const skip = "--v2-deprecation=write-only-skip-check";
   const expectRejected = async (text: RegExp, ...flags: readonly string[]): Promise<void> => {
-    const files = await sums(dataDir);
+    const files = await checksums(dataDir);
     const { code, stderr } = await runOn(dataDir, ...flags);
     assert.equal(code, exitCodes.UNKNOWN_ENTRY, stderr);
     assert.match(stderr, text);
-    assert.deepEqual(without([lockFile], await sums(dataDir)), without([lockFile], files));
+    assert.deepEqual(without([lockFile], await checksums(dataDir)), without([lockFile], files));
   };
   const first = await startMember(t, { ...old, flags: ["--enable-v2"] });
   const { ports } = first;
@@ -223,12 +223,12 @@ test("v2 keys of etcd 3.5 are rejected in the WAL and in a snapshot, and the adv
 });
 
 test("a snapshot with v2 keys from a 3.5 leader is installed only when the flag drops them", async (t) => {
-  const folder = scratchFolder(t);
+  const dir = scratchFolder(t);
   const flags = ["--enable-v2", "--snapshot-count=1"];
   const leader = await startMember(t, {
     kind: "etcd",
     tool: "etcd-3.5",
-    dataDir: join(folder, "leader"),
+    dataDir: join(dir, "leader"),
     flags,
   });
   const body = new URLSearchParams({ value: "only copy" });
@@ -239,7 +239,7 @@ test("a snapshot with v2 keys from a 3.5 leader is installed only when the flag 
   await etcdctl(leader, "member", "add", "new", "--learner", `--peer-urls=${peerUrl}`);
   const cluster = `--initial-cluster=default=${leader.peerUrl},new=${peerUrl}`;
   const joining = ["--name=new", cluster, "--initial-cluster-state=existing"];
-  const learner = { kind: "etcdlike", dataDir: join(folder, "learner"), ports } as const;
+  const learner = { kind: "etcdlike", dataDir: join(dir, "learner"), ports } as const;
   const readyText = "disallowed custom content in v2store";
   await (await startMember(t, { ...learner, flags: joining, readyText })).stop();
   const ours = await startMember(t, {
@@ -249,19 +249,19 @@ test("a snapshot with v2 keys from a 3.5 leader is installed only when the flag 
   assert.equal(await etcdctl(ours, "get", "--consistency=s", "--print-value-only", "a"), "1\n");
 });
 
-test("a directory on which a real etcd runs is refused as locked", async (t) => {
-  const folder = scratchFolder(t);
-  const dataDir = join(folder, "data");
+test("a data directory that a running etcd uses is rejected with LOCKED", async (t) => {
+  const dir = scratchFolder(t);
+  const dataDir = join(dir, "data");
   const etcd = await startMember(t, { kind: "etcd", dataDir });
-  const refused = await runOn(dataDir);
-  assert.equal(refused.code, exitCodes.LOCKED, refused.stderr);
-  assert.match(refused.stderr, /held by a running etcd/);
+  const rejected = await runOn(dataDir);
+  assert.equal(rejected.code, exitCodes.LOCKED, rejected.stderr);
+  assert.match(rejected.stderr, /held by a running etcd/);
   await etcdctl(etcd, "put", "it", "goes on");
 });
 
-test("when a real etcd ran again in between, what it acknowledged is there", async (t) => {
-  const folder = scratchFolder(t);
-  const dataDir = join(folder, "data");
+test("writes that etcd acknowledged between two runs of etcdlike are kept", async (t) => {
+  const dir = scratchFolder(t);
+  const dataDir = join(dir, "data");
   const first = await startMember(t, { kind: "etcd", dataDir });
   const { ports } = first;
   await etcdctl(first, "put", "a", "etcd");
@@ -270,7 +270,8 @@ test("when a real etcd ran again in between, what it acknowledged is there", asy
   await etcdctl(ours, "put", "b", "ours");
   await ours.kill();
 
-  // Our log is etcd's: what we acknowledged is there for it, too. It releases segments that we would have needed.
+  // Both use the same WAL, so etcd sees etcdlike's writes. etcd then releases segments that etcdlike's store would
+  // need.
   const flags = ["--snapshot-count", "20", "--experimental-snapshot-catchup-entries", "5"];
   const between = await startMember(t, { kind: "etcd", dataDir, ports, flags });
   assert.equal(await etcdctl(between, "get", "--print-value-only", "b"), "ours\n");
@@ -288,9 +289,9 @@ test("when a real etcd ran again in between, what it acknowledged is there", asy
   assert.equal(JSON.parse(inspected.stdout).kind, "etcdlike");
 });
 
-test("a store behind the newest snapshot of its log is refused, and so is one that is cut short (W11)", async (t) => {
-  const folder = scratchFolder(t);
-  const dataDir = join(folder, "data");
+test("an etcd database that is older than the WAL's latest snapshot, or truncated, is rejected", async (t) => {
+  const dir = scratchFolder(t);
+  const dataDir = join(dir, "data");
   const db = join(dataDir, "member/snap/db");
   const etcd = await startMember(t, { kind: "etcd", dataDir, flags: ["--snapshot-count", "20"] });
   const { ports } = etcd;
@@ -303,9 +304,9 @@ test("a store behind the newest snapshot of its log is refused, and so is one th
 
   const newest = await readFile(db);
   await writeFile(db, stale);
-  const refused = await runOn(dataDir);
-  assert.equal(refused.code, exitCodes.STORE_DAMAGED, refused.stderr);
-  assert.match(refused.stderr, /has applied index \d+ of term \d+, the log has no such entry/);
+  const rejected = await runOn(dataDir);
+  assert.equal(rejected.code, exitCodes.STORE_DAMAGED, rejected.stderr);
+  assert.match(rejected.stderr, /has applied index \d+ of term \d+, the log has no such entry/);
 
   await writeFile(db, newest);
   await truncate(db, 8192);
@@ -324,9 +325,9 @@ test("a store behind the newest snapshot of its log is refused, and so is one th
   assert.equal(await etcdctl(ours, "get", "--print-value-only", "a"), "49\n");
 });
 
-test("a snapshot that etcd received and did not put into place is what counts (W4, W9)", async (t) => {
-  const folder = scratchFolder(t);
-  const dataDir = join(folder, "data");
+test("a takeover uses a snapshot that etcd received but had not installed yet", async (t) => {
+  const dir = scratchFolder(t);
+  const dataDir = join(dir, "data");
   const flags = ["--snapshot-count", "20"];
   const etcd = await startMember(t, { kind: "etcd", dataDir, flags });
   const { ports } = etcd;
@@ -338,7 +339,7 @@ test("a snapshot that etcd received and did not put into place is what counts (W
   await putEach(again, 50, (i) => ({ key: "a", value: `${i}` }));
   await again.stop();
   const { snapshot } = JSON.parse((await etcdlike("inspect", dataDir)).stdout);
-  // The store that came with the snapshot, under the name under which etcd receives it.
+  // The snapshot's database, under the file name that etcd gives a received snapshot.
   await writeFile(
     join(dataDir, "member/snap", `${snapshot.index.toString(16).padStart(16, "0")}.snap.db`),
     await readFile(db),
@@ -349,9 +350,9 @@ test("a snapshot that etcd received and did not put into place is what counts (W
   assert.ok(stale.equals(await readFile(db)));
 });
 
-test("a real etcd opens the log and the snapshot files of a member that has released segments", async (t) => {
-  const folder = scratchFolder(t);
-  const dataDir = join(folder, "data");
+test("a real etcd opens the WAL and the snapshot files of a member that has released segments", async (t) => {
+  const dir = scratchFolder(t);
+  const dataDir = join(dir, "data");
   const flags = [
     "--snapshot-count",
     "50",
@@ -366,11 +367,11 @@ test("a real etcd opens the log and the snapshot files of a member that has rele
   await tool("benchmark", "--endpoints", ours.endpoint, ...load);
   const hash = await hashKv(ours);
   await ours.kill();
-  const segments = [...(await sums(join(dataDir, "member/wal"))).keys()].filter((name) =>
+  const segments = [...(await checksums(join(dataDir, "member/wal"))).keys()].filter((name) =>
     name.endsWith(".wal"),
   );
   assert.ok(!segments.some((name) => name.startsWith("0000000000000000-")), segments.join());
-  const out = join(folder, "out");
+  const out = join(dir, "out");
   const exported = await etcdlike("export-datadir", "--data-dir", dataDir, "--out", out);
   assert.equal(exported.code, 0, exported.stderr);
   const etcd = await startMember(t, { kind: "etcd", dataDir: out, ports, env: { ETCD_VERIFY: "all" } });

@@ -43,7 +43,10 @@ after(async () => {
   }
 });
 
-/** Runs the entrypoint with this command, as `docker run IMAGE COMMAND...` does. The process is the container's. */
+/**
+ * Runs the entrypoint with this command, as `docker run IMAGE COMMAND...` does. The child is the container's main
+ * process.
+ */
 function container(target: Target, ...command: readonly string[]): Running {
   const enter =
     'mount -t proc proc "$0/proc" && mount --rbind /dev "$0/dev" && exec chroot --userspec=65532:65532 "$0" "$@"';
@@ -90,11 +93,11 @@ for (const [program, dataDir] of [
   });
 }
 
-test("commands of etcdlike and of the shell run, too", async () => {
+test("the image also runs etcdlike subcommands and shell commands", async () => {
   assert.match(await outputOf("node", "version"), /^etcdlike version: /m);
   assert.equal(await outputOf("node", "sh", "-c", "echo 'a  b'"), "a  b\n");
 });
 
-test("the operator runs", async () => {
+test("the operator image prints its help", async () => {
   assert.match(await outputOf("operator", "--help"), /--namespaces/);
 });

@@ -1,5 +1,5 @@
 // A CA file may hold an intermediate without its root, as cert-manager writes it. Go accepts that, and OpenSSL only
-// when asked to. Each of our clients has to accept it, and still reject a certificate of the intermediate's sibling.
+// with a flag. Each of our clients has to accept it, and still reject a certificate of the intermediate's sibling.
 
 import assert from "node:assert/strict";
 import { once } from "node:events";
@@ -21,9 +21,9 @@ const read = (path: string): string => readFileSync(path, "utf8");
 
 test("an intermediate CA is a trust anchor", async (t) => {
   const root = await Authority.create(scratchFolder(t));
-  const { authority } = await root.intermediate("issuing");
+  const { authority: ca } = await root.intermediate("issuing");
   const { authority: sibling } = await root.intermediate("sibling");
-  const { certFile, keyFile } = await authority.issue({ name: "tls", hosts: ["127.0.0.1", "m.test"] });
+  const { certFile, keyFile } = await ca.issue({ name: "tls", hosts: ["127.0.0.1", "m.test"] });
 
   const ports = await freePorts();
   const address = `127.0.0.1:${ports.client}`;
@@ -33,7 +33,7 @@ test("an intermediate CA is a trust anchor", async (t) => {
     ports,
     flags: [
       ...["--listen-client-urls", url, "--advertise-client-urls", url],
-      ...["--cert-file", certFile, "--key-file", keyFile, "--trusted-ca-file", authority.caFile],
+      ...["--cert-file", certFile, "--key-file", keyFile, "--trusted-ca-file", ca.caFile],
     ],
   });
   const web = createServer({ cert: read(certFile), key: read(keyFile) }, ({ url }, response) => {
@@ -45,14 +45,14 @@ test("an intermediate CA is a trust anchor", async (t) => {
   const server = `https://127.0.0.1:${(web.address() as AddressInfo).port}`;
 
   const clients: Readonly<Record<string, (caFile: string) => Promise<unknown>>> = {
-    "the backup agent, of a member": (caFile) => {
+    "the backup agent connecting to a member": (caFile) => {
       const client = new MemberClient(url, { tls: { caFile, certFile, keyFile }, login: undefined });
       return client.status().finally(() => client.close());
     },
-    "the backup agent, of object storage": async (caFile) => {
+    "the backup agent connecting to object storage": async (caFile) => {
       const env = { NODE_EXTRA_CA_CERTS: caFile, AWS_ACCESS_KEY_ID: "id", AWS_SECRET_ACCESS_KEY: "secret" };
-      const words = ["snapshot", "delete", "s3://bucket/key", `--s3-endpoint=${server}`, "--s3-path-style"];
-      const { code, stderr } = await runCommand(words, { env, timeoutMs: 120_000 });
+      const args = ["snapshot", "delete", "s3://bucket/key", `--s3-endpoint=${server}`, "--s3-path-style"];
+      const { code, stderr } = await runCommand(args, { env, timeoutMs: 120_000 });
       assert.equal(code, 0, stderr);
     },
     discovery: (caFile) => {
@@ -68,7 +68,7 @@ test("an intermediate CA is a trust anchor", async (t) => {
       });
       return client.get("a").finally(() => client.close());
     },
-    "the operator, of a member": async (caFile) => {
+    "the operator connecting to a member": async (caFile) => {
       const members = new GrpcMembers();
       const tls = {
         caPem: read(caFile),
@@ -79,7 +79,7 @@ test("an intermediate CA is a trust anchor", async (t) => {
       const { probe } = await members.probeMember({ address, tls }).finally(() => members.close());
       assert.ok(probe.hasResponded);
     },
-    "the operator, of the API server": (caFile) => {
+    "the operator connecting to the API server": (caFile) => {
       const access = {
         getCurrentCluster: () => ({ server }),
         applyToHTTPSOptions: async (options: object) => void Object.assign(options, { ca: read(caFile) }),
@@ -87,10 +87,10 @@ test("an intermediate CA is a trust anchor", async (t) => {
       return createTransport(access, { userAgent: "test" }).request({ method: "GET", path: "/version" });
     },
   };
-  for (const [name, ask] of Object.entries(clients)) {
+  for (const [name, connectWith] of Object.entries(clients)) {
     await t.test(`for ${name}`, async () => {
-      await ask(authority.caFile);
-      await assert.rejects(ask(sibling.caFile));
+      await connectWith(ca.caFile);
+      await assert.rejects(connectWith(sibling.caFile));
     });
   }
 });

@@ -54,11 +54,11 @@ for (const [gibibytes, form] of (isFull ? [6, 16, 32] : [6]).flatMap((size) => [
   });
 }
 
-test("a member with too little address space for a store says so", async () => {
+test("a member with too little address space for a store exits with ADDRESS_SPACE_FULL", async () => {
   await assert.rejects(start({ kind: "etcdlike", prefix: withAddressSpace(2300) }), /"ADDRESS_SPACE_FULL"/);
 });
 
-test("a store that outgrows the address space ends the member with its reason, and loses nothing", async (t) => {
+test("a member whose store outgrows the address space exits with ADDRESS_SPACE_FULL, and loses nothing", async (t) => {
   const dataDir = join(scratchFolder(t), "data");
   const { member, client } = await serve(t, { dataDir, prefix: withAddressSpace(3600) });
   const value = "v".repeat(mebibyte);
@@ -70,7 +70,7 @@ test("a store that outgrows the address space ends the member with its reason, a
   assert.equal(await keyValue(again.client, `key ${count - 1}`), value);
 });
 
-test("the memory limit of a cgroup above the member's own is used and logged", async (t) => {
+test("a member uses and logs the memory limit of a parent cgroup", async (t) => {
   const group = new MemoryGroup(600 * mebibyte);
   const inner = join(group.folder, "inner");
   mkdirSync(inner);
@@ -119,7 +119,7 @@ test("a member that starts on a full disk exits with DISK_FULL, and starts once 
   assert.equal(await keyValue((await serve(t, { dataDir })).client, "a"), "b");
 });
 
-test("a fault in a mapped file ends the member with IO_ERROR", async (t) => {
+test("a member exits with IO_ERROR on a fault in a mapped file", async (t) => {
   const { member, client } = await serve(t, {});
   await put(client, "a", "b");
   truncateSync(join(member.dataDir, "member", "store-1", "lock.mdb"), 0);

@@ -1,4 +1,4 @@
-// Volumes differ in what they permit. These tests need root, to run members as other users.
+// File permissions on volumes. These tests need root, to run members as other users.
 
 import assert from "node:assert/strict";
 import { execFileSync } from "node:child_process";
@@ -40,13 +40,13 @@ test("a snapshot is saved and restored below a directory that can be written but
   const scratch = scratchFolder(t);
   const drop = join(scratch, "drop");
   mkdirSync(drop);
-  for (const folder of [scratch, drop]) chmodSync(folder, 0o733);
+  for (const dir of [scratch, drop]) chmodSync(dir, 0o733);
   const file = join(drop, "snapshot.db");
-  for (const words of [
+  for (const args of [
     ["upload", file, "--endpoints", member.clientUrl],
     ["restore", file, "--data-dir", join(drop, "data")],
   ]) {
-    const command = new Running([...asUser(41002), nodePath, binPath, "snapshot", ...words], {
+    const command = new Running([...asUser(41002), nodePath, binPath, "snapshot", ...args], {
       cwd: "/",
       timeoutMs: 120_000,
     });

@@ -1,4 +1,4 @@
-// What a member's process does with signals, with probes, and on platforms that it does not support.
+// How a member's process handles signals, probes and unsupported platforms.
 
 import assert from "node:assert/strict";
 import { once } from "node:events";
@@ -111,7 +111,7 @@ test("macOS with an older Node is explained in one sentence", async (t) => {
 });
 
 test("a member without /proc serves its metrics", async (t) => {
-  // prom-client reads /proc unless the platform has none. Its name is in the stack only when the sources run.
+  // prom-client reads /proc only on Linux. Its name appears in the stack only when the member runs from source.
   const env = preloading(
     t,
     `const platform = () => (/prom-client/.test(new Error().stack.split("\\n")[3]) ? "darwin" : "linux");

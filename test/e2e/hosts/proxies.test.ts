@@ -1,4 +1,5 @@
-// We have no gateway and no grpc-proxy. The docs and the commands' errors send people to etcd's, so these have to work.
+// etcdlike has no `gateway` or `grpc-proxy` command. The docs and the error messages refer users to etcd's, so those
+// must work.
 
 import assert from "node:assert/strict";
 import { test } from "node:test";
@@ -13,7 +14,7 @@ import { Running, runCommand } from "../support/command.ts";
 const timeoutMs = 200_000;
 
 for (const word of ["gateway", "grpc-proxy"]) {
-  test(`the command ${word} names etcd's, which works in front of our members`, async (t) => {
+  test(`the ${word} command refers to etcd's, which works in front of etcdlike members`, async (t) => {
     const { code, stderr } = await runCommand([word, "start"]);
     assert.equal(code, 1);
     assert.ok(stderr.includes(`"etcd ${word} start"`), stderr);
@@ -29,7 +30,7 @@ for (const word of ["gateway", "grpc-proxy"]) {
       timeoutMs,
     });
     t.after(() => proxy.child.kill("SIGKILL"));
-    const run = (...words: string[]) => etcdctl(address, ...words);
+    const run = (...args: string[]) => etcdctl(address, ...args);
     await eventually(
       "the proxy to serve",
       () =>

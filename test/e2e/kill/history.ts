@@ -1,4 +1,4 @@
-// What a store went through, revision by revision, as a watch from the first revision tells it.
+// The history of a store, revision by revision, as reported by a watch.
 import { must } from "../../../node/lib/assert.ts";
 import type { TestClient } from "../../conformance/client.ts";
 import type { Message } from "../../conformance/messages.ts";
@@ -8,10 +8,10 @@ export type Change =
   | { readonly kind: "put"; readonly key: string; readonly value: string; readonly lease: number }
   | { readonly kind: "delete"; readonly key: string };
 
-/** The changes of each revision, in the order in which they were made. */
+/** The changes of each revision, in order. */
 export type History = Map<number, Change[]>;
 
-/** One text for the changes of a revision, to compare them by. */
+/** Formats the changes of a revision as a string, for comparisons. */
 export function textOf(changes: readonly Change[] | undefined): string {
   return (changes ?? [])
     .map((change) =>
@@ -30,7 +30,7 @@ function changeOf(event: Message): Change {
   return { kind: "put", key, value, lease: Number(kv["lease"] ?? 0) };
 }
 
-/** Adds what a watch response holds. */
+/** Adds the events of a watch response to the history. */
 export function addEvents(history: History, response: Message): void {
   for (const event of (response["events"] ?? []) as readonly Message[]) {
     const revision = Number((event["kv"] as Message)["mod_revision"]);
@@ -53,7 +53,7 @@ export async function readHistory(client: TestClient, startRevision: number): Pr
   watch.send({ create_request: { ...everyKey, start_revision: startRevision } });
   let read = 0;
   const hasAll = await watch.until((received) => {
-    for (; read < received.length; read++) addEvents(history, must(received[read], "an answer is there"));
+    for (; read < received.length; read++) addEvents(history, must(received[read], "the response exists"));
     return history.has(end);
   }, watchTimeoutMs);
   watch.cancel();
@@ -62,7 +62,7 @@ export async function readHistory(client: TestClient, startRevision: number): Pr
   return history;
 }
 
-/** Watches all keys from now on, for as long as the member lives. */
+/** Watches all keys from now until the member exits. */
 export async function observe(client: TestClient): Promise<History> {
   const history: History = new Map();
   const watch = client.watch();
@@ -70,7 +70,7 @@ export async function observe(client: TestClient): Promise<History> {
   await watch.until((received) => received.length > 0, watchTimeoutMs);
   let read = 0;
   void watch.until((received) => {
-    for (; read < received.length; read++) addEvents(history, must(received[read], "an answer is there"));
+    for (; read < received.length; read++) addEvents(history, must(received[read], "the response exists"));
     return false;
   }, watchTimeoutMs);
   return history;

@@ -1,9 +1,8 @@
-// kill -9 at random moments under load, round after round on one data directory. After each start: every
-// acknowledged write is there at the revision it was acknowledged with, whatever a watcher saw is still so, nothing
-// is there that nobody asked for, no operation is there in part, and revisions did not go back. In the end a real
-// etcd is fed the history, one transaction a revision, and both answer HashKV alike: at the newest revision, at
-// several older ones, and after a compaction that another kill interrupts. Without a tool that builds etcd the
-// comparison cannot be made, and the test fails.
+// Repeatedly kills a member with SIGKILL at random moments under load, on one data directory. After each restart, every
+// acknowledged write must exist at its acknowledged revision, every watched event must still be in the history, no
+// write may be unrequested or partial, and the revision must not decrease. Finally the history is replayed into a real
+// etcd, one transaction per revision, and both must return the same HashKV: at the latest revision, at several older
+// ones, and after a compaction that another kill interrupts. The test fails if etcd cannot be built.
 
 import assert from "node:assert/strict";
 import { type TestContext, test } from "node:test";
@@ -23,18 +22,18 @@ const killAfterMsMin = 50;
 const killAfterMsMax = 900;
 const leaseSeconds = 100_000;
 
-/** Small segments and snapshots, so that kills meet segment changes, snapshots and releases of the log. */
+/** Small segments and frequent snapshots, so that kills coincide with WAL rotations, snapshots and segment releases. */
 const flags = [
   ...["--wal-segment-bytes", "262144", "--snapshot-count", "300", "--snapshot-catchup-entries", "50"],
 ];
 
-test(`${rounds} times kill -9 under load lose nothing that was acknowledged`, async (t) => {
+test(`${rounds} rounds of kill -9 under load lose no acknowledged write`, async (t) => {
   const seed = Number(process.env["SEED"] ?? Math.floor(Math.random() * 2 ** 31));
   t.diagnostic(`SEED=${seed}`);
   const dataDir = `${scratchFolder(t)}/data`;
   const random = new SeededRandom(seed);
   const history: History = new Map();
-  const totals = { acknowledged: 0, unanswered: 0, happenedAnyway: 0, watched: 0 };
+  const totals = { acknowledged: 0, indeterminate: 0, happenedAnyway: 0, watched: 0 };
   let current = 1;
   let member = await startOn(t, dataDir);
   for (let round = 0; round < rounds; round++) {
@@ -66,7 +65,7 @@ test(`${rounds} times kill -9 under load lose nothing that was acknowledged`, as
     assert.equal(await grantedSeconds(reader, lease), leaseSeconds, `${where}: the lease`);
     for (const [revision, changes] of added) history.set(revision, changes);
     totals.acknowledged += load.acknowledged.length;
-    totals.unanswered += load.unanswered.length;
+    totals.indeterminate += load.indeterminate.length;
     totals.watched += watched.size;
     current = now;
     reader.close();
@@ -75,8 +74,8 @@ test(`${rounds} times kill -9 under load lose nothing that was acknowledged`, as
   assert.ok(totals.acknowledged > rounds * 20, "there was a load");
   assert.ok(totals.watched > 0, "watchers saw something");
   t.diagnostic(
-    `${rounds} rounds: ${totals.acknowledged} acknowledged writes are all there; of ${totals.unanswered} without ` +
-      `an answer ${totals.happenedAnyway} happened; ${totals.watched} revisions watched; revision ${current}`,
+    `${rounds} rounds: ${totals.acknowledged} acknowledged writes are all there; of ${totals.indeterminate} without ` +
+      `a response ${totals.happenedAnyway} happened; ${totals.watched} revisions watched; revision ${current}`,
   );
   await compareWithEtcd(t, { dataDir, history, current, random });
 });
@@ -85,21 +84,24 @@ function startOn(t: TestContext, dataDir: string): Promise<Member> {
   return startMember(t, { kind: "etcdlike", dataDir, flags });
 }
 
-/** Acknowledged writes at their revisions, and nothing else but whole unanswered ones. Returns how many of those. */
+/**
+ * Checks that the history has the acknowledged writes, and otherwise only complete indeterminate ones. Counts the
+ * latter.
+ */
 function checkRound(load: Load, added: History, where: string): number {
   const unexplained = new Map(added);
   for (const { revision, changes } of load.acknowledged) {
     assert.equal(textOf(added.get(revision)), textOf(changes), `${where}: acknowledged at ${revision}`);
     unexplained.delete(revision);
   }
-  const unanswered = load.unanswered.map(textOf);
+  const indeterminate = load.indeterminate.map(textOf);
   for (const [revision, changes] of unexplained) {
-    const at = unanswered.indexOf(textOf(changes));
+    const at = indeterminate.indexOf(textOf(changes));
     assert.ok(
       at >= 0,
-      `${where}: revision ${revision} has changes that nobody asked for: ${textOf(changes)}`,
+      `${where}: revision ${revision} has changes that no writer requested: ${textOf(changes)}`,
     );
-    unanswered.splice(at, 1);
+    indeterminate.splice(at, 1);
   }
   return unexplained.size;
 }
@@ -155,7 +157,8 @@ async function compareWithEtcd(
   assert.equal(revisionOf(await succeed(last, "Range", { key: "none" })), current);
   for (const [i, revision] of compared.entries()) {
     const hash = await hashKv(last, revision);
-    // The hash that a compaction takes along is gone after a restart, unless the kill came first and it ran again.
+    // The hash that a compaction caches is lost on restart, unless the kill interrupted the compaction and it ran
+    // again.
     const isKnown = hash === taken[i] || hash === afresh[i];
     assert.ok(
       isKnown,

@@ -1,4 +1,4 @@
-// Writers that remember what was acknowledged, what was refused by the end of the process, and at which revision.
+// Writers that record which writes were acknowledged at which revision, and which failed because the member was killed.
 
 import { setTimeout as delay } from "node:timers/promises";
 import { must } from "../../../node/lib/assert.ts";
@@ -17,7 +17,7 @@ interface Operation {
   readonly method: string;
   readonly request: InputMessage;
   readonly changes: readonly Change[];
-  /** How many of the changes the answer must report. */
+  /** Whether the response reports the expected number of changes. */
   readonly isConfirmedBy: (response: Message) => boolean;
 }
 
@@ -27,8 +27,8 @@ const keysOfWriter = 40;
 
 export class Load {
   readonly acknowledged: Acknowledged[] = [];
-  /** Operations without an answer: they may have happened, or not, but only as a whole. */
-  readonly unanswered: (readonly Change[])[] = [];
+  /** Operations without a response. Each may or may not have been applied, but never partially. */
+  readonly indeterminate: (readonly Change[])[] = [];
   highestRevision = 0;
   readonly #client: TestClient;
   readonly #random: Random;
@@ -47,10 +47,10 @@ export class Load {
     this.#lease = lease;
   }
 
-  /** Runs until the member is gone. `killAfter` ends it. */
+  /** Writes until the member exits. Calls `kill` after `killAfterMs`. */
   async run(writers: number, killAfterMs: number, kill: () => Promise<void>): Promise<void> {
     const running = Array.from({ length: writers }, (_, writer) => this.#write(writer));
-    await eventually(() => this.acknowledged.length > writesBeforeKill || this.unanswered.length > 0);
+    await eventually(() => this.acknowledged.length > writesBeforeKill || this.indeterminate.length > 0);
     await delay(killAfterMs);
     const killed = kill();
     this.#isStopping = true;
@@ -65,13 +65,13 @@ export class Load {
       const { method, request, changes, isConfirmedBy } = this.#operation(writer, step, present);
       const outcome = await this.#client.call(method, request);
       if (!outcome.ok) {
-        this.unanswered.push(changes);
+        this.indeterminate.push(changes);
         if (outcome.code !== unavailable) this.#failures.push(`${method}: ${outcome.code} ${outcome.text}`);
         return;
       }
       const revision = Number((outcome.response["header"] as Message)["revision"]);
       if (revision <= highest) this.#failures.push(`revision ${revision} after ${highest}`);
-      if (!isConfirmedBy(outcome.response)) this.#failures.push(`${method} answered something else`);
+      if (!isConfirmedBy(outcome.response)) this.#failures.push(`${method} returned an unexpected response`);
       highest = revision;
       this.highestRevision = Math.max(this.highestRevision, revision);
       this.acknowledged.push({ revision, changes });
@@ -83,7 +83,7 @@ export class Load {
     }
   }
 
-  /** Keys belong to one writer of one round, so that it knows what is there. */
+  /** Each key belongs to one writer in one round, so the writer knows which of its keys exist. */
   #operation(writer: number, step: number, present: ReadonlySet<string>): Operation {
     const keyOf = (i: number) => `round ${this.#round}/writer ${writer}/${i}`;
     const put = (key: string, suffix: string): Change => ({
@@ -129,7 +129,7 @@ export class Load {
   }
 }
 
-/** Makes the changes of one revision of a history, as one transaction. Returns the revision. */
+/** Applies the changes of one revision as one transaction. Returns the new revision. */
 export async function replay(client: TestClient, changes: readonly Change[]): Promise<number> {
   const success = changes.map((change) =>
     change.kind === "put"
@@ -137,6 +137,6 @@ export async function replay(client: TestClient, changes: readonly Change[]): Pr
       : { request_delete_range: { key: change.key } },
   );
   const outcome = await client.call("Txn", { success });
-  if (!outcome.ok) throw new Error(`the replay was refused: ${outcome.text}`);
-  return Number(must((outcome.response["header"] as Message)["revision"], "an answer has a revision"));
+  if (!outcome.ok) throw new Error(`the replay was rejected: ${outcome.text}`);
+  return Number(must((outcome.response["header"] as Message)["revision"], "a response has a revision"));
 }

@@ -1,5 +1,5 @@
-// A follower that is too far behind is given the leader's store, between our members and real ones in both
-// directions, and then leads.
+// A lagging follower receives a snapshot from the leader and then becomes leader, between etcdlike and etcd in both
+// directions.
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import type { MemberKind } from "../../tools/member.ts";
@@ -8,7 +8,7 @@ import { expectAgreement, expectNoPanic, type Place, TestCluster } from "../supp
 import { keyValue, put, succeed } from "../support/kv.ts";
 
 const timeout = 300_000;
-/** The log is short, so that a member that misses a few hundred entries cannot be served from it. */
+/** Keeps the Raft log short, so that a member that misses a few hundred entries needs a snapshot. */
 const flags = ["--snapshot-count=50", "--snapshot-catchup-entries=10"];
 const missedWrites = 400;
 const received: Readonly<Record<MemberKind, RegExp>> = {
@@ -16,7 +16,7 @@ const received: Readonly<Record<MemberKind, RegExp>> = {
   etcdlike: /received and saved database snapshot/,
 };
 
-/** Of `.snap` files, and of the store that was received. */
+/** Histograms for saving `.snap` files and the received database. */
 const snapshotDurations = [
   "etcd_snap_fsync_duration_seconds",
   "etcd_debugging_snap_save_marshalling_duration_seconds",
@@ -25,7 +25,7 @@ const snapshotDurations = [
   "etcd_snap_db_save_total_duration_seconds",
 ] as const;
 
-/** How many observations each histogram of a member has. */
+/** Returns the observation count of each histogram of a member. */
 async function countsOf({ endpoint }: Place): Promise<ReadonlyMap<string, number>> {
   const text = await (await fetch(`http://${endpoint}/metrics`)).text();
   const counts = text.matchAll(/^(\w+)_count(?:\{\})? (\d+)$/gm);
@@ -37,7 +37,7 @@ for (const { leading, lagging } of [
   { leading: "etcd", lagging: "etcdlike" },
   { leading: "etcdlike", lagging: "etcdlike" },
 ] as const)
-  test(`${lagging} that lags takes the store of ${leading} that leads, and then leads`, {
+  test(`a lagging ${lagging} follower installs a snapshot from an ${leading} leader, and then becomes leader`, {
     timeout,
   }, async (t) => {
     const third = leading === "etcdlike" && lagging === "etcdlike" ? "etcdlike" : "etcd";
@@ -64,17 +64,17 @@ for (const { leading, lagging } of [
     if (leading === "etcdlike")
       assert.ok(((await countsOf(leader)).get("etcd_disk_backend_snapshot_duration_seconds") ?? 0) > 0);
     for (const name of snapshotDurations) assert.ok((counts.get(name) ?? 0) > 0, `${name} was measured`);
-    await load.goesOn();
+    await load.waitForWrites();
     await cluster.moveLeader(follower);
     assert.equal(await cluster.leader(), follower);
     await put(follower.client, "led by the one that lagged", "1");
-    await load.goesOn();
+    await load.waitForWrites();
     await load.stop();
-    await load.expectKept();
+    await load.expectNoLostWrites();
     t.diagnostic(load.summary());
     await expectAgreement(cluster);
 
-    // What it was given is durable.
+    // The installed snapshot must be durable.
     await follower.kill();
     await follower.start();
     await expectAgreement(cluster);

@@ -1,5 +1,5 @@
-// A member whose data differ from those of the others, from its first start with them to the end of the alarm: who notices,
-// what clients see meanwhile, and how the cluster becomes whole again.
+// A member whose data differs from its peers': which check detects it, what clients see while the CORRUPT alarm is
+// active, and how the cluster recovers.
 
 import assert from "node:assert/strict";
 import { test } from "node:test";
@@ -19,14 +19,14 @@ const corrupt = { ok: false, code: 15, text: "etcdserver: corrupt cluster" };
 interface Check {
   readonly name: string;
   readonly flags: readonly string[];
-  /** What the leader prints after each check. */
+  /** The message that the leader logs after each check. */
   readonly done: string;
-  /** Gives the check something to look at. */
+  /** Creates the work that the check needs, such as a compaction. */
   readonly begin?: (leader: Place) => Promise<unknown>;
 }
 
-const atCompactions: Check = {
-  name: "a look at compactions",
+const compactionCheck: Check = {
+  name: "the compaction hash check",
   flags: ["--feature-gates=CompactHashCheck=true", "--compact-hash-check-time=1s"],
   done: "finished compaction hash check",
   async begin({ client }) {
@@ -36,51 +36,51 @@ const atCompactions: Check = {
 };
 
 const periodic: Check = {
-  name: "a look at all data",
+  name: "the periodic check",
   flags: ["--corrupt-check-time=1s"],
   done: "finished peer corruption check",
 };
 
-interface World {
+interface Scenario {
   readonly check: Check;
   readonly kinds: readonly MemberKind[];
-  /** Places of the members that lead and that have other data. */
-  readonly leads: number;
-  readonly differs: number;
+  /** The indexes of the leader and of the corrupted member. */
+  readonly leaderIndex: number;
+  readonly corruptIndex: number;
 }
 
-const worlds: readonly World[] = [
-  { check: atCompactions, kinds: ["etcdlike", "etcdlike", "etcdlike"], leads: 0, differs: 1 },
-  { check: periodic, kinds: ["etcdlike", "etcdlike", "etcd"], leads: 0, differs: 2 },
-  { check: atCompactions, kinds: ["etcd", "etcdlike", "etcdlike"], leads: 0, differs: 1 },
+const scenarios: readonly Scenario[] = [
+  { check: compactionCheck, kinds: ["etcdlike", "etcdlike", "etcdlike"], leaderIndex: 0, corruptIndex: 1 },
+  { check: periodic, kinds: ["etcdlike", "etcdlike", "etcd"], leaderIndex: 0, corruptIndex: 2 },
+  { check: compactionCheck, kinds: ["etcd", "etcdlike", "etcdlike"], leaderIndex: 0, corruptIndex: 1 },
 ];
 
-for (const { check, kinds, leads, differs } of worlds) {
-  const name = `${check.name} by a leading ${kinds[leads]} finds an ${kinds[differs]} with other data, and a new member cures it`;
+for (const { check, kinds, leaderIndex, corruptIndex } of scenarios) {
+  const name = `${check.name} of an ${kinds[leaderIndex]} leader detects a corrupted ${kinds[corruptIndex]} member, and replacing the member fixes it`;
   test(name, { timeout }, async (t) => {
     const cluster = await TestCluster.start(t, { kinds, flags: check.flags });
-    const leader = cluster.place(leads);
-    const victim = cluster.place(differs);
+    const leader = cluster.place(leaderIndex);
+    const victim = cluster.place(corruptIndex);
     await cluster.moveLeader(leader);
     await put(leader.client, "a", sound);
     await expectAgreement(cluster);
     await victim.stop();
     await damageStore(victim, { sound, damaged });
 
-    // The first check: who looks before it serves does not serve.
+    // With the initial corruption check, the member fails to start.
     const flags = [`--feature-gates=${gatesOf(check)}InitialCorruptCheck=true`];
     await assert.rejects(victim.start("new", { flags }), /found data inconsistency with peers/);
 
-    // Who does not look serves wrong data until the leader's check.
+    // Without that check, the member serves wrong data until the leader's check runs.
     await victim.start();
     const id = await cluster.hexIdOf(victim, leader);
     await check.begin?.(leader);
     await eventually("the alarm", async () => (await alarmsOf(leader)).length > 0);
     assert.deepEqual(await alarmsOf(leader), [`${id} CORRUPT`]);
 
-    for (const place of cluster.running) {
-      await eventually(`${place.name} refuses writes`, async () => {
-        const outcome = await place.client.call("Put", { key: "b", value: "" });
+    for (const member of cluster.running) {
+      await eventually(`${member.name} rejects writes`, async () => {
+        const outcome = await member.client.call("Put", { key: "b", value: "" });
         return !outcome.ok && outcome.code === corrupt.code;
       });
       for (const [method, request] of [
@@ -88,13 +88,13 @@ for (const { check, kinds, leads, differs } of worlds) {
         ["DeleteRange", { key: "a" }],
         ["LeaseGrant", { TTL: 60 }],
       ] as const)
-        assert.deepEqual(await place.client.call(method, request), corrupt, `${method} at ${place.name}`);
-      assert.equal(await keyValue(place.client, "a"), place === victim ? damaged : sound);
-      const answers = await Promise.all(["health", "readyz", "livez"].map((path) => get(place, path)));
-      assert.match(answers.join(), /^503 .*ALARM CORRUPT.*,503 .*data_corruption failed.*,200 /s);
+        assert.deepEqual(await member.client.call(method, request), corrupt, `${method} at ${member.name}`);
+      assert.equal(await keyValue(member.client, "a"), member === victim ? damaged : sound);
+      const responses = await Promise.all(["health", "readyz", "livez"].map((path) => get(member, path)));
+      assert.match(responses.join(), /^503 .*ALARM CORRUPT.*,503 .*data_corruption failed.*,200 /s);
     }
 
-    // The cure is another member in its place, with data of the others.
+    // The fix is to replace the member. The new member gets its data from the others.
     await victim.stop();
     await cluster.remove(victim, leader);
     await cluster.join(victim.kind, leader);
@@ -124,8 +124,8 @@ async function alarmsOf({ client }: Place): Promise<readonly string[]> {
   );
 }
 
-async function countOf(place: Place, line: string): Promise<number> {
-  return (await place.log()).split(line).length - 1;
+async function countOf(member: Place, line: string): Promise<number> {
+  return (await member.log()).split(line).length - 1;
 }
 
 async function get({ process }: Place, path: string): Promise<string> {

@@ -1,5 +1,5 @@
-// Requests that etcd members would apply differently or wrongly if our member proposed them as they arrive: transactions
-// that are rejected because of a range, and grants that lower a permission.
+// Requests that etcd members would apply differently or wrongly if etcdlike proposed them unchanged: transactions that
+// are rejected because of a range, and grants that lower a permission.
 
 import assert from "node:assert/strict";
 import { type TestContext, test } from "node:test";
@@ -89,7 +89,7 @@ async function runRows(t: TestContext, cluster: TestCluster, rows: readonly Row[
 }
 
 for (const tool of isFull ? ["etcd-3.5", "etcd", "etcd-3.7"] : ["etcd"]) {
-  test(`our member and ${tool} stay equal`, { timeout: 300_000 }, async (t) => {
+  test(`etcdlike and ${tool} members keep identical data`, { timeout: 300_000 }, async (t) => {
     const cluster = await TestCluster.start(t, {
       kinds: ["etcdlike", "etcd"],
       tool,
@@ -100,14 +100,18 @@ for (const tool of isFull ? ["etcd-3.5", "etcd", "etcd-3.7"] : ["etcd"]) {
     await succeed(ours.client, "Compact", { revision: 3 });
     await runRows(t, cluster, revisionRows);
 
-    await t.test("a range at a revision has etcd's response, also if the revision is new", async () => {
-      const revision = await put(etcd.client, "k", "new");
-      const success = [read("k", revision), { request_delete_range: { key: "none" } }, read("k", 3)];
-      const responses = async ({ client }: Place) => (await succeed(client, "Txn", { success }))["responses"];
-      assert.deepEqual(await responses(ours), await responses(etcd));
-    });
+    await t.test(
+      "a range at a revision returns the same response as etcd, even for the latest revision",
+      async () => {
+        const revision = await put(etcd.client, "k", "new");
+        const success = [read("k", revision), { request_delete_range: { key: "none" } }, read("k", 3)];
+        const responses = async ({ client }: Place) =>
+          (await succeed(client, "Txn", { success }))["responses"];
+        assert.deepEqual(await responses(ours), await responses(etcd));
+      },
+    );
 
-    /** Sends both requests together, so that the transaction is checked before the other one is applied. */
+    /** Sends both requests together, so that the transaction is validated before the other request is applied. */
     const race = async (key: string, method: string, request: InputMessage, txn: InputMessage) => {
       const [, outcome] = await Promise.all([
         succeed(ours.client, method, request),
@@ -139,18 +143,18 @@ for (const tool of isFull ? ["etcd-3.5", "etcd", "etcd-3.7"] : ["etcd"]) {
     const [web, root] = [await login(ours, "web"), await login(ours, "root")];
     await runRows(t, cluster, permissionRows, web);
 
-    await t.test("a lowered permission ends the writes on all members", async () => {
+    await t.test("a lowered permission blocks writes on all members", async () => {
       const perm = { permType: "READ", key: "app/", range_end: "app0" };
       // Through etcd the grant only adds a duplicate, on both members.
       assert.ok((await etcd.client.call("RoleGrantPermission", { name: "web", perm }, root)).ok);
       assert.ok((await ours.client.call("Put", { key: "app/x" }, await login(ours, "web"))).ok);
       assert.ok((await ours.client.call("RoleGrantPermission", { name: "web", perm }, root)).ok);
-      for (const place of cluster.places) {
-        const metadata = await login(place, "web");
-        const outcome = await place.client.call("Put", { key: "app/x" }, metadata);
+      for (const member of cluster.places) {
+        const metadata = await login(member, "web");
+        const outcome = await member.client.call("Put", { key: "app/x" }, metadata);
         assert.deepEqual(outcome, { ok: false, code: 7, text: denied });
-        assert.ok((await place.client.call("Range", { key: "app/x" }, metadata)).ok);
-        const role = await place.client.call("RoleGet", { role: "web" }, metadata);
+        assert.ok((await member.client.call("Range", { key: "app/x" }, metadata)).ok);
+        const role = await member.client.call("RoleGet", { role: "web" }, metadata);
         assert.equal(role.ok && (role.response["perm"] as readonly Message[]).length, 2);
       }
     });

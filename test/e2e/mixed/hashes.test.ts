@@ -1,4 +1,4 @@
-// The operator's comparison of KV hashes during a migration, on real etcd members with a learner of ours.
+// The operator's comparison of KV hashes during a migration, on real etcd members with an etcdlike learner.
 
 import assert from "node:assert/strict";
 import { test } from "node:test";
@@ -13,9 +13,9 @@ import { put, succeed } from "../support/kv.ts";
 
 const timeout = 300_000;
 
-async function hashesOf(places: readonly Place[]): Promise<readonly HashResult[]> {
+async function hashesOf(testMembers: readonly Place[]): Promise<readonly HashResult[]> {
   const members = new GrpcMembers();
-  const endpoints = new Map(places.map(({ endpoint }) => [endpoint, { address: endpoint }]));
+  const endpoints = new Map(testMembers.map(({ endpoint }) => [endpoint, { address: endpoint }]));
   let found: ReadonlyMap<string, HashResult> | undefined;
   try {
     await eventually("all members are hashed", async () => {
@@ -28,14 +28,14 @@ async function hashesOf(places: readonly Place[]): Promise<readonly HashResult[]
   return [...(found?.values() ?? [])];
 }
 
-async function expectSame(places: readonly Place[]): Promise<void> {
-  const found = await hashesOf(places);
+async function expectSame(testMembers: readonly Place[]): Promise<void> {
+  const found = await hashesOf(testMembers);
   assert.match(found[0]?.hash ?? "", /^\d+\/\d+$/);
-  assert.deepEqual(found, Array(places.length).fill(found[0]));
+  assert.deepEqual(found, Array(testMembers.length).fill(found[0]));
 }
 
 for (const tool of isFull ? ["etcd-3.5", "etcd", "etcd-3.7"] : ["etcd-3.5"]) {
-  test(`members of ${tool} and a learner of ours agree under load, and when idle at their compacted revision`, {
+  test(`${tool} members and an etcdlike learner have the same KV hash under load, and when idle at the compacted revision`, {
     timeout,
   }, async (t) => {
     const cluster = await TestCluster.start(t, { kinds: ["etcd", "etcd"], tool });
@@ -43,7 +43,7 @@ for (const tool of isFull ? ["etcd-3.5", "etcd", "etcd-3.7"] : ["etcd-3.5"]) {
     const load = new ClusterLoad(cluster);
     load.start();
     const learner = await cluster.join("etcdlike", via, { isLearner: true });
-    await load.goesOn();
+    await load.waitForWrites();
     await expectSame(cluster.running);
     await load.stop();
     await succeed(via.client, "Compact", { revision: await put(via.client, "last", "1"), physical: true });
@@ -52,7 +52,7 @@ for (const tool of isFull ? ["etcd-3.5", "etcd", "etcd-3.7"] : ["etcd-3.5"]) {
   });
 }
 
-test("other values and a missing last revision are both found", { timeout }, async (t) => {
+test("the hash comparison detects different values and a missing last revision", { timeout }, async (t) => {
   const one = (await TestCluster.start(t, { kinds: ["etcd"] })).place(0);
   const other = (await TestCluster.start(t, { kinds: ["etcdlike"] })).place(0);
   await put(one.client, "key", "one");

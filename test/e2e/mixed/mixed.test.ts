@@ -1,4 +1,4 @@
-// Clusters of our members and real ones, which check themselves at every step (ETCD_VERIFY=all).
+// Mixed clusters of etcdlike and etcd members. The etcd members run with all internal checks (ETCD_VERIFY=all).
 import assert from "node:assert/strict";
 import { type TestContext, test } from "node:test";
 import type { MemberKind } from "../../tools/member.ts";
@@ -8,19 +8,19 @@ import { keyValue, put } from "../support/kv.ts";
 
 const timeout = 300_000;
 
-/** Every member leads once, under load; nothing acknowledged is lost and all agree in the end. */
+/** Makes every member leader once under load, then checks that no acknowledged write is lost and all members agree. */
 async function leadInTurn(t: TestContext, cluster: TestCluster): Promise<void> {
   const load = new ClusterLoad(cluster);
   load.start();
-  for (const place of [...cluster.running, cluster.running[0]]) {
-    assert.ok(place !== undefined);
-    await cluster.moveLeader(place);
-    assert.equal(await cluster.leader(), place, `${place.kind} ${place.name} leads`);
-    await put(place.client, `led by ${place.name}`, "1");
-    await load.goesOn();
+  for (const member of [...cluster.running, cluster.running[0]]) {
+    assert.ok(member !== undefined);
+    await cluster.moveLeader(member);
+    assert.equal(await cluster.leader(), member, `${member.kind} ${member.name} leads`);
+    await put(member.client, `led by ${member.name}`, "1");
+    await load.waitForWrites();
   }
   await load.stop();
-  await load.expectKept();
+  await load.expectNoLostWrites();
   t.diagnostic(load.summary());
   await expectAgreement(cluster);
   await expectNoPanic(cluster);
@@ -30,14 +30,16 @@ for (const kinds of [
   ["etcd", "etcd", "etcdlike"],
   ["etcdlike", "etcdlike", "etcd"],
 ] as const satisfies readonly MemberKind[][])
-  test(`${kinds.join(", ")} form a cluster by their flags, and each leads in turn under load`, {
+  test(`${kinds.join(", ")} form a static cluster, and each becomes leader in turn under load`, {
     timeout,
   }, async (t) => {
     const cluster = await TestCluster.start(t, { kinds });
     await leadInTurn(t, cluster);
   });
 
-test("ours joins two real members as a learner, is promoted, and leads", { timeout }, async (t) => {
+test("an etcdlike learner joins two etcd members, is promoted, and becomes leader", {
+  timeout,
+}, async (t) => {
   const cluster = await TestCluster.start(t, { kinds: ["etcd", "etcd"] });
   const via = cluster.place(0);
   for (let i = 0; i < 200; i++) await put(via.client, `before ${i}`, "value");
@@ -47,7 +49,9 @@ test("ours joins two real members as a learner, is promoted, and leads", { timeo
   await leadInTurn(t, cluster);
 });
 
-test("a real member joins two of ours as a voter, and another as a learner", { timeout }, async (t) => {
+test("one etcd member joins two etcdlike members as a voter, and another joins as a learner", {
+  timeout,
+}, async (t) => {
   const cluster = await TestCluster.start(t, { kinds: ["etcdlike", "etcdlike"] });
   const via = cluster.place(0);
   for (let i = 0; i < 200; i++) await put(via.client, `before ${i}`, "value");
@@ -56,7 +60,7 @@ test("a real member joins two of ours as a voter, and another as a learner", { t
   const learner = await cluster.join("etcd", voter, { isLearner: true });
   await cluster.promote(learner, via);
   await leadInTurn(t, cluster);
-  // And out again, through a real member.
+  // Remove the promoted member again, through an etcd member.
   await learner.stop();
   await cluster.remove(learner, voter);
   await put(via.client, "after", "value");

@@ -20,21 +20,21 @@ const releases = [
   { version: "3.7", tool: "etcd-3.7" },
 ] as const;
 
-/** The short form runs each test with one release. */
-function releasesOr(chosen: string) {
+/** Without --full, each test runs with one release. */
+function releasesToTest(chosen: string) {
   return releases.filter(({ version }) => isFull || version === chosen);
 }
 
-/** Our members accept every message of the real ones, and those find nothing wrong in ours. */
-async function expectSoundPeers(cluster: TestCluster): Promise<void> {
+/** Checks that etcdlike accepted every message from etcd, and that etcd found nothing wrong in etcdlike's messages. */
+async function expectHealthyPeers(cluster: TestCluster): Promise<void> {
   await expectAgreement(cluster);
   await expectNoPanic(cluster);
-  for (const place of cluster.running)
-    assert.doesNotMatch(await place.log(), /"fault":"(malformed|outOfBounds)"/);
+  for (const member of cluster.running)
+    assert.doesNotMatch(await member.log(), /"fault":"(malformed|outOfBounds)"/);
 }
 
 async function versionIs(cluster: TestCluster, version: string): Promise<void> {
-  for (const place of cluster.running) await clusterVersionIs(place.process, `${version}.0`);
+  for (const member of cluster.running) await clusterVersionIs(member.process, `${version}.0`);
 }
 
 async function downgrade(cluster: TestCluster, from: string, to: string): Promise<void> {
@@ -60,8 +60,8 @@ async function noDowngradeIsLeft(cluster: TestCluster): Promise<void> {
   await eventually("the downgrade is over", isOver, 60_000);
 }
 
-for (const { version, tool } of releasesOr("3.5")) {
-  test(`three members of etcd ${version} are swapped for ours under load, and back by export`, {
+for (const { version, tool } of releasesToTest("3.5")) {
+  test(`three etcd ${version} members are swapped to etcdlike under load, and back with an export`, {
     timeout,
   }, async (t) => {
     const flags = ["--snapshot-count=200"];
@@ -74,25 +74,25 @@ for (const { version, tool } of releasesOr("3.5")) {
     for (const kind of ["etcdlike", "etcd"] as const) {
       if (kind === "etcd") await noDowngradeIsLeft(cluster);
       if (kind === "etcd" && version === "3.5") await downgrade(cluster, "3.6", "3.5");
-      for (const place of cluster.places) {
-        await place.stop();
-        if (kind === "etcd") await exportInPlace(place);
-        await place.start("new", { kind });
-        await load.goesOn();
-        await cluster.moveLeader(place);
-        await load.goesOn();
+      for (const member of cluster.places) {
+        await member.stop();
+        if (kind === "etcd") await exportInPlace(member);
+        await member.start("new", { kind });
+        await load.waitForWrites();
+        await cluster.moveLeader(member);
+        await load.waitForWrites();
       }
       await versionIs(cluster, kind === "etcdlike" && version === "3.5" ? "3.6" : version);
     }
     await load.stop();
-    await load.expectKept();
-    await expectSoundPeers(cluster);
+    await load.expectNoLostWrites();
+    await expectHealthyPeers(cluster);
     assert.equal(await keyValue(cluster.place(0).client, "leased"), "1");
   });
 }
 
-for (const { version, tool } of releasesOr("3.7")) {
-  test(`ours joins etcd ${version} by a snapshot, leads, and sends a snapshot to a new member of it`, {
+for (const { version, tool } of releasesToTest("3.7")) {
+  test(`etcdlike joins etcd ${version} from a snapshot, becomes leader, and sends a snapshot to a new etcd member`, {
     timeout,
   }, async (t) => {
     const flags = ["--snapshot-count=200"];
@@ -113,13 +113,13 @@ for (const { version, tool } of releasesOr("3.7")) {
       assert.equal(await keyValue(joined.client, `before ${kind}`), "55");
       await cluster.moveLeader(joined);
       await put(first.client, `led by ${kind}`, "1");
-      await expectSoundPeers(cluster);
+      await expectHealthyPeers(cluster);
     }
   });
 }
 
-for (const { version, tool } of releasesOr("3.6")) {
-  test(`users, tokens and leases work across etcd ${version} and ours, whichever leads`, {
+for (const { version, tool } of releasesToTest("3.6")) {
+  test(`users, tokens and leases work across etcd ${version} and etcdlike, with either as leader`, {
     timeout,
   }, async (t) => {
     const flags = ["--bcrypt-cost=4"];
@@ -145,8 +145,8 @@ for (const { version, tool } of releasesOr("3.6")) {
       const token = String(
         (await succeed(leader.client, "Authenticate", { name, password: "password" }))["token"],
       );
-      const call = async (place: Place, method: string, request: InputMessage) => {
-        const outcome = await place.client.call(method, request, { token });
+      const call = async (member: Place, method: string, request: InputMessage) => {
+        const outcome = await member.client.call(method, request, { token });
         return outcome.ok ? outcome.response : { error: outcome.text };
       };
       assert.match(String((await call(follower, "Put", { key: "other" }))["error"]), /permission denied/);
@@ -159,7 +159,7 @@ for (const { version, tool } of releasesOr("3.6")) {
       assert.equal(renewals.received[0]?.["TTL"], 600n);
       assert.equal((await call(follower, "LeaseTimeToLive", { ID }))["grantedTTL"], 600n);
 
-      // The leader revokes an expired lease, and the follower accepts that as root's doing.
+      // The leader revokes an expired lease, and the follower must apply that with root's permissions.
       const short = await call(follower, "LeaseGrant", { TTL: 2 });
       await call(follower, "Put", { key: "mine", lease: short["ID"] });
       await eventually(
@@ -172,11 +172,11 @@ for (const { version, tool } of releasesOr("3.6")) {
       await etcdctl(leader, ...asRoot, "move-leader", BigInt(id?.[1] ?? 0).toString(16));
     }
     await etcdctl(ours, ...asRoot, "auth", "disable");
-    await expectSoundPeers(cluster);
+    await expectHealthyPeers(cluster);
   });
 }
 
-test("v2 requests to a member of etcd 3.5 leave ours running, which warn of the writes", {
+test("v2 requests to an etcd 3.5 member do not crash etcdlike members, which log a warning for the writes", {
   timeout,
 }, async (t) => {
   const cluster = await TestCluster.start(t, { kinds: ["etcd", "etcdlike", "etcdlike"], tool: "etcd-3.5" });
@@ -194,6 +194,6 @@ test("v2 requests to a member of etcd 3.5 leave ours running, which warn of the 
     assert.ok((await fetch(`http://${real.endpoint}${path}`, { method })).ok, `${method} ${path}`);
   }
   await put(ours.client, "after", "1");
-  await expectSoundPeers(cluster);
+  await expectHealthyPeers(cluster);
   assert.match(await ours.log(), /"level":"warn".*ignored a write to the v2 store.*"path":"\/1\/a"/);
 });

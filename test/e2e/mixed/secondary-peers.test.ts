@@ -1,5 +1,5 @@
-// What a migration needs of a member, against a real etcd with each kind of peer TLS: the check of the peer connections, the
-// second peer listener, and the block of retired peer URLs.
+// The member features that a migration needs, against a real etcd with each kind of peer TLS: check-peers, the
+// secondary peer listener, and blocking retired peer URLs.
 
 import assert from "node:assert/strict";
 import { type TestContext, test } from "node:test";
@@ -11,11 +11,11 @@ import { type Member, type MemberOptions, startMember } from "../../tools/member
 import { freePorts } from "../../tools/ports.ts";
 import { runCommand } from "../support/command.ts";
 
-/** Returns the flags for a new CA and a certificate of it, without their prefix. */
+/** Creates a CA and a certificate, and returns their flags without a prefix. */
 async function ownCa(t: TestContext): Promise<readonly string[]> {
-  const authority = await Authority.create(scratchFolder(t));
-  const { certFile, keyFile } = await authority.issue({ name: "peer", hosts: ["127.0.0.1"] });
-  return [`cert-file=${certFile}`, `key-file=${keyFile}`, `trusted-ca-file=${authority.caFile}`];
+  const ca = await Authority.create(scratchFolder(t));
+  const { certFile, keyFile } = await ca.issue({ name: "peer", hosts: ["127.0.0.1"] });
+  return [`cert-file=${certFile}`, `key-file=${keyFile}`, `trusted-ca-file=${ca.caFile}`];
 }
 
 const prefixed = (prefix: string, flags: readonly string[]) => flags.map((flag) => `--${prefix}${flag}`);
@@ -41,12 +41,12 @@ for (const [name, options, flagsOf] of sources) {
       `${scheme}://127.0.0.1:${port}`;
     const [ports, own, spare] = [await freePorts(), await freePorts(), await freePorts()];
     const [oldUrl, secondUrl, ownUrl] = [urlOf(ports.peer), urlOf(spare.peer), urlOf(own.peer, "https")];
-    const place = [
+    const urlFlags = [
       `--listen-peer-urls=${oldUrl}`,
       `--initial-advertise-peer-urls=${oldUrl}`,
       `--initial-cluster=default=${oldUrl}`,
     ];
-    const old = await startMember(t, { ...options, ports, flags: [...place, ...prefixed("peer-", tls)] });
+    const old = await startMember(t, { ...options, ports, flags: [...urlFlags, ...prefixed("peer-", tls)] });
     await etcdctl(old, "put", "a", "1");
 
     const check = (peerUrl: string, advertised: string, seconds: number) =>
@@ -88,9 +88,9 @@ for (const [name, options, flagsOf] of sources) {
       ],
     ];
     const joined = await startMember(t, { kind: "etcdlike", ports: own, flags });
-    const succeeds = (member: Member, ...words: string[]) =>
-      eventually(words.join(" "), () =>
-        etcdctl(member, "--command-timeout=5s", ...words).then(Boolean, () => false),
+    const succeeds = (member: Member, ...args: string[]) =>
+      eventually(args.join(" "), () =>
+        etcdctl(member, "--command-timeout=5s", ...args).then(Boolean, () => false),
       );
     await succeeds(old, "member", "promote", id);
     await succeeds(old, "move-leader", id);

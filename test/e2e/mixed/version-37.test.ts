@@ -1,4 +1,5 @@
-// A cluster's version follows its data. It rises to 3.7 only when every member asks for that, and a downgrade lowers it again.
+// The cluster version follows the stored data. It rises to 3.7 only when every member opts in, and a downgrade lowers
+// it again.
 
 import assert from "node:assert/strict";
 import { join } from "node:path";
@@ -20,7 +21,7 @@ import { put, succeed } from "../support/kv.ts";
 const timeout = 600_000;
 /** The leader decides on the version every 4 s. */
 const twoDecisionsMs = 9_000;
-const askFor37 = ["--compatible-version=3.7"];
+const optInto37 = ["--compatible-version=3.7"];
 
 async function versionsOf({ client }: Place): Promise<string> {
   const { version, storageVersion, downgradeInfo } = await succeed(client, "Status", {});
@@ -34,27 +35,27 @@ async function allReport({ running }: TestCluster, expected: string): Promise<vo
   await eventually(`all report ${expected}`, isReported, 60_000);
 }
 
-async function restart(place: Place, flags: readonly string[]): Promise<void> {
-  await place.stop();
-  await place.start("new", { flags });
+async function restart(member: Place, flags: readonly string[]): Promise<void> {
+  await member.stop();
+  await member.start("new", { flags });
 }
 
-test("a cluster rises to 3.7 when all members ask, stays there without the flag, and returns by a downgrade", {
+test("a cluster moves to 3.7 when all members opt in, stays there without the flag, and returns with a downgrade", {
   timeout,
 }, async (t) => {
   const cluster = await TestCluster.start(t, { kinds: ["etcdlike", "etcdlike", "etcdlike"] });
   const [first, second, third] = [cluster.place(0), cluster.place(1), cluster.place(2)];
   await put(first.client, "a", "1");
   await allReport(cluster, "3.6.17 with data of 3.6.0");
-  for (const place of [first, second]) await restart(place, askFor37);
+  for (const member of [first, second]) await restart(member, optInto37);
   await cluster.moveLeader(first);
   await delay(twoDecisionsMs);
   assert.equal(await versionsOf(first), "3.7.4 with data of 3.6.0");
   assert.equal(await versionsOf(third), "3.6.17 with data of 3.6.0");
 
-  await restart(third, askFor37);
+  await restart(third, optInto37);
   await allReport(cluster, "3.7.4 with data of 3.7.0");
-  for (const place of [second, third]) await restart(place, []);
+  for (const member of [second, third]) await restart(member, []);
   await allReport(cluster, "3.7.4 with data of 3.7.0");
 
   await etcdctl(await cluster.leader(), "downgrade", "enable", "3.6");
@@ -67,8 +68,8 @@ test("a cluster rises to 3.7 when all members ask, stays there without the flag,
   await cluster.promote(joined, first);
   await expectAgreement(cluster);
 
-  const folder = scratchFolder(t);
-  const [file, dataDir] = [join(folder, "snapshot.db"), join(folder, "data")];
+  const dir = scratchFolder(t);
+  const [file, dataDir] = [join(dir, "snapshot.db"), join(dir, "data")];
   await etcdctl(first.process, "snapshot", "save", file);
   await tool("etcdutl", "snapshot", "restore", file, "--data-dir", dataDir);
   assert.equal(await hashKv(await startMember(t, { kind: "etcd", dataDir })), await hashKv(first.process));
@@ -79,7 +80,7 @@ test("after a downgrade, etcdlike 0.1.0 starts on the data, and etcd 3.6 on an e
 }, async (t) => {
   const dataDir = join(scratchFolder(t), "data");
   const program = await releasedProgram("2a818f9");
-  const raised = await startMember(t, { kind: "etcdlike", dataDir, flags: askFor37 });
+  const raised = await startMember(t, { kind: "etcdlike", dataDir, flags: optInto37 });
   const { ports } = raised;
   await fill(raised);
   await clusterVersionIs(raised, "3.7.0");
@@ -101,14 +102,16 @@ test("after a downgrade, etcdlike 0.1.0 starts on the data, and etcd 3.6 on an e
   assert.equal(await hashKv(await startMember(t, { kind: "etcd", dataDir, ports })), hash);
 });
 
-test("a snapshot of etcd 3.7 is restored at 3.7, and ours restores on both", { timeout }, async (t) => {
-  const folder = scratchFolder(t);
-  let member = await startMember(t, { kind: "etcd", tool: "etcd-3.7", dataDir: join(folder, "etcd") });
+test("a snapshot of etcd 3.7 is restored at 3.7, and etcdlike's snapshot of it restores on both implementations", {
+  timeout,
+}, async (t) => {
+  const dir = scratchFolder(t);
+  let member = await startMember(t, { kind: "etcd", tool: "etcd-3.7", dataDir: join(dir, "etcd") });
   await fill(member);
   await clusterVersionIs(member, "3.7.0");
   const hash = await hashKv(member);
   for (const name of ["first", "second"]) {
-    const [file, dataDir] = [join(folder, `${name}.db`), join(folder, name)];
+    const [file, dataDir] = [join(dir, `${name}.db`), join(dir, name)];
     await etcdctl(member, "snapshot", "save", file);
     assert.equal(
       JSON.parse((await etcdlike("snapshot", "status", file, "-w", "json")).stdout).version,
@@ -122,14 +125,14 @@ test("a snapshot of etcd 3.7 is restored at 3.7, and ours restores on both", { t
   }
   const stream = await fetch(`http://127.0.0.1:${member.ports.peer}/raft/stream/message/1`);
   assert.equal(stream.headers.get("x-server-version"), "3.7.4");
-  const dataDir = join(folder, "back");
-  await tool("etcdutl-3.7", "snapshot", "restore", join(folder, "second.db"), "--data-dir", dataDir);
+  const dataDir = join(dir, "back");
+  await tool("etcdutl-3.7", "snapshot", "restore", join(dir, "second.db"), "--data-dir", dataDir);
   assert.equal(await hashKv(await startMember(t, { kind: "etcd", tool: "etcd-3.7", dataDir })), hash);
 });
 
 for (const [version, name, flags] of [
   ["3.6", "etcd", []],
-  ["3.7", "etcd-3.7", askFor37],
+  ["3.7", "etcd-3.7", optInto37],
 ] as const) {
   test(`AuthStatus, feature gates and the metrics that 3.7 added are as in etcd ${version}`, {
     timeout,
@@ -147,22 +150,22 @@ for (const [version, name, flags] of [
 }
 
 async function behaviourOf(cluster: TestCluster, version: string) {
-  const place = cluster.place(0);
-  const { client, process } = place;
+  const member = cluster.place(0);
+  const { client, process } = member;
   await clusterVersionIs(process, `${version}.0`);
   await put(client, "a", "1");
   await succeed(client, "Range", { key: "a" });
   await client.call("Range", { key: "a", revision: 1_000 });
   await succeed(client, "Txn", { success: [{ request_range: { key: "a" } }] });
-  await etcdctl(place, "user", "add", "root:secret");
-  await etcdctl(place, "auth", "enable");
+  await etcdctl(member, "user", "add", "root:secret");
+  await etcdctl(member, "auth", "enable");
   const isStatusPublic = (await client.call("AuthStatus", {})).ok;
   const series = [...(await scrape(process.clientUrl))]
     .filter(([family]) =>
       /^etcd_server_(request_duration|version|feature_enabled)|_watch_send_loop_/.test(family),
     )
     .flatMap(([, { series }]) => series)
-    // Members propose these on their own.
+    // Members propose the Cluster* requests without any client.
     .filter(({ name, labels }) => !name.endsWith("_bucket") && !labels["type"]?.startsWith("Cluster"))
     .map(({ name, labels }) => `${name} ${JSON.stringify(labels, Object.keys(labels).sort())}`);
   return { isStatusPublic, series: series.sort() };

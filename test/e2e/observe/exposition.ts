@@ -1,7 +1,7 @@
 // Reads Prometheus' text format, so that the metrics of two members can be compared.
 
 export interface Series {
-  /** The name of the line, which for the parts of a histogram is not that of the family. */
+  /** The sample name, which differs from the family name for the series of a histogram. */
   readonly name: string;
   readonly labels: Readonly<Record<string, string>>;
   readonly value: number;
@@ -14,7 +14,7 @@ export interface Family {
 
 export type Exposition = ReadonlyMap<string, Family>;
 
-/** Every family stands behind its TYPE line, as Prometheus demands. */
+/** Assumes that every family follows its TYPE line, as Prometheus requires. */
 export function parseExposition(text: string): Exposition {
   const families = new Map<string, { readonly type: string; readonly series: Series[] }>();
   let current: Series[] | undefined;
@@ -37,6 +37,6 @@ function parseSeries(line: string): Series {
 
 export async function scrape(clientUrl: string): Promise<Exposition> {
   const response = await fetch(`${clientUrl}/metrics`);
-  if (!response.ok) throw new Error(`/metrics answers ${response.status}`);
+  if (!response.ok) throw new Error(`/metrics responded with ${response.status}`);
   return parseExposition(await response.text());
 }

@@ -1,5 +1,5 @@
-// People and tools search logs for etcd's lines. Each is provoked with real members here; those about single requests are
-// compared with the lines of a real etcd for the same requests.
+// People and tools search logs for etcd's messages. These tests trigger each message on real members, and compare the
+// per-request lines with those of a real etcd.
 
 import assert from "node:assert/strict";
 import { readFile, writeFile } from "node:fs/promises";
@@ -20,15 +20,15 @@ type Line = Readonly<Record<string, unknown>>;
 const timeout = 300_000;
 const lineTimeoutMs = 60_000;
 
-async function linesOf(place: Place, message: string): Promise<readonly Line[]> {
-  return logLines(await place.log()).filter(({ msg }) => String(msg).includes(message));
+async function linesOf(member: Place, message: string): Promise<readonly Line[]> {
+  return logLines(await member.log()).filter(({ msg }) => String(msg).includes(message));
 }
 
 /** Waits for a line, and returns the names of its fields. */
-async function fieldsOf(place: Place, message: string): Promise<string> {
+async function fieldsOf(member: Place, message: string): Promise<string> {
   let found: Line | undefined;
   const isThere = async (): Promise<boolean> => {
-    found = (await linesOf(place, message))[0];
+    found = (await linesOf(member, message))[0];
     return found !== undefined;
   };
   await eventually(`the line "${message}"`, isThere, lineTimeoutMs);
@@ -59,18 +59,18 @@ const requests: readonly (readonly [string, InputMessage])[] = [
   ["MemberList", {}],
 ];
 
-/** The lines about slow requests, when every request is slow, without what differs at each run. */
+/** Makes every request count as slow, and returns the resulting log lines without the values that vary between runs. */
 async function slowLines(kind: MemberKind): Promise<readonly string[]> {
   const flags = ["--warning-apply-duration=1ns", "--warning-unary-request-duration=1ns"];
   const cluster = await TestCluster.open({ kinds: [kind], flags });
   try {
-    const place = cluster.place(0);
-    const before = (await place.log()).length;
-    for (const [method, request] of requests) await place.client.call(method, request);
-    await eventually("the last request is logged", async () => (await place.log()).includes("MemberList"));
+    const member = cluster.place(0);
+    const before = (await member.log()).length;
+    for (const [method, request] of requests) await member.client.call(method, request);
+    await eventually("the last request is logged", async () => (await member.log()).includes("MemberList"));
     const wanted = ["apply request took too long", "request stats"];
     return (
-      logLines((await place.log()).slice(before))
+      logLines((await member.log()).slice(before))
         .filter(({ msg }) => wanted.includes(String(msg)))
         // The leader may set the version of the cluster late.
         .filter(({ request }) => !String(request).includes("cluster_version_set"))
@@ -92,11 +92,11 @@ function masked(line: Line): Line {
   );
 }
 
-test("lines about slow requests are those of a real etcd", { timeout }, async () => {
+test("log lines about slow requests match those of a real etcd", { timeout }, async () => {
   assert.deepEqual(await slowLines("etcdlike"), await slowLines("etcd"));
 });
 
-test("a leader that is held up, waits for others, has an alarm or compacts says so", {
+test("a leader logs etcd's messages for snapshots, compactions, late heartbeats, alarms and slow ReadIndex requests", {
   timeout,
 }, async (t) => {
   const flags = [
@@ -155,7 +155,7 @@ test("a leader that is held up, waits for others, has an alarm or compacts says 
   );
 });
 
-test("a slow disk is told", { timeout }, async (t) => {
+test("a slow fdatasync is logged", { timeout }, async (t) => {
   const trigger = join(scratchFolder(t), "trigger");
   const member = await startMember(t, {
     kind: "etcdlike",

@@ -1,21 +1,21 @@
-// Dashboards and alerts that were made for etcd read our members. A real etcd and a member of ours do the same work, and
-// their metrics are compared: names, types, labels, and which of them moved. They differ by the table below, and by all
-// of it.
+// Dashboards and alerts written for etcd must work with etcdlike. Both run the same workload, and the test compares
+// their metrics: names, types, labels, and which values changed. The differences must be exactly those in the table
+// below.
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { eventually } from "../../../node/lib/testing/eventually.ts";
 import type { MemberKind } from "../../tools/member.ts";
 import { TestCluster } from "../support/clusters.ts";
 import { type Exposition, scrape } from "./exposition.ts";
-import { workAlone, workFlags, workTogether } from "./work.ts";
+import { runClusterWorkload, runSingleMemberWorkload, workFlags } from "./work.ts";
 
 type Difference =
-  /** Only etcd has the metric, or only we have it. */
+  /** Only etcd has the metric, or only etcdlike has it. */
   | "only etcd"
   | "only here"
-  /** Series with other labels. */
+  /** The series have different labels. */
   | "labels"
-  /** Only one of them changed its value. */
+  /** The value changed in only one of the two implementations. */
   | "moved";
 
 /** Every difference with its reason. The names are patterns, and each has to match something that differs. */
@@ -27,8 +27,8 @@ const differences: readonly (readonly [Difference, RegExp, string])[] = [
   ["moved", /^etcd_debugging_store_(reads|writes)_total$/, "there is no v2 store"],
 ];
 
-/** These depend on what comes first: an event, or the question for the metrics. */
-const differencesByChance: typeof differences = [
+/** These differences depend on whether an event happens before or after the scrape. */
+const timingDifferences: typeof differences = [
   [
     "labels",
     /^etcd_network_peer_received_bytes_total$/,
@@ -37,32 +37,32 @@ const differencesByChance: typeof differences = [
   ["moved", /^grpc_server_handled_total$/, "a client that ends its keepalives is no failure of the server"],
 ];
 
-/** They say how the process is, and change by themselves. V8 does not tell some of them. */
-const ofTheProcess = /^(go|process|os)_/;
-/** Sizes of two different stores, which a flush may leave as they are, and what a busy machine makes slow. */
-const byChance =
+/** Process metrics, which change independently of the workload. V8 does not expose some of them. */
+const processMetrics = /^(go|process|os)_/;
+/** Database sizes, which a flush may leave unchanged, and metrics that move only on a busy machine. */
+const timingDependent =
   /^etcd_mvcc_db_|^etcd_server_(slow_|read_indexes_failed|proposals_(failed|pending)|leader_changes)|_(pending_events|slow_watcher)_total$/;
-/** They are there once a connection has failed. */
+/** These metrics appear only after a connection has failed. */
 const failures = /^etcd_network_(disconnected_peers_total|.*_failures(_total)?)$/;
 
 interface Observed {
   /** The type of every metric. */
   readonly types: ReadonlyMap<string, string>;
-  /** Whether each series changed with the work, by metric. */
+  /** Whether the workload changed each series, by metric. */
   readonly series: ReadonlyMap<string, ReadonlyMap<string, boolean>>;
 }
 
 async function observe(kind: MemberKind): Promise<Observed> {
   const cluster = await TestCluster.open({ kinds: [kind], flags: workFlags });
   try {
-    const place = cluster.place(0);
-    const url = `http://${place.endpoint}`;
+    const member = cluster.place(0);
+    const url = `http://${member.endpoint}`;
     const before = await scrape(url);
-    await workAlone(place);
-    await workTogether(cluster, place);
+    await runSingleMemberWorkload(member);
+    await runClusterWorkload(cluster, member);
     await eventually("the keys are counted, and a round trip was measured", async () => {
       const now = await scrape(url);
-      // A metric is announced before it has a series.
+      // A metric has a TYPE line before it has a series.
       return ["etcd_debugging_mvcc_keys_total", "etcd_network_peer_round_trip_time_seconds"].every(
         (name) => (now.get(name)?.series.length ?? 0) > 0,
       );
@@ -85,7 +85,7 @@ function observedOf(before: Exposition, after: Exposition): Observed {
     const moved = new Map<string, boolean>();
     for (const one of family.series) {
       const key = seriesKey(one);
-      // How long something took says nothing here; that it was measured does.
+      // Durations vary, so only a histogram's count is compared.
       const isTime = family.type === "histogram" && !one.name.endsWith("_count");
       moved.set(key, !isTime && one.value !== (valuesBefore.get(key) ?? 0));
     }
@@ -94,7 +94,7 @@ function observedOf(before: Exposition, after: Exposition): Observed {
   return { types, series };
 }
 
-/** Ids of members, and versions of the runtime, are different ones every time. */
+/** Masks member IDs and runtime versions, which differ between runs. */
 function seriesKey({
   name,
   labels,
@@ -122,19 +122,25 @@ function* differencesOf(etcd: Observed, ours: Observed): Generator<readonly [Dif
     const own = ours.series.get(name) ?? new Map<string, boolean>();
     for (const key of new Set([...theirs.keys(), ...own.keys()])) {
       if (!theirs.has(key) || !own.has(key)) yield ["labels", name, key];
-      else if (theirs.get(key) !== own.get(key) && !ofTheProcess.test(name) && !byChance.test(name)) {
+      else if (
+        theirs.get(key) !== own.get(key) &&
+        !processMetrics.test(name) &&
+        !timingDependent.test(name)
+      ) {
         yield ["moved", name, key];
       }
     }
   }
 }
 
-test("after the same work, etcd's metrics and ours differ by the table", { timeout: 600_000 }, async () => {
+test("after the same workload, the metrics of etcd and etcdlike differ only as listed in the table", {
+  timeout: 600_000,
+}, async () => {
   const etcd = await observe("etcd");
   const ours = await observe("etcdlike");
   const found = [...differencesOf(etcd, ours)];
   const isKnown = ([what, name]: readonly [Difference, string, string]): boolean =>
-    [...differences, ...differencesByChance].some(
+    [...differences, ...timingDifferences].some(
       ([difference, pattern]) => difference === what && pattern.test(name),
     );
   assert.deepEqual(

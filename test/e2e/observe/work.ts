@@ -1,4 +1,4 @@
-// The work that both kinds of members do before their metrics are compared. It touches whatever etcd counts.
+// The workload that etcd and etcdlike run before their metrics are compared. It exercises everything that etcd counts.
 
 import { setTimeout as delay } from "node:timers/promises";
 import { eventually } from "../../../node/lib/testing/eventually.ts";
@@ -16,9 +16,9 @@ export const workFlags = [
 
 const streamTimeoutMs = 30_000;
 
-/** Asks for everything a single member answers. An open watch is left behind. */
-export async function workAlone(place: Place): Promise<void> {
-  const { client } = place;
+/** Sends every kind of request that a single member serves. Leaves one watch open. */
+export async function runSingleMemberWorkload(member: Place): Promise<void> {
+  const { client } = member;
   const call = (method: string, request: InputMessage) => succeed(client, method, request);
   for (let i = 0; i < 40; i++) await put(client, `key ${i % 20}`, "value");
   const watch = client.watch();
@@ -56,15 +56,15 @@ export async function workAlone(place: Place): Promise<void> {
   await call("Hash", {});
   await call("Status", {});
   await call("UserAdd", { name: "somebody", options: { no_password: true } });
-  await etcdctl(place, "snapshot", "save", `${place.dataDir}/../${place.name}-snapshot`);
+  await etcdctl(member, "snapshot", "save", `${member.dataDir}/../${member.name}-snapshot`);
   await call("Defragment", {});
-  const url = `http://${place.endpoint}`;
+  const url = `http://${member.endpoint}`;
   await fetch(`${url}/v3/kv/range`, { method: "POST", body: '{"key":"YQ=="}' });
   for (const path of ["health", "livez", "readyz"]) await fetch(`${url}/${path}`);
 }
 
-/** A learner gets a snapshot and becomes a voter; the leader is held up, then left alone. */
-export async function workTogether(cluster: TestCluster, leader: Place): Promise<void> {
+/** Adds a learner, which receives a snapshot and is promoted. Then pauses the leader briefly and raises an alarm. */
+export async function runClusterWorkload(cluster: TestCluster, leader: Place): Promise<void> {
   const follower = await cluster.join(leader.kind, leader, { isLearner: true });
   await cluster.promote(follower, leader);
   await put(follower.client, "key 1", "of the follower");

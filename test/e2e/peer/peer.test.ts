@@ -1,4 +1,4 @@
-// The peer adapter beside a real etcd 3.6: it poses as another member of a static cluster.
+// The peer transport against a real etcd 3.6. A stub member joins etcd in a static cluster.
 
 import assert from "node:assert/strict";
 import { readFile } from "node:fs/promises";
@@ -13,24 +13,24 @@ import { etcdctl } from "../../tools/etcdctl.ts";
 import { type Member, startMember } from "../../tools/member.ts";
 import { freePort } from "../../tools/ports.ts";
 import { clientOf, hashKv, keyValue, put, succeed } from "../support/kv.ts";
-import { type ClusterMember, memberId, PosingMember } from "./posing-member.ts";
+import { type ClusterMember, memberId, StubMember } from "./posing-member.ts";
 
 interface Cluster {
   readonly etcd: Member;
   readonly client: TestClient;
-  readonly ours: readonly PosingMember[];
-  /** The value of the flag. */
+  readonly ours: readonly StubMember[];
+  /** The value of --initial-cluster. */
   readonly initialCluster: string;
-  startLate(): Promise<readonly PosingMember[]>;
+  startLate(): Promise<readonly StubMember[]>;
 }
 
 interface ClusterOptions {
   readonly flags?: readonly string[];
-  /** Further members of ours that are in the cluster and are not started. */
+  /** The number of additional stub members that are in the cluster but not started yet. */
   readonly lateCount?: number;
 }
 
-/** One real etcd, and as many of ours beside it. */
+/** Starts one real etcd and `oursCount` stub members. */
 async function startCluster(
   t: TestContext,
   oursCount: number,
@@ -38,23 +38,23 @@ async function startCluster(
 ): Promise<Cluster> {
   const ports = { client: await freePort(), peer: await freePort() };
   const etcdMember: ClusterMember = { name: "default", peerUrl: `http://127.0.0.1:${ports.peer}` };
-  const posing: { readonly member: ClusterMember; readonly port: number }[] = [];
+  const stubs: { readonly member: ClusterMember; readonly port: number }[] = [];
   for (let i = 0; i < oursCount + lateCount; i++) {
     const port = await freePort();
-    posing.push({ member: { name: `ours${i}`, peerUrl: `http://127.0.0.1:${port}` }, port });
+    stubs.push({ member: { name: `ours${i}`, peerUrl: `http://127.0.0.1:${port}` }, port });
   }
-  const cluster = [etcdMember, ...posing.map(({ member }) => member)];
+  const cluster = [etcdMember, ...stubs.map(({ member }) => member)];
   const startOurs = async ({ member, port }: { readonly member: ClusterMember; readonly port: number }) => {
-    const one = new PosingMember(member, cluster);
-    t.after(() => one.stop());
-    await one.start(
+    const stub = new StubMember(member, cluster);
+    t.after(() => stub.stop());
+    await stub.start(
       port,
       cluster.filter((other) => other !== member),
     );
-    return one;
+    return stub;
   };
-  const ours: PosingMember[] = [];
-  for (const one of posing.slice(0, oursCount)) ours.push(await startOurs(one));
+  const ours: StubMember[] = [];
+  for (const stub of stubs.slice(0, oursCount)) ours.push(await startOurs(stub));
   const initialCluster = cluster.map(({ name, peerUrl }) => `${name}=${peerUrl}`).join(",");
   const etcd = await startMember(t, {
     kind: "etcd",
@@ -72,47 +72,49 @@ async function startCluster(
     client,
     ours,
     initialCluster,
-    startLate: () => Promise.all(posing.slice(oursCount).map(startOurs)),
+    startLate: () => Promise.all(stubs.slice(oursCount).map(startOurs)),
   };
 }
 
-function first(ours: readonly PosingMember[]): PosingMember {
-  const [one] = ours;
-  assert.ok(one !== undefined);
-  return one;
+function first(ours: readonly StubMember[]): StubMember {
+  const [stub] = ours;
+  assert.ok(stub !== undefined);
+  return stub;
 }
 
-test("entries go both ways between a real etcd and us, whoever leads", { timeout: 90_000 }, async (t) => {
+test("entries replicate in both directions between a real etcd and our transport, with either as leader", {
+  timeout: 90_000,
+}, async (t) => {
   const { etcd, client, ours } = await startCluster(t, 1);
-  const one = first(ours);
+  const stub = first(ours);
   const etcdId = memberId(etcd.peerUrl);
-  await eventually("both streams stand in both directions", async () =>
-    one.transport.isFullyConnected(etcdId),
+  await eventually("both streams are connected in both directions", async () =>
+    stub.transport.isFullyConnected(etcdId),
   );
 
-  one.handLeadTo(etcdId);
-  await eventually("etcd leads", async () => one.leader === etcdId);
-  // Both of two members have to agree, so this needs our acknowledgement.
+  stub.transferLeadershipTo(etcdId);
+  await eventually("etcd leads", async () => stub.leader === etcdId);
+  // The quorum of two members is two, so this put needs our acknowledgement.
   await put(client, "from-etcd", "1");
-  await eventually("we applied it", async () => one.valuesOf("from-etcd").length === 1);
+  await eventually("we applied it", async () => stub.valuesOf("from-etcd").length === 1);
 
   // A follower's proposal travels as MsgProp.
-  one.propose({ put: codecs.PutRequest.create({ key: utf8("from-follower"), value: utf8("2") }) });
+  stub.propose({ put: codecs.PutRequest.create({ key: utf8("from-follower"), value: utf8("2") }) });
   await eventually(
     "etcd applied our proposal",
     async () => (await keyValue(client, "from-follower")) === "2",
   );
 
-  one.takeLead();
-  await eventually("we lead", async () => one.isLeader);
-  one.propose({ put: codecs.PutRequest.create({ key: utf8("from-leader"), value: utf8("3") }) });
+  stub.takeLeadership();
+  await eventually("we lead", async () => stub.isLeader);
+  stub.propose({ put: codecs.PutRequest.create({ key: utf8("from-leader"), value: utf8("3") }) });
   // Linearizable: etcd asks us, its leader, for a read index.
   await eventually("etcd applied our entry", async () => (await keyValue(client, "from-leader")) === "3");
   await put(client, "through-leader", "4");
-  assert.deepEqual(one.valuesOf("through-leader"), ["4"]);
+  assert.deepEqual(stub.valuesOf("through-leader"), ["4"]);
   const big = "x".repeat(1_400_000);
   await put(client, "big", big);
-  assert.deepEqual(one.valuesOf("big"), [big]);
+  assert.deepEqual(stub.valuesOf("big"), [big]);
 
   for (const type of [
     "MsgApp",
@@ -122,19 +124,21 @@ test("entries go both ways between a real etcd and us, whoever leads", { timeout
     "MsgProp",
     "MsgReadIndex",
   ] as const)
-    assert.ok(one.receivedTypes.has(type), `etcd sent ${type}`);
-  assert.ok(one.receivedTypes.has("MsgPreVote") || one.receivedTypes.has("MsgPreVoteResp"));
-  assert.ok(one.receivedTypes.has("MsgVote") || one.receivedTypes.has("MsgVoteResp"));
-  assert.ok(one.receivedTypes.has("MsgTimeoutNow"));
+    assert.ok(stub.receivedTypes.has(type), `etcd sent ${type}`);
+  assert.ok(stub.receivedTypes.has("MsgPreVote") || stub.receivedTypes.has("MsgPreVoteResp"));
+  assert.ok(stub.receivedTypes.has("MsgVote") || stub.receivedTypes.has("MsgVoteResp"));
+  assert.ok(stub.receivedTypes.has("MsgTimeoutNow"));
 });
 
-test("a real etcd asks us about leases and takes our answers", { timeout: 90_000 }, async (t) => {
+test("a real etcd forwards lease requests to our leader and accepts the responses", {
+  timeout: 90_000,
+}, async (t) => {
   const { etcd, client, ours } = await startCluster(t, 1);
-  const one = first(ours);
-  one.takeLead();
-  await eventually("we lead", async () => one.isLeader);
+  const stub = first(ours);
+  stub.takeLeadership();
+  await eventually("we lead", async () => stub.isLeader);
   await succeed(client, "LeaseGrant", { ID: 7, TTL: 60 });
-  one.member.lease = { ttlSeconds: 42 };
+  stub.member.lease = { ttlSeconds: 42 };
 
   const keepAlive = client.keepAlive();
   keepAlive.send({ ID: 7 });
@@ -148,24 +152,24 @@ test("a real etcd asks us about leases and takes our answers", { timeout: 90_000
     (found["keys"] as Uint8Array[]).map((key) => Buffer.from(key).toString()),
     ["attached"],
   );
-  one.member.lease = "notFound";
+  stub.member.lease = "notFound";
   const lost = await client.call("LeaseTimeToLive", { ID: 7 });
   assert.equal(lost.ok && Number(lost.response["TTL"]), -1);
-  assert.ok(one.member.asked.includes(`renew ${leaseId(7)}`));
+  assert.ok(stub.member.requests.includes(`renew ${leaseId(7)}`));
 
-  await eventually("we probed", async () => one.roundTrips.length > 0);
+  await eventually("we probed", async () => stub.roundTrips.length > 0);
   const log = await readFile(etcd.logFile, "utf8");
   assert.doesNotMatch(log, /"level":"(panic|fatal|dpanic)"/);
   assert.match(log, /established TCP streaming connection with remote peer/);
 });
 
-test("a real etcd answers what we ask beside Raft", { timeout: 90_000 }, async (t) => {
+test("a real etcd responds to our non-Raft peer requests", { timeout: 90_000 }, async (t) => {
   const { etcd, client, ours } = await startCluster(t, 1);
-  const one = first(ours);
+  const stub = first(ours);
   const etcdId = memberId(etcd.peerUrl);
-  one.handLeadTo(etcdId);
-  await eventually("etcd leads", async () => one.leader === etcdId);
-  const calls = new PeerCalls(one.transport.settings);
+  stub.transferLeadershipTo(etcdId);
+  await eventually("etcd leads", async () => stub.leader === etcdId);
+  const calls = new PeerCalls(stub.transport.settings);
   const url = new URL(etcd.peerUrl);
 
   const revision = await put(client, "key", "value");
@@ -175,11 +179,11 @@ test("a real etcd answers what we ask beside Raft", { timeout: 90_000 }, async (
   assert.deepEqual(await calls.hashKv(url, 99), { ok: false, reason: "futureRevision" });
 
   const { clusterId, membersJson } = await calls.members(url);
-  assert.equal(clusterId, one.transport.settings.local.clusterId);
-  assert.match(membersJson, new RegExp(`"id":${one.id},"peerURLs":`));
+  assert.equal(clusterId, stub.transport.settings.local.clusterId);
+  assert.match(membersJson, new RegExp(`"id":${stub.id},"peerURLs":`));
   assert.equal((await calls.versions(url)).server, "3.6.17");
   assert.equal(await calls.isDowngradeEnabled(url), false);
-  assert.deepEqual(await calls.promote(url, one.id, undefined), { ok: false, reason: "notLearner" });
+  assert.deepEqual(await calls.promote(url, stub.id, undefined), { ok: false, reason: "notLearner" });
   assert.deepEqual(await calls.promote(url, nodeId(1), undefined), { ok: false, reason: "notFound" });
 
   await succeed(client, "LeaseGrant", { ID: 7, TTL: 60 });
@@ -192,62 +196,65 @@ test("a real etcd answers what we ask beside Raft", { timeout: 90_000 }, async (
   assert.deepEqual(await calls.leaseTimeToLive(url, leaseId(8), false), { ok: false, reason: "notFound" });
 });
 
-test("stores travel both ways: a real etcd sends us its own, and takes it back", {
+test("snapshots transfer in both directions: a real etcd sends its database, and later installs it again", {
   timeout: 90_000,
 }, async (t) => {
   const flags = ["--snapshot-count=20", "--snapshot-catchup-entries=5"];
   const { etcd, client, ours, startLate, initialCluster } = await startCluster(t, 1, { flags, lateCount: 1 });
-  const one = first(ours);
+  const stub = first(ours);
   const etcdId = memberId(etcd.peerUrl);
-  one.handLeadTo(etcdId);
-  await eventually("etcd leads", async () => one.leader === etcdId);
+  stub.transferLeadershipTo(etcdId);
+  await eventually("etcd leads", async () => stub.leader === etcdId);
   for (let i = 0; i < 60; i++) await put(client, `key-${i}`, "value");
 
   const late = first(await startLate());
   await eventually("the snapshot is installed", async () => late.snapshots.length > 0, 20_000);
   const [store] = late.stores;
   assert.ok(store !== undefined && store.length >= 16 * 1024 && store.length % 4096 === 0);
-  // A bbolt file: its magic number stands behind the head of the first page.
+  // A bbolt file has its magic number after the header of the first page.
   assert.equal(new DataView(store.buffer).getUint32(16, true), 0xed0cdaed);
   const [snapshot] = late.snapshots;
   assert.ok(snapshot !== undefined && snapshot.metadata.index > 20);
   assert.deepEqual([...snapshot.metadata.confState.voters].length, 3);
   assert.notEqual(snapshot.data.length, 0);
   await put(client, "after", "value");
-  await eventually("it follows on", async () => late.valuesOf("after").length === 1);
+  await eventually("the late member applies later entries", async () => late.valuesOf("after").length === 1);
   assert.equal(late.valuesOf("key-0").length, 0);
 
-  // Its disk is lost, and it has to take everything from us. (A voter must not come back like this: the test may,
-  // because we are the majority and keep ours.)
+  // etcd loses its disk and has to get everything from us. A voter must not rejoin like this in production. It is safe
+  // here because our members are the majority and keep their state.
   await etcd.kill();
-  await eventually("we two have a leader", async () => [one, late].some((our) => our.isLeader), 20_000);
-  for (const our of [one, late]) our.offerStore(snapshot, store);
+  await eventually("we two have a leader", async () => [stub, late].some((our) => our.isLeader), 20_000);
+  for (const our of [stub, late]) our.offerStore(snapshot, store);
   const again = await startMember(t, {
     kind: "etcd",
     ports: etcd.ports,
     env: { ETCD_VERIFY: "all" },
     flags: ["--initial-cluster", initialCluster, "--initial-cluster-state=existing"],
   });
-  await eventually("it has what was in the store", async () => (await keyValue(client, "key-0")) === "value");
+  await eventually(
+    "etcd has the keys of the snapshot",
+    async () => (await keyValue(client, "key-0")) === "value",
+  );
   assert.equal(await keyValue(client, "after"), "value");
   await put(client, "at-last", "value");
   assert.match(await readFile(again.logFile, "utf8"), /received and saved database snapshot/);
 });
 
-test("streams come back after etcd was killed, and a removed member is told", {
+test("streams reconnect after etcd was killed, and a removed member is notified", {
   timeout: 90_000,
 }, async (t) => {
   const { etcd, client, ours } = await startCluster(t, 2);
-  const one = first(ours);
+  const stub = first(ours);
   const etcdId = memberId(etcd.peerUrl);
   const allConnected = async (): Promise<boolean> =>
     ours.every((our) => our.transport.isFullyConnected(etcdId));
   await eventually("all are connected", allConnected);
   await put(client, "before", "1");
   await etcd.kill();
-  await eventually("the loss is seen", async () => one.transport.activeSinceMs(etcdId) === undefined);
+  await eventually("the loss is seen", async () => stub.transport.activeSinceMs(etcdId) === undefined);
   await eventually("we two have a leader", async () => ours.some((our) => our.isLeader), 20_000);
-  const leader = ours.find((our) => our.isLeader) as PosingMember;
+  const leader = ours.find((our) => our.isLeader) as StubMember;
   leader.propose({ put: codecs.PutRequest.create({ key: utf8("meanwhile"), value: utf8("2") }) });
   await eventually("we two agree without it", async () =>
     ours.every((our) => our.valuesOf("meanwhile").length === 1),
@@ -261,11 +268,11 @@ test("streams come back after etcd was killed, and a removed member is told", {
     flags: ["--feature-gates=InitialCorruptCheck=true", "--strict-reconfig-check=false"],
   });
   await eventually("all are connected again", allConnected);
-  assert.match(one.member.asked.join(), /hashkv \d/);
+  assert.match(stub.member.requests.join(), /hashkv \d/);
   await eventually("etcd caught up", async () => (await keyValue(client, "meanwhile")) === "2");
 
-  const removed = ours.find((our) => !our.isLeader) as PosingMember;
+  const removed = ours.find((our) => !our.isLeader) as StubMember;
   await etcdctl(again, "member", "remove", hexId(removed.id));
-  await eventually("the removed member hears of it", async () => removed.wasRemoved);
+  await eventually("the removed member is notified", async () => removed.wasRemoved);
   assert.equal(first(ours.filter((our) => our !== removed)).wasRemoved, false);
 });

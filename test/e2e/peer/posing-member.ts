@@ -1,5 +1,5 @@
-// A member made of the peer adapter and Raft over memory alone. It votes, leads and replicates, and keeps no store:
-// enough for a real etcd to take it for one of its own.
+// A stub member that consists of the peer transport and an in-memory Raft node. It votes, leads and replicates, but has
+// no store. That is enough for a real etcd to accept it as a peer.
 import { createHash } from "node:crypto";
 import { bootstrapClusterId, bootstrapMemberId } from "../../../node/core/membership/identity.ts";
 import { encodeMember, type Member } from "../../../node/core/membership/member.ts";
@@ -41,9 +41,9 @@ export function memberId(peerUrl: string): NodeId {
   return bootstrapMemberId([peerUrl], token, sha1);
 }
 
-/** Who asked this member what, beside Raft. */
-export class AskedMember implements MemberPort {
-  readonly asked: string[] = [];
+/** Responds to non-Raft peer requests, and records them. */
+export class RecordingMemberPort implements MemberPort {
+  readonly requests: string[] = [];
   readonly #members: readonly Member[];
   lease: { readonly ttlSeconds: number } | LeaseRefusal = "notFound";
 
@@ -72,19 +72,19 @@ export class AskedMember implements MemberPort {
   }
 
   async hashKv(revision: number): Promise<{ readonly ok: false; readonly reason: "futureRevision" }> {
-    this.asked.push(`hashkv ${revision}`);
+    this.requests.push(`hashkv ${revision}`);
     return { ok: false, reason: "futureRevision" };
   }
 
   async renewLease(id: bigint): ReturnType<MemberPort["renewLease"]> {
-    this.asked.push(`renew ${id}`);
+    this.requests.push(`renew ${id}`);
     return typeof this.lease === "string"
       ? { ok: false, reason: this.lease }
       : { ok: true, ttlSeconds: this.lease.ttlSeconds };
   }
 
   async leaseTimeToLive(id: bigint): ReturnType<MemberPort["leaseTimeToLive"]> {
-    this.asked.push(`time to live ${id}`);
+    this.requests.push(`time to live ${id}`);
     if (typeof this.lease === "string") return { ok: false, reason: this.lease };
     const { ttlSeconds } = this.lease;
     return { ok: true, ttlSeconds, grantedTtlSeconds: ttlSeconds, keys: [utf8("attached")] };
@@ -95,15 +95,15 @@ export class AskedMember implements MemberPort {
   }
 }
 
-export class PosingMember {
+export class StubMember {
   readonly id: NodeId;
   readonly transport: Transport;
-  readonly member: AskedMember;
+  readonly member: RecordingMemberPort;
   /** Data of normal entries, in the order they were applied. */
   readonly applied: Uint8Array[] = [];
   readonly receivedTypes = new Set<MessageType>();
   readonly roundTrips: number[] = [];
-  /** Stores that were received whole. */
+  /** The databases of completely received snapshots. */
   readonly stores: Uint8Array[] = [];
   readonly snapshots: Snapshot[] = [];
   wasRemoved = false;
@@ -121,7 +121,7 @@ export class PosingMember {
       })
       .sort((a, b) => (a.id < b.id ? -1 : 1));
     this.id = memberId(self.peerUrl);
-    this.member = new AskedMember(members);
+    this.member = new RecordingMemberPort(members);
     const clusterId = bootstrapClusterId(
       members.map(({ id }) => id),
       sha1,
@@ -195,12 +195,12 @@ export class PosingMember {
     return this.#node.basicStatus().lead;
   }
 
-  takeLead(): void {
+  takeLeadership(): void {
     this.#node.transferLeader(this.id);
     this.#drive();
   }
 
-  handLeadTo(id: NodeId): void {
+  transferLeadershipTo(id: NodeId): void {
     this.#node.transferLeader(id);
     this.#drive();
   }
@@ -212,7 +212,7 @@ export class PosingMember {
     this.#drive();
   }
 
-  /** From now on this is the snapshot for who is behind, and the log begins after it. */
+  /** Sets the snapshot that is sent to lagging members, and compacts the log up to it. */
   offerStore({ data, metadata }: Snapshot, store: Uint8Array): void {
     this.#storage.createSnapshot(metadata.index, { confState: metadata.confState, data });
     this.#storage.compact(metadata.index);

@@ -1,12 +1,12 @@
-// Users for the programs under test: authentication is on, and each has a role with the rights that the documentation
-// names for it, and no others.
+// Users for the programs under test. Authentication is enabled, and each user has a role with only the documented
+// permissions.
 import { etcdctl } from "../../tools/etcdctl.ts";
 import type { Member } from "../../tools/member.ts";
 
 export interface Account {
   readonly user: string;
   readonly password: string;
-  /** The user may read and write what begins with one of these. */
+  /** The user may read and write the keys with these prefixes. */
   readonly prefixes: readonly string[];
 }
 
@@ -17,7 +17,7 @@ export function asRoot(member: Member, ...args: readonly string[]): Promise<stri
   return etcdctl(member, "--user", rootLogin, ...args);
 }
 
-/** Makes the accounts, and enables authentication. */
+/** Creates the accounts, and enables authentication. */
 export async function enableAccounts(member: Member, accounts: readonly Account[]): Promise<void> {
   await etcdctl(member, "user", "add", rootLogin);
   for (const { user, password, prefixes } of accounts) {

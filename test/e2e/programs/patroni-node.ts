@@ -1,5 +1,5 @@
-// One machine of a PostgreSQL cluster: Patroni and its PostgreSQL in a process namespace of their own, as in a container. So
-// both are gone at once when it is killed, or when the test's process ends.
+// One node of a PostgreSQL cluster: Patroni and PostgreSQL in their own PID namespace, as in a container. Both
+// processes therefore die together when the node is killed or the test process exits.
 import { execFile } from "node:child_process";
 import { cp, mkdir, writeFile } from "node:fs/promises";
 import { dirname, join } from "node:path";
@@ -19,11 +19,11 @@ export interface PatroniOptions {
   /** Host and port of a member. */
   readonly endpoint: string;
   readonly account: Account;
-  /** A folder that PostgreSQL's user can reach. */
-  readonly folder: string;
+  /** A directory that the postgres user can access. */
+  readonly dir: string;
 }
 
-/** What the node that is asked thinks of the cluster. */
+/** A node as listed by Patroni's REST API. */
 export interface ListedNode {
   readonly name: string;
   /** `leader`, `replica` and others. */
@@ -33,37 +33,37 @@ export interface ListedNode {
 }
 
 const namespaces = ["unshare", "--pid", "--mount-proc", "--fork"];
-/** PostgreSQL refuses to run as root. Whoever changes the user forgets whose end is to be its own, so that comes last. */
+/** PostgreSQL does not run as root. Changing the user clears the parent death signal, so --pdeathsig comes last. */
 const asPostgres = ["setpriv", "--reuid=postgres", "--regid=postgres", "--init-groups", "--pdeathsig=KILL"];
 const python = "/usr/bin/python3";
 const commandTimeoutMs = 180_000;
 
 export class PatroniNode {
   readonly name: string;
-  readonly #folder: string;
+  readonly #dir: string;
   readonly #restPort: number;
   readonly #postgresPort: number;
   #process: Background | undefined;
 
   static async create(options: PatroniOptions): Promise<PatroniNode> {
     const programs = dirname(await debianTool("postgres"));
-    const folder = join(options.folder, options.name);
-    await mkdir(folder);
-    await cp(await patroniPackages(), join(folder, "packages"), { recursive: true });
+    const dir = join(options.dir, options.name);
+    await mkdir(dir);
+    await cp(await patroniPackages(), join(dir, "packages"), { recursive: true });
     const { client: postgresPort, peer: restPort } = await freePorts();
-    const config = configuration(options, { folder, programs, postgresPort, restPort });
-    await writeFile(join(folder, "patroni.yml"), stringify(config));
-    await promisify(execFile)("chown", ["-R", "postgres:postgres", folder]);
-    return new PatroniNode(options.name, folder, { postgresPort, restPort });
+    const config = configuration(options, { dir, programs, postgresPort, restPort });
+    await writeFile(join(dir, "patroni.yml"), stringify(config));
+    await promisify(execFile)("chown", ["-R", "postgres:postgres", dir]);
+    return new PatroniNode(options.name, dir, { postgresPort, restPort });
   }
 
   private constructor(
     name: string,
-    folder: string,
+    dir: string,
     ports: { readonly postgresPort: number; readonly restPort: number },
   ) {
     this.name = name;
-    this.#folder = folder;
+    this.#dir = dir;
     this.#postgresPort = ports.postgresPort;
     this.#restPort = ports.restPort;
   }
@@ -71,23 +71,23 @@ export class PatroniNode {
   start(): void {
     const command = [...diesWithParent, ...namespaces, ...asPostgres, ...this.#program("patroni")];
     this.#process = startInBackground(must(command[0], "a command has a program"), command.slice(1), {
-      logFile: join(this.#folder, "log"),
-      cwd: this.#folder,
+      logFile: join(this.#dir, "log"),
+      cwd: this.#dir,
       env: this.#environment(),
     });
   }
 
-  /** It ends as when the machine loses power. */
+  /** Kills the node abruptly, like a power failure. */
   async kill(): Promise<void> {
     await this.#process?.kill();
   }
 
-  /** The end of what Patroni and PostgreSQL printed. */
+  /** The last output of Patroni and PostgreSQL. */
   log(): string {
     return this.#process?.tail() ?? "";
   }
 
-  /** Empty while it does not answer. */
+  /** Returns an empty list while Patroni does not respond. */
   async nodes(): Promise<readonly ListedNode[]> {
     try {
       const response = await fetch(`http://${loopback}:${this.#restPort}/cluster`);
@@ -107,7 +107,7 @@ export class PatroniNode {
     return stdout;
   }
 
-  /** What psql prints, without decoration. */
+  /** Runs the SQL with psql, and returns the unformatted output. */
   async query(sql: string): Promise<string> {
     const address = ["--host", loopback, "--port", String(this.#postgresPort), "--username", "postgres"];
     const { stdout } = await promisify(execFile)("psql", [...address, "--no-psqlrc", "-Atqc", sql], {
@@ -117,18 +117,18 @@ export class PatroniNode {
   }
 
   #program(name: "patroni" | "patronictl"): readonly string[] {
-    const config = join(this.#folder, "patroni.yml");
-    const program = join(this.#folder, "packages", "bin", name);
+    const config = join(this.#dir, "patroni.yml");
+    const program = join(this.#dir, "packages", "bin", name);
     return [python, program, ...(name === "patronictl" ? ["-c"] : []), config];
   }
 
   #environment(): Readonly<Record<string, string>> {
-    return { PYTHONPATH: join(this.#folder, "packages") };
+    return { PYTHONPATH: join(this.#dir, "packages") };
   }
 }
 
-interface Place {
-  readonly folder: string;
+interface NodeLayout {
+  readonly dir: string;
   readonly programs: string;
   readonly postgresPort: number;
   readonly restPort: number;
@@ -136,7 +136,7 @@ interface Place {
 
 function configuration(
   { name, endpoint, account }: PatroniOptions,
-  { folder, programs, postgresPort, restPort }: Place,
+  { dir, programs, postgresPort, restPort }: NodeLayout,
 ): unknown {
   const postgres = `${loopback}:${postgresPort}`;
   const rest = `${loopback}:${restPort}`;
@@ -148,7 +148,7 @@ function configuration(
     restapi: { listen: rest, connect_address: rest },
     etcd3: { host: endpoint, username: account.user, password: account.password },
     bootstrap: {
-      // The shortest lease that Patroni takes, and the longest patience that goes with it.
+      // The shortest TTL that Patroni accepts, and the longest retry timeout that this TTL allows.
       dcs: { ttl: 20, loop_wait: 2, retry_timeout: 9, postgresql: { parameters } },
       initdb: [{ encoding: "UTF8" }, { auth: "trust" }, "no-sync"],
       pg_hba: [`host all all ${loopback}/32 trust`, `host replication all ${loopback}/32 trust`],
@@ -156,11 +156,11 @@ function configuration(
     postgresql: {
       listen: postgres,
       connect_address: postgres,
-      data_dir: join(folder, "data"),
+      data_dir: join(dir, "data"),
       bin_dir: programs,
-      pgpass: join(folder, "pgpass"),
+      pgpass: join(dir, "pgpass"),
       authentication: { superuser: { username: "postgres" }, replication: { username: "replicator" } },
-      parameters: { unix_socket_directories: folder },
+      parameters: { unix_socket_directories: dir },
     },
   };
 }

@@ -1,5 +1,5 @@
-// Patroni keeps a PostgreSQL cluster together through a member with authentication enabled, as a user that may do no more
-// than docs/operations/authentication.md says.
+// Patroni manages a PostgreSQL cluster through a member with authentication enabled. Its user has only the permissions
+// that docs/operations/authentication.md lists.
 import assert from "node:assert/strict";
 import { chmod, mkdtemp, readFile, rm, writeFile } from "node:fs/promises";
 import { tmpdir } from "node:os";
@@ -12,16 +12,16 @@ import { subject } from "../support/mode.ts";
 import { asRoot, enableAccounts } from "./accounts.ts";
 import { type ListedNode, PatroniNode } from "./patroni-node.ts";
 
-/** The limits only tell a hang from slowness. */
+/** These timeouts are generous, and only catch hangs. */
 const waitTimeoutMs = 300_000;
 const readyTimeoutMs = 120_000;
-/** On a busy machine a login could otherwise take longer than Patroni waits. */
+/** On a busy machine, authentication at the default bcrypt cost could exceed Patroni's timeout. */
 const cheapLogins = ["--bcrypt-cost", "4"];
 const account = { user: "patroni", password: "of-patroni", prefixes: ["/service/demo/"] };
 
-test("Patroni with a user and password: switchover, new tokens after a member's restart, failover", async (t) => {
-  const folder = await mkdtemp(join(tmpdir(), "patroni-test-"));
-  const dataDir = join(folder, "member");
+test("Patroni with a password switches over, gets new tokens after a member restart, and fails over", async (t) => {
+  const dir = await mkdtemp(join(tmpdir(), "patroni-test-"));
+  const dataDir = join(dir, "member");
   let member: Member = await start({ kind: subject, dataDir, flags: cheapLogins, readyTimeoutMs });
   const nodes: PatroniNode[] = [];
   let hasPassed = false;
@@ -30,36 +30,40 @@ test("Patroni with a user and password: switchover, new tokens after a member's 
       for (const node of nodes) console.log(`the end of the log of ${node.name}:\n${node.log()}`);
     await Promise.all(nodes.map((node) => node.kill()));
     await member.stop();
-    await rm(folder, { recursive: true, force: true });
+    await rm(dir, { recursive: true, force: true });
   });
   await enableAccounts(member, [account]);
-  await chmod(folder, 0o755);
+  await chmod(dir, 0o755);
   for (const name of ["one", "two"])
-    nodes.push(await PatroniNode.create({ name, endpoint: member.endpoint, account, folder }));
+    nodes.push(await PatroniNode.create({ name, endpoint: member.endpoint, account, dir }));
   for (const node of nodes) node.start();
 
   const [first, second] = await rolesOf(nodes);
   await first.query("create table kept (value int primary key)");
   await first.ctl("switchover", "--leader", first.name, "--candidate", second.name, "--force");
-  await eventually("they change places", async () => (await rolesOf(nodes))[0] === second, waitTimeoutMs);
+  await eventually("the nodes swap roles", async () => (await rolesOf(nodes))[0] === second, waitTimeoutMs);
 
-  // Simple tokens are gone with the member. Afterwards it makes JSON Web Tokens.
+  // Simple tokens are lost when the member restarts. After the restart the member issues JSON Web Tokens.
   const { ports } = member;
   await member.stop();
-  const secretFile = join(folder, "secret");
+  const secretFile = join(dir, "secret");
   await writeFile(secretFile, "of the members");
   const flags = [...cheapLogins, "--auth-token", `jwt,sign-method=HS256,priv-key=${secretFile},ttl=5m`];
   member = await start({ kind: subject, dataDir, ports, flags, readyTimeoutMs });
-  await eventually("both sign in again", async () => (await logins(member)) >= nodes.length, waitTimeoutMs);
+  await eventually(
+    "both nodes authenticate again",
+    async () => (await logins(member)) >= nodes.length,
+    waitTimeoutMs,
+  );
 
-  // With a change of users these are out of date.
+  // Adding a user changes the auth revision, which invalidates the issued tokens.
   await asRoot(member, "user", "add", "somebody", "--no-password");
   await eventually("a row is on both", () => hasRowOnBoth(nodes), waitTimeoutMs);
   const [leader, survivor] = await rolesOf(nodes);
   await leader.kill();
   const insert = "insert into kept values (2) returning (select count(*) from kept)";
   const before = await eventually(
-    "the other one takes writes",
+    "the surviving node accepts writes",
     () => attempt(survivor, insert),
     waitTimeoutMs,
   );
@@ -68,7 +72,7 @@ test("Patroni with a user and password: switchover, new tokens after a member's 
   hasPassed = true;
 });
 
-/** The node that leads and the one that follows it, once there are both. */
+/** Waits until there is a leader and a streaming replica, and returns both. */
 function rolesOf(nodes: readonly PatroniNode[]): Promise<readonly [PatroniNode, PatroniNode]> {
   return eventually(
     "one node leads and the other follows",
@@ -88,19 +92,19 @@ function leads({ name }: PatroniNode, listed: readonly ListedNode[]): boolean {
   return listed.some((one) => one.name === name && one.role === "leader" && one.state === "running");
 }
 
-/** A leader that lost its lease meanwhile takes no writes until it has another. */
+/** Inserts on every attempt, because a leader that has lost its lease accepts no writes until it gets a new one. */
 async function hasRowOnBoth(nodes: readonly PatroniNode[]): Promise<boolean> {
   const [leader, replica] = await rolesOf(nodes);
   await attempt(leader, "insert into kept values (1) on conflict do nothing");
   return (await attempt(replica, "select value from kept")) === "1";
 }
 
-/** Returns undefined where it is refused; the node's log then says why. */
+/** Returns undefined if the query fails. The node's log has the reason. */
 function attempt(node: PatroniNode, sql: string): Promise<string | undefined> {
   return node.query(sql).catch(() => undefined);
 }
 
-/** How many logins the running member has answered. */
+/** Returns the number of successful Authenticate requests since the member started. */
 async function logins({ clientUrl }: Member): Promise<number> {
   const text = await (await fetch(`${clientUrl}/metrics`)).text();
   const labels = ['grpc_method="Authenticate"', 'grpc_code="OK"'];

@@ -20,19 +20,19 @@ for (const { commit } of isFull ? releases : releases.slice(0, 1)) {
     });
     const load = new ClusterLoad(cluster);
     load.start();
-    await load.goesOn();
+    await load.waitForWrites();
     for (const program of [undefined, released]) {
-      for (const place of cluster.places) {
-        // An upgrade has to work after a crash. A rollback needs a member that stopped by itself.
-        await (program === undefined ? place.kill() : place.stop());
-        place.program = program;
-        await place.start();
-        await cluster.moveLeader(place);
-        await load.goesOn();
+      for (const member of cluster.places) {
+        // An upgrade must work after a crash. A rollback requires a clean shutdown.
+        await (program === undefined ? member.kill() : member.stop());
+        member.program = program;
+        await member.start();
+        await cluster.moveLeader(member);
+        await load.waitForWrites();
       }
     }
     await load.stop();
-    await load.expectKept();
+    await load.expectNoLostWrites();
     await expectAgreement(cluster);
   });
 }

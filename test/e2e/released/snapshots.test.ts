@@ -1,4 +1,5 @@
-// Released members exchange stores with this version in both directions: as bbolt files, and natively since 0.2.0.
+// Released members exchange snapshots with this version in both directions: as bbolt files, and in the native format
+// since 0.2.0.
 
 import assert from "node:assert/strict";
 import { test } from "node:test";
@@ -9,7 +10,7 @@ import { expectAgreement, TestCluster } from "../support/clusters.ts";
 import { put } from "../support/kv.ts";
 
 for (const { commit } of isFull ? releases : releases.slice(-1)) {
-  test(`a member of ${commit} and one of this version each catch up from the other's store`, {
+  test(`a member of ${commit} and a member of this version each catch up from the other's snapshot`, {
     timeout: 600_000,
   }, async (t) => {
     const cluster = await TestCluster.start(t, {

@@ -1,5 +1,5 @@
-// Data directories that released commits wrote open whole. Each archive holds history, a compaction, a lease, and long
-// and large keys. The expected values are what etcdctl reported of the released member.
+// Data directories written by released commits open intact. Each tar file has history, a compaction, a lease, long keys
+// and large values. The expected values are what etcdctl reported for the released member.
 
 import assert from "node:assert/strict";
 import { execFileSync } from "node:child_process";
@@ -22,7 +22,7 @@ const directories = [
 ];
 
 for (const { name, hash, revision, lease, user } of directories) {
-  test(`the data directory ${name} has its hash and lease, takes a write, and starts again`, async (t) => {
+  test(`the data directory ${name} has the expected hash and lease, accepts a write, and restarts`, async (t) => {
     const dataDir = scratchFolder(t);
     execFileSync("tar", ["-xJf", join(import.meta.dirname, `${name}.tar.xz`), "-C", dataDir]);
     const login = user === undefined ? [] : ["--user", user];

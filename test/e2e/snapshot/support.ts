@@ -5,7 +5,7 @@ import type { Member } from "../../tools/member.ts";
 import { etcdlike, type Finished } from "../support/command.ts";
 import { putEach } from "../support/kv.ts";
 
-/** Runs `etcdlike snapshot`, whatever its end. */
+/** Runs `etcdlike snapshot`. A non-zero exit code is returned, not thrown. */
 export function etcdlikeSnapshot(...args: readonly string[]): Promise<Finished> {
   return etcdlike("snapshot", ...args);
 }
@@ -16,7 +16,7 @@ export async function hashKv(member: Member, revision = 0): Promise<string> {
   return line.trim().split(", ").slice(1).join(", ");
 }
 
-/** Every key with its value, revisions and lease, as one text. */
+/** Returns every key with its value, revisions and lease, as one string. */
 export function allKeys(member: Member): Promise<string> {
   return etcdctl(member, "get", "", "--from-key", "-w", "json").then((text) =>
     JSON.stringify((JSON.parse(text) as { kvs?: unknown }).kvs ?? []),
@@ -29,7 +29,7 @@ export interface History {
 }
 
 /** Puts, overwrites, deletes, a compaction, a lease with keys, long keys and large values. */
-export async function makeHistory(member: Member): Promise<History> {
+export async function writeHistory(member: Member): Promise<History> {
   await putEach(member, 30, (i) => ({ key: `key${i % 12}`, value: `value${i}` }));
   await etcdctl(member, "put", "long/".repeat(900), "of a long key");
   await etcdctl(member, "put", "large", "x".repeat(100_000));

@@ -1,4 +1,4 @@
-// Many keys, written in large transactions, and large answers read without being decoded.
+// Writes many keys in large transactions, and reads large responses without decoding them.
 import {
   type Client,
   type ClientReadableStream,
@@ -9,8 +9,8 @@ import type { TestClient } from "../../conformance/client.ts";
 import { encode, type InputMessage } from "../../conformance/messages.ts";
 import { succeed } from "./kv.ts";
 
-const putsOfTxn = 100;
-const txnsAtOnce = 4;
+const putsPerTxn = 100;
+const concurrentTxns = 4;
 
 export function bulkKey(i: number): string {
   return `bulk/${i.toString().padStart(8, "0")}`;
@@ -22,17 +22,17 @@ export async function fill(client: TestClient, count: number, valueBytes: number
   const work = async () => {
     while (next < count) {
       const first = next;
-      next = Math.min(count, first + putsOfTxn);
+      next = Math.min(count, first + putsPerTxn);
       const success = Array.from({ length: next - first }, (_, i) => ({
         request_put: { key: bulkKey(first + i), value: bulkValue(first + i, valueBytes) },
       }));
       await succeed(client, "Txn", { success });
     }
   };
-  await Promise.all(Array.from({ length: txnsAtOnce }, work));
+  await Promise.all(Array.from({ length: concurrentTxns }, work));
 }
 
-/** Differs from key to key, and does not compress to nothing. */
+/** Returns a pseudo-random value that differs per key and does not compress well. */
 function bulkValue(seed: number, bytes: number): Uint8Array {
   const value = new Uint8Array(bytes);
   let state = seed + 1;
@@ -57,7 +57,7 @@ export class RawReader {
     }) as unknown as Client;
   }
 
-  /** Bytes of the answer to one Range over the bulk keys. */
+  /** Returns the size in bytes of the response to one Range over the bulk keys. */
   range(options: InputMessage = {}): Promise<number> {
     return new Promise((resolve, reject) => {
       this.#client.makeUnaryRequest(

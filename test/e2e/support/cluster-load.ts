@@ -1,5 +1,5 @@
-// Writers on every member of a cluster, each key written once, so that what was acknowledged can be found again at
-// the revision it was acknowledged with, whoever led and whoever died meanwhile.
+// Writers on every member of a cluster. Each key is written once, so every acknowledged write can be checked at its
+// revision, regardless of leader changes and crashes.
 
 import assert from "node:assert/strict";
 import { setTimeout as delay } from "node:timers/promises";
@@ -10,9 +10,9 @@ import type { Place, TestCluster } from "./clusters.ts";
 import { succeed } from "./kv.ts";
 
 const writersPerMember = 4;
-/** After a refusal: the member is gone, or has no leader. */
+/** The pause after a failed write, when the member is down or has no leader. */
 const pauseMs = 50;
-/** Writers without a pause take the CPU from members that start. */
+/** Without a pause, the writers would starve starting members of CPU. */
 const writePauseMs = isFull ? 0 : 40;
 const prefix = "load/";
 const prefixEnd = "load0";
@@ -22,9 +22,9 @@ export class ClusterLoad {
   readonly #cluster: TestCluster;
   /** Revision by key. */
   readonly #acknowledged = new Map<string, number>();
-  /** Keys of writes without an answer: they may have happened. */
-  readonly #unanswered = new Set<string>();
-  readonly #refusals = new Map<string, number>();
+  /** Keys of writes without a successful response, which may still have been applied. */
+  readonly #indeterminate = new Set<string>();
+  readonly #failures = new Map<string, number>();
   #writers: Promise<void>[] = [];
   #isStopping = false;
 
@@ -37,12 +37,12 @@ export class ClusterLoad {
   }
 
   start(): void {
-    for (const place of this.#cluster.places)
-      for (let i = 0; i < writersPerMember; i++) this.#writers.push(this.#write(place, i));
+    for (const member of this.#cluster.places)
+      for (let i = 0; i < writersPerMember; i++) this.#writers.push(this.#write(member, i));
   }
 
-  /** Resolves when further writes were acknowledged. */
-  async goesOn(count = 100): Promise<void> {
+  /** Resolves when `count` more writes have been acknowledged. */
+  async waitForWrites(count = 100): Promise<void> {
     const wanted = this.#acknowledged.size + count;
     await eventually(`${count} further writes`, async () => this.#acknowledged.size >= wanted, 60_000);
   }
@@ -53,43 +53,46 @@ export class ClusterLoad {
     this.#writers = [];
   }
 
-  /** Every acknowledged write is there, at its revision, and nothing that nobody asked for. */
-  async expectKept(): Promise<void> {
-    const [place] = this.#cluster.running;
-    assert.ok(place !== undefined, "a member runs");
-    const stored = await readAll(place);
+  /** Checks that every acknowledged write exists at its revision, and that every stored key was written by a writer. */
+  async expectNoLostWrites(): Promise<void> {
+    const [member] = this.#cluster.running;
+    assert.ok(member !== undefined, "a member runs");
+    const stored = await readAll(member);
     for (const [key, revision] of this.#acknowledged)
       assert.equal(stored.get(key), revision, `${key} was acknowledged at ${revision}`);
     for (const key of stored.keys())
-      assert.ok(this.#acknowledged.has(key) || this.#unanswered.has(key), `${key} was written by a writer`);
+      assert.ok(
+        this.#acknowledged.has(key) || this.#indeterminate.has(key),
+        `${key} was written by a writer`,
+      );
   }
 
   summary(): string {
-    const refusals = [...this.#refusals].map(([text, count]) => `${count} x ${text}`);
-    return [`${this.#acknowledged.size} writes acknowledged and kept`, ...refusals].join(", ");
+    const failures = [...this.#failures].map(([text, count]) => `${count} x ${text}`);
+    return [`${this.#acknowledged.size} writes acknowledged and kept`, ...failures].join(", ");
   }
 
-  async #write(place: Place, writer: number): Promise<void> {
+  async #write(member: Place, writer: number): Promise<void> {
     for (let step = 0; !this.#isStopping; step++) {
-      if (!place.isRunning) {
+      if (!member.isRunning) {
         await delay(pauseMs);
         continue;
       }
-      const key = `${prefix}${place.name}/${writer}/${step}`;
-      const outcome = await place.client.call("Put", { key, value: key });
+      const key = `${prefix}${member.name}/${writer}/${step}`;
+      const outcome = await member.client.call("Put", { key, value: key });
       if (outcome.ok) {
         this.#acknowledged.set(key, Number((outcome.response["header"] as Message)["revision"]));
         await delay(writePauseMs);
         continue;
       }
-      this.#unanswered.add(key);
-      this.#refusals.set(outcome.text, (this.#refusals.get(outcome.text) ?? 0) + 1);
+      this.#indeterminate.add(key);
+      this.#failures.set(outcome.text, (this.#failures.get(outcome.text) ?? 0) + 1);
       await delay(pauseMs);
     }
   }
 }
 
-/** Revision by key, a page at a time. */
+/** Reads the mod revision of every key, with pagination. */
 async function readAll({ client }: Place): Promise<Map<string, number>> {
   const stored = new Map<string, number>();
   for (let key = prefix; ; ) {

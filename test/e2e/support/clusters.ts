@@ -1,5 +1,5 @@
-// A cluster for one test: its processes with a client each, what is asked of it through etcdctl, and what has to
-// hold of every cluster.
+// A cluster for one test: its members with one client each, membership operations through etcdctl, and the invariants
+// that every cluster must satisfy.
 
 import assert from "node:assert/strict";
 import { readFile } from "node:fs/promises";
@@ -21,82 +21,82 @@ const pollMs = 20;
 const healthyTimeoutMs = 60_000;
 const healthyRetryMs = 250;
 
-/** One member's place in a cluster. */
+/** One member of a test cluster. The object stays valid across restarts of the member's process. */
 export class Place {
   readonly #cluster: Cluster;
-  readonly #seat: ClusterMember;
+  readonly #config: ClusterMember;
   #client: TestClient | undefined;
 
-  constructor(cluster: Cluster, seat: ClusterMember) {
+  constructor(cluster: Cluster, config: ClusterMember) {
     this.#cluster = cluster;
-    this.#seat = seat;
+    this.#config = config;
   }
 
   get name(): string {
-    return this.#seat.name;
+    return this.#config.name;
   }
 
   get kind(): MemberKind {
-    return this.#seat.kind;
+    return this.#config.kind;
   }
 
-  /** Chooses the `bin.mjs` for the next start; undefined is that of this checkout's bundle. */
+  /** Sets the `bin.mjs` for the next start. Undefined selects this checkout's bundle. */
   set program(program: string | undefined) {
-    this.#seat.program = program;
+    this.#config.program = program;
   }
 
   get peerUrl(): string {
-    return this.#seat.peerUrl;
+    return this.#config.peerUrl;
   }
 
   get dataDir(): string {
-    return this.#seat.dataDir;
+    return this.#config.dataDir;
   }
 
   get endpoint(): string {
-    return `${this.#seat.host.address}:${this.#seat.ports.client}`;
+    return `${this.#config.host.address}:${this.#config.ports.client}`;
   }
 
   get host(): Host {
-    return this.#seat.host;
+    return this.#config.host;
   }
 
   get isRunning(): boolean {
-    return this.#seat.process !== undefined;
+    return this.#config.process !== undefined;
   }
 
   get process(): Member {
-    return must(this.#seat.process, "the member runs", { name: this.name });
+    return must(this.#config.process, "the member runs", { name: this.name });
   }
 
-  /** A client of this member alone. */
+  /** A client that connects only to this member. */
   get client(): TestClient {
     this.#client ??= new TestClient(this.endpoint);
     return this.#client;
   }
 
-  /** Starts it on whatever its data directory holds, as another kind if one is given. */
+  /** Starts the member on its existing data directory. `kind` switches between etcd and etcdlike. */
   async start(
     state: "new" | "existing" = "new",
     { kind = this.kind, flags = [] }: { readonly kind?: MemberKind; readonly flags?: readonly string[] } = {},
   ): Promise<void> {
-    this.#seat.kind = kind;
-    await this.#cluster.run(this.#seat, state, flags);
+    this.#config.kind = kind;
+    await this.#cluster.run(this.#config, state, flags);
   }
 
   /** SIGKILL. */
   async kill(): Promise<void> {
     this.closeClient();
-    await this.#cluster.kill(this.#seat);
+    await this.#cluster.kill(this.#config);
   }
 
   /** SIGTERM. */
   async stop(): Promise<void> {
     this.closeClient();
-    await this.#cluster.end(this.#seat);
+    await this.#cluster.end(this.#config);
   }
 
-  /** Waits for a process that ends of itself; resolves to its exit code and what it printed. */
+  /** Waits for the process to exit without a signal. Resolves to its exit code and its log. */
   async ended(): Promise<{ readonly code: number | null; readonly log: string }> {
     const code = await this.process.exited;
     const log = await this.log();
@@ -114,12 +114,12 @@ export class Place {
     return (await this.ended()).log;
   }
 
-  /** The member was removed, and takes no part in what others are started with. */
+  /** Drops a removed member from the --initial-cluster of later starts. */
   forget(): void {
-    this.#cluster.forget(this.#seat);
+    this.#cluster.forget(this.#config);
   }
 
-  /** What the running process printed so far. */
+  /** Returns the log of the running process so far. */
   log(): Promise<string> {
     return readFile(this.process.logFile, "utf8");
   }
@@ -134,7 +134,7 @@ export class TestCluster {
   readonly places: Place[];
   readonly #cluster: Cluster;
 
-  /** Ends with the test. */
+  /** Starts a cluster that is stopped at the end of the test. */
   static async start(t: TestContext, options: ClusterOptions): Promise<TestCluster> {
     const cluster = await TestCluster.open(options);
     t.after(async () => {
@@ -144,18 +144,18 @@ export class TestCluster {
     return cluster;
   }
 
-  /** Whoever opens it stops it. */
+  /** Starts a cluster that the caller must stop. */
   static async open(options: ClusterOptions): Promise<TestCluster> {
     return new TestCluster(await Cluster.start(options));
   }
 
   private constructor(cluster: Cluster) {
     this.#cluster = cluster;
-    this.places = cluster.members.map((seat) => new Place(cluster, seat));
+    this.places = cluster.members.map((config) => new Place(cluster, config));
   }
 
   async stop(): Promise<void> {
-    for (const place of this.places) place.closeClient();
+    for (const member of this.places) member.closeClient();
     await this.#cluster.stop();
   }
 
@@ -167,28 +167,35 @@ export class TestCluster {
     return this.places.filter(({ isRunning }) => isRunning);
   }
 
-  /** Adds a member through the API, asked of `via`, and starts it. */
+  /** Adds a member through the API of `via`, and starts it. */
   async join(
     kind: MemberKind,
     via: Place,
     options: { readonly isLearner?: boolean; readonly host?: Host } = {},
   ): Promise<Place> {
-    const place = new Place(this.#cluster, await this.#cluster.reserve(kind, options.host));
+    const member = new Place(this.#cluster, await this.#cluster.reserve(kind, options.host));
     const learner = options.isLearner === true ? ["--learner"] : [];
-    await this.#onceHealthy(via, ["member", "add", place.name, "--peer-urls", place.peerUrl, ...learner]);
-    await place.start("existing");
-    this.places.push(place);
-    return place;
+    await this.#retryUntilHealthy(via, [
+      "member",
+      "add",
+      member.name,
+      "--peer-urls",
+      member.peerUrl,
+      ...learner,
+    ]);
+    await member.start("existing");
+    this.places.push(member);
+    return member;
   }
 
-  /** Takes a member out through the API. Its process may still run. */
-  async remove(place: Place, via: Place): Promise<void> {
-    await this.#onceHealthy(via, ["member", "remove", await this.hexIdOf(place, via)]);
-    this.places.splice(this.places.indexOf(place), 1);
-    place.forget();
+  /** Removes a member through the API. Its process may still be running. */
+  async remove(member: Place, via: Place): Promise<void> {
+    await this.#retryUntilHealthy(via, ["member", "remove", await this.hexIdOf(member, via)]);
+    this.places.splice(this.places.indexOf(member), 1);
+    member.forget();
   }
 
-  /** Makes a learner a voter, as soon as it is in sync. */
+  /** Promotes a learner as soon as it is in sync. */
   async promote(learner: Place, via: Place): Promise<void> {
     const id = await this.hexIdOf(learner, via);
     await eventually(
@@ -197,7 +204,7 @@ export class TestCluster {
         try {
           await etcdctl(via, "member", "promote", id);
         } catch {
-          // Not in sync with the leader yet, or an earlier attempt went through: the list tells.
+          // The learner is not in sync yet, or an earlier attempt succeeded. The member list shows which.
         }
         return (await membersOf(via.client)).some((member) => member.hexId === id && !member.isLearner);
       },
@@ -205,7 +212,7 @@ export class TestCluster {
     );
   }
 
-  /** Raft gives a transfer up after one election timeout, which a busy machine can exceed. So this asks until it is done. */
+  /** Retries until done, because Raft aborts a transfer after one election timeout, which a busy machine can exceed. */
   async moveLeader(to: Place): Promise<void> {
     await eventually(
       `${to.name} leads`,
@@ -222,13 +229,13 @@ export class TestCluster {
     );
   }
 
-  async hexIdOf(place: Place, via: Place): Promise<string> {
+  async hexIdOf(member: Place, via: Place): Promise<string> {
     const members = await membersOf(via.client);
-    const found = members.find(({ peerUrls }) => peerUrls.includes(place.peerUrl));
-    return must(found, "the member is in the list", { peerUrl: place.peerUrl }).hexId;
+    const found = members.find(({ peerUrls }) => peerUrls.includes(member.peerUrl));
+    return must(found, "the member is in the list", { peerUrl: member.peerUrl }).hexId;
   }
 
-  /** The member that leads, once every running member agrees on it. */
+  /** Returns the leader, once all running members agree on it. */
   async leader(): Promise<Place> {
     const end = performance.now() + leaderTimeoutMs;
     while (true) {
@@ -241,11 +248,11 @@ export class TestCluster {
 
   async followers(): Promise<readonly Place[]> {
     const leader = await this.leader();
-    return this.running.filter((place) => place !== leader);
+    return this.running.filter((member) => member !== leader);
   }
 
-  /** Members take no change of the membership before they have been connected for some seconds. */
-  async #onceHealthy(via: Place, args: readonly string[]): Promise<void> {
+  /** Retries the command, because members reject membership changes until they have been connected for a few seconds. */
+  async #retryUntilHealthy(via: Place, args: readonly string[]): Promise<void> {
     const end = performance.now() + healthyTimeoutMs;
     while (true) {
       try {
@@ -259,16 +266,19 @@ export class TestCluster {
   }
 
   async #agreedLeader(): Promise<Place | undefined> {
-    const answers = await Promise.all(
-      this.running.map(async (place) => ({ place, outcome: await place.client.call("Status", {}) })),
+    const responses = await Promise.all(
+      this.running.map(async (member) => ({
+        place: member,
+        outcome: await member.client.call("Status", {}),
+      })),
     );
     let leader: Place | undefined;
     const leaders = new Set<unknown>();
-    for (const { place, outcome } of answers) {
+    for (const { place: member, outcome } of responses) {
       if (!outcome.ok) return undefined;
       const id = outcome.response["leader"];
       leaders.add(id);
-      if (id === (outcome.response["header"] as Message)["member_id"]) leader = place;
+      if (id === (outcome.response["header"] as Message)["member_id"]) leader = member;
     }
     return leaders.size === 1 ? leader : undefined;
   }
@@ -282,7 +292,7 @@ export interface ListedMember {
   readonly isLearner: boolean;
 }
 
-/** What MemberList answers, linearizable. */
+/** Returns the result of a linearizable MemberList. */
 export async function membersOf(client: TestClient): Promise<readonly ListedMember[]> {
   const response = await succeed(client, "MemberList", { linearizable: true });
   return ((response["members"] ?? []) as readonly Message[]).map((member) => ({
@@ -295,8 +305,8 @@ export async function membersOf(client: TestClient): Promise<readonly ListedMemb
 }
 
 /**
- * Members of a cluster at rest have applied the same entries, hold the same bytes and list the same members. An entry
- * that arrives meanwhile (one whose client gave up long ago) makes it ask again.
+ * Checks that the members of an idle cluster have the same applied index, hashes and member list. Retries if an entry
+ * is applied during the check, such as a request whose client timed out long ago.
  */
 export async function expectAgreement(cluster: TestCluster): Promise<void> {
   const { running } = cluster;
@@ -312,13 +322,13 @@ export async function expectAgreement(cluster: TestCluster): Promise<void> {
     },
     60_000,
   );
-  for (const [i, place] of running.entries())
-    assert.deepEqual(contents[i], contents[0], `${place.name} agrees`);
+  for (const [i, member] of running.entries())
+    assert.deepEqual(contents[i], contents[0], `${member.name} agrees`);
 }
 
-/** No real member found anything wrong in what ours told it. */
+/** Checks that no member logged a panic, as etcd does when it detects an inconsistency. */
 export async function expectNoPanic({ running }: TestCluster): Promise<void> {
-  for (const place of running) assert.doesNotMatch(await place.log(), /"level":"(panic|fatal|dpanic)"/);
+  for (const member of running) assert.doesNotMatch(await member.log(), /"level":"(panic|fatal|dpanic)"/);
 }
 
 async function appliedIndex({ client }: Place): Promise<number> {

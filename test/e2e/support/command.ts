@@ -1,4 +1,4 @@
-// Runs the command the way a user does, and sees what comes out.
+// Runs the command as a user does, and captures its output.
 
 import { type ChildProcessWithoutNullStreams, spawn } from "node:child_process";
 import { join } from "node:path";
@@ -21,7 +21,7 @@ export interface CommandOptions {
   readonly timeoutMs?: number;
 }
 
-/** It only tells a hang from slowness. */
+/** Generous, and only meant to catch hangs. */
 const defaultTimeoutMs = 120_000;
 
 /** A process under test. It never outlives the test's process. */
@@ -59,14 +59,14 @@ export class Running {
     });
   }
 
-  /** Resolves when the text was printed; rejects when the process ended without. */
+  /** Resolves when the process has printed the text. Rejects if the process exits first. */
   async printed(text: string): Promise<void> {
     const isThere = () => this.stdout.includes(text) || this.stderr.includes(text);
     while (!isThere()) {
       if (this.child.exitCode !== null || this.child.signalCode !== null) {
         await this.finished;
         if (isThere()) return;
-        throw new Error(`the process ended without "${text}":\n${this.stdout}${this.stderr}`);
+        throw new Error(`the process exited without printing "${text}":\n${this.stdout}${this.stderr}`);
       }
       await new Promise<void>((resolve) => {
         this.#onOutput = resolve;
@@ -80,12 +80,12 @@ export function startCommand(flags: readonly string[], options?: CommandOptions)
   return new Running([nodePath, binPath, ...flags], options);
 }
 
-/** Runs etcdlike with flags to its end. */
+/** Runs etcdlike with flags until it exits. */
 export function runCommand(flags: readonly string[], options?: CommandOptions): Promise<Finished> {
   return startCommand(flags, options).finished;
 }
 
-/** Runs a command of etcdlike, whatever its exit code. */
+/** Runs an etcdlike command. A non-zero exit code is returned, not thrown. */
 export function etcdlike(...args: readonly string[]): Promise<Finished> {
   return runCommand(args);
 }
@@ -101,7 +101,7 @@ export async function freeListenFlags(): Promise<readonly string[]> {
   ];
 }
 
-/** Log lines, those that are JSON; lines a program of another kind printed are left out. */
+/** Parses the JSON log lines, and skips all other output. */
 export function logLines(text: string): readonly Readonly<Record<string, unknown>>[] {
   return text
     .split("\n")

@@ -1,9 +1,9 @@
-/*
- * Preloaded into a member: one call that writes or syncs a file fails, as the kernel would have it fail.
+/**
+ * An LD_PRELOAD library that makes one write or sync system call of a member fail.
  *
- * FAULT_PATH is a part of the paths of the files meant, FAULT_CALL is "write" or "sync", FAULT_ERRNO the number of the
- * error. Nothing fails until the file FAULT_TRIGGER is there; the call that fails removes it. With FAULT_DELAY_MS the call
- * does not fail, but takes that much longer.
+ * FAULT_PATH is a substring of the affected paths, FAULT_CALL is "write" or "sync", and FAULT_ERRNO is the error
+ * number. Nothing fails until the file FAULT_TRIGGER exists, and the failing call removes that file. With
+ * FAULT_DELAY_MS, the call is delayed instead of failing.
  */
 #define _GNU_SOURCE
 #include <dlfcn.h>
@@ -22,7 +22,7 @@ static void *next_of(const char *name) {
 }
 #define NEXT(name) ((__typeof__(&name))next_of(#name))
 
-static int is_meant(int fd, const char *call) {
+static int is_targeted(int fd, const char *call) {
   const char *trigger = getenv("FAULT_TRIGGER");
   const char *part = getenv("FAULT_PATH");
   const char *wanted = getenv("FAULT_CALL");
@@ -37,10 +37,10 @@ static int is_meant(int fd, const char *call) {
   return strstr(path, part) != NULL && unlink(trigger) == 0;
 }
 
-/* Whether the call fails now. Leaves errno alone where it does not. */
-static int strikes(int fd, const char *call) {
+/** Returns whether this call must fail. Otherwise errno is left unchanged. */
+static int must_fail(int fd, const char *call) {
   int before = errno;
-  if (is_meant(fd, call)) {
+  if (is_targeted(fd, call)) {
     const char *delay = getenv("FAULT_DELAY_MS");
     if (delay != NULL) {
       usleep(1000 * atoi(delay));
@@ -55,29 +55,29 @@ static int strikes(int fd, const char *call) {
 }
 
 ssize_t write(int fd, const void *data, size_t size) {
-  return strikes(fd, "write") ? -1 : NEXT(write)(fd, data, size);
+  return must_fail(fd, "write") ? -1 : NEXT(write)(fd, data, size);
 }
 
 ssize_t pwrite(int fd, const void *data, size_t size, off_t offset) {
-  return strikes(fd, "write") ? -1 : NEXT(pwrite)(fd, data, size, offset);
+  return must_fail(fd, "write") ? -1 : NEXT(pwrite)(fd, data, size, offset);
 }
 
 ssize_t pwrite64(int fd, const void *data, size_t size, off64_t offset) {
-  return strikes(fd, "write") ? -1 : NEXT(pwrite64)(fd, data, size, offset);
+  return must_fail(fd, "write") ? -1 : NEXT(pwrite64)(fd, data, size, offset);
 }
 
 ssize_t pwritev(int fd, const struct iovec *parts, int count, off_t offset) {
-  return strikes(fd, "write") ? -1 : NEXT(pwritev)(fd, parts, count, offset);
+  return must_fail(fd, "write") ? -1 : NEXT(pwritev)(fd, parts, count, offset);
 }
 
 ssize_t pwritev64(int fd, const struct iovec *parts, int count, off64_t offset) {
-  return strikes(fd, "write") ? -1 : NEXT(pwritev64)(fd, parts, count, offset);
+  return must_fail(fd, "write") ? -1 : NEXT(pwritev64)(fd, parts, count, offset);
 }
 
 int fsync(int fd) {
-  return strikes(fd, "sync") ? -1 : NEXT(fsync)(fd);
+  return must_fail(fd, "sync") ? -1 : NEXT(fsync)(fd);
 }
 
 int fdatasync(int fd) {
-  return strikes(fd, "sync") ? -1 : NEXT(fdatasync)(fd);
+  return must_fail(fd, "sync") ? -1 : NEXT(fdatasync)(fd);
 }

@@ -1,8 +1,8 @@
-/*
- * Preloaded into a member to watch and stall the calls that change its data directory.
+/**
+ * An LD_PRELOAD library that records and stalls the system calls that modify a member's data directory.
  *
- * HUNG_DISK_FOLDER is a folder of the test. While a file "hang-PID" is in it, these calls of that
- * process do not return. Once the process listens, each such call of its main thread is appended to the file "main-thread".
+ * HUNG_DISK_FOLDER is a directory that the test controls. While it contains a file "hang-PID", these calls block in
+ * that process. Once the process listens, each such call on its main thread is appended to the file "main-thread".
  */
 #define _GNU_SOURCE
 #include <dlfcn.h>
@@ -22,17 +22,17 @@
 static int is_listening;
 
 static void before_path(const char *call, const char *path) {
-  const char *folder = getenv("HUNG_DISK_FOLDER");
-  if (folder == NULL || strstr(path, "/member") == NULL) return;
+  const char *dir = getenv("HUNG_DISK_FOLDER");
+  if (dir == NULL || strstr(path, "/member") == NULL) return;
   int saved = errno;
   char name[PATH_MAX];
   if (gettid() == getpid() && is_listening) {
-    snprintf(name, sizeof name, "%s/main-thread", folder);
+    snprintf(name, sizeof name, "%s/main-thread", dir);
     int report = open(name, O_WRONLY | O_APPEND | O_CREAT, 0600);
     dprintf(report, "%s %s\n", call, path);
     close(report);
   }
-  snprintf(name, sizeof name, "%s/hang-%d", folder, getpid());
+  snprintf(name, sizeof name, "%s/hang-%d", dir, getpid());
   while (access(name, F_OK) == 0) usleep(10000);
   errno = saved;
 }

@@ -1,4 +1,4 @@
-// Short forms of calls, for tests that are about something else.
+// Shorthands for common requests, for tests whose subject is something else.
 
 import type { TestContext } from "node:test";
 import { setTimeout as delay } from "node:timers/promises";
@@ -6,7 +6,7 @@ import { must } from "../../../node/lib/assert.ts";
 import { TestClient } from "../../conformance/client.ts";
 import type { InputMessage, Message } from "../../conformance/messages.ts";
 
-/** Asking them again changes nothing. */
+/** Requests that are safe to retry. */
 const reads: ReadonlySet<string> = new Set(["Range", "LeaseTimeToLive", "LeaseLeases", "MemberList"]);
 const unavailable = 14;
 const readTimeoutMs = 60_000;
@@ -24,8 +24,8 @@ export function clientOf(
 }
 
 /**
- * Calls and takes nothing but success. As clients do, it repeats a read for which a member has no time or no leader:
- * on a busy machine one that just started needs longer than a request may take.
+ * Sends a request and throws unless it succeeds. Like a real client, it retries a read that fails with UNAVAILABLE: on
+ * a busy machine, a member that has just started may time out or have no leader.
  */
 export async function succeed(client: TestClient, method: string, request: InputMessage): Promise<Message> {
   const end = performance.now() + readTimeoutMs;
@@ -47,7 +47,7 @@ export async function put(client: TestClient, key: string, value: string | Uint8
   return revisionOf(await succeed(client, "Put", { key, value }));
 }
 
-/** Writes `count` keys in turn, which is much faster than running etcdctl for each. */
+/** Writes `count` keys sequentially, which is much faster than running etcdctl for each. */
 export async function putEach(
   { endpoint }: { readonly endpoint: string },
   count: number,
@@ -61,7 +61,7 @@ export async function putEach(
   }
 }
 
-/** The value as text; undefined where there is no key. */
+/** Returns the value as text, or undefined if the key does not exist. */
 export async function keyValue(client: TestClient, key: string): Promise<string | undefined> {
   const { kvs } = await succeed(client, "Range", { key });
   const kv = (kvs as readonly Message[] | undefined)?.[0];
@@ -71,6 +71,6 @@ export async function keyValue(client: TestClient, key: string): Promise<string 
 /** HashKV at a revision, 0 for the current one. */
 export async function hashKv(client: TestClient, revision: number): Promise<string> {
   const response = await succeed(client, "HashKV", { revision });
-  const hash = must(response["hash"], "an answer has a hash");
+  const hash = must(response["hash"], "the response has a hash");
   return `${hash} compacted ${response["compact_revision"] ?? 0}`;
 }

@@ -1,4 +1,4 @@
-// Latencies of puts, one after the other, while something else happens.
+// Measures the latency of sequential puts while another operation runs.
 import type { TestClient } from "../../conformance/client.ts";
 import { put } from "./kv.ts";
 

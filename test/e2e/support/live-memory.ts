@@ -1,8 +1,8 @@
-// What is alive in a member's JavaScript heap, seen through Node's inspector: a full collection first, so that
-// garbage that nobody has collected yet does not count. The member itself needs nothing for it but NODE_OPTIONS.
+// Measures a member's live JavaScript heap through Node's inspector. A full GC runs first, so that garbage does not
+// count. The member only needs NODE_OPTIONS for this.
 import type { HeapSpaceInfo } from "node:v8";
 
-/** For a member that is to be asked. */
+/** Returns the environment that opens a member's inspector. */
 export function inspectorEnvironment(port: number, host = "127.0.0.1"): Readonly<Record<string, string>> {
   return { NODE_OPTIONS: `--inspect=${host}:${port}` };
 }
@@ -20,7 +20,7 @@ export async function liveMemory(port: number, host = "127.0.0.1"): Promise<Live
   }[];
   const session = new Session(targets[0]?.webSocketDebuggerUrl ?? "");
   try {
-    // The second one waits for what the first one left to be swept.
+    // The second GC waits for the sweeping that the first one started.
     for (let i = 0; i < 2; i++) await session.call("HeapProfiler.collectGarbage", {});
     const { result } = (await session.call("Runtime.evaluate", {
       expression: `JSON.stringify([process.memoryUsage(), process.getBuiltinModule("v8").getHeapSpaceStatistics()])`,
@@ -58,9 +58,9 @@ class Session {
   async call(method: string, params: object): Promise<unknown> {
     await this.#opened;
     const id = ++this.#lastId;
-    const answer = new Promise((resolve) => this.#waiting.set(id, resolve));
+    const response = new Promise((resolve) => this.#waiting.set(id, resolve));
     this.#socket.send(JSON.stringify({ id, method, params }));
-    return answer;
+    return response;
   }
 
   close(): void {

@@ -5,13 +5,13 @@ const kibibyte = 1024;
 export const mebibyte = 1024 * 1024;
 
 export interface Memory {
-  /** Everything that is mapped and present, pages of mapped files too. */
+  /** The resident set size, including pages of mapped files. */
   readonly rss: number;
   /** The highest `rss` since `resetPeak`. */
   readonly peakRss: number;
-  /** Heap, buffers and stacks: what the process itself needs. */
+  /** Anonymous memory: heap, buffers and stacks. */
   readonly anonymous: number;
-  /** Pages of mapped files: the page cache seen through LMDB's map, and the program. The kernel takes them back at will. */
+  /** Resident pages of mapped files, which are LMDB's map and the executable. The kernel can reclaim them at any time. */
   readonly file: number;
 }
 
@@ -27,24 +27,27 @@ export async function memoryOf(pid: number): Promise<Memory> {
   };
 }
 
-/** What a process has read of files so far, in bytes: by calls, and of the pages it mapped of those below `folder`. */
-export async function bytesReadBy(pid: number, folder: string): Promise<{ called: number; mapped: number }> {
-  const called = Number(/^rchar: (\d+)$/m.exec(await readFile(`/proc/${pid}/io`, "utf8"))?.[1]);
+/** Returns the bytes that a process has read with system calls, and its resident mapped bytes of files below `dir`. */
+export async function bytesReadBy(
+  pid: number,
+  dir: string,
+): Promise<{ syscallBytes: number; mapped: number }> {
+  const syscallBytes = Number(/^rchar: (\d+)$/m.exec(await readFile(`/proc/${pid}/io`, "utf8"))?.[1]);
   let mapped = 0;
   let isBelow = false;
   for (const line of (await readFile(`/proc/${pid}/smaps`, "utf8")).split("\n")) {
-    if (/^[0-9a-f]+-[0-9a-f]+ /.test(line)) isBelow = line.includes(`${folder}/`);
+    if (/^[0-9a-f]+-[0-9a-f]+ /.test(line)) isBelow = line.includes(`${dir}/`);
     else if (isBelow && line.startsWith("Rss:")) mapped += Number(/\d+/.exec(line)?.[0]) * kibibyte;
   }
-  return { called, mapped };
+  return { syscallBytes, mapped };
 }
 
-/** Lets the kernel's own high-water mark begin anew, so that no peak between two samples is missed. */
+/** Resets the kernel's RSS high-water mark, which misses no peak between two samples. */
 export async function resetPeak(pid: number): Promise<void> {
   await writeFile(`/proc/${pid}/clear_refs`, "5");
 }
 
-/** The highest anonymous memory while something runs, sampled. */
+/** Samples the anonymous memory until `during` settles, and returns the peak. */
 export async function peakAnonymous(pid: number, during: Promise<unknown>): Promise<number> {
   let isDone = false;
   const finished = during.finally(() => {

@@ -1,4 +1,4 @@
-// What main.ts told the test files, which run as processes of their own.
+// The settings that main.ts passes to the test files, which run as separate processes.
 import type { MemberKind } from "../../tools/member.ts";
 
 export const subjectVariable = "ETCDLIKE_E2E_SUBJECT";

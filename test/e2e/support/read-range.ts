@@ -1,5 +1,5 @@
-// A process of its own that reads all bulk keys: `node read-range.ts HOST:PORT stream|range`, prints the bytes. Apart
-// from the test's process, so that taking in a large answer does not delay what that one measures.
+// `node read-range.ts HOST:PORT stream|range` reads all bulk keys and prints the byte count. It is a separate process,
+// so that receiving a large response does not distort the test's measurements.
 import { RawReader } from "./bulk.ts";
 
 const [endpoint = "", how] = process.argv.slice(2);

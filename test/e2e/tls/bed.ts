@@ -1,4 +1,4 @@
-// Members over TLS with certificates made for the test, and what is asked of them.
+// The test harness for TLS: generated certificates, members that use them, and clients.
 import assert from "node:assert/strict";
 import { execFile } from "node:child_process";
 import type { TestContext } from "node:test";
@@ -12,25 +12,25 @@ import { freePorts } from "../../tools/ports.ts";
 const run = promisify(execFile);
 const readyTimeoutMs = 90_000;
 
-export interface Bed {
-  readonly folder: string;
+export interface TlsFixture {
+  readonly dir: string;
   readonly ca: Authority;
   readonly server: IssuedPair;
   readonly client: IssuedPair;
 }
 
-export async function makeBed(t: TestContext): Promise<Bed> {
-  const folder = scratchFolder(t);
-  const ca = await Authority.create(folder);
+export async function createTlsFixture(t: TestContext): Promise<TlsFixture> {
+  const dir = scratchFolder(t);
+  const ca = await Authority.create(dir);
   return {
-    folder,
+    dir,
     ca,
     server: await ca.issue({ name: "server", hosts: ["127.0.0.1"] }),
     client: await ca.issue({ name: "client" }),
   };
 }
 
-/** Both sides ask for certificates. */
+/** Returns the flags for mutual TLS on the client port and the peer port. */
 export function secureFlags({
   ca,
   server,
@@ -47,11 +47,11 @@ export function secureFlags({
 }
 
 export interface SecureMember extends Member {
-  /** Ends it with SIGKILL and starts it on its data, with its flags. */
-  again(): Promise<void>;
+  /** Kills the member with SIGKILL, and restarts it with the same data and flags. */
+  restart(): Promise<void>;
 }
 
-/** A cluster on https URLs; ends with the test. */
+/** Starts a cluster on https URLs, which is stopped at the end of the test. */
 export async function startSecure(
   t: TestContext,
   kinds: readonly MemberKind[],
@@ -63,7 +63,7 @@ export async function startSecure(
     const { client, peer } = ports[i] as (typeof ports)[number];
     const clientUrl = `https://127.0.0.1:${client}`;
     const peerUrl = `https://127.0.0.1:${peer}`;
-    return startAgainable(t, {
+    return startRestartable(t, {
       kind,
       ports: { client, peer },
       readyTimeoutMs,
@@ -81,24 +81,24 @@ export async function startSecure(
   return members;
 }
 
-async function startAgainable(t: TestContext, options: MemberOptions): Promise<SecureMember> {
+async function startRestartable(t: TestContext, options: MemberOptions): Promise<SecureMember> {
   const member = await start(options);
   const runs = [member];
   t.after(async () => {
     for (const run of runs) await run.kill();
-    // What they left behind goes.
+    // Remove the files of the killed processes.
     for (const run of runs) await run.stop();
   });
   return {
     ...member,
-    async again() {
+    async restart() {
       for (const run of runs) await run.kill();
       runs.push(await start({ ...options, dataDir: member.dataDir }));
     },
   };
 }
 
-/** What a client presents, and whom it trusts. */
+/** A client's certificate and trusted CA. */
 export interface Identity {
   readonly ca?: string;
   readonly pair?: IssuedPair;
@@ -115,7 +115,7 @@ export function expectRejected(endpoint: string, identity: Identity, what?: stri
   return assert.rejects(etcdctlAs(endpoint, identity, "--command-timeout=3s", "get", "key"), Error, what);
 }
 
-/** What curl prints. Rejects when it was refused. */
+/** Returns curl's output. Throws if curl fails. */
 export async function curl(identity: Identity, ...argv: string[]): Promise<string> {
   const { ca, pair } = identity;
   const trust = ca === undefined ? ["--insecure"] : ["--cacert", ca];

@@ -1,6 +1,5 @@
-// Certificates and their authority are replaced while clients write: every file of every member changes under its
-// name, with both authorities trusted in between. Connections that stand go on, new ones are made all the time, and
-// no write fails.
+// Rotates all certificates and their CA while clients write. Every file is replaced in place, and both CAs are trusted
+// during the transition. Existing connections stay open, new ones are opened continuously, and no write may fail.
 import assert from "node:assert/strict";
 import { readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
@@ -17,8 +16,8 @@ import { secureFlags, startSecure } from "./bed.ts";
 
 const timeout = 240_000;
 const kinds = ["etcdlike", "etcdlike", "etcdlike"] as const;
-/** Nothing of this is about elections on a busy machine. */
-const calm = ["--heartbeat-interval=500", "--election-timeout=5000"];
+/** Avoids spurious elections on a busy machine. */
+const slowElectionFlags = ["--heartbeat-interval=500", "--election-timeout=5000"];
 const writesEachStep = 30;
 const pauseMs = 20;
 
@@ -32,52 +31,55 @@ function channelOf({ trusted, pair }: Identity): ChannelCredentials {
   return credentials.createSsl(read(trusted), read(pair.keyFile), read(pair.certFile));
 }
 
-/** Writes to every member over connections that stand, and over a new one for each write. */
+/** Writes to every member over a long-lived connection, and also over a new connection for each write. */
 class Load {
   readonly failures: string[] = [];
   #identity: Identity;
-  #standing = 0;
-  #fresh = 0;
+  #longLivedCount = 0;
+  #freshCount = 0;
   #isStopping = false;
-  readonly #lanes: Promise<void>[];
+  readonly #writers: Promise<void>[];
 
   constructor(members: readonly Member[], identity: Identity) {
     this.#identity = identity;
-    this.#lanes = members.flatMap((member) => [this.#writeOn(member), this.#writeAnew(member)]);
+    this.#writers = members.flatMap((member) => [
+      this.#writeOnOneConnection(member),
+      this.#writeOnNewConnections(member),
+    ]);
   }
 
-  /** New connections are made as this one from now on. */
-  be(identity: Identity): void {
+  /** Sets the identity for new connections. */
+  useIdentity(identity: Identity): void {
     this.#identity = identity;
   }
 
-  /** Resolves when further writes of both kinds were answered. */
-  async goesOn(): Promise<void> {
-    const [standing, fresh] = [this.#standing + writesEachStep, this.#fresh + writesEachStep];
-    const isEnough = (): boolean => this.#standing >= standing && this.#fresh >= fresh;
+  /** Resolves when more writes have succeeded over both kinds of connection. */
+  async waitForWrites(): Promise<void> {
+    const [longLived, fresh] = [this.#longLivedCount + writesEachStep, this.#freshCount + writesEachStep];
+    const isEnough = (): boolean => this.#longLivedCount >= longLived && this.#freshCount >= fresh;
     await eventually("further writes", async () => isEnough() || this.failures.length > 0, timeout);
     assert.deepEqual(this.failures, []);
   }
 
   async stop(): Promise<string> {
     this.#isStopping = true;
-    await Promise.all(this.#lanes);
-    return `${this.#standing} writes over connections that stood, ${this.#fresh} over new ones`;
+    await Promise.all(this.#writers);
+    return `${this.#longLivedCount} writes over existing connections, ${this.#freshCount} over new ones`;
   }
 
-  async #writeOn({ endpoint }: Member): Promise<void> {
+  async #writeOnOneConnection({ endpoint }: Member): Promise<void> {
     const client = new TestClient(endpoint, timeout, channelOf(this.#identity));
     while (!this.#isStopping) {
-      if (await this.#write(client, endpoint)) this.#standing++;
+      if (await this.#write(client, endpoint)) this.#longLivedCount++;
       await delay(pauseMs);
     }
     client.close();
   }
 
-  async #writeAnew({ endpoint }: Member): Promise<void> {
+  async #writeOnNewConnections({ endpoint }: Member): Promise<void> {
     while (!this.#isStopping) {
       const client = new TestClient(endpoint, timeout, channelOf(this.#identity));
-      if (await this.#write(client, endpoint)) this.#fresh++;
+      if (await this.#write(client, endpoint)) this.#freshCount++;
       client.close();
       await delay(pauseMs);
     }
@@ -90,38 +92,39 @@ class Load {
   }
 }
 
-test("all certificates and their authority are replaced under load without a failed write", {
+test("all certificates and their CA are rotated under load without a failed write", {
   timeout: 2 * timeout,
 }, async (t) => {
-  const folder = scratchFolder(t);
-  const [old, next] = [await Authority.create(folder, "old"), await Authority.create(folder, "next")];
-  const bundle = join(folder, "trusted.crt");
-  const trust = (...authorities: readonly Authority[]): void =>
-    writeFileSync(bundle, authorities.map(({ caFile }) => readFileSync(caFile, "utf8")).join("\n"));
+  const dir = scratchFolder(t);
+  const [old, next] = [await Authority.create(dir, "old"), await Authority.create(dir, "next")];
+  const bundle = join(dir, "trusted.crt");
+  const trust = (...cas: readonly Authority[]): void =>
+    writeFileSync(bundle, cas.map(({ caFile }) => readFileSync(caFile, "utf8")).join("\n"));
   const issueServers = (by: Authority): Promise<readonly IssuedPair[]> =>
     Promise.all(kinds.map((_, i) => by.issue({ name: `server${i}`, hosts: ["127.0.0.1"] })));
   trust(old);
   const servers = await issueServers(old);
   const members = await startSecure(t, kinds, (i) => [
-    ...secureFlags({ ca: { caFile: bundle }, server: must(servers[i], "each has a pair") }),
-    ...calm,
+    ...secureFlags({ ca: { caFile: bundle }, server: must(servers[i], "each member has a key pair") }),
+    ...slowElectionFlags,
   ]);
 
   const load = new Load(members, { trusted: bundle, pair: await old.issue({ name: "client-old" }) });
-  await load.goesOn();
+  await load.waitForWrites();
   trust(old, next);
-  await load.goesOn();
-  // Key and certificate are two files: in between, the pair before stays in force.
+  await load.waitForWrites();
+  // The key and the certificate are separate files. Until both are replaced, the previous pair stays in use.
   await issueServers(next);
-  await load.goesOn();
-  load.be({ trusted: bundle, pair: await next.issue({ name: "client-next" }) });
-  await load.goesOn();
+  await load.waitForWrites();
+  load.useIdentity({ trusted: bundle, pair: await next.issue({ name: "client-next" }) });
+  await load.waitForWrites();
   trust(next);
-  await load.goesOn();
+  await load.waitForWrites();
   t.diagnostic(await load.stop());
 
-  // Members know each other by the new certificates too: one that begins has to reach the others to become ready.
-  for (const member of members) await member.again();
+  // Peer connections must work with the new certificates too: a restarted member has to reach its peers to become
+  // ready.
+  for (const member of members) await member.restart();
   const strangerFails = async (): Promise<boolean> => {
     const stranger = { trusted: bundle, pair: await old.issue({ name: "late" }) };
     const client = new TestClient(members[0]?.endpoint ?? "", 3_000, channelOf(stranger));
@@ -129,5 +132,5 @@ test("all certificates and their authority are replaced under load without a fai
     client.close();
     return !outcome.ok;
   };
-  assert.ok(await strangerFails(), "the old authority is trusted no more");
+  assert.ok(await strangerFails(), "the old CA is no longer trusted");
 });

@@ -1,4 +1,4 @@
-// TLS with real processes: etcd's own client, clientv3, curl, and members of both kinds in one cluster.
+// TLS with real processes: etcdctl, clientv3, curl, and mixed clusters of etcd and etcdlike.
 
 import assert from "node:assert/strict";
 import { readFileSync } from "node:fs";
@@ -10,47 +10,55 @@ import { type MemberKind, startMember } from "../../tools/member.ts";
 import { freePorts } from "../../tools/ports.ts";
 import { toolPath } from "../../tools/toolchain.ts";
 import { Running } from "../support/command.ts";
-import { curl, etcdctlAs, expectRejected, type Identity, makeBed, secureFlags, startSecure } from "./bed.ts";
+import {
+  createTlsFixture,
+  curl,
+  etcdctlAs,
+  expectRejected,
+  type Identity,
+  secureFlags,
+  startSecure,
+} from "./bed.ts";
 
 const timeout = 240_000;
 const campaign = "became pre-candidate";
 
-test("etcdctl and curl share a TLS port that asks for client certificates", { timeout }, async (t) => {
-  const bed = await makeBed(t);
-  const [member] = await startSecure(t, ["etcdlike"], () => secureFlags(bed));
+test("etcdctl and curl share a TLS port that requires client certificates", { timeout }, async (t) => {
+  const fixture = await createTlsFixture(t);
+  const [member] = await startSecure(t, ["etcdlike"], () => secureFlags(fixture));
   assert.ok(member !== undefined);
   const url = `https://${member.endpoint}`;
-  const known: Identity = { ca: bed.ca.caFile, pair: bed.client };
+  const known: Identity = { ca: fixture.ca.caFile, pair: fixture.client };
   assert.equal(await etcdctlAs(url, known, "put", "key", "value"), "OK\n");
   assert.equal(await etcdctlAs(url, known, "get", "key"), "key\nvalue\n");
   assert.match(await curl(known, `${url}/health`), /"health":"true"/);
   assert.match(await curl(known, `${url}/version`), /"etcdserver":"3\.6\./);
-  await assert.rejects(curl({ ca: bed.ca.caFile }, `${url}/health`));
-  await expectRejected(url, { ca: bed.ca.caFile });
+  await assert.rejects(curl({ ca: fixture.ca.caFile }, `${url}/health`));
+  await expectRejected(url, { ca: fixture.ca.caFile });
 });
 
-test("clientv3 does over TLS what it does without", { timeout }, async (t) => {
-  const bed = await makeBed(t);
-  const [member] = await startSecure(t, ["etcdlike"], () => secureFlags(bed));
+test("the clientv3 checks pass over TLS", { timeout }, async (t) => {
+  const fixture = await createTlsFixture(t);
+  const [member] = await startSecure(t, ["etcdlike"], () => secureFlags(fixture));
   assert.ok(member !== undefined);
   const program = await toolPath("clientv3-checks");
-  const files = [bed.ca.caFile, bed.client.certFile, bed.client.keyFile];
+  const files = [fixture.ca.caFile, fixture.client.certFile, fixture.client.keyFile];
   const run = new Running([program, `https://${member.endpoint}`, ...files], { timeoutMs: timeout });
   const { code, stdout, stderr } = await run.finished;
   assert.equal(code, 0, `${stdout}${stderr}`);
   assert.ok(stdout.trim().split("\n").length > 10, stdout);
 });
 
-test("members of both kinds form one cluster over TLS", { timeout }, async (t) => {
-  const bed = await makeBed(t);
-  const members = await startSecure(t, ["etcd", "etcdlike", "etcdlike"], () => secureFlags(bed));
+test("etcd and etcdlike members form one cluster over TLS", { timeout }, async (t) => {
+  const fixture = await createTlsFixture(t);
+  const members = await startSecure(t, ["etcd", "etcdlike", "etcdlike"], () => secureFlags(fixture));
   await expectOneCluster(
     members.map(({ endpoint }) => `https://${endpoint}`),
-    { ca: bed.ca.caFile, pair: bed.client },
+    { ca: fixture.ca.caFile, pair: fixture.client },
   );
 });
 
-test("members of both kinds form one cluster with certificates that each makes for itself", {
+test("etcd and etcdlike members form one cluster with self-signed certificates (--auto-tls)", {
   timeout,
 }, async (t) => {
   const flags = ["--auto-tls", "--peer-auto-tls"];
@@ -61,35 +69,35 @@ test("members of both kinds form one cluster with certificates that each makes f
   );
 });
 
-test("a unix socket takes TLS", { timeout }, async (t) => {
-  const bed = await makeBed(t);
+test("a Unix socket serves TLS", { timeout }, async (t) => {
+  const fixture = await createTlsFixture(t);
   const socket = `${scratchFolder(t)}/client.sock`;
   await startMember(t, {
     kind: "etcdlike",
     readyTimeoutMs: timeout,
     flags: [
       ...["--listen-client-urls", `unixs://${socket}`, "--advertise-client-urls", "https://127.0.0.1:2379"],
-      ...["--cert-file", bed.server.certFile, "--key-file", bed.server.keyFile],
-      ...["--trusted-ca-file", bed.ca.caFile, "--client-cert-auth"],
+      ...["--cert-file", fixture.server.certFile, "--key-file", fixture.server.keyFile],
+      ...["--trusted-ca-file", fixture.ca.caFile, "--client-cert-auth"],
     ],
   });
-  const known: Identity = { ca: bed.ca.caFile, pair: bed.client };
+  const known: Identity = { ca: fixture.ca.caFile, pair: fixture.client };
   const over = ["--unix-socket", socket, "https://127.0.0.1/health"];
   assert.match(await curl(known, ...over), /"health":"true"/);
-  await assert.rejects(curl({ ca: bed.ca.caFile }, ...over));
+  await assert.rejects(curl({ ca: fixture.ca.caFile }, ...over));
 });
 
 for (const kind of ["etcd", "etcdlike"] as const)
-  test(`${kind} lets in only who shows a certificate that is trusted, not revoked and of an allowed name`, {
+  test(`${kind} accepts only client certificates that are trusted, not revoked and have an allowed name`, {
     timeout,
   }, async (t) => {
-    const bed = await makeBed(t);
+    const fixture = await createTlsFixture(t);
     const stranger = await Authority.create(scratchFolder(t), "stranger");
-    const crlFile = `${bed.folder}/revoked.crl`;
-    const good = await bed.ca.issue({ name: "good", hosts: ["good.example"] });
-    const revoked = await bed.ca.issue({ name: "revoked", hosts: ["good.example"] });
-    await bed.ca.revoke(crlFile, [revoked.serial], "der");
-    const { ca, server } = bed;
+    const crlFile = `${fixture.dir}/revoked.crl`;
+    const good = await fixture.ca.issue({ name: "good", hosts: ["good.example"] });
+    const revoked = await fixture.ca.issue({ name: "revoked", hosts: ["good.example"] });
+    await fixture.ca.revoke(crlFile, [revoked.serial], "der");
+    const { ca, server } = fixture;
     const [member] = await startSecure(t, [kind], () => [
       ...["--cert-file", server.certFile, "--key-file", server.keyFile],
       ...["--trusted-ca-file", ca.caFile, "--client-cert-auth", "--client-crl-file", crlFile],
@@ -98,32 +106,34 @@ for (const kind of ["etcd", "etcdlike"] as const)
     ]);
     assert.ok(member !== undefined);
     const url = `https://${member.endpoint}`;
-    const knows = (pair: Identity["pair"]): Identity =>
+    const identityWith = (pair: Identity["pair"]): Identity =>
       pair === undefined ? { ca: ca.caFile } : { ca: ca.caFile, pair };
-    await etcdctlAs(url, knows(good), "get", "key");
+    await etcdctlAs(url, identityWith(good), "get", "key");
     const otherCa = await stranger.issue({ name: "good", hosts: ["good.example"] });
-    const refused: Readonly<Record<string, Identity>> = {
-      "no certificate": knows(undefined),
-      "a certificate of another CA": knows(otherCa),
-      "a revoked certificate": knows(revoked),
-      "a certificate of another name": knows(bed.client),
+    const rejected: Readonly<Record<string, Identity>> = {
+      "no certificate": identityWith(undefined),
+      "a certificate of another CA": identityWith(otherCa),
+      "a revoked certificate": identityWith(revoked),
+      "a certificate of another name": identityWith(fixture.client),
       "a client that trusts another CA": { ca: stranger.caFile, pair: good },
     };
-    await Promise.all(Object.entries(refused).map(([what, identity]) => expectRejected(url, identity, what)));
-    await etcdctlAs(url, knows(good), "get", "key");
-    await bed.ca.revoke(crlFile, [revoked.serial, good.serial], "der");
-    await expectRejected(url, knows(good), "revoked meanwhile");
+    await Promise.all(
+      Object.entries(rejected).map(([what, identity]) => expectRejected(url, identity, what)),
+    );
+    await etcdctlAs(url, identityWith(good), "get", "key");
+    await fixture.ca.revoke(crlFile, [revoked.serial, good.serial], "der");
+    await expectRejected(url, identityWith(good), "revoked meanwhile");
   });
 
 for (const kind of ["etcd", "etcdlike"] as const)
-  test(`${kind} and ours are no peers while its certificate has a name that is not allowed`, {
+  test(`etcdlike rejects an ${kind} peer whose certificate has a common name that is not allowed`, {
     timeout,
   }, async (t) => {
-    const bed = await makeBed(t);
-    const peer = await bed.ca.issue({ name: "peer", commonName: "member", hosts: ["127.0.0.1"] });
-    const other = await bed.ca.issue({ name: "other", commonName: "other", hosts: ["127.0.0.1"] });
+    const fixture = await createTlsFixture(t);
+    const peer = await fixture.ca.issue({ name: "peer", commonName: "member", hosts: ["127.0.0.1"] });
+    const other = await fixture.ca.issue({ name: "other", commonName: "other", hosts: ["127.0.0.1"] });
     const flagsOf = (server: typeof peer): readonly string[] => [
-      ...secureFlags({ ca: bed.ca, server }),
+      ...secureFlags({ ca: fixture.ca, server }),
       ...["--peer-cert-allowed-cn", "member"],
     ];
     const kinds: readonly MemberKind[] = ["etcdlike", kind];
@@ -131,7 +141,7 @@ for (const kind of ["etcd", "etcdlike"] as const)
     await expectNoLeader(t, flagsOf(peer), kind, flagsOf(other));
   });
 
-/** What was written through one member is read through each. */
+/** Checks that a write through any member can be read through every member. */
 async function expectOneCluster(urls: readonly string[], identity: Identity): Promise<void> {
   for (const [i, url] of urls.entries()) await etcdctlAs(url, identity, "put", `from-${i}`, `${i}`);
   for (const url of urls) {
@@ -144,7 +154,7 @@ async function expectOneCluster(urls: readonly string[], identity: Identity): Pr
   }
 }
 
-/** Two members of which ours turns the other away never have a quorum. */
+/** Starts two members, of which the etcdlike member rejects the other's certificate. They must never elect a leader. */
 async function expectNoLeader(
   t: TestContext,
   own: readonly string[],

@@ -21,27 +21,27 @@ import { TestCluster } from "../support/clusters.ts";
 import { runCommand } from "../support/command.ts";
 import { post, putRegistryKeys, scanned, topJson, usageJson } from "./support.ts";
 
-const folder = mkdtempSync(join(tmpdir(), "usage-test-"));
+const dir = mkdtempSync(join(tmpdir(), "usage-test-"));
 let cluster: TestCluster;
 let tls: MemberTls;
-/** The members advertise these. They also listen without TLS, for the test harness. */
+/** The advertised client URLs. The members also listen without TLS, for the test harness. */
 const urls: string[] = [];
 
 before(async () => {
-  const authority = await Authority.create(folder);
-  const pair = await authority.issue({ name: "server", hosts: ["127.0.0.1"] });
-  tls = { caFile: authority.caFile, certFile: undefined, keyFile: undefined };
+  const ca = await Authority.create(dir);
+  const pair = await ca.issue({ name: "server", hosts: ["127.0.0.1"] });
+  tls = { caFile: ca.caFile, certFile: undefined, keyFile: undefined };
   cluster = await TestCluster.open({
     kinds: ["etcdlike", "etcdlike", "etcdlike"],
     flags: ["--bcrypt-cost=4"],
   });
-  for (const place of cluster.places) {
+  for (const member of cluster.places) {
     const url = `https://127.0.0.1:${(await freePorts()).client}`;
     urls.push(url);
-    await place.stop();
-    await place.start("existing", {
+    await member.stop();
+    await member.start("existing", {
       flags: [
-        ...[`--listen-client-urls=http://${place.endpoint},${url}`, `--advertise-client-urls=${url}`],
+        ...[`--listen-client-urls=http://${member.endpoint},${url}`, `--advertise-client-urls=${url}`],
         ...[`--cert-file=${pair.certFile}`, `--key-file=${pair.keyFile}`],
       ],
     });
@@ -56,7 +56,7 @@ before(async () => {
 
 after(async () => {
   await cluster?.stop();
-  rmSync(folder, { recursive: true });
+  rmSync(dir, { recursive: true });
 });
 
 function clientsOf(t: TestContext, name: string): readonly [MemberClient, MemberClient, MemberClient] {
@@ -165,7 +165,7 @@ test("a watcher that does not read is reported to root and to its own user only"
   assert.deepEqual((await topJson(as("team"))).slowWatchers, []);
 });
 
-test("top names a member that is down, usage moves on to the next, and a member without quorum still responds", async (t) => {
+test("top reports a member that is down, usage fails over to the next endpoint, and a member without quorum responds", async (t) => {
   const [, , last] = clientsOf(t, "root");
   await cluster.place(0).kill();
   await eventually(() => put(last, "/after", "v").catch(() => false as const));

@@ -17,11 +17,11 @@ import { post, putRegistryKeys, registryKinds, scanned, topJson, usageJson } fro
 
 const timeoutMs = 600_000;
 const keyCount = isFull ? 1_000_000 : 200_000;
-/** The hot client has to outweigh the one that writes the hog, whatever the number of keys. */
+/** The hot client must have more traffic than the client that writes the largest key, for any number of keys. */
 const readCount = 40_000;
 const everything = codecs.ChildrenRequest.create({ view: ChildrenView.BY_SIZE });
 
-test(`among ${keyCount} keys, a space hog and a hot client are found, and the figures equal a scan`, async (t) => {
+test(`among ${keyCount} keys, the largest key and a hot client are found, and the totals match a range scan`, async (t) => {
   const member = await startMember(t, { kind: "etcdlike" });
   const [client, at] = [connect(t, member.clientUrl), `--endpoints=${member.endpoint}`];
   await putRegistryKeys(client, { count: keyCount, valueBytes: 32, isSorted: false });
@@ -56,7 +56,7 @@ test(`among ${keyCount} keys, a space hog and a hot client are found, and the fi
     );
   }
 
-  // Writes go on during a scan, which still reports the revision at which it began.
+  // Writes continue during a scan, which still reports the revision at which it began.
   let isScanning = true;
   const scan = client.call(services.usage.children, everything, timeoutMs).finally(() => {
     isScanning = false;

@@ -18,7 +18,7 @@ async function started(t: TestContext, kind: MemberKind = "etcdlike") {
   return { member, client: connect(t, member.clientUrl), at: `--endpoints=${member.endpoint}` };
 }
 
-test("live bytes become history, a compaction removes it, and asking changes neither hash nor snapshot", async (t) => {
+test("overwritten values count as history until a compaction, and usage changes neither the hash nor the snapshot", async (t) => {
   const { client, at } = await started(t);
   assert.equal(await succeeding(["usage", at]), "No keys were found that the user may read.\n");
   await put(client, "app/a", "x".repeat(50_000));
@@ -73,7 +73,7 @@ test("the table descends past levels with one child, and JSON does not", async (
   );
 });
 
-test("the command reads several pages, and says when it cuts a list off", async (t) => {
+test("the command reads several pages, and warns when it truncates a list", async (t) => {
   const { client, at } = await started(t);
   await putRegistryKeys(client, { count: 5000, valueBytes: 1, isSorted: false });
   const all = await usageJson([at, "/registry/", "--sort=key", "--separator=:", "--limit=5000"]);
@@ -99,7 +99,7 @@ test("keys with escape sequences and invalid UTF-8 are printed as text, which wo
   assert.equal((await usageJson([at, prefix])).children[0]?.key, `${prefix}é`);
 });
 
-test("the gateway serves the three methods as JSON, and its requests count for their address", async (t) => {
+test("the gateway serves the three methods as JSON, and its requests are attributed to the client's address", async (t) => {
   const { member, at } = await started(t);
   const url = (path: string) => `${member.clientUrl}/v3/${path}`;
   for (const key of ["a/1", "a/2", "b"]) await post(url("kv/put"), { key: btoa(key) }, { from: "127.0.0.7" });
@@ -121,7 +121,7 @@ test("the gateway serves the three methods as JSON, and its requests count for t
   assert.equal((await topJson([at])).prefixes[0]?.prefix, "a/");
 });
 
-test("bad requests get an error with the value and what was expected, and the member goes on", async (t) => {
+test("an invalid request gets an error with the actual and the expected value, and the member keeps serving", async (t) => {
   const { member, client, at } = await started(t);
   const longKey = "k".repeat(1_000_000);
   await put(client, `${longKey}/1`, "v");
@@ -153,7 +153,7 @@ test("bad requests get an error with the value and what was expected, and the me
       assert.equal((await client.call(services.usage.search, request)).keys.length, expected);
     }
   }
-  // The meter looks at requests that the member rejects, too.
+  // Traffic accounting also inspects requests that the member rejects.
   const empty = { compare: [], success: [codecs.RequestOp.create({})], failure: [] };
   await assert.rejects(client.call(services.kv.txn, empty), RequestError);
   assert.equal((await topJson([at])).largestKeys[0]?.key, "k".repeat(512));

@@ -13,8 +13,8 @@ import { succeeding } from "../archive/support.ts";
 
 export const registryKinds = ["configmaps", "events", "leases", "pods", "secrets"] as const;
 
-const putsOfTxn = 125;
-const txnsAtOnce = 8;
+const putsPerTxn = 125;
+const concurrentTxns = 8;
 /** A prime, so that multiplying by it permutes the keys. */
 const stride = 7_368_787;
 
@@ -22,7 +22,7 @@ interface RegistryLoad {
   readonly count: number;
   readonly valueBytes: number;
   readonly isSorted: boolean;
-  /** Only this part of the keys is written. */
+  /** The fraction of the keys to write. */
   readonly share?: number;
 }
 
@@ -47,15 +47,15 @@ export async function putRegistryKeys(
   const work = async (): Promise<void> => {
     while (next < end) {
       const first = next;
-      next = Math.min(end, first + putsOfTxn);
+      next = Math.min(end, first + putsPerTxn);
       const success = Array.from({ length: next - first }, (_, i) => putOf(first + i));
       await client.call(services.kv.txn, { compare: [], success, failure: [] }, 60_000);
     }
   };
-  await Promise.all(Array.from({ length: txnsAtOnce }, work));
+  await Promise.all(Array.from({ length: concurrentTxns }, work));
 }
 
-/** The output of `etcdlike usage -w json` has these for children and keys. */
+/** One child or key in the output of `etcdlike usage -w json`. */
 export interface Sizes {
   readonly key: string;
   readonly isPrefix: boolean;

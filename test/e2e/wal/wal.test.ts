@@ -1,4 +1,4 @@
-// Our log and etcd's are the same files: etcd's tool reads ours, and we read and continue etcd's.
+// etcdlike and etcd use the same WAL format: etcd-dump-logs reads our WAL, and we read and append to etcd's.
 
 import assert from "node:assert/strict";
 import { join } from "node:path";
@@ -43,7 +43,7 @@ function range(start: number, end: number): number[] {
   return Array.from({ length: end - start }, (_, i) => start + i);
 }
 
-test("etcd-dump-logs reads our log, also after segments were released", async (t) => {
+test("etcd-dump-logs reads our WAL, also after segments were released", async (t) => {
   const dataDir = scratchFolder(t);
   const options: LogOptions = { disk: nodeDisk, memberDir: join(dataDir, "member"), segmentBytes: 16_384 };
   const wal = new Wal(walOptions(options), createLog(options, { nodeId: self, clusterId }).position);
@@ -74,7 +74,7 @@ test("etcd-dump-logs reads our log, also after segments were released", async (t
 });
 
 for (const ending of ["stop", "kill"] as const) {
-  test(`we read the log of a real etcd after ${ending}, and etcd goes on with what we append to it`, async (t) => {
+  test(`etcdlike reads the WAL of a real etcd after a ${ending}, and etcd replays the entries that etcdlike appends`, async (t) => {
     const dataDir = scratchFolder(t);
     const member = await start({ kind: "etcd", dataDir, flags: ["--snapshot-count", "20"] });
     await putEach(member, 50, (i) => ({ key: `key${i}`, value: `value${i}` }));
