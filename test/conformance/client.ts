@@ -1,5 +1,5 @@
-// A gRPC client that compares: raw bytes over grpc-js, decoded by the tables of messages.ts. Errors are outcomes
-// like answers are, with code and text.
+// A gRPC client for differential tests. It sends raw bytes over grpc-js and decodes them with the tables of
+// messages.ts. Errors are returned as outcomes with a code and a text, not thrown.
 import {
   type ChannelCredentials,
   type Client,
@@ -51,7 +51,7 @@ function recipeMethods(service: "Lock" | "Election", names: readonly string[]): 
   );
 }
 
-/** Their messages carry the service's name, too. */
+/** The message types of these methods have the prefix "Auth". */
 function userMethod(name: string): Method {
   return method("Auth", name, `Auth${name}Request`, `Auth${name}Response`);
 }
@@ -104,7 +104,7 @@ export class TestClient {
   readonly #client: Client;
   readonly #timeoutMs: number;
 
-  /** `timeoutMs`: the deadline of every call. `channel`: in clear text unless it says otherwise. */
+  /** `timeoutMs` is the deadline of every request. `channel` defaults to plaintext. */
   constructor(
     endpoint: string,
     timeoutMs = callTimeoutMs,
@@ -120,7 +120,7 @@ export class TestClient {
     }) as unknown as Client;
   }
 
-  /** `metadata` are further headers of the call. */
+  /** Sends a unary request. `metadata` holds additional gRPC headers. */
   call(
     name: string,
     request: InputMessage,
@@ -176,7 +176,7 @@ export class TestClient {
   }
 }
 
-/** A two-way stream that keeps everything it received. */
+/** A bidirectional stream that keeps every message it receives. */
 export class TestStream {
   readonly received: Message[] = [];
   /** How the stream ended, if it did. */
@@ -206,7 +206,7 @@ export class TestStream {
     this.#call.write(encode(this.#requestType, request));
   }
 
-  /** Waits until `enough` holds for what was received. False after the time is up or the stream has ended. */
+  /** Waits until `enough` holds for the received messages. Returns false on a timeout or if the stream ends. */
   async until(enough: (received: readonly Message[]) => boolean, timeoutMs: number): Promise<boolean> {
     const end = performance.now() + timeoutMs;
     while (!enough(this.received)) {

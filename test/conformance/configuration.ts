@@ -1,6 +1,6 @@
-// Starts a real etcd with every configuration file of the table that our reader is held against, and compares whether
-// it is taken, and what of it takes effect, as etcd's log says. Each gets a network of its own, since the files name
-// etcd's usual ports. Needs no member of ours.
+// Validates the test table of our configuration file reader against a real etcd. Starts etcd with each file, and
+// compares whether etcd accepts it and which settings its log reports. Each run gets its own network namespace, because
+// the files use etcd's default ports. No etcdlike member is needed.
 import { spawn } from "node:child_process";
 import { mkdtemp, rm, writeFile } from "node:fs/promises";
 import { tmpdir } from "node:os";
@@ -12,11 +12,18 @@ import { makeSelfSigned } from "../../node/network/tls/certificates.ts";
 import { debianTool } from "../tools/debian.ts";
 import { toolPath } from "../tools/toolchain.ts";
 
-const startedAtOnce = 4;
-const patienceMs = 30_000;
-/** In a network of its own, with loopback. */
-const alone = ["unshare", "--net", "--map-root-user", "sh", "-c", 'ip link set lo up && exec "$0" "$@"'];
-/** Of the line "starting an etcd server": what is the same for every file, and what another field says, too. */
+const concurrentStarts = 4;
+const timeoutMs = 30_000;
+/** The command prefix for a new network namespace with loopback. */
+const inNewNetwork = [
+  "unshare",
+  "--net",
+  "--map-root-user",
+  "sh",
+  "-c",
+  'ip link set lo up && exec "$0" "$@"',
+];
+/** Ignored fields of the log line "starting an etcd server": those that are constant or repeat another field. */
 const unimportant =
   /^(level|ts|caller|msg|etcd-version|git-sha|go-.*|max-cpu-.*|member-initialized|member-dir|wal-dir-dedicated|auto-compaction-interval|max-wals|max-snapshots|discovery-.*|feature-gates|.*-check.*|experimental-.*|v2-deprecation)$/;
 
@@ -36,7 +43,7 @@ export async function runConfiguration(report: (ok: boolean, name: string) => vo
       if (!isEqual) for (const line of differences(got, expected)) console.log(`       ${line}`);
     }
   };
-  await Promise.all(Array.from({ length: startedAtOnce }, worker));
+  await Promise.all(Array.from({ length: concurrentStarts }, worker));
 }
 
 function expectedOf({ effect, etcd }: ConfigFileCase, standard: Effect): Effect | "refused" {
@@ -49,35 +56,35 @@ function expectedOf({ effect, etcd }: ConfigFileCase, standard: Effect): Effect 
 
 function differences(got: Effect | "refused", expected: Effect | "refused"): readonly string[] {
   if (got === "refused" || expected === "refused") {
-    const told = (effect: Effect | "refused"): string => (effect === "refused" ? effect : "taken");
-    return [`expected ${told(expected)}, got ${told(got)}`];
+    const describe = (effect: Effect | "refused"): string => (effect === "refused" ? effect : "taken");
+    return [`expected ${describe(expected)}, got ${describe(got)}`];
   }
   return [...new Set([...Object.keys(got), ...Object.keys(expected)])]
     .filter((name) => !isDeepStrictEqual(got[name], expected[name]))
     .map((name) => `${name}: expected ${JSON.stringify(expected[name])}, got ${JSON.stringify(got[name])}`);
 }
 
-/** Runs etcd until it serves or ends, in a folder with a certificate "c" and its key "k". */
+/** Runs etcd until it is ready or exits, in a directory with a certificate "c" and its key "k". */
 async function effectOf(etcd: string, file: string | Uint8Array): Promise<Effect | "refused"> {
-  const folder = await mkdtemp(join(tmpdir(), "configuration-test-"));
+  const dir = await mkdtemp(join(tmpdir(), "configuration-test-"));
   try {
     const { certPem, keyPem } = await pair;
-    await writeFile(join(folder, "c"), certPem);
-    await writeFile(join(folder, "k"), keyPem);
-    await writeFile(join(folder, "etcd.yml"), file);
-    const [program = "", ...args] = [...alone, etcd, "--config-file", "etcd.yml"];
-    const child = spawn(program, args, { cwd: folder, stdio: ["ignore", "pipe", "pipe"] });
+    await writeFile(join(dir, "c"), certPem);
+    await writeFile(join(dir, "k"), keyPem);
+    await writeFile(join(dir, "etcd.yml"), file);
+    const [program = "", ...args] = [...inNewNetwork, etcd, "--config-file", "etcd.yml"];
+    const child = spawn(program, args, { cwd: dir, stdio: ["ignore", "pipe", "pipe"] });
     const ended = new Promise((resolve) => child.on("close", resolve));
-    const timer = setTimeout(() => child.kill("SIGKILL"), patienceMs);
+    const timer = setTimeout(() => child.kill("SIGKILL"), timeoutMs);
     const tls: Record<string, Effect> = {};
     let effect: Effect | "refused" = "refused";
     const read = (line: string): void => {
-      const said = line.startsWith("{") ? (JSON.parse(line) as Record<string, unknown>) : {};
-      const message = String(said["msg"]);
+      const fields = line.startsWith("{") ? (JSON.parse(line) as Record<string, unknown>) : {};
+      const message = String(fields["msg"]);
       const [, side] = /^starting with (client|peer) TLS$/.exec(message) ?? [];
-      if (side !== undefined) tls[`${side}-tls`] = tlsOf(String(said["tls-info"]));
+      if (side !== undefined) tls[`${side}-tls`] = tlsOf(String(fields["tls-info"]));
       if (message === "starting an etcd server") {
-        effect = Object.fromEntries(Object.entries(said).filter(([name]) => !unimportant.test(name)));
+        effect = Object.fromEntries(Object.entries(fields).filter(([name]) => !unimportant.test(name)));
       }
       if (message === "ready to serve client requests") setTimeout(() => child.kill("SIGKILL"), settleMs);
     };
@@ -87,11 +94,11 @@ async function effectOf(etcd: string, file: string | Uint8Array): Promise<Effect
     clearTimeout(timer);
     return effect === "refused" ? effect : { ...(effect as Effect), ...tls };
   } finally {
-    await rm(folder, { recursive: true, force: true });
+    await rm(dir, { recursive: true, force: true });
   }
 }
 
-/** The line about the clients' side comes with the first that is served, in no fixed order. */
+/** etcd may log its client TLS settings just before or just after the ready line. */
 const settleMs = 200;
 
 const pair = makeSelfSigned(["localhost"], 1);

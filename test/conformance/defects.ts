@@ -1,24 +1,23 @@
-// Planted defects: small lies put between a member's answers and the comparison. Each must make a run fail, which
-// proves that the comparison looks where it claims to.
+// Planted defects: small corruptions of a member's responses before they are compared. Each must make a run fail, which
+// proves that the comparison covers that part of the response.
 import type { Outcome } from "./client.ts";
 import type { Message, Value } from "./messages.ts";
 
 interface Defect {
-  /** Damages the answer of a call, or returns it as it is. */
-  readonly answer?: (outcome: Outcome) => Outcome;
-  /** Damages one message of a watch stream. */
+  /** Corrupts the outcome of a unary request, or returns it unchanged. */
+  readonly unary?: (outcome: Outcome) => Outcome;
+  /** Corrupts one message of a watch stream. */
   readonly watch?: (message: Message) => Message;
 }
 
 const defects: Readonly<Record<string, Defect>> = {
   count: {
-    answer: (outcome) =>
+    unary: (outcome) =>
       changed(outcome, "count", (count) => (typeof count === "bigint" ? count + 1n : count)),
   },
-  more: { answer: (outcome) => changed(outcome, "more", () => false) },
+  more: { unary: (outcome) => changed(outcome, "more", () => false) },
   "prev-kv": {
-    answer: (outcome) =>
-      outcome.ok ? { ok: true, response: without(outcome.response, "prev_kv") } : outcome,
+    unary: (outcome) => (outcome.ok ? { ok: true, response: without(outcome.response, "prev_kv") } : outcome),
     watch: (message) => {
       const events = message["events"];
       if (!Array.isArray(events)) return message;
@@ -33,11 +32,11 @@ const defects: Readonly<Record<string, Defect>> = {
     },
   },
   "error-text": {
-    answer: (outcome) =>
+    unary: (outcome) =>
       outcome.ok ? outcome : { ...outcome, text: outcome.text.replace("etcdserver: ", "") },
   },
   "header-revision": {
-    answer: (outcome) =>
+    unary: (outcome) =>
       changed(outcome, "header", (header) => {
         const { revision } = header as Message;
         return typeof revision === "bigint" ? { ...(header as Message), revision: revision + 1n } : header;
@@ -47,8 +46,8 @@ const defects: Readonly<Record<string, Defect>> = {
 
 export const defectNames: readonly string[] = Object.keys(defects);
 
-export function damageAnswer(defect: string | undefined, outcome: Outcome): Outcome {
-  return (defect === undefined ? undefined : defects[defect]?.answer?.(outcome)) ?? outcome;
+export function damageOutcome(defect: string | undefined, outcome: Outcome): Outcome {
+  return (defect === undefined ? undefined : defects[defect]?.unary?.(outcome)) ?? outcome;
 }
 
 export function damageWatch(defect: string | undefined, message: Message): Message {

@@ -1,12 +1,12 @@
-// The first difference between two decoded answers, named by its path.
+// Finds the first difference between two decoded responses, and names it by its field path.
 import type { Outcome } from "./client.ts";
 import { type Message, show, type Value } from "./messages.ts";
 
-/** "path: expected ..., got ...", or nothing when both are equal. */
+/** Returns "path: expected ..., got ...", or undefined if both are equal. */
 export function differ(
   expected: Value | undefined,
   got: Value | undefined,
-  path = "answer",
+  path = "response",
 ): string | undefined {
   if (expected === undefined || got === undefined) {
     if (expected === got) return undefined;
@@ -35,8 +35,8 @@ function differLists(expected: readonly Value[], got: readonly Value[], path: st
   return `${path}: expected ${expected.length} items, got ${got.length}`;
 }
 
-/** The same for outcomes: an error's code and text are compared like an answer. */
-export function differOutcome(expected: Outcome, got: Outcome, path = "answer"): string | undefined {
+/** Like `differ`, for outcomes. An error's code and text are compared like the fields of a response. */
+export function differOutcome(expected: Outcome, got: Outcome, path = "response"): string | undefined {
   return differ(asMessage(expected), asMessage(got), path);
 }
 

@@ -1,5 +1,5 @@
-// Random histories. Every choice comes from the seed and from what the reference member answered before, so a
-// seed repeats its history as long as the reference does.
+// Random histories. Every choice depends only on the seed and on the reference member's earlier responses, so a seed
+// reproduces its history as long as the reference is deterministic.
 import type { Random } from "../../node/lib/random.ts";
 import type { Input, InputMessage } from "./messages.ts";
 import type { HistoryModel } from "./model.ts";
@@ -12,7 +12,7 @@ export type Op =
   | { readonly kind: "cancel"; readonly stream: number; readonly id: bigint }
   | { readonly kind: "progress"; readonly stream: number };
 
-/** Watches that start in the future keep a stream from answering progress requests, so they have their own. */
+/** Watches that start at a future revision block progress responses on their stream, so they get a separate stream. */
 export const futureStream = 2;
 export const streamCount = 3;
 
@@ -44,7 +44,7 @@ const keyPool: readonly string[] = [
   "\x80\x81",
 ];
 
-/** Revisions far outside of any history, for the answers at the edges of int64. */
+/** Revisions far outside any history, to test the int64 boundaries. */
 const int64Max = 9223372036854775807n;
 const int64Min = -9223372036854775808n;
 
@@ -88,7 +88,7 @@ export class HistoryGenerator {
   #put(): InputMessage {
     const ignoreValue = this.#chance(6);
     const ignoreLease = this.#chance(6);
-    // One put in eight contradicts itself, or names a key that is not there.
+    // About 1 in 8 puts has conflicting fields or names a missing key.
     const wrong = this.#chance(12);
     const existing = (ignoreValue || ignoreLease) && !wrong;
     return {
@@ -154,8 +154,8 @@ export class HistoryGenerator {
   }
 
   /**
-   * Not up to the last key: the check for overlapping operations does not see such an end, and a put with
-   * ignore_value of a key deleted before it in the same transaction ends a real etcd.
+   * Avoids an open-ended range. etcd's check for overlapping operations misses such a range, and etcd crashes on a put
+   * with ignore_value of a key that the same transaction deleted.
    */
   #txnDelete(): InputMessage {
     const request = this.#deleteRange();
@@ -172,7 +172,7 @@ export class HistoryGenerator {
     const live = this.#liveKey();
     const key = this.#chance(75) ? live : this.#key();
     const known = this.#model.live.get(key);
-    // Mostly what the key holds, so that both branches run about equally often.
+    // Stay close to the key's actual state, so that both branches run about equally often.
     const near = (value: number) => value + (this.#chance(40) ? 0 : this.#below(5) - 2);
     const operand = this.#weighted<InputMessage>([
       [20, { target: "VERSION", version: near(known?.version ?? 0) }],
@@ -199,7 +199,7 @@ export class HistoryGenerator {
   #compact(): Op {
     const { compacted, revision } = this.#model;
     const target = this.#weighted<() => number | bigint>([
-      // Not a first one at 0: etcd then keeps a hash that answers for "the current revision" ever after.
+      // Never compact at 0 first: etcd would cache that hash and return it for "the current revision" from then on.
       [60, () => compacted + 1 + this.#below(Math.max(1, Math.floor((revision - compacted) / 2)))],
       [10, () => revision],
       [compacted > 0 ? 8 : 0, () => compacted],
@@ -224,7 +224,8 @@ export class HistoryGenerator {
     const fresh = () =>
       this.#pick([1n + BigInt(this.#below(1_000_000)), -1n - BigInt(this.#below(1_000)), int64Max]);
     const id = leases.length > 0 && this.#chance(10) ? this.#pick(leases) : fresh();
-    // Long and far apart: nothing expires within a run, and the order of LeaseLeases, which is by expiry, holds.
+    // Long, widely spaced TTLs: no lease expires during a run, and LeaseLeases, which sorts by expiry, has a stable
+    // order.
     const seconds = 1_000 * (2 + this.#below(5_000));
     const ttl = this.#chance(5)
       ? this.#pick<number | bigint>([9_000_000_000, 9_000_000_001, int64Max])

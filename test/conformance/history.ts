@@ -1,14 +1,14 @@
-// Runs one random history against two members in lock step and compares everything they answer.
+// Runs one random history against two members in lockstep, and compares all their responses.
 import { SeededRandom } from "../../node/lib/random.ts";
 import { type Outcome, TestClient, type TestStream } from "./client.ts";
-import { damageAnswer } from "./defects.ts";
+import { damageOutcome } from "./defects.ts";
 import { differ, differOutcome, showOutcome } from "./diff.ts";
 import { HistoryGenerator, type Op, streamCount } from "./generate.ts";
 import { masked } from "./mask.ts";
 import { type InputMessage, type Message, show } from "./messages.ts";
 import { HistoryModel, type OpenWatch } from "./model.ts";
 import type { VariantCounts } from "./variants.ts";
-import { progressTrack, refusedTrack, WatchTracks, watchTrack } from "./watches.ts";
+import { progressTrack, rejectedTrack, WatchTracks, watchTrack } from "./watches.ts";
 
 export interface HistoryOptions {
   readonly seed: number;
@@ -16,22 +16,22 @@ export interface HistoryOptions {
   readonly referenceEndpoint: string;
   readonly subjectEndpoint: string;
   readonly variants: VariantCounts;
-  /** A planted defect in the subject's answers. */
+  /** The name of a planted defect that corrupts the subject's responses. */
   readonly defect?: string;
 }
 
 export interface HistoryDifference {
   readonly opIndex: number;
   readonly what: string;
-  /** The last operations with both answers, newest last. */
+  /** The most recent operations with both responses, newest last. */
   readonly context: readonly string[];
 }
 
 const eventTimeoutMs = 10_000;
-const answerTimeoutMs = 10_000;
+const responseTimeoutMs = 10_000;
 const progressRetryMs = 150;
 const progressAttempts = 40;
-/** How long a stream that must stay silent is listened to. */
+/** How long to listen to a stream that must stay silent. */
 const silenceMs = 150;
 const hashAttempts = 100;
 const hashRetryMs = 10;
@@ -64,7 +64,7 @@ class History {
   readonly #generator: HistoryGenerator;
   readonly #reference: Side;
   readonly #subject: Side;
-  /** The reference's watch on everything, which tells the model what happened. */
+  /** A watch on all keys of the reference member, which feeds the model. */
   readonly #log: WatchTracks;
   readonly #compared = new Map<string, number>();
   readonly #recent: string[] = [];
@@ -87,7 +87,7 @@ class History {
       this.#log.stream.send({
         create_request: { key: "\0", range_end: "\0", start_revision: 1, prev_kv: true },
       });
-      await this.#log.until("the log watch", () => this.#log.created === 1, answerTimeoutMs);
+      await this.#log.until("the log watch", () => this.#log.created === 1, responseTimeoutMs);
       for (; index < this.#options.ops; index++) {
         await this.#step(this.#generator.next());
         if (index % opsBetweenBarriers === 0) await this.#barrier();
@@ -130,7 +130,7 @@ class History {
   }
 
   async #call(op: Extract<Op, { kind: "call" }>): Promise<void> {
-    // A compaction overtakes a watch that is still catching up, at a moment nobody fixes: so none may be.
+    // A compaction could cancel an unsynced watch at a nondeterministic point, so all watches must be synced first.
     if (op.method === "Compact") await this.#settle();
     const [expected] = await this.#both(op.method, op.request);
     this.#options.variants.observe(op, expected);
@@ -146,7 +146,7 @@ class History {
     return outcome.ok ? { ok: true, response: masked(outcome.response, request, ageSeconds) } : outcome;
   }
 
-  /** Calls both members, compares, and returns their answers as they came. */
+  /** Sends a request to both members, compares the outcomes, and returns them unmasked. */
   async #both(
     method: string,
     request: InputMessage,
@@ -156,7 +156,7 @@ class History {
       this.#reference.client.call(method, request),
       this.#subject.client
         .call(method, subjectRequest)
-        .then((outcome) => damageAnswer(this.#subject.defect, outcome)),
+        .then((outcome) => damageOutcome(this.#subject.defect, outcome)),
     ]);
     const difference = differOutcome(this.#mask(expected, request), this.#mask(got, request));
     this.#remember(`    -> ${showOutcome(expected)}`);
@@ -178,7 +178,7 @@ class History {
     }
   }
 
-  /** Takes the reference's events up to `revision` into the model. */
+  /** Applies the reference's events up to `revision` to the model. */
   async #readLog(revision: number): Promise<void> {
     const track = () => this.#log.track(watchTrack(0n));
     const lastRevision = () => {
@@ -198,16 +198,16 @@ class History {
   }
 
   async #keepAlive(request: InputMessage): Promise<void> {
-    const answers = await Promise.all(
+    const responses = await Promise.all(
       [this.#reference, this.#subject].map(async ({ name, keepAlive }) => {
         const before = keepAlive.received.length;
         keepAlive.send(request);
-        if (!(await keepAlive.until((received) => received.length > before, answerTimeoutMs)))
-          throw new Difference(`${name}: no answer to a keep-alive`);
+        if (!(await keepAlive.until((received) => received.length > before, responseTimeoutMs)))
+          throw new Difference(`${name}: no response to a keepalive`);
         return masked(keepAlive.received[before] as Message, request);
       }),
     );
-    const [expected, got] = answers as [Message, Message];
+    const [expected, got] = responses as [Message, Message];
     const difference = differ(expected, got);
     if (difference !== undefined) throw new Difference(difference);
     this.#options.variants.count(
@@ -215,7 +215,7 @@ class History {
     );
   }
 
-  /** A lease whose id each server picks for itself, from grant to revoke. */
+  /** Grants, reads and revokes a lease whose ID each server chooses itself. */
   async #pickedLease(): Promise<void> {
     const [expected, got] = await this.#both("LeaseGrant", { TTL: 60_000 });
     const [own, other] = [expected, got].map((outcome) => (outcome.ok ? outcome.response["ID"] : 0n)) as [
@@ -223,7 +223,7 @@ class History {
       bigint,
     ];
     for (const method of ["LeaseTimeToLive", "LeaseRevoke", "LeaseRevoke"]) {
-      // The ids differ, so what echoes them is masked by asking as if it were picked again.
+      // The IDs differ, so mask them as server-chosen by passing an empty request.
       const outcomes = await Promise.all([
         this.#reference.client.call(method, { ID: own }),
         this.#subject.client.call(method, { ID: other }),
@@ -241,25 +241,25 @@ class History {
     const isCompacted = start > 0 && start < this.#model.compacted;
     const [reference] = await this.#onBoth(stream, async (tracks) => {
       const created = tracks.created;
-      const refused = tracks.track(refusedTrack).length;
+      const rejected = tracks.track(rejectedTrack).length;
       const canceled = tracks.canceled;
       const id = request["watch_id"] as number | undefined;
       if (id !== undefined && !this.#isOpen(stream, BigInt(id))) tracks.forget(BigInt(id));
       tracks.stream.send({ create_request: request });
-      await tracks.until("the answer to a watch", () => tracks.created > created, answerTimeoutMs);
-      const isRefused = tracks.track(refusedTrack).length > refused;
-      if (isCompacted && !isRefused)
+      await tracks.until("the response to a watch", () => tracks.created > created, responseTimeoutMs);
+      const isRejected = tracks.track(rejectedTrack).length > rejected;
+      if (isCompacted && !isRejected)
         await tracks.until(
           "the cancel of a compacted watch",
           () => tracks.canceled > canceled,
-          answerTimeoutMs,
+          responseTimeoutMs,
         );
       const message = tracks.stream.received.findLast((one) => one["created"] === true) as Message;
-      return { message, isRefused };
+      return { message, isRejected };
     });
     this.#compareTracks(stream, { isSettled: false });
-    const { message, isRefused } = reference;
-    if (isRefused) {
+    const { message, isRejected } = reference;
+    if (isRejected) {
       const reason = String(message["cancel_reason"]);
       if (reason.includes("duplicate")) variants.count("Watch: duplicate id");
       else if (start < 0) variants.count("Watch: negative start");
@@ -270,7 +270,10 @@ class History {
     this.#opened(stream, request, message, isCompacted);
   }
 
-  /** A watch canceled for compaction stays in etcd's books, with no events to come, until the client cancels it. */
+  /**
+   * Adds a watch to the model. etcd keeps a watch that a compaction canceled, without events, until the client cancels
+   * it.
+   */
   #opened(stream: number, request: InputMessage, created: Message, isCompacted: boolean): void {
     const { variants } = this.#options;
     const start = Number(request["start_revision"] ?? 0);
@@ -302,7 +305,7 @@ class History {
   async #cancel(stream: number, id: bigint): Promise<void> {
     const isKnown = this.#isOpen(stream, id);
     if (!isKnown) {
-      // Nothing comes back; that nothing did is seen when tracks are compared later.
+      // No response is expected. An unexpected one shows up when the tracks are compared later.
       for (const side of [this.#reference, this.#subject])
         side.watches[stream]?.stream.send({ cancel_request: { watch_id: id } });
       return this.#options.variants.count("Watch: cancel of an unknown id");
@@ -311,7 +314,7 @@ class History {
     await this.#onBoth(stream, async (tracks) => {
       const canceled = tracks.canceled;
       tracks.stream.send({ cancel_request: { watch_id: id } });
-      await tracks.until("the answer to a cancel", () => tracks.canceled > canceled, answerTimeoutMs);
+      await tracks.until("the response to a cancel", () => tracks.canceled > canceled, responseTimeoutMs);
     });
     this.#model.watches = this.#model.watches.filter((watch) => watch.stream !== stream || watch.id !== id);
     this.#compareTracks(stream, { isSettled: true });
@@ -324,56 +327,56 @@ class History {
     const open = this.#model.watches.filter((watch) => watch.stream === stream);
     const isSilent = open.length === 0 || open.some((watch) => watch.progressRevision > this.#model.revision);
     if (!isSilent) {
-      await this.#askProgress(stream);
-      return variants.count("Watch: progress answered");
+      await this.#requestProgress(stream);
+      return variants.count("Watch: progress response");
     }
     await this.#onBoth(stream, async (tracks) => {
       const before = tracks.track(progressTrack).length;
       tracks.stream.send({ progress_request: {} });
       if (await tracks.stream.until(() => tracks.track(progressTrack).length > before, silenceMs))
-        throw new Difference("a progress request was answered that etcd leaves unanswered");
+        throw new Difference("a progress request got a response where etcd sends none");
     });
     variants.count("Watch: progress silent");
   }
 
-  /** Asks until both sides have answered: then every watch of the stream has caught up. */
-  async #askProgress(stream: number): Promise<void> {
-    const answers = await this.#onBoth(stream, async (tracks) => {
+  /** Requests progress until both sides respond, which means that every watch on the stream is synced. */
+  async #requestProgress(stream: number): Promise<void> {
+    const responses = await this.#onBoth(stream, async (tracks) => {
       const before = tracks.track(progressTrack).length;
       for (let attempt = 0; attempt < progressAttempts; attempt++) {
         tracks.stream.send({ progress_request: {} });
         if (await tracks.stream.until(() => tracks.track(progressTrack).length > before, progressRetryMs))
           return tracks.track(progressTrack)[before] as Message;
       }
-      throw new Difference("a progress request stayed unanswered though all watches have caught up");
+      throw new Difference("a progress request got no response although all watches have caught up");
     });
-    const difference = differ(answers[0], answers[1], "progress");
+    const difference = differ(responses[0], responses[1], "progress");
     if (difference !== undefined) throw new Difference(difference);
     this.#catchingUp.delete(stream);
   }
 
-  /** All events delivered, and no watch still reading old revisions. */
+  /** Waits until all events are delivered and every watch is synced. */
   async #settle(): Promise<void> {
     await this.#barrier();
     for (const stream of [...this.#catchingUp]) {
       const open = this.#model.watches.filter((watch) => watch.stream === stream);
       const compacted = open.filter((watch) => watch.startRevision === Number.POSITIVE_INFINITY);
       for (const watch of compacted) await this.#cancel(stream, watch.id);
-      if (open.length > compacted.length) await this.#askProgress(stream);
+      if (open.length > compacted.length) await this.#requestProgress(stream);
     }
   }
 
   /**
-   * Waits until the compaction is through on both sides. Its hash is then kept, and the oldest kept one let go; a
-   * compaction that begins before the one before it was through keeps none, at moments nobody fixes.
+   * Waits until the compaction has finished on both sides, which caches its hash and evicts the oldest cached hash. A
+   * compaction that starts before the previous one has finished caches no hash, which would be nondeterministic.
    */
   async #settleHash(): Promise<void> {
     const revision = this.#model.compacted;
     await Promise.all(
       [this.#reference, this.#subject].map(async ({ client }) => {
         for (let attempt = 0; attempt < hashAttempts; attempt++) {
-          const answer = await client.call("HashKV", { revision });
-          if (!answer.ok || answer.response["compact_revision"] !== BigInt(revision)) return;
+          const txnResponse = await client.call("HashKV", { revision });
+          if (!txnResponse.ok || txnResponse.response["compact_revision"] !== BigInt(revision)) return;
           await new Promise((resolve) => setTimeout(resolve, hashRetryMs));
         }
       }),
@@ -397,7 +400,7 @@ class History {
     }
   }
 
-  /** Counts over all watches that ever had this id on the stream, as the track does. */
+  /** Counts the events of all watches that ever had this ID on the stream, as the track does. */
   #expectedEvents(watch: OpenWatch): number {
     const track = this.#reference.watches[watch.stream]?.track(watchTrack(watch.id)) ?? [];
     const lastCreated = track.findLastIndex((item) => item["created"] === true);
@@ -405,7 +408,7 @@ class History {
     return earlier + this.#model.expectedCount(watch);
   }
 
-  /** Before a stream is settled, its watches may still catch up at different speeds: only what both have counts. */
+  /** Until a stream is settled, its watches may catch up at different speeds, so only the common prefix is compared. */
   #compareTracks(stream: number, { isSettled }: { isSettled: boolean }): void {
     const expected = this.#reference.watches[stream] as WatchTracks;
     const got = this.#subject.watches[stream] as WatchTracks;

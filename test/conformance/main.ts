@@ -1,12 +1,11 @@
-// The differential test: our member and a real etcd answer the same questions, and everything is compared.
+// The differential test: etcdlike and a real etcd get the same requests, and all responses are compared.
 //
 //   npm run test:conformance -- [--seed N] [--seeds M] [--ops K] [--only PART,...] [--subject KIND] [--defect NAME]
 //
-// Parts: histories (random, seeded), defects (each planted defect must be caught), cases (known traps, one by
-// one), etcdctl (its output, line by line), gateway (answers to JSON over HTTP), guards (who is let in under which
-// setting), chains (random certificates, judged by Go), configuration (files that a real etcd reads), clusters of
-// three. `--group NAME` chooses among cases, guards and clusters. `--subject etcd` compares etcd with itself, which checks the
-// test.
+// Parts: histories (random, seeded), defects (each planted defect must be caught), cases (known edge cases), etcdctl
+// (its output, line by line), gateway (JSON over HTTP), guards (access control under each setting), chains (random
+// certificates, verified by Go), configuration (files that a real etcd reads), clusters (three members). `--group NAME`
+// selects among cases, guards and clusters. `--subject etcd` compares etcd with itself, which validates the test.
 import { parseArgs } from "node:util";
 import { endProcess } from "../../node/lib/end-process.ts";
 import { isFull } from "../../node/lib/testing/mode.ts";
@@ -25,7 +24,10 @@ import { VariantCounts } from "./variants.ts";
 
 const defaultOps = 2_000;
 const defectOps = 600;
-/** A shorter run may miss a rare answer by chance; from here on a missing one is a fault of the test. */
+/**
+ * A shorter run may miss a rare response variant by chance. From this length on, a missing variant is a bug in the
+ * test.
+ */
 const opsThatMustReachAll = 6_000;
 const parts = [
   ...([
@@ -44,7 +46,7 @@ const parts = [
 const { values: args } = parseArgs({
   options: {
     seed: { type: "string", default: "1" },
-    // Selects the 20 seeds of the full form.
+    // Selects the 20 seeds of a full run.
     ci: { type: "boolean", default: isFull },
     seeds: { type: "string" },
     ops: { type: "string", default: String(defaultOps) },
@@ -132,7 +134,7 @@ async function histories(): Promise<void> {
   );
 }
 
-/** Damages the answers of an etcd compared with etcd: only the damage can make the difference. */
+/** Compares etcd with an etcd whose responses are corrupted, so only the planted defect can cause a difference. */
 async function defects(): Promise<void> {
   for (const defect of defectNames) {
     const difference = await history(firstSeed, defectOps, new VariantCounts(), defect, "etcd");
@@ -170,7 +172,7 @@ for (const part of parts) {
   try {
     await runPart(part);
   } catch (error) {
-    result(false, `${part}: ended before its end`);
+    result(false, `${part}: aborted`);
     console.log(error);
   }
   console.log(`# ${part} took ${((performance.now() - startedAt) / 1000).toFixed(0)} s`);

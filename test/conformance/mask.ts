@@ -1,24 +1,24 @@
-// What two correct members may answer differently. This table is the whole tolerance of the differential test:
-// every run prints it, and everything it does not name must be equal, presence of fields included.
+// The response fields in which two correct members may differ. This table is the only tolerance of the differential
+// test. Every run prints it, and everything else must be equal, including the presence of fields.
 import type { InputMessage, Message, Value } from "./messages.ts";
 
 interface Context {
   readonly request: InputMessage;
-  /** The most time that can have passed since a lease of this test was granted. */
+  /** An upper bound on the time since any lease of this test was granted. */
   readonly leaseAgeSecondsMax: number;
 }
 
 interface MaskRow {
-  /** What a reader of the printed table sees. */
+  /** The description in the printed table. */
   readonly what: string;
   readonly rule: string;
-  /** Field paths that the row covers, arrays left out; empty where the rule is about order and lives in watches.ts. */
+  /** The field paths that the row covers, without array indexes. Empty for ordering rules, such as those in watches.ts. */
   readonly paths: readonly string[];
   readonly replace: (value: Value, owner: Message, context: Context) => Value;
 }
 
 const hidden = () => "<masked>";
-/** For tests that ask about a lease right after they have granted it. */
+/** For tests that query a lease right after granting it. */
 const leaseAgeSecondsDefault = 10;
 
 const maskTable: readonly MaskRow[] = [
@@ -95,7 +95,7 @@ const maskTable: readonly MaskRow[] = [
   },
   {
     what: "progress broadcasts",
-    rule: "an unsynced stream drops them in both, so the test asks until answered and compares one answer",
+    rule: "both drop them on an unsynced stream, so the test retries until it gets a response and compares that",
     paths: [],
     replace: hidden,
   },
@@ -108,7 +108,7 @@ export function printMask(): void {
 
 const rowsByPath = new Map(maskTable.flatMap((row) => row.paths.map((path) => [path, row] as const)));
 
-/** A copy of the response with everything the table names replaced. */
+/** Returns a copy of the response in which every field in the table is masked. */
 export function masked(
   response: Message,
   request: InputMessage = {},
@@ -121,7 +121,7 @@ function maskMessage(message: Message, path: string, context: Context): Message 
   const copy: Record<string, Value> = {};
   for (const [name, value] of Object.entries(message)) {
     const here = path === "" ? name : `${path}.${name}`;
-    // Inside a transaction's answer no field is masked but those of a header.
+    // Inside a transaction's response, only header fields are masked.
     const row = rowsByPath.get(here);
     if (Array.isArray(value)) {
       const items = value.map((item: Value) => maskValue(item, here, row, message, context));

@@ -1,13 +1,13 @@
-// The client API's messages as a table of field numbers and types, and a codec that reads them. The differential
-// test does not use proto/gen: a mistake there has to show here. Decoding keeps what is on the wire, presence
-// included, so an empty header and a missing one differ, and a field nobody knows shows as `#number`.
+// The client API's messages as a table of field numbers and types, and a codec for that table. The differential test
+// avoids proto/gen, so that it detects mistakes there. Decoding preserves field presence, so an empty header differs
+// from a missing one. An unknown field appears as `#number`.
 import { must } from "../../node/lib/assert.ts";
 
 export type Value = bigint | boolean | string | Uint8Array | Message | readonly Value[];
 export interface Message {
   readonly [field: string]: Value;
 }
-/** What requests are written with: numbers and text are taken for integers and bytes. */
+/** A field value in a request. Numbers are accepted for integer fields, and strings for bytes fields. */
 export type Input =
   | undefined
   | number
@@ -41,7 +41,7 @@ export const enums: Readonly<Record<string, readonly string[]>> = {
   AlarmType: ["NONE", "NOSPACE", "CORRUPT"],
 };
 
-// One line a message: `name number type`, `*` for repeated.
+// One line per message. Each field is `name number type`, with `*` for repeated.
 const table = `
 Header: cluster_id 1 uint64, member_id 2 uint64, revision 3 int64, raft_term 4 uint64
 KeyValue: key 1 bytes, create_revision 2 int64, mod_revision 3 int64, version 4 int64, value 5 bytes, lease 6 int64
@@ -234,7 +234,7 @@ function varint(value: bigint): Buffer {
   return Buffer.from(bytes);
 }
 
-/** Decodes what is there: no defaults for absent fields, an unknown field under `#number`. */
+/** Decodes only the fields on the wire, without defaults. An unknown field is stored under `#number`. */
 export function decode(type: string, bytes: Uint8Array): Message {
   const fields = fieldsOf(type);
   const message: Record<string, Value> = {};
@@ -306,7 +306,7 @@ function readVarint(reader: Reader): bigint {
   throw new Error("a varint is longer than ten bytes");
 }
 
-/** One line a person can read and paste back: bytes as quoted latin1, long ones cut. */
+/** Formats a value as one readable line. Bytes are shown as quoted latin1, and long values are truncated. */
 export function show(value: Input | Value, depth = 0): string {
   if (value === undefined) return "-";
   if (value instanceof Uint8Array) return quoted(Buffer.from(value).toString("latin1"));

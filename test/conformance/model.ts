@@ -1,5 +1,5 @@
-// What a history knows about the store while it runs: fed by the reference member's events and answers, read by
-// the generator to ask questions that are often interesting. It is no oracle: nothing is compared with it.
+// A model of the store during a history, fed by the reference member's events and responses. The generator uses it to
+// choose interesting requests. It is not an oracle: no response is compared with it.
 import type { Message } from "./messages.ts";
 
 export interface LiveKey {
@@ -17,7 +17,7 @@ export interface OpenWatch {
   readonly rangeEnd: string;
   /** The first revision whose events this watch gets. */
   readonly startRevision: number;
-  /** Below this revision the watch keeps its stream from answering progress requests. */
+  /** Below this revision, the watch blocks progress responses on its stream. */
   readonly progressRevision: number;
   readonly noPut: boolean;
   readonly noDelete: boolean;
@@ -27,13 +27,13 @@ export class HistoryModel {
   revision = 1;
   /** The last revision compacted; 0 before the first compaction. */
   compacted = 0;
-  /** Every revision compacted at; the hash of the last few stays to be asked for. */
+  /** The revision of every compaction. The hashes of the last few stay available. */
   readonly compactions: number[] = [];
   readonly live = new Map<string, LiveKey>();
   readonly leases: bigint[] = [];
   readonly goneLeases: bigint[] = [];
   watches: OpenWatch[] = [];
-  /** Every event so far, in order, as the reference told it. */
+  /** Every event so far, in the order in which the reference reported them. */
   readonly events: Message[] = [];
 
   apply(event: Message): void {
@@ -51,7 +51,7 @@ export class HistoryModel {
       });
   }
 
-  /** How many events a watch has to get until now. */
+  /** Returns how many events the watch must have received so far. */
   expectedCount(watch: OpenWatch): number {
     let count = 0;
     for (const event of this.events) if (isSeenBy(watch, event)) count++;

@@ -1,4 +1,4 @@
-// The kinds of answer a run must have seen, each with its own test. A count of zero fails the run: a history that
+// The response variants that a run must cover, each with a predicate. A count of zero fails the run: a history that
 // never reaches a compacted revision proves nothing about compacted revisions.
 import type { Outcome } from "./client.ts";
 import type { Op } from "./generate.ts";
@@ -21,26 +21,32 @@ const leaseGoneText = "etcdserver: requested lease not found";
 
 const tests: Readonly<Record<string, readonly (readonly [string, Test])[]>> = {
   Range: [
-    ["found", answered((_request, response) => list(response, "kvs").length > 0)],
-    ["nothing found", answered((request, response) => !has(request, "range_end") && !has(response, "count"))],
-    ["prefix", answered((request) => request["range_end"] === "k0")],
-    ["from key", answered((request) => request["range_end"] === "\0" && request["key"] !== "\0")],
-    ["all keys", answered((request) => request["range_end"] === "\0" && request["key"] === "\0")],
-    ["end before start", answered((request) => endsBeforeStart(request))],
-    ["more", answered((_request, response) => response["more"] === true)],
+    ["found", succeeded((_request, response) => list(response, "kvs").length > 0)],
+    [
+      "nothing found",
+      succeeded((request, response) => !has(request, "range_end") && !has(response, "count")),
+    ],
+    ["prefix", succeeded((request) => request["range_end"] === "k0")],
+    ["from key", succeeded((request) => request["range_end"] === "\0" && request["key"] !== "\0")],
+    ["all keys", succeeded((request) => request["range_end"] === "\0" && request["key"] === "\0")],
+    ["end before start", succeeded((request) => endsBeforeStart(request))],
+    ["more", succeeded((_request, response) => response["more"] === true)],
     [
       "limit not reached",
-      answered((request, response) => Number(request["limit"]) > 0 && !has(response, "more")),
+      succeeded((request, response) => Number(request["limit"]) > 0 && !has(response, "more")),
     ],
-    ["negative limit", answered((request) => Number(request["limit"]) < 0)],
-    ["count only", answered((request, response) => request["count_only"] === true && has(response, "count"))],
-    ["keys only", answered((request, response) => request["keys_only"] === true && has(response, "kvs"))],
-    ["serializable", answered((request) => request["serializable"] === true)],
+    ["negative limit", succeeded((request) => Number(request["limit"]) < 0)],
+    [
+      "count only",
+      succeeded((request, response) => request["count_only"] === true && has(response, "count")),
+    ],
+    ["keys only", succeeded((request, response) => request["keys_only"] === true && has(response, "kvs"))],
+    ["serializable", succeeded((request) => request["serializable"] === true)],
     [
       "older revision",
-      answered((request, response) => Number(request["revision"]) > 0 && has(response, "kvs")),
+      succeeded((request, response) => Number(request["revision"]) > 0 && has(response, "kvs")),
     ],
-    ["negative revision", answered((request) => Number(request["revision"]) < 0)],
+    ["negative revision", succeeded((request) => Number(request["revision"]) < 0)],
     ["compacted", failed(compactedText)],
     ["future revision", failed(futureText)],
     ["no key", failed(emptyKeyText)],
@@ -48,7 +54,7 @@ const tests: Readonly<Record<string, readonly (readonly [string, Test])[]>> = {
     ...sortOrders.flatMap((order, i) =>
       sortTargets.map((target, j): readonly [string, Test] => [
         `sort ${order} by ${target}`,
-        answered(
+        succeeded(
           (request, response) =>
             isEnum(request["sort_order"], i, order) &&
             isEnum(request["sort_target"], j, target) &&
@@ -58,7 +64,7 @@ const tests: Readonly<Record<string, readonly (readonly [string, Test])[]>> = {
     ),
     [
       "sort with equal items",
-      answered(
+      succeeded(
         (request, response) =>
           isEnum(request["sort_target"], 4, "VALUE") &&
           list(response, "kvs").length > stableSortItems &&
@@ -68,20 +74,20 @@ const tests: Readonly<Record<string, readonly (readonly [string, Test])[]>> = {
     ...["min_mod_revision", "max_mod_revision", "min_create_revision", "max_create_revision"].map(
       (field): readonly [string, Test] => [
         `filter ${field}`,
-        answered((request, response) => has(request, field) && has(response, "count")),
+        succeeded((request, response) => has(request, field) && has(response, "count")),
       ],
     ),
   ],
   Put: [
-    ["stored", answered(() => true)],
-    ["previous value", answered((_request, response) => has(response, "prev_kv"))],
+    ["stored", succeeded(() => true)],
+    ["previous value", succeeded((_request, response) => has(response, "prev_kv"))],
     [
       "no previous value",
-      answered((request, response) => request["prev_kv"] === true && !has(response, "prev_kv")),
+      succeeded((request, response) => request["prev_kv"] === true && !has(response, "prev_kv")),
     ],
-    ["value kept", answered((request) => request["ignore_value"] === true)],
-    ["lease kept", answered((request) => request["ignore_lease"] === true)],
-    ["with a lease", answered((request) => has(request, "lease"))],
+    ["value kept", succeeded((request) => request["ignore_value"] === true)],
+    ["lease kept", succeeded((request) => request["ignore_lease"] === true)],
+    ["with a lease", succeeded((request) => has(request, "lease"))],
     ["no key", failed(emptyKeyText)],
     ["key not found", failed("etcdserver: key not found")],
     ["value provided", failed("etcdserver: value is provided")],
@@ -89,42 +95,42 @@ const tests: Readonly<Record<string, readonly (readonly [string, Test])[]>> = {
     ["lease gone", failed(leaseGoneText)],
   ],
   DeleteRange: [
-    ["one key", answered((_request, response) => response["deleted"] === 1n)],
-    ["several keys", answered((_request, response) => Number(response["deleted"] ?? 0) > 1)],
-    ["nothing", answered((_request, response) => !has(response, "deleted"))],
-    ["previous values", answered((_request, response) => has(response, "prev_kvs"))],
+    ["one key", succeeded((_request, response) => response["deleted"] === 1n)],
+    ["several keys", succeeded((_request, response) => Number(response["deleted"] ?? 0) > 1)],
+    ["nothing", succeeded((_request, response) => !has(response, "deleted"))],
+    ["previous values", succeeded((_request, response) => has(response, "prev_kvs"))],
     ["no key", failed(emptyKeyText)],
   ],
   Txn: [
-    ["then", answered((_request, response) => response["succeeded"] === true)],
-    ["else", answered((_request, response) => !has(response, "succeeded"))],
+    ["then", succeeded((_request, response) => response["succeeded"] === true)],
+    ["else", succeeded((_request, response) => !has(response, "succeeded"))],
     [
       "nested then",
-      answered((_request, response) => nested(response).some((inner) => has(inner, "succeeded"))),
+      succeeded((_request, response) => nested(response).some((inner) => has(inner, "succeeded"))),
     ],
     [
       "nested else",
-      answered((_request, response) => nested(response).some((inner) => !has(inner, "succeeded"))),
+      succeeded((_request, response) => nested(response).some((inner) => !has(inner, "succeeded"))),
     ],
     [
       "nested twice",
-      answered((_request, response) => nested(response).some((inner) => nested(inner).length > 0)),
+      succeeded((_request, response) => nested(response).some((inner) => nested(inner).length > 0)),
     ],
-    ["empty", answered((_request, response) => !has(response, "responses"))],
+    ["empty", succeeded((_request, response) => !has(response, "responses"))],
     [
       "read only",
-      answered((_request, response) => {
+      succeeded((_request, response) => {
         const responses = list(response, "responses");
         return responses.length > 0 && responses.every((one) => has(one, "response_range"));
       }),
     ],
-    ["deletes", answered((_request, response) => inner(response, "response_delete_range", "deleted"))],
-    ["previous value", answered((_request, response) => inner(response, "response_put", "prev_kv"))],
+    ["deletes", succeeded((_request, response) => inner(response, "response_delete_range", "deleted"))],
+    ["previous value", succeeded((_request, response) => inner(response, "response_put", "prev_kv"))],
     [
       "previous values",
-      answered((_request, response) => inner(response, "response_delete_range", "prev_kvs")),
+      succeeded((_request, response) => inner(response, "response_delete_range", "prev_kvs")),
     ],
-    ["more", answered((_request, response) => inner(response, "response_range", "more"))],
+    ["more", succeeded((_request, response) => inner(response, "response_range", "more"))],
     ["duplicate key", failed("etcdserver: duplicate key given in txn request")],
     ["too many operations", failed("etcdserver: too many operations in txn request")],
     ["no key", failed(emptyKeyText)],
@@ -135,17 +141,17 @@ const tests: Readonly<Record<string, readonly (readonly [string, Test])[]>> = {
     ["value provided", failed("etcdserver: value is provided")],
     [
       "compare a range",
-      answered((request) => compares(request).some((one) => (one["range_end"] ?? "") !== "")),
+      succeeded((request) => compares(request).some((one) => (one["range_end"] ?? "") !== "")),
     ],
     [
       "compare without operand",
-      answered((request) => compares(request).some((one) => Object.keys(one).length === 3)),
+      succeeded((request) => compares(request).some((one) => Object.keys(one).length === 3)),
     ],
     ...compareTargets.flatMap((target, i) =>
       compareResults.flatMap((result, j) =>
         [true, false].map((holds): readonly [string, Test] => [
           `compare ${target} ${result} ${holds ? "holds" : "fails"}`,
-          answered(
+          succeeded(
             (request, response) =>
               compares(request).length === 1 &&
               compares(request).every(
@@ -158,42 +164,42 @@ const tests: Readonly<Record<string, readonly (readonly [string, Test])[]>> = {
     ),
   ],
   Compact: [
-    ["done", answered((request) => request["physical"] !== true)],
-    ["done physically", answered((request) => request["physical"] === true)],
+    ["done", succeeded((request) => request["physical"] !== true)],
+    ["done physically", succeeded((request) => request["physical"] === true)],
     ["compacted", failed(compactedText)],
     ["future revision", failed(futureText)],
   ],
   HashKV: [
-    ["current", answered((request) => Number(request["revision"]) === 0)],
-    ["older revision", answered((request) => Number(request["revision"]) > 0)],
+    ["current", succeeded((request) => Number(request["revision"]) === 0)],
+    ["older revision", succeeded((request) => Number(request["revision"]) > 0)],
     ["compacted", failed(compactedText)],
     ["future revision", failed(futureText)],
   ],
   LeaseGrant: [
-    ["granted", answered((request, response) => BigInt(String(request["ID"])) > 0n && has(response, "TTL"))],
-    ["granted a negative id", answered((request) => BigInt(String(request["ID"])) < 0n)],
+    ["granted", succeeded((request, response) => BigInt(String(request["ID"])) > 0n && has(response, "TTL"))],
+    ["granted a negative id", succeeded((request) => BigInt(String(request["ID"])) < 0n)],
     ["exists", failed("etcdserver: lease already exists")],
     ["too large", failed("etcdserver: too large lease TTL")],
   ],
   LeaseRevoke: [
-    ["revoked", answered(() => true)],
+    ["revoked", succeeded(() => true)],
     ["gone", failed(leaseGoneText)],
   ],
   LeaseTimeToLive: [
-    ["with keys", answered((_request, response) => has(response, "keys"))],
+    ["with keys", succeeded((_request, response) => has(response, "keys"))],
     [
       "without keys",
-      answered((request, response) => request["keys"] === false && has(response, "grantedTTL")),
+      succeeded((request, response) => request["keys"] === false && has(response, "grantedTTL")),
     ],
-    ["gone", answered((_request, response) => response["TTL"] === -1n)],
+    ["gone", succeeded((_request, response) => response["TTL"] === -1n)],
   ],
-  LeaseLeases: [["listed", answered((_request, response) => list(response, "leases").length > 1)]],
-  Status: [["answered", answered(() => true)]],
+  LeaseLeases: [["listed", succeeded((_request, response) => list(response, "leases").length > 1)]],
+  Status: [["ok", succeeded(() => true)]],
   MemberList: [
-    ["linearizable", answered((request) => request["linearizable"] === true)],
-    ["local", answered((request) => request["linearizable"] === false)],
+    ["linearizable", succeeded((request) => request["linearizable"] === true)],
+    ["local", succeeded((request) => request["linearizable"] === false)],
   ],
-  Alarm: [["listed", answered(() => true)]],
+  Alarm: [["listed", succeeded(() => true)]],
 };
 
 const others = [
@@ -210,7 +216,7 @@ const others = [
   "Watch: id chosen by the client",
   "Watch: canceled",
   "Watch: cancel of an unknown id",
-  "Watch: progress answered",
+  "Watch: progress response",
   "Watch: progress silent",
   "Watch: three watches on a stream",
   "Watch: put event",
@@ -245,7 +251,7 @@ export class VariantCounts {
   }
 
   print(): void {
-    console.log("answers seen, by variant:");
+    console.log("responses seen, by variant:");
     for (const [name, count] of this.#counts) console.log(`  ${String(count).padStart(6)}  ${name}`);
   }
 
@@ -254,7 +260,7 @@ export class VariantCounts {
   }
 }
 
-function answered(test: (request: InputMessage, response: Message) => boolean): Test {
+function succeeded(test: (request: InputMessage, response: Message) => boolean): Test {
   return (request, outcome) => outcome.ok && test(request, outcome.response);
 }
 
@@ -294,14 +300,14 @@ function hasEqualValues(kvs: readonly Message[]): boolean {
 
 function nested(response: Message): Message[] {
   return list(response, "responses").flatMap((one): Message[] => {
-    const answer = one["response_txn"] as Message | undefined;
-    return answer === undefined ? [] : [answer];
+    const nestedResponse = one["response_txn"] as Message | undefined;
+    return nestedResponse === undefined ? [] : [nestedResponse];
   });
 }
 
 function inner(response: Message, kind: string, field: string): boolean {
   return list(response, "responses").some((one) => {
-    const answer = one[kind] as Message | undefined;
-    return answer !== undefined && has(answer, field);
+    const nestedResponse = one[kind] as Message | undefined;
+    return nestedResponse !== undefined && has(nestedResponse, field);
   });
 }

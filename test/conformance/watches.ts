@@ -1,12 +1,12 @@
-// One side's view of a watch stream, put into the form the comparison needs: a track per watch id with its
-// acknowledgements and events in order, one for refused creates, one for progress broadcasts. What the mask's
-// rules demand of every response by itself is checked here as it arrives.
+// One member's watch stream, split into tracks for the comparison: one track per watch ID with its acknowledgements and
+// events in order, one for rejected create requests, and one for progress broadcasts. The per-response rules of mask.ts
+// are checked here as each response arrives.
 import type { TestStream } from "./client.ts";
 import { damageWatch } from "./defects.ts";
 import { masked } from "./mask.ts";
 import { type Message, show } from "./messages.ts";
 
-export const refusedTrack = "refused creates";
+export const rejectedTrack = "rejected creates";
 export const progressTrack = "progress broadcasts";
 
 export function watchTrack(id: bigint): string {
@@ -44,7 +44,7 @@ export class WatchTracks {
     return this.#eventCounts.get(id) ?? 0;
   }
 
-  /** Waits until `enough` holds. Throws with `what` when it does not in time. */
+  /** Waits until `enough` holds. On a timeout, throws an error that names `what`. */
   async until(what: string, enough: () => boolean, timeoutMs: number): Promise<void> {
     const isEnough = () => {
       this.#consume();
@@ -70,8 +70,8 @@ export class WatchTracks {
     if (rest["created"] === true) this.created++;
     if (rest["canceled"] === true) this.canceled++;
     if (events === undefined) {
-      const isAnswer = rest["created"] === true || rest["canceled"] === true;
-      const name = id >= 0n ? watchTrack(id) : isAnswer ? refusedTrack : progressTrack;
+      const isAcknowledgement = rest["created"] === true || rest["canceled"] === true;
+      const name = id >= 0n ? watchTrack(id) : isAcknowledgement ? rejectedTrack : progressTrack;
       this.#push(name, { ...(header === undefined ? {} : { header }), ...rest });
       return;
     }
@@ -96,7 +96,7 @@ export class WatchTracks {
     this.#last.set(id, { revision: last, isFragment: message["fragment"] === true });
   }
 
-  /** A watch id may be used again after its watch ended: its new watch may start at any revision. */
+  /** Forgets a watch ID's last revision. The ID may be reused, and the new watch may start at any revision. */
   forget(id: bigint): void {
     this.#last.delete(id);
   }

@@ -1,4 +1,4 @@
-// What is refused under each alarm, and how alarms are named. Every answer is held against etcd's.
+// Which requests each alarm blocks, and how alarms are identified. Every response is compared with etcd's.
 import type { InputMessage, Message } from "../messages.ts";
 import { type Case, CaseFailure, type CaseRun } from "./run.ts";
 
@@ -12,7 +12,7 @@ const range = (key: string): InputMessage => ({ request_range: { key } });
 const remove = (key: string): InputMessage => ({ request_delete_range: { key } });
 const missing: InputMessage = { key: "a", target: "VERSION", result: "EQUAL", version: 0 };
 
-/** A request of every kind that a member answers without others. */
+/** One request of every kind that a single member serves. */
 const requests: readonly (readonly [string, InputMessage])[] = [
   ["Range", { key: "a" }],
   ["Range", { key: "a", serializable: true }],
@@ -42,7 +42,7 @@ const requests: readonly (readonly [string, InputMessage])[] = [
   ["Alarm", {}],
 ];
 
-async function askAll(t: CaseRun, alarms: readonly string[]): Promise<void> {
+async function sendAllUnderAlarms(t: CaseRun, alarms: readonly string[]): Promise<void> {
   for (const key of ["a", "b", "c"]) await t.put(key, "1");
   for (const ID of [7_001, 7_002]) await t.ok("LeaseGrant", { TTL: 5_000, ID });
   await t.put("leased", "1", { lease: 7_002 });
@@ -55,21 +55,27 @@ async function askAll(t: CaseRun, alarms: readonly string[]): Promise<void> {
   stream.send({ ID: 7_002 });
   await stream.next({ TTL: 5_000 });
   for (const [method, request] of requests) {
-    if (alarms.length > 1 && (method === "Status" || method === "Alarm")) await holdListed(t, method, alarms);
+    if (alarms.length > 1 && (method === "Status" || method === "Alarm"))
+      await expectListed(t, method, alarms);
     else await t.call(method, request);
   }
-  // It covers the members with their ports, so its value differs.
-  if (!(await t.quietly("Hash", {})).ok) throw new CaseFailure("Hash is answered whatever alarms are raised");
+  // The hash covers the members' ports, so its value differs between the two clusters.
+  if (!(await t.callUnrecorded("Hash", {})).ok)
+    throw new CaseFailure("Hash must succeed regardless of alarms");
   for (const alarm of alarms) await t.ok("Alarm", { action: "DEACTIVATE", memberID: 5, alarm });
   await t.put("a", "3");
 }
 
-/** etcd lists several alarms in the order of a Go map, which differs from call to call. */
-async function holdListed(t: CaseRun, method: "Status" | "Alarm", alarms: readonly string[]): Promise<void> {
-  const answer = await t.quietly(method, {});
-  if (!answer.ok) throw new CaseFailure(`${method} failed: ${answer.text}`);
+/** Checks the listed alarms in any order, because etcd lists them in the random order of a Go map. */
+async function expectListed(
+  t: CaseRun,
+  method: "Status" | "Alarm",
+  alarms: readonly string[],
+): Promise<void> {
+  const outcome = await t.callUnrecorded(method, {});
+  if (!outcome.ok) throw new CaseFailure(`${method} failed: ${outcome.text}`);
   const textOf = ({ memberID, alarm }: Message) => `memberID:${memberID} alarm:${alarm} `;
-  const { errors = [], alarms: raised = [] } = answer.response;
+  const { errors = [], alarms: raised = [] } = outcome.response;
   const listed =
     method === "Status" ? (errors as readonly string[]) : (raised as readonly Message[]).map(textOf);
   const expected = alarms.map((alarm) => textOf({ memberID: 5n, alarm }));
@@ -80,22 +86,22 @@ async function holdListed(t: CaseRun, method: "Status" | "Alarm", alarms: readon
 
 export const alarmCases: readonly Case[] = [
   {
-    name: "with NOSPACE new data are refused, everything else goes on",
+    name: "NOSPACE rejects requests that add data, and allows all others",
     isFresh: true,
-    run: (t) => askAll(t, ["NOSPACE"]),
+    run: (t) => sendAllUnderAlarms(t, ["NOSPACE"]),
   },
   {
-    name: "with CORRUPT changes are refused, what only reads is answered",
+    name: "CORRUPT rejects writes, and allows reads",
     isFresh: true,
-    run: (t) => askAll(t, ["CORRUPT"]),
+    run: (t) => sendAllUnderAlarms(t, ["CORRUPT"]),
   },
   {
-    name: "with both alarms a write hears of the corruption",
+    name: "with both alarms active, a write fails with the corruption error",
     isFresh: true,
-    run: (t) => askAll(t, ["NOSPACE", "CORRUPT"]),
+    run: (t) => sendAllUnderAlarms(t, ["NOSPACE", "CORRUPT"]),
   },
   {
-    name: "an alarm that was raised for no member is lowered for no member",
+    name: "an alarm activated without a member ID is disarmed only without a member ID",
     isFresh: true,
     async run(t) {
       for (const [alarm, code, text] of [
@@ -114,7 +120,7 @@ export const alarmCases: readonly Case[] = [
     },
   },
   {
-    name: "an alarm is lowered by its member and kind, and is known once",
+    name: "an alarm is listed once, and is disarmed only by its member ID and type",
     isFresh: true,
     async run(t) {
       await t.ok("Alarm", { action: "ACTIVATE", memberID: 5, alarm: "NONE" }, { alarms: undefined });
@@ -132,7 +138,7 @@ export const alarmCases: readonly Case[] = [
     },
   },
   {
-    name: "a kind of alarm that nobody knows refuses nothing",
+    name: "an unknown alarm type blocks no requests",
     isFresh: true,
     async run(t) {
       await t.ok("Alarm", { action: "ACTIVATE", memberID: 5, alarm: 7 }, { alarms: [{ memberID: 5 }] });
@@ -142,15 +148,15 @@ export const alarmCases: readonly Case[] = [
     },
   },
   {
-    name: "the quota counts what nested transactions put",
+    name: "the quota counts puts in nested transactions",
     flags: ["--quota-backend-bytes=1000000"],
     async run(t) {
       const value = "x".repeat(1_100_000);
       const nested = { success: [{ request_put: { key: "a", value } }] };
       await t.fails("Txn", { success: [{ request_txn: nested }] }, resourceExhausted, noSpace);
       await t.eventually("the alarm is raised", async () => {
-        const answer = await t.quietly("Alarm", {});
-        return answer.ok && answer.response["alarms"] !== undefined;
+        const outcome = await t.callUnrecorded("Alarm", {});
+        return outcome.ok && outcome.response["alarms"] !== undefined;
       });
       await t.fails("Put", { key: "a", value: "1" }, resourceExhausted, noSpace);
     },

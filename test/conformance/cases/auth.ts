@@ -8,7 +8,7 @@ const noRole = "etcdserver: role name not found";
 
 export const authCases: readonly Case[] = [
   {
-    name: "whoever signs in hears that there is nothing to sign in to",
+    name: "Authenticate fails while authentication is not enabled",
     async run(t) {
       const isOff = "etcdserver: authentication is not enabled";
       await t.fails("Authenticate", { name: "root", password: "a" }, failedPrecondition, isOff);
@@ -39,7 +39,7 @@ export const authCases: readonly Case[] = [
     },
   },
   {
-    name: "a user or role without a name, and a permission that is none, are refused",
+    name: "an empty user or role name, and an invalid permission, are rejected",
     async run(t) {
       await t.fails("UserAdd", { password: "a" }, invalidArgument, "etcdserver: user name is empty");
       await t.fails("RoleAdd", {}, invalidArgument, "etcdserver: role name is empty");

@@ -12,7 +12,7 @@ const outOfRange = 11;
 
 export const kvCases: readonly Case[] = [
   {
-    name: "a fresh store is at revision 1, and the first write makes 2",
+    name: "a fresh store is at revision 1, and the first write creates revision 2",
     isFresh: true,
     async run(t) {
       await t.ok("Range", { key: "a" }, { header: { revision: 1 }, kvs: undefined, count: undefined });
@@ -20,7 +20,7 @@ export const kvCases: readonly Case[] = [
     },
   },
   {
-    name: "an empty key is refused by range, put and delete",
+    name: "Range, Put and DeleteRange reject an empty key",
     async run(t) {
       await t.fails("Range", { key: "" }, invalidArgument, noKey);
       await t.fails("Range", { key: "", range_end: "\0" }, invalidArgument, noKey);
@@ -29,7 +29,7 @@ export const kvCases: readonly Case[] = [
     },
   },
   {
-    name: "the header of a range is at the current revision though an older one was read",
+    name: "the header of a range has the current revision even if an older revision was read",
     async run(t) {
       await t.put("h", "1");
       await t.put("h", "2");
@@ -38,7 +38,7 @@ export const kvCases: readonly Case[] = [
     },
   },
   {
-    name: "a put of the same value is a new revision and version",
+    name: "a put of the same value creates a new revision and version",
     async run(t) {
       await t.put("same", "v");
       await t.put("same", "v");
@@ -47,7 +47,7 @@ export const kvCases: readonly Case[] = [
     },
   },
   {
-    name: "a key deleted and made again starts over at version 1",
+    name: "a key that is deleted and recreated starts again at version 1",
     async run(t) {
       await t.put("again", "1");
       await t.put("again", "2");
@@ -58,7 +58,7 @@ export const kvCases: readonly Case[] = [
     },
   },
   {
-    name: "a delete that finds nothing makes no revision",
+    name: "a delete that matches no key creates no revision",
     async run(t) {
       const nothing = { deleted: undefined, header: { revision: t.base } };
       await t.ok("DeleteRange", { key: "none" }, nothing);
@@ -145,7 +145,7 @@ export const kvCases: readonly Case[] = [
     },
   },
   {
-    name: "sort options that do not exist are refused",
+    name: "unknown sort options are rejected",
     async run(t) {
       await t.fails("Range", { key: "a", sort_order: 3 }, invalidArgument, invalidSort);
       await t.fails("Range", { key: "a", sort_target: 5 }, invalidArgument, invalidSort);
@@ -155,7 +155,7 @@ export const kvCases: readonly Case[] = [
     },
   },
   {
-    name: "keys only drops the value and keeps the lease",
+    name: "keys_only omits the value and keeps the lease",
     async run(t) {
       await t.ok("LeaseGrant", { TTL: 5_000, ID: 4_001 });
       await t.put("ko", "value", { lease: 4_001 });
@@ -167,7 +167,7 @@ export const kvCases: readonly Case[] = [
     },
   },
   {
-    name: "revisions at the edges: negative is current, future and far future are refused",
+    name: "a negative revision reads the current state, and a future revision is rejected",
     async run(t) {
       await t.put("e", "1");
       await t.ok("Range", { key: "e", revision: -7 }, { count: 1 });
@@ -202,7 +202,7 @@ export const kvCases: readonly Case[] = [
     },
   },
   {
-    name: "a tombstone at the compacted revision is kept, reads around it hold",
+    name: "a tombstone at the compacted revision is kept, and reads and hashes around it are correct",
     async run(t) {
       await t.put("tomb", "1");
       await t.ok("DeleteRange", { key: "tomb" });
@@ -216,7 +216,7 @@ export const kvCases: readonly Case[] = [
     },
   },
   {
-    name: "previous values come with put and delete when asked for",
+    name: "Put and DeleteRange return previous values only with prev_kv",
     async run(t) {
       await t.ok("Put", { key: "p", value: "1", prev_kv: true }, { prev_kv: undefined });
       await t.ok("Put", { key: "p", value: "2", prev_kv: true }, { prev_kv: { value: "1", version: 1 } });
@@ -225,7 +225,7 @@ export const kvCases: readonly Case[] = [
     },
   },
   {
-    name: "ignore_value and ignore_lease keep what the key has, and refuse what contradicts them",
+    name: "ignore_value and ignore_lease keep the key's value and lease, and reject conflicting fields",
     async run(t) {
       await t.ok("LeaseGrant", { TTL: 5_000, ID: 4_002 });
       await t.put("ig", "1", { lease: 4_002 });
@@ -257,7 +257,7 @@ export const kvCases: readonly Case[] = [
     },
   },
   {
-    name: "a put with a lease nobody granted is refused, lease 0 detaches",
+    name: "a put with an unknown lease is rejected, and lease 0 detaches the key",
     async run(t) {
       await t.fails("Put", { key: "l", lease: 999 }, notFound, "etcdserver: requested lease not found");
       await t.fails("Put", { key: "l", lease: -1 }, notFound, "etcdserver: requested lease not found");
@@ -281,7 +281,7 @@ export const kvCases: readonly Case[] = [
     },
   },
   {
-    name: "a request above the limit is refused, just below it is stored",
+    name: "a request above the size limit is rejected, and one just below it is stored",
     async run(t) {
       const tooLarge = "etcdserver: request is too large";
       await t.put("big", "x".repeat(1_500_000));

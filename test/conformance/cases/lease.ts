@@ -11,7 +11,7 @@ const int64Min = -9223372036854775808n;
 
 export const leaseCases: readonly Case[] = [
   {
-    name: "a time to live below the minimum becomes 2 s, one above the maximum is refused",
+    name: "a TTL below the minimum becomes 2 s, and a TTL above the maximum is rejected",
     async run(t) {
       for (const [i, ttl] of [0, 1, 2, -5].entries())
         await t.ok("LeaseGrant", { TTL: ttl, ID: 10 + i }, { TTL: 2 });
@@ -23,7 +23,7 @@ export const leaseCases: readonly Case[] = [
     },
   },
   {
-    name: "any id but 0 is taken, a negative one too; a second grant of it is refused; 0 lets the server pick",
+    name: "any non-zero lease ID is accepted once, even a negative one, and ID 0 lets the server choose",
     async run(t) {
       for (const ID of [1_001n, -1_001n, int64Max, int64Min]) {
         await t.ok("LeaseGrant", { TTL: 9_000, ID }, { ID });
@@ -42,7 +42,7 @@ export const leaseCases: readonly Case[] = [
     },
   },
   {
-    name: "a lease that is not there: TTL -1, keep-alive 0, revoke not found",
+    name: "an unknown lease has TTL -1, its keepalive returns 0, and revoking it fails",
     async run(t) {
       await t.ok(
         "LeaseTimeToLive",
@@ -60,7 +60,7 @@ export const leaseCases: readonly Case[] = [
     },
   },
   {
-    name: "a keep-alive answers with the full time",
+    name: "a keepalive responds with the full TTL",
     async run(t) {
       await t.ok("LeaseGrant", { TTL: 7_000, ID: 30 });
       const stream = t.keepAlive();
@@ -71,7 +71,7 @@ export const leaseCases: readonly Case[] = [
     },
   },
   {
-    name: "a revoke deletes the lease's keys in key order in one revision, none without keys",
+    name: "a revoke deletes the lease's keys in key order in one revision, and creates no revision without keys",
     async run(t) {
       await t.ok("LeaseGrant", { TTL: 7_000, ID: 40 });
       for (const key of ["v3", "v1", "v2"]) await t.put(key, key, { lease: 40 });
@@ -108,7 +108,7 @@ export const leaseCases: readonly Case[] = [
     },
   },
   {
-    name: "leases are listed by when they end",
+    name: "leases are listed in order of expiry",
     isFresh: true,
     async run(t) {
       for (const [ID, TTL] of [
@@ -126,7 +126,7 @@ export const leaseCases: readonly Case[] = [
     },
   },
   {
-    name: "an expired lease takes its keys with it in one revision",
+    name: "an expired lease deletes its keys in one revision",
     async run(t) {
       const watch = t.watch();
       watch.create({ key: "ex", range_end: "ey" });
@@ -145,7 +145,7 @@ export const leaseCases: readonly Case[] = [
     },
   },
   {
-    name: "a lease kept alive outlives its time, one that lost its keys expires without a revision",
+    name: "keepalives extend a lease beyond its TTL, and a lease without keys expires without a revision",
     async run(t) {
       await t.ok("LeaseGrant", { TTL: 2, ID: 70 });
       await t.ok("LeaseGrant", { TTL: 2, ID: 71 });
@@ -154,11 +154,11 @@ export const leaseCases: readonly Case[] = [
       await t.eventually("the other lease expires", async () => {
         stream.send({ ID: 70 });
         await stream.next({ ID: 70, TTL: 2 }, undefined, { isQuiet: true });
-        const other = await t.quietly("LeaseTimeToLive", { ID: 71 });
+        const other = await t.callUnrecorded("LeaseTimeToLive", { ID: 71 });
         return other.ok && other.response["TTL"] === -1n;
       });
       await t.ok("Range", { key: "kept" }, { count: 1, header: { revision: t.base + 1 } });
-      const left = await t.quietly("LeaseTimeToLive", { ID: 70 });
+      const left = await t.callUnrecorded("LeaseTimeToLive", { ID: 70 });
       if (!left.ok || ((left.response["TTL"] as bigint | undefined) ?? 0n) < 0n)
         throw new CaseFailure("the lease kept alive is gone");
     },
@@ -168,8 +168,8 @@ export const leaseCases: readonly Case[] = [
     async run(t) {
       await t.ok("LeaseGrant", { TTL: 100, ID: 80 });
       await t.eventually("a second passes", async () => {
-        const answer = await t.quietly("LeaseTimeToLive", { ID: 80 });
-        const ttl = answer.ok ? (answer.response as Message)["TTL"] : undefined;
+        const outcome = await t.callUnrecorded("LeaseTimeToLive", { ID: 80 });
+        const ttl = outcome.ok ? (outcome.response as Message)["TTL"] : undefined;
         return typeof ttl === "bigint" && ttl < 99n && ttl > 90n;
       });
     },

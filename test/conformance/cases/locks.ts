@@ -1,5 +1,5 @@
-// Tests locks and elections. Calls that wait are left out of the transcript, because their answers race with those of the
-// calls that end the waiting.
+// Tests locks and elections. Blocking requests are left out of the transcript, because their responses race with those
+// of the requests that unblock them.
 import type { Outcome } from "../client.ts";
 import type { InputMessage, Message } from "../messages.ts";
 import type { Case, CaseRun } from "./run.ts";
@@ -14,23 +14,23 @@ async function grant(t: CaseRun, ...ids: readonly number[]): Promise<void> {
 }
 
 interface Waiting {
-  readonly answer: Promise<Outcome>;
+  readonly pending: Promise<Outcome>;
 }
 
-/** Begins a call that waits. Returns when there are `count` keys below its name. */
+/** Starts a blocking request. Returns when there are `count` keys below its name. */
 async function begin(t: CaseRun, method: string, request: InputMessage, count: number): Promise<Waiting> {
-  const answer = t.quietly(method, request);
+  const pending = t.callUnrecorded(method, request);
   const keys = { key: `${request["name"]}/`, range_end: `${request["name"]}0` };
   await t.eventually("a place in the queue", async () => {
-    const found = await t.quietly("Range", keys);
+    const found = await t.callUnrecorded("Range", keys);
     return found.ok && Number(found.response["count"] ?? 0) === count;
   });
-  return { answer };
+  return { pending };
 }
 
-/** Returns the key in the answer of a call, or its error. */
-async function keyOf({ answer }: Waiting): Promise<string> {
-  const outcome = await answer;
+/** Returns the key in the response of a blocking request, or its error. */
+async function keyOf({ pending }: Waiting): Promise<string> {
+  const outcome = await pending;
   if (!outcome.ok) return `${outcome.code} ${outcome.text}`;
   const { key, leader } = outcome.response;
   return Buffer.from((key ?? (leader as Message)["key"]) as Uint8Array).toString();
@@ -38,7 +38,7 @@ async function keyOf({ answer }: Waiting): Promise<string> {
 
 export const lockCases: readonly Case[] = [
   {
-    name: "a lock goes to those who wait in the order in which they came",
+    name: "a lock is granted to waiters in arrival order",
     async run(t) {
       await grant(t, 0x501, 0x502, 0x503);
       await t.ok("Lock", { name: "l", lease: 0x501 });
@@ -56,7 +56,7 @@ export const lockCases: readonly Case[] = [
     },
   },
   {
-    name: "a lock needs a lease that lives",
+    name: "a lock needs a live lease",
     async run(t) {
       await grant(t, 0x511, 0x512);
       await t.fails("Lock", { name: "m", lease: 0x519 }, unknown, "etcdserver: requested lease not found");
@@ -91,7 +91,7 @@ export const lockCases: readonly Case[] = [
     },
   },
   {
-    name: "locks and elections are asked for as the caller",
+    name: "locks and elections run with the caller's permissions",
     flags: ["--bcrypt-cost", "4"],
     isFresh: true,
     async run(t) {
@@ -108,7 +108,7 @@ export const lockCases: readonly Case[] = [
         await t.fails("Lock", { name: "a", lease }, unknown, "etcdserver: user name is empty");
       }
       await t.fails("Leader", { name: "a" }, unknown, "etcdserver: user name is empty");
-      await t.signIn("ada", "first");
+      await t.authenticate("ada", "first");
       await t.fails("Lock", { name: "b", lease: 0x531 }, unknown, "etcdserver: permission denied");
       await t.fails("Campaign", { name: "b", lease: 0x531 }, unknown, "etcdserver: permission denied");
       await t.fails("Leader", { name: "b" }, unknown, "etcdserver: permission denied");

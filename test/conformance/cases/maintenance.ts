@@ -1,4 +1,4 @@
-// Maintenance and Cluster of a single member.
+// The Maintenance and Cluster services of a single member.
 import type { Case } from "./run.ts";
 
 const outOfRange = 11;
@@ -13,7 +13,7 @@ export const maintenanceCases: readonly Case[] = [
     },
   },
   {
-    name: "the hash of a revision stays what it was, whatever is written after it",
+    name: "later writes do not change the hash of a revision",
     async run(t) {
       await t.put("a", "1");
       const before = await t.ok("HashKV", {}, { hash_revision: t.base + 1 });
@@ -23,7 +23,7 @@ export const maintenanceCases: readonly Case[] = [
     },
   },
   {
-    name: "hashes below the compaction and above the current revision are refused",
+    name: "HashKV rejects compacted and future revisions",
     async run(t) {
       for (const value of ["1", "2", "3"]) await t.put("h", value);
       await t.ok("Compact", { revision: t.base + 2, physical: true });
@@ -44,7 +44,7 @@ export const maintenanceCases: readonly Case[] = [
     },
   },
   {
-    name: "hashes after deletes, leases, a compaction in the middle and at the end",
+    name: "hashes match after deletes, a lease revoke, and compactions at an older and at the latest revision",
     async run(t) {
       await t.ok("LeaseGrant", { TTL: 9_000, ID: 90 });
       for (let i = 0; i < 40; i++) await t.put(`k${i % 7}`, `${i}`, i % 3 === 0 ? { lease: 90 } : {});
@@ -58,7 +58,7 @@ export const maintenanceCases: readonly Case[] = [
     },
   },
   {
-    name: "the hash of a compaction stays to be asked for: the last ten, with the compaction before it",
+    name: "the hashes of the last 10 compactions stay available, each with the previous compact revision",
     isFresh: true,
     async run(t) {
       for (let i = 0; i < 30; i++) await t.put(`c${i % 5}`, String(i));
@@ -68,7 +68,7 @@ export const maintenanceCases: readonly Case[] = [
     },
   },
   {
-    name: "status and member list of a single member",
+    name: "Status and MemberList describe a single member",
     isFresh: true,
     async run(t) {
       await t.ok("Status", {}, { errors: undefined, isLearner: undefined, dbSizeQuota: 2_147_483_648 });
@@ -81,7 +81,7 @@ export const maintenanceCases: readonly Case[] = [
     },
   },
   {
-    name: "no alarms on a healthy member",
+    name: "a healthy member has no alarms",
     async run(t) {
       await t.ok("Alarm", { action: "GET" }, { alarms: undefined });
       await t.ok("Alarm", {}, { alarms: undefined });

@@ -1,5 +1,5 @@
-// Known traps of etcd's API, one by one. A case says what etcd answers; it runs against a real etcd, which must
-// agree with the case, and against the member under test, whose whole transcript must equal etcd's.
+// Known edge cases of etcd's API. Each case states etcd's responses. It runs against a real etcd, which must satisfy
+// the case, and against the member under test, whose whole transcript must equal etcd's.
 
 import type { Member, MemberKind } from "../../tools/member.ts";
 import { start } from "../../tools/member.ts";
@@ -19,13 +19,13 @@ import { watchCases } from "./watch.ts";
 
 export interface Case {
   readonly name: string;
-  /** Flags that the case's own member needs; a case with flags, or marked fresh, shares its member with nobody. */
+  /** Extra member flags. A case with flags or with `isFresh` gets a dedicated member. */
   readonly flags?: readonly string[];
   readonly isFresh?: boolean;
   readonly run: (run: CaseRun) => Promise<void>;
 }
 
-/** What an answer must hold: the fields named, `undefined` for one that must be absent; lists are exact. */
+/** The fields that a response must have. `undefined` means that the field must be absent. Lists must match in full. */
 export interface Expected {
   readonly [field: string]: Input;
 }
@@ -41,7 +41,7 @@ export class CaseRun {
   readonly member: Member;
   readonly #client: TestClient;
   readonly #streams: TestStream[] = [];
-  /** Of whoever the case is signed in as. */
+  /** The gRPC metadata with the current user's token. */
   #metadata: Readonly<Record<string, string>> = {};
   /** The store's revision when the case began. */
   readonly base: number;
@@ -52,7 +52,7 @@ export class CaseRun {
     this.base = base;
   }
 
-  /** Calls and records; whatever comes is an answer. */
+  /** Sends a request and records the outcome, whether it is a response or an error. */
   async call(method: string, request: InputMessage): Promise<Outcome> {
     const outcome = await this.#client.call(method, request, this.#metadata);
     const hiddenIds = outcome.ok
@@ -62,7 +62,7 @@ export class CaseRun {
     return outcome;
   }
 
-  /** Calls, and demands an answer with these fields. */
+  /** Sends a request, and expects a response with these fields. */
   async ok(method: string, request: InputMessage, expected: Expected = {}): Promise<Message> {
     const outcome = await this.call(method, request);
     const label = `${method} ${show(request)}`;
@@ -72,7 +72,7 @@ export class CaseRun {
     return outcome.response;
   }
 
-  /** Calls, and demands this error. */
+  /** Sends a request, and expects this error. */
   async fails(method: string, request: InputMessage, code: number, text: string): Promise<void> {
     const outcome = await this.call(method, request);
     if (!outcome.ok && outcome.code === code && outcome.text === text) return;
@@ -81,8 +81,8 @@ export class CaseRun {
     );
   }
 
-  /** What follows is asked as this user, or as nobody. */
-  async signIn(name?: string, password = ""): Promise<void> {
+  /** Sends later requests as this user, or without credentials if no name is given. */
+  async authenticate(name?: string, password = ""): Promise<void> {
     this.#metadata = {};
     if (name === undefined) return;
     const login = await this.#client.call("Authenticate", { name, password });
@@ -90,7 +90,7 @@ export class CaseRun {
     this.useToken(String(login.response["token"]));
   }
 
-  /** Of the last user that signed in. */
+  /** The token of the current user. */
   get token(): string {
     return this.#metadata["token"] ?? "";
   }
@@ -125,12 +125,12 @@ export class CaseRun {
     }
   }
 
-  /** A call whose number of repetitions is not fixed: left out of the transcript. */
-  quietly(method: string, request: InputMessage): Promise<Outcome> {
+  /** Sends a request without recording it in the transcript, for example when polling. */
+  callUnrecorded(method: string, request: InputMessage): Promise<Outcome> {
     return this.#client.call(method, request, this.#metadata);
   }
 
-  /** Demands what a case worked out itself. */
+  /** Checks a value that the case computed itself. */
   expect(what: string, got: unknown, wanted: unknown): void {
     if (JSON.stringify(got) === JSON.stringify(wanted)) return;
     throw new CaseFailure(`${what}: expected ${JSON.stringify(wanted)}, got ${JSON.stringify(got)}`);
@@ -177,7 +177,7 @@ export class CaseStream {
     this.send({ create_request: request });
   }
 
-  /** Demands that the next message holds these fields. A quiet one stays out of the transcript. */
+  /** Expects the next message to have these fields. With `isQuiet`, the message is left out of the transcript. */
   async next(
     expected: Expected,
     timeoutMs = streamTimeoutMs,
@@ -197,15 +197,15 @@ export class CaseStream {
     return message;
   }
 
-  /** Demands that the member ends the stream, and tells how. */
+  /** Expects the member to close the stream, and returns the status. */
   async end(timeoutMs = streamTimeoutMs): Promise<{ readonly code: number; readonly text: string }> {
     await this.#stream.until(() => this.#stream.ended !== undefined, timeoutMs);
-    if (this.#stream.ended === undefined) throw new CaseFailure("the stream goes on");
+    if (this.#stream.ended === undefined) throw new CaseFailure("the stream is still open");
     return this.#stream.ended;
   }
 
-  /** Demands that nothing comes for a while. */
-  async silence(ms: number): Promise<void> {
+  /** Expects no message for `ms`. */
+  async expectSilence(ms: number): Promise<void> {
     const index = this.#read;
     if (await this.#stream.until((received) => received.length > index, ms))
       throw new CaseFailure(`expected silence, got ${show(this.#stream.received[index] as Message)}`);
@@ -255,11 +255,11 @@ const groups: Readonly<Record<string, readonly Case[]>> = {
 
 type Report = (ok: boolean, name: string) => void;
 
-/** Of one group only where one is named. */
+/** Runs all groups, or just the group `only`. */
 export async function runCases(subjectKind: MemberKind, report: Report, only?: string): Promise<void> {
   for (const [group, cases] of Object.entries(groups)) {
     if (only !== undefined && group !== only) continue;
-    // Many cases wait for an expiry or for silence, so both members run at once.
+    // Many cases wait for an expiry or for silence, so both members run concurrently.
     const [expected, got] = await Promise.all([runGroup("etcd", cases), runGroup(subjectKind, cases)]);
     for (const [i, one] of cases.entries()) {
       const name = `${group}: ${one.name}`;

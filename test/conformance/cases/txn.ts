@@ -79,7 +79,7 @@ export const txnCases: readonly Case[] = [
     },
   },
   {
-    name: "compares of a missing key: zero for numbers, never true for a value",
+    name: "a missing key compares as zero for numbers, and fails every value compare",
     async run(t) {
       const holds = async (compare: InputMessage, succeeded: true | undefined) =>
         t.ok("Txn", { compare: [{ key: "missing", ...compare }] }, { succeeded });
@@ -93,7 +93,7 @@ export const txnCases: readonly Case[] = [
     },
   },
   {
-    name: "a compare without an operand compares with zero, or with nothing",
+    name: "a compare without an operand uses zero or the empty value",
     async run(t) {
       await t.put("o", "value");
       for (const target of ["VERSION", "CREATE", "MOD", "VALUE", "LEASE"])
@@ -104,7 +104,7 @@ export const txnCases: readonly Case[] = [
     },
   },
   {
-    name: "an operand of another target, and targets or results that do not exist",
+    name: "compares with a mismatched operand, or an unknown target or result, behave as in etcd",
     async run(t) {
       await t.put("odd", "1");
       await t.call("Txn", { compare: [{ key: "odd", target: "VERSION", result: "EQUAL", value: "1" }] });
@@ -147,7 +147,7 @@ export const txnCases: readonly Case[] = [
     },
   },
   {
-    name: "two puts on one key are refused where both can run, allowed in branches that exclude each other",
+    name: "two writes to one key are rejected if both can run, and allowed in mutually exclusive branches",
     async run(t) {
       await t.fails("Txn", { success: [put("d"), put("d")] }, invalidArgument, duplicate);
       await t.fails("Txn", { success: [put("d"), del("d")] }, invalidArgument, duplicate);
@@ -174,7 +174,7 @@ export const txnCases: readonly Case[] = [
     },
   },
   {
-    name: "at most 128 operations a list, nested ones on what is left",
+    name: "a list has at most 128 operations, and nested transactions share that limit",
     async run(t) {
       const puts = (count: number, name = "m") => Array.from({ length: count }, (_, i) => put(`${name}${i}`));
       const compares = (count: number) => Array.from({ length: count }, () => absent("missing"));
@@ -191,7 +191,7 @@ export const txnCases: readonly Case[] = [
     },
   },
   {
-    name: "what is checked first: number of operations, keys, then each operation, then overlaps",
+    name: "validation checks the operation count, then keys, then each operation, then overlaps",
     async run(t) {
       const many = Array.from({ length: opsMax + 1 }, (_, i) => put(`m${i}`));
       await t.fails("Txn", { success: many, compare: [{ key: "" }] }, invalidArgument, tooMany);
@@ -249,7 +249,7 @@ export const txnCases: readonly Case[] = [
     },
   },
   {
-    name: "a key written in the transaction can be put again with ignore_value only after the fact",
+    name: "a put with ignore_value in a transaction keeps the key's earlier value",
     async run(t) {
       await t.put("iv", "kept");
       await t.call("Txn", { success: [{ request_put: { key: "iv", ignore_value: true, prev_kv: true } }] });
@@ -257,7 +257,7 @@ export const txnCases: readonly Case[] = [
     },
   },
   {
-    name: "a transaction of ranges reads at the current revision and makes none",
+    name: "a read-only transaction reads at the current revision and creates no revision",
     async run(t) {
       await t.put("ro", "1");
       const expected = { header: { revision: t.base + 1 }, succeeded: true };
@@ -267,7 +267,7 @@ export const txnCases: readonly Case[] = [
     },
   },
   {
-    name: "ranges inside have their options: limit, sort, filters, count only",
+    name: "ranges in a transaction support limit, sort, filters and count_only",
     async run(t) {
       for (const key of ["s3", "s1", "s2"]) await t.put(key, key);
       const all = { range_end: "t" };

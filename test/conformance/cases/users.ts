@@ -1,4 +1,4 @@
-// Users, roles, tokens, and who may do what once authentication is on.
+// Users, roles, tokens and permission checks with authentication enabled.
 import type { Case, CaseRun } from "./run.ts";
 
 const unknown = 2;
@@ -9,10 +9,10 @@ const unauthenticated = 16;
 const denied = "etcdserver: permission denied";
 const noUser = "etcdserver: user name is empty";
 const notAllowed = "etcdserver: invalid auth management";
-/** A low cost: passwords are hashed by every case. */
+/** A low bcrypt cost, because every case hashes passwords. */
 const flags = ["--bcrypt-cost", "4"];
 
-/** Root, and ada, who reads a to c and writes b to d. */
+/** Adds root, and the user ada, who may read [a, c) and write [b, d). */
 async function addUsers(t: CaseRun): Promise<void> {
   await t.ok("UserAdd", { name: "root", password: "secret" });
   await t.ok("UserGrantRole", { user: "root", role: "root" });
@@ -27,7 +27,7 @@ async function addUsers(t: CaseRun): Promise<void> {
   }
 }
 
-/** Refused without a word about who may do it instead. */
+/** Expects every request to fail with the plain "permission denied" error. */
 async function allDenied(t: CaseRun, calls: readonly (readonly [string, object])[]): Promise<void> {
   for (const [method, request] of calls) {
     await t.fails(method, request as Record<string, never>, permissionDenied, denied);
@@ -36,7 +36,7 @@ async function allDenied(t: CaseRun, calls: readonly (readonly [string, object])
 
 export const userCases: readonly Case[] = [
   {
-    name: "users, roles and permissions come and go, and each change counts",
+    name: "users, roles and permissions are added and removed, and each change raises the auth revision",
     flags,
     isFresh: true,
     async run(t) {
@@ -84,7 +84,7 @@ export const userCases: readonly Case[] = [
     },
   },
   {
-    name: "whoever signs in may do what the roles say, and nobody else anything",
+    name: "an authenticated user has the permissions of its roles, and anonymous requests are rejected",
     flags,
     isFresh: true,
     async run(t) {
@@ -124,7 +124,7 @@ export const userCases: readonly Case[] = [
       ] as const) {
         await t.fails(method, request, invalidArgument, noUser);
       }
-      await t.signIn("ada", "first");
+      await t.authenticate("ada", "first");
       await t.ok("Range", { key: "a", range_end: "c" }, { count: 2 });
       await t.put("c", "3");
       await t.ok("DeleteRange", { key: "b", range_end: "d" }, { deleted: 2 });
@@ -163,18 +163,18 @@ export const userCases: readonly Case[] = [
         ["RoleGet", { role: "root" }],
         ["RoleList", {}],
       ]);
-      await t.signIn("root", "secret");
+      await t.authenticate("root", "secret");
       await t.ok("Range", { key: "\0", range_end: "\0" });
       await t.fails("UserDelete", { name: "root" }, invalidArgument, notAllowed);
       await t.fails("UserRevokeRole", { name: "root", role: "root" }, invalidArgument, notAllowed);
       await t.fails("RoleDelete", { role: "root" }, invalidArgument, notAllowed);
       await t.ok("AuthDisable", {});
-      await t.signIn();
+      await t.authenticate();
       await t.ok("Range", { key: "a" }, { count: 1 });
     },
   },
   {
-    name: "keys of a lease that are somebody else's keep a user from it",
+    name: "a user cannot use a lease that has keys outside the user's permissions",
     flags,
     isFresh: true,
     async run(t) {
@@ -182,7 +182,7 @@ export const userCases: readonly Case[] = [
       await t.ok("LeaseGrant", { ID: 5, TTL: 600 });
       await t.put("x", "1", { lease: 5 });
       await t.ok("AuthEnable", {});
-      await t.signIn("ada", "first");
+      await t.authenticate("ada", "first");
       await t.ok("LeaseTimeToLive", { ID: 5 });
       await allDenied(t, [
         ["LeaseRevoke", { ID: 5 }],
@@ -198,37 +198,37 @@ export const userCases: readonly Case[] = [
     },
   },
   {
-    name: "a watch is for who may read all of it when it begins",
+    name: "a watch needs read permission for its whole range, checked only at creation",
     flags,
     isFresh: true,
     async run(t) {
       await addUsers(t);
       await t.ok("AuthEnable", {});
       const text = (code: string, what: string) => `rpc error: code = ${code} desc = etcdserver: ${what}`;
-      const refusal = { created: true, canceled: true, watch_id: -1 };
-      const stranger = t.watch();
-      stranger.create({ key: "a" });
-      await stranger.next({ ...refusal, cancel_reason: text("InvalidArgument", "user name is empty") });
+      const rejection = { created: true, canceled: true, watch_id: -1 };
+      const anonymous = t.watch();
+      anonymous.create({ key: "a" });
+      await anonymous.next({ ...rejection, cancel_reason: text("InvalidArgument", "user name is empty") });
       t.useToken("none.1");
       const forged = t.watch();
       forged.create({ key: "a" });
-      await forged.next({ ...refusal, cancel_reason: text("Unauthenticated", "invalid auth token") });
-      await t.signIn("ada", "first");
+      await forged.next({ ...rejection, cancel_reason: text("Unauthenticated", "invalid auth token") });
+      await t.authenticate("ada", "first");
       const watch = t.watch();
       for (const request of [{}, { key: "a", range_end: "\0" }, { key: "a", range_end: "d" }, { key: "c" }]) {
         watch.create(request);
-        await watch.next({ ...refusal, cancel_reason: text("PermissionDenied", "permission denied") });
+        await watch.next({ ...rejection, cancel_reason: text("PermissionDenied", "permission denied") });
       }
       watch.create({ key: "b" });
       await watch.next({ created: true, canceled: undefined });
-      await t.signIn("root", "secret");
+      await t.authenticate("root", "secret");
       await t.ok("RoleDelete", { role: "r" });
       await t.put("b", "1");
       await watch.next({ events: [{ kv: { key: "b" } }] });
     },
   },
   {
-    name: "a token is a user's until the password changes, and passwords are as bcrypt has them",
+    name: "a token is valid until the password changes, and passwords follow bcrypt's limits",
     flags,
     isFresh: true,
     async run(t) {
@@ -251,16 +251,16 @@ export const userCases: readonly Case[] = [
         unknown,
         "auth: authentication failed, password was given for no password user",
       );
-      await t.signIn("ada", "first");
+      await t.authenticate("ada", "first");
       await t.ok("Range", { key: "a" });
       const before = t.token;
-      await t.signIn("root", "secret");
+      await t.authenticate("root", "secret");
       await t.ok("UserChangePassword", { name: "ada", password: "second" });
       t.useToken(before);
       const invalid = "etcdserver: invalid auth token";
       await t.fails("Range", { key: "a" }, unauthenticated, invalid);
       await t.fails("Put", { key: "b" }, unauthenticated, invalid);
-      await t.signIn("ada", "second");
+      await t.authenticate("ada", "second");
       t.useToken(`Bearer ${t.token}`, "authorization");
       await t.ok("Range", { key: "a" });
       for (const token of ["", "a", "a.b", "a.1", "a.1.2"]) {

@@ -6,13 +6,13 @@ import { type Case, CaseFailure } from "./run.ts";
 const emptyRange = "mvcc: watcher range is empty";
 const duplicateId = "mvcc: duplicate watch ID provided on the WatchStream";
 const compactedText = "etcdserver: mvcc: required revision has been compacted";
-/** Longer than etcd takes to bring a watch up to date, which it does every 100 ms. */
+/** Longer than etcd needs to sync a watcher, which it does every 100 ms. */
 const quietMs = 350;
 const everything = { key: "\0", range_end: "\0" };
 
 export const watchCases: readonly Case[] = [
   {
-    name: "created comes first, then events; ids count from 0 on each stream",
+    name: "a watch is acknowledged as created, and watch IDs count from 0 on each stream",
     async run(t) {
       const [one, two] = [t.watch(), t.watch()];
       for (const watch of [one, two]) {
@@ -24,7 +24,7 @@ export const watchCases: readonly Case[] = [
     },
   },
   {
-    name: "an event says what was put; a delete only its key and revision",
+    name: "a put event has the full key-value, and a delete event only the key and revision",
     async run(t) {
       const watch = t.watch();
       watch.create({ key: "ev", prev_kv: true });
@@ -43,7 +43,7 @@ export const watchCases: readonly Case[] = [
     },
   },
   {
-    name: "a watch from the past gets history, in order, revisions whole",
+    name: "a watch from a past revision gets the history in order, with whole revisions",
     async run(t) {
       await t.put("p1", "1");
       await t.ok("Txn", { success: [{ request_put: { key: "p2" } }, { request_put: { key: "p1" } }] });
@@ -66,24 +66,24 @@ export const watchCases: readonly Case[] = [
       for (const watch of [everything, first]) await watch.next({ events: [{ kv: { key: "\0" } }] });
       await t.put("other", "1");
       await everything.next({ events: [{ kv: { key: "other" } }] });
-      await first.silence(quietMs);
+      await first.expectSilence(quietMs);
     },
   },
   {
-    name: "a range that holds nothing is refused with id -1",
+    name: "a watch on an empty range is rejected with ID -1",
     async run(t) {
       const watch = t.watch();
-      const refused = { created: true, canceled: true, watch_id: -1, cancel_reason: emptyRange };
+      const rejected = { created: true, canceled: true, watch_id: -1, cancel_reason: emptyRange };
       watch.create({ key: "b", range_end: "a" });
-      await watch.next(refused);
+      await watch.next(rejected);
       watch.create({ key: "b", range_end: "b", watch_id: 12 });
-      await watch.next(refused);
+      await watch.next(rejected);
       watch.create({ key: "b", range_end: "c" });
       await watch.next({ created: true, canceled: undefined, watch_id: undefined });
     },
   },
   {
-    name: "ids: chosen, taken, skipped, free again after a cancel",
+    name: "a client-chosen watch ID must be unique, is skipped by automatic IDs, and is reusable after a cancel",
     async run(t) {
       const watch = t.watch();
       watch.create({ key: "i", watch_id: 1 });
@@ -103,7 +103,7 @@ export const watchCases: readonly Case[] = [
     },
   },
   {
-    name: "a negative start is refused with the compaction's text",
+    name: "a negative start revision is rejected with the compaction error",
     async run(t) {
       const watch = t.watch();
       watch.create({ key: "n", start_revision: -1 });
@@ -111,7 +111,7 @@ export const watchCases: readonly Case[] = [
     },
   },
   {
-    name: "a start in the future gets only what comes at or after it, and no progress before",
+    name: "a watch from a future revision gets no events and no progress before that revision",
     async run(t) {
       const watch = t.watch();
       watch.create({ key: "f", start_revision: t.base + 3 });
@@ -119,7 +119,7 @@ export const watchCases: readonly Case[] = [
       await t.put("f", "1");
       await t.put("f", "2");
       watch.send({ progress_request: {} });
-      await watch.silence(quietMs);
+      await watch.expectSilence(quietMs);
       await t.put("f", "3");
       await watch.next({ events: [{ kv: { value: "3" } }] });
       watch.send({ progress_request: {} });
@@ -132,7 +132,7 @@ export const watchCases: readonly Case[] = [
     },
   },
   {
-    name: "a start below the compaction is created, then canceled with the compacted revision and no header revision",
+    name: "a watch below the compaction is created, then canceled with the compact revision and no header revision",
     async run(t) {
       for (const value of ["1", "2", "3"]) await t.put("c", value);
       await t.ok("Compact", { revision: t.base + 2 });
@@ -147,7 +147,7 @@ export const watchCases: readonly Case[] = [
     },
   },
   {
-    name: "a watch canceled by compaction keeps its id, and progress silent, until it is canceled by the client",
+    name: "a watch canceled by compaction keeps its ID and blocks progress responses until the client cancels it",
     async run(t) {
       for (const value of ["1", "2", "3"]) await t.put("k", value);
       await t.ok("Compact", { revision: t.base + 2 });
@@ -158,7 +158,7 @@ export const watchCases: readonly Case[] = [
       watch.create({ key: "k" });
       await watch.next({ created: true });
       watch.send({ progress_request: {} });
-      await watch.silence(quietMs);
+      await watch.expectSilence(quietMs);
       watch.create({ key: "k", watch_id: 5 });
       await watch.next({ watch_id: -1, cancel_reason: duplicateId });
       watch.send({ cancel_request: { watch_id: 5 } });
@@ -180,11 +180,11 @@ export const watchCases: readonly Case[] = [
     },
   },
   {
-    name: "progress: nothing on a stream without watches, one broadcast otherwise",
+    name: "a progress request gets one broadcast response, or none on a stream without watches",
     async run(t) {
       const watch = t.watch();
       watch.send({ progress_request: {} });
-      await watch.silence(quietMs);
+      await watch.expectSilence(quietMs);
       watch.create({ key: "g1" });
       await watch.next({ created: true });
       watch.create({ key: "g2" });
@@ -197,7 +197,7 @@ export const watchCases: readonly Case[] = [
         created: undefined,
         canceled: undefined,
       });
-      await watch.silence(quietMs);
+      await watch.expectSilence(quietMs);
     },
   },
   {
@@ -206,7 +206,7 @@ export const watchCases: readonly Case[] = [
       const watch = t.watch();
       watch.send({ cancel_request: { watch_id: 42 } });
       watch.send({});
-      await watch.silence(quietMs);
+      await watch.expectSilence(quietMs);
       watch.create({ key: "still" });
       await watch.next({ created: true });
     },
@@ -221,7 +221,7 @@ export const watchCases: readonly Case[] = [
       await watch.next({ canceled: true, watch_id: undefined, header: { revision: t.base } });
       await t.put("x", "1");
       watch.send({ cancel_request: { watch_id: 0 } });
-      await watch.silence(quietMs);
+      await watch.expectSilence(quietMs);
     },
   },
   {
@@ -238,7 +238,7 @@ export const watchCases: readonly Case[] = [
       await noPut.next({ events: [{ type: "DELETE" }] });
       await noDelete.next({ events: [{ kv: { value: "1" } }] });
       await noDelete.next({ events: [{ kv: { value: "2" } }] });
-      for (const watch of [noPut, noDelete, neither]) await watch.silence(quietMs);
+      for (const watch of [noPut, noDelete, neither]) await watch.expectSilence(quietMs);
       const past = t.watch();
       past.create({ key: "fl", filters: ["NOPUT"], start_revision: t.base + 1 });
       await past.next({ created: true });
@@ -259,7 +259,7 @@ export const watchCases: readonly Case[] = [
     },
   },
   {
-    name: "previous values across a compaction are left out",
+    name: "previous values that were compacted are omitted",
     async run(t) {
       await t.put("pc", "1");
       await t.put("pc", "2");
@@ -276,7 +276,9 @@ export const watchCases: readonly Case[] = [
     async run(t) {
       const batch = 64;
       for (let i = 0; i < 2_200; i += batch)
-        await Promise.all(Array.from({ length: batch }, (_, j) => t.quietly("Put", { key: `h${i + j}` })));
+        await Promise.all(
+          Array.from({ length: batch }, (_, j) => t.callUnrecorded("Put", { key: `h${i + j}` })),
+        );
       const watch = t.watch();
       watch.create({ key: "h", range_end: "i", start_revision: t.base + 1 });
       await watch.next({ created: true });
@@ -292,7 +294,7 @@ export const watchCases: readonly Case[] = [
     },
   },
   {
-    name: "fragments: a part is no larger than the request limit, and all but the last say so",
+    name: "a fragment is no larger than the request limit, and all but the last have the fragment flag",
     async run(t) {
       for (const key of ["f1", "f2", "f3", "f4"]) await t.put(key, key.repeat(500_000));
       const past = { key: "f", range_end: "g", start_revision: t.base + 1 };

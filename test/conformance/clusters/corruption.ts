@@ -1,4 +1,4 @@
-// A member whose store was changed behind its back: who notices, when, and what the cluster does about it.
+// A member whose store was modified while it was stopped: which check detects that, and how the cluster reacts.
 
 import { must } from "../../../node/lib/assert.ts";
 import type { ClusterMember } from "../../tools/cluster.ts";
@@ -6,21 +6,21 @@ import { damageStore } from "../../tools/damage.ts";
 import type { Message } from "../messages.ts";
 import { type ClusterGroup, type ClusterRun, pause } from "./run.ts";
 
-const soundValue = "a sound value";
+const originalValue = "a sound value";
 const keyCount = 3;
 
-/** Ends the member and changes values in its store, and not in its log. */
+/** Stops the member and changes values in its store, but not in its WAL. */
 async function damage(t: ClusterRun, member: ClusterMember): Promise<void> {
   await t.cluster.end(member);
-  await damageStore(member, { sound: soundValue, damaged: "a wrong value" });
+  await damageStore(member, { sound: originalValue, damaged: "a wrong value" });
 }
 
 async function write(t: ClusterRun): Promise<{ leader: ClusterMember; victim: ClusterMember }> {
   const { leader, followers } = await t.roles();
-  for (let i = 0; i < keyCount; i++) await t.ask(leader, "Put", { key: `k${i}`, value: soundValue });
+  for (let i = 0; i < keyCount; i++) await t.mustCall(leader, "Put", { key: `k${i}`, value: originalValue });
   const victim = must(followers[0], "there are followers");
-  await t.eventually("all have it", async () => {
-    const { kvs } = await t.ask(victim, "Range", { key: `k${keyCount - 1}`, serializable: true });
+  await t.eventually("the follower has the keys", async () => {
+    const { kvs } = await t.mustCall(victim, "Range", { key: `k${keyCount - 1}`, serializable: true });
     return (kvs as readonly Message[] | undefined)?.length === 1;
   });
   return { leader, victim };
@@ -39,7 +39,7 @@ export const corruptionCases: ClusterGroup = {
   flags: ["--feature-gates=CompactHashCheck=true", "--compact-hash-check-time=1s"],
   cases: [
     {
-      name: "a member with other data does not start when it looks first, and a compaction tells otherwise",
+      name: "a corrupted member fails the initial check, and without it the compaction hash check raises the alarm",
       async run(t) {
         const { leader, victim } = await write(t);
         await damage(t, victim);
@@ -50,7 +50,7 @@ export const corruptionCases: ClusterGroup = {
         );
         t.record(start);
         await t.cluster.run(victim, "new");
-        await t.ask(leader, "Compact", { revision: keyCount });
+        await t.mustCall(leader, "Compact", { revision: keyCount });
         await recordAlarm(t, leader);
       },
     },
@@ -62,7 +62,7 @@ export const periodicCorruptionCases: ClusterGroup = {
   flags: ["--corrupt-check-time=1s"],
   cases: [
     {
-      name: "a leader finds the member with other data",
+      name: "the leader's periodic check detects a corrupted member",
       async run(t) {
         const { leader, victim } = await write(t);
         await damage(t, victim);
@@ -73,7 +73,7 @@ export const periodicCorruptionCases: ClusterGroup = {
   ],
 };
 
-/** Of puts, deletions and compactions, each with a look at the data. */
+/** The number of rounds of puts, a deletion and a compaction. Each round waits for a corruption check. */
 const roundCount = 4;
 const checkMs = 1000;
 
@@ -86,15 +86,15 @@ export const mixedCorruptionCases: ClusterGroup = {
   ],
   cases: [
     {
-      name: "the same history is never taken for a corrupt one, whoever leads",
+      name: "identical histories never raise a corruption alarm, whichever member is leader",
       async run(t) {
         for (const leader of [t.cluster.member(1), t.cluster.member(0)]) {
           const before = (await t.roles()).leader;
-          if (before !== leader) await t.ask(before, "MoveLeader", { targetID: await t.idOf(leader) });
+          if (before !== leader) await t.mustCall(before, "MoveLeader", { targetID: await t.idOf(leader) });
           for (let round = 0; round < roundCount; round++) {
-            for (const key of ["a", "b", "c"]) await t.ask(leader, "Put", { key, value: `${round}` });
-            const { header } = await t.ask(leader, "DeleteRange", { key: round % 2 === 0 ? "a" : "b" });
-            await t.ask(leader, "Compact", { revision: (header as Message)["revision"] as bigint });
+            for (const key of ["a", "b", "c"]) await t.mustCall(leader, "Put", { key, value: `${round}` });
+            const { header } = await t.mustCall(leader, "DeleteRange", { key: round % 2 === 0 ? "a" : "b" });
+            await t.mustCall(leader, "Compact", { revision: (header as Message)["revision"] as bigint });
             await pause(checkMs);
           }
           await t.call(leader, "Alarm", {});
@@ -102,7 +102,7 @@ export const mixedCorruptionCases: ClusterGroup = {
       },
     },
     {
-      name: "other data of a member of the other kind is found",
+      name: "corruption is detected between etcd and etcdlike members",
       async run(t) {
         const { leader, victim } = await write(t);
         await damage(t, victim);

@@ -1,4 +1,4 @@
-// What a learner answers, and how it becomes a voter.
+// Which requests a learner serves, and how it becomes a voter.
 
 import { must } from "../../../node/lib/assert.ts";
 import type { TestStream } from "../client.ts";
@@ -15,7 +15,7 @@ async function recordEnd(t: ClusterRun, name: string, stream: TestStream): Promi
   stream.cancel();
 }
 
-async function recordAnswers(t: ClusterRun): Promise<void> {
+async function recordResponses(t: ClusterRun): Promise<void> {
   const member = t.cluster.member(3);
   const calls: readonly [string, object][] = [
     ["Range", { key: "a" }],
@@ -38,9 +38,9 @@ async function recordAnswers(t: ClusterRun): Promise<void> {
   ];
   for (const [method, request] of calls) {
     const outcome = await t.client(member).call(method, { ...request });
-    t.record(`${method}: ${outcome.ok ? "answered" : `error ${outcome.code} "${outcome.text}"`}`);
+    t.record(`${method}: ${outcome.ok ? "ok" : `error ${outcome.code} "${outcome.text}"`}`);
   }
-  const status = await t.ask(member, "Status", {});
+  const status = await t.mustCall(member, "Status", {});
   t.record(`status: learner ${status["isLearner"]}, errors ${status["errors"]}`);
 }
 
@@ -48,11 +48,11 @@ export const learnerCases: ClusterGroup = {
   name: "learners",
   cases: [
     {
-      name: "a learner joins, answers little, is promoted once it has caught up, and then answers everything",
+      name: "a learner serves few requests, is promoted once it has caught up, and then serves all requests",
       async run(t) {
         const { leader, followers } = await t.roles();
         const follower = must(followers[0], "there are followers");
-        await t.ask(leader, "Put", { key: "a", value: "1" });
+        await t.mustCall(leader, "Put", { key: "a", value: "1" });
         await t.settle();
         const joining = await t.cluster.reserve(leader.kind);
         const outcome = await t
@@ -62,10 +62,10 @@ export const learnerCases: ClusterGroup = {
         t.name(ID, joining.name);
         await t.cluster.run(joining, "existing");
         await t.eventually("the learner has caught up", async () => {
-          const answer = await t.ask(joining, "Range", { key: "a", serializable: true });
-          return answer["count"] === 1n;
+          const response = await t.mustCall(joining, "Range", { key: "a", serializable: true });
+          return response["count"] === 1n;
         });
-        await recordAnswers(t);
+        await recordResponses(t);
         const watch = t.client(joining).watch();
         watch.send({ create_request: { key: "a" } });
         await recordEnd(t, "watch", watch);
@@ -76,15 +76,15 @@ export const learnerCases: ClusterGroup = {
         await t.until(follower, "MemberPromote", { ID }, (one) => one.ok);
         await t.call(follower, "MemberPromote", { ID });
         await t.eventually("the promoted member knows", async () => {
-          const status = await t.ask(joining, "Status", {});
+          const status = await t.mustCall(joining, "Status", {});
           return status["isLearner"] === undefined;
         });
-        await recordAnswers(t);
+        await recordResponses(t);
         await t.call(joining, "MemberList", { linearizable: true });
         const hashes = new Set<unknown>();
         for (const member of t.cluster.members) {
-          await t.ask(member, "Range", { key: "a" });
-          hashes.add((await t.ask(member, "HashKV", {}))["hash"]);
+          await t.mustCall(member, "Range", { key: "a" });
+          hashes.add((await t.mustCall(member, "HashKV", {}))["hash"]);
         }
         t.record(`hashes ${hashes.size}`);
       },

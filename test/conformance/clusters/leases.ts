@@ -1,4 +1,4 @@
-// Leases across members: whoever is asked, the leader answers.
+// Leases in a cluster: every member forwards lease requests to the leader.
 
 import type { ClusterGroup } from "./run.ts";
 
@@ -9,7 +9,7 @@ export const leaseCases: ClusterGroup = {
   name: "leases",
   cases: [
     {
-      name: "L4 a lease is granted through one member and kept alive at once through every other one",
+      name: "a lease granted through one member can immediately be renewed through every member",
       async run(t) {
         const { leader, followers } = await t.roles();
         for (const [i, granting] of [leader, ...followers].entries()) {
@@ -18,8 +18,10 @@ export const leaseCases: ClusterGroup = {
             const stream = t.client(member).keepAlive();
             stream.send({ ID: id + i });
             await stream.until((received) => received.length === 1, timeoutMs);
-            const [answer] = stream.received;
-            t.record(`keepalive: TTL ${answer?.["TTL"]}, ID ${answer?.["ID"]}, ended ${stream.ended?.text}`);
+            const [response] = stream.received;
+            t.record(
+              `keepalive: TTL ${response?.["TTL"]}, ID ${response?.["ID"]}, ended ${stream.ended?.text}`,
+            );
             stream.cancel();
           }
         }
@@ -29,11 +31,11 @@ export const leaseCases: ClusterGroup = {
       name: "the time to live and the keys of a lease are the same through every member",
       async run(t) {
         const { leader, followers } = await t.roles();
-        await t.ask(leader, "Put", { key: "leased", value: "1", lease: id });
+        await t.mustCall(leader, "Put", { key: "leased", value: "1", lease: id });
         for (const member of [leader, ...followers]) {
           for (const keys of [false, true]) {
-            const answer = await t.ask(member, "LeaseTimeToLive", { ID: id, keys });
-            const { TTL, grantedTTL, keys: found } = answer;
+            const response = await t.mustCall(member, "LeaseTimeToLive", { ID: id, keys });
+            const { TTL, grantedTTL, keys: found } = response;
             const isFresh = Number(TTL) > 500 && Number(TTL) <= 600;
             t.record(`TTL ${isFresh ? "fresh" : TTL}, granted ${grantedTTL}, keys ${String(found)}`);
           }
@@ -41,11 +43,11 @@ export const leaseCases: ClusterGroup = {
       },
     },
     {
-      name: "a lease that is none is told so by every member",
+      name: "every member reports an unknown lease as not found",
       async run(t) {
         for (const member of t.cluster.members) {
-          const answer = await t.ask(member, "LeaseTimeToLive", { ID: 999, keys: true });
-          t.record(`time to live: TTL ${answer["TTL"]}, granted ${answer["grantedTTL"]}`);
+          const response = await t.mustCall(member, "LeaseTimeToLive", { ID: 999, keys: true });
+          t.record(`time to live: TTL ${response["TTL"]}, granted ${response["grantedTTL"]}`);
           await t.call(member, "LeaseRevoke", { ID: 999 });
           const stream = t.client(member).keepAlive();
           stream.send({ ID: 999 });
@@ -61,24 +63,24 @@ export const leaseCases: ClusterGroup = {
         const { leader, followers } = await t.roles();
         await t.call(followers[0] ?? leader, "LeaseRevoke", { ID: id });
         for (const member of t.cluster.members) {
-          const answer = await t.ask(member, "LeaseTimeToLive", { ID: id });
-          t.record(`TTL ${answer["TTL"]}`);
-          const range = await t.ask(member, "Range", { key: "leased" });
+          const response = await t.mustCall(member, "LeaseTimeToLive", { ID: id });
+          t.record(`TTL ${response["TTL"]}`);
+          const range = await t.mustCall(member, "Range", { key: "leased" });
           t.record(`keys ${range["count"] ?? 0}`);
         }
       },
     },
     {
-      name: "L2 a leader change lets a lease live on, with its whole time",
+      name: "a lease survives a leader change with its full TTL",
       async run(t) {
         const { leader, followers } = await t.roles();
         const next = followers[0] ?? leader;
-        await t.ask(leader, "LeaseGrant", { ID: 500, TTL: 60 });
-        await t.ask(leader, "MoveLeader", { targetID: await t.idOf(next) });
+        await t.mustCall(leader, "LeaseGrant", { ID: 500, TTL: 60 });
+        await t.mustCall(leader, "MoveLeader", { targetID: await t.idOf(next) });
         await t.roles();
         for (const member of t.cluster.members) {
-          const answer = await t.ask(member, "LeaseTimeToLive", { ID: 500 });
-          const left = Number(answer["TTL"]);
+          const response = await t.mustCall(member, "LeaseTimeToLive", { ID: 500 });
+          const left = Number(response["TTL"]);
           t.record(`TTL ${left > 50 && left <= 61 ? "whole" : left}`);
         }
       },

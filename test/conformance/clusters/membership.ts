@@ -1,14 +1,14 @@
-// Changes of the membership: what is refused, with which text, and in which order the checks come.
+// Membership changes: which are rejected, with which message, and in which order the checks run.
 
 import { must } from "../../../node/lib/assert.ts";
 import type { Outcome } from "../client.ts";
 import type { Message } from "../messages.ts";
 import { type ClusterGroup, pause } from "./run.ts";
 
-/** Nobody's id. */
-const strangerId = 4242n;
+/** An ID that no member has. */
+const unknownId = 4242n;
 
-/** The id of the member that a MemberAdd answered with. */
+/** Returns the new member's ID from a MemberAdd response. */
 export function addedId(outcome: Outcome): bigint {
   if (!outcome.ok) throw new Error(`MemberAdd: ${outcome.text}`);
   return (outcome.response["member"] as Message)["ID"] as bigint;
@@ -27,7 +27,7 @@ export const membershipCases: ClusterGroup = {
       },
     },
     {
-      name: "members are added with URLs that are some",
+      name: "MemberAdd rejects invalid peer URLs",
       async run(t) {
         const { followers } = await t.roles();
         const member = must(followers[0], "there are followers");
@@ -45,17 +45,17 @@ export const membershipCases: ClusterGroup = {
       },
     },
     {
-      name: "nothing is done to a member that is none",
+      name: "remove, update and promote reject an unknown member ID",
       async run(t) {
         for (const member of t.cluster.members) {
-          await t.call(member, "MemberRemove", { ID: strangerId });
-          await t.call(member, "MemberUpdate", { ID: strangerId, peerURLs: ["http://127.0.0.1:1"] });
-          await t.call(member, "MemberPromote", { ID: strangerId });
+          await t.call(member, "MemberRemove", { ID: unknownId });
+          await t.call(member, "MemberUpdate", { ID: unknownId, peerURLs: ["http://127.0.0.1:1"] });
+          await t.call(member, "MemberPromote", { ID: unknownId });
         }
       },
     },
     {
-      name: "a URL belongs to one member",
+      name: "two members cannot share a peer URL",
       async run(t) {
         const { leader, followers } = await t.roles();
         const follower = must(followers[0], "there are followers");
@@ -77,7 +77,7 @@ export const membershipCases: ClusterGroup = {
       },
     },
     {
-      name: "a learner that never started is one of at most one, cannot be promoted, and its id is never used again",
+      name: "an unstarted learner counts toward the limit of one, cannot be promoted, and is unknown after removal",
       async run(t) {
         const { leader, followers } = await t.roles();
         const follower = must(followers[0], "there are followers");
@@ -95,7 +95,7 @@ export const membershipCases: ClusterGroup = {
           });
         }
         await t.call(follower, "MemberAdd", { peerURLs: ["http://127.0.0.1:10"], isLearner: true });
-        // An id is made of the URLs and the second.
+        // A member ID is derived from the peer URLs and the current time in seconds.
         await pause(1_500);
         await t.call(follower, "MemberAdd", { peerURLs: ["http://127.0.0.1:9"] });
         for (const member of [leader, ...followers]) await t.call(member, "MemberPromote", { ID });
@@ -124,18 +124,18 @@ export const membershipCases: ClusterGroup = {
       },
     },
     {
-      name: "leadership moves to voters, at the leader's hand only",
+      name: "only the leader accepts MoveLeader, and only to a voter",
       async run(t) {
         const { leader, followers } = await t.roles();
         const follower = must(followers[0], "there are followers");
         await t.call(follower, "MoveLeader", { targetID: await t.idOf(leader) });
-        await t.call(follower, "MoveLeader", { targetID: strangerId });
-        await t.call(leader, "MoveLeader", { targetID: strangerId });
+        await t.call(follower, "MoveLeader", { targetID: unknownId });
+        await t.call(leader, "MoveLeader", { targetID: unknownId });
         await t.call(leader, "MoveLeader", { targetID: await t.idOf(leader) });
         await t.call(leader, "MoveLeader", { targetID: await t.idOf(follower) });
         await t.eventually(
           "the follower leads",
-          async () => (await t.ask(follower, "Status", {}))["leader"] === (await t.idOf(follower)),
+          async () => (await t.mustCall(follower, "Status", {}))["leader"] === (await t.idOf(follower)),
         );
         t.record("the follower leads");
       },

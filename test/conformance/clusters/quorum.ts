@@ -1,4 +1,4 @@
-// A cluster that loses members: what still works with two of three, and what one alone answers.
+// A cluster that loses members: what works with two of three members, and how the last member responds.
 
 import { must } from "../../../node/lib/assert.ts";
 import type { Outcome } from "../client.ts";
@@ -7,12 +7,12 @@ import { type ClusterGroup, type ClusterRun, pause } from "./run.ts";
 const hasLeader = { hasleader: "true" };
 const streamTimeoutMs = 20_000;
 
-/** How long a call took, in words that do not differ from run to run. */
+/** Records the outcome and a coarse duration that does not vary between runs. */
 async function timed(t: ClusterRun, name: string, call: () => Promise<Outcome>): Promise<void> {
   const startedMs = performance.now();
   const outcome = await call();
   const seconds = (performance.now() - startedMs) / 1000;
-  const text = outcome.ok ? "answered" : `error ${outcome.code} "${outcome.text}"`;
+  const text = outcome.ok ? "ok" : `error ${outcome.code} "${outcome.text}"`;
   t.record(
     `${name}: ${text} ${seconds < 3 ? "soon" : seconds < 6 ? "between" : "after the request timeout"}`,
   );
@@ -22,7 +22,7 @@ export const quorumCases: ClusterGroup = {
   name: "quorum",
   cases: [
     {
-      name: "R19 with one of three down members go, and a voter does not come",
+      name: "with one of three members down, unsafe membership changes are rejected and writes succeed",
       async run(t) {
         const { leader, followers } = await t.roles();
         const down = must(followers[0], "there are followers");
@@ -30,7 +30,8 @@ export const quorumCases: ClusterGroup = {
         await t.settle();
         const ID = await t.idOf(down);
         await t.cluster.kill(down);
-        // A URL that is taken: until the loss is noticed the change is let through, and then this one changes nothing.
+        // Uses an existing peer URL, so the request changes nothing if it passes the health check before the loss is
+        // noticed.
         await t.until(
           leader,
           "MemberAdd",
@@ -53,9 +54,9 @@ export const quorumCases: ClusterGroup = {
         const watch = t.client(last).watch(hasLeader);
         watch.send({ create_request: { key: "a" } });
         await watch.until((received) => received.length === 1, streamTimeoutMs);
-        const patient = t.client(last).watch();
-        patient.send({ create_request: { key: "a" } });
-        await patient.until((received) => received.length === 1, streamTimeoutMs);
+        const plainWatch = t.client(last).watch();
+        plainWatch.send({ create_request: { key: "a" } });
+        await plainWatch.until((received) => received.length === 1, streamTimeoutMs);
         const keepAlive = t.client(last).keepAlive(hasLeader);
         await t.cluster.kill(leader);
         await watch.until(() => false, streamTimeoutMs);
@@ -65,8 +66,8 @@ export const quorumCases: ClusterGroup = {
         }
         await keepAlive.until(() => false, streamTimeoutMs);
         t.record(`keepalive that requires a leader: ${keepAlive.ended?.code} "${keepAlive.ended?.text}"`);
-        t.record(`watch that does not: ${patient.ended?.text}`);
-        patient.cancel();
+        t.record(`watch that does not: ${plainWatch.ended?.text}`);
+        plainWatch.cancel();
         const client = t.client(last);
         const put = { key: "c", value: "1" };
         await timed(t, "put that requires a leader", () => client.call("Put", put, hasLeader));
@@ -89,12 +90,12 @@ export const quorumCases: ClusterGroup = {
         keepAliveOf.send({ ID: 1 });
         await keepAliveOf.until(() => false, streamTimeoutMs);
         t.record(`keepalive: ${keepAliveOf.ended?.code} "${keepAliveOf.ended?.text}"`);
-        const status = await t.ask(last, "Status", {});
+        const status = await t.mustCall(last, "Status", {});
         t.record(`status: leader ${status["leader"]}, errors ${status["errors"]}`);
       },
     },
     {
-      name: "the members that come back go on",
+      name: "the cluster serves again when the members restart",
       async run(t) {
         for (const member of t.cluster.members) {
           if (member.process === undefined) await t.cluster.run(member, "new");

@@ -1,5 +1,5 @@
-// What a cluster of three answers its clients: every case runs on a cluster of real etcd members and on ours, and the
-// transcripts must be equal, line by line. Ids, ports and counters that differ by nature get names.
+// Client-visible behavior of a three-member cluster. Every case runs on an etcd cluster and on the cluster under test,
+// and the transcripts must match line by line. IDs, ports and counters that always differ are replaced by placeholders.
 
 import { must } from "../../../node/lib/assert.ts";
 import { Cluster, type ClusterMember } from "../../tools/cluster.ts";
@@ -27,7 +27,7 @@ export interface ClusterGroup {
   readonly cases: readonly ClusterCase[];
 }
 
-/** The longest group comes first, so that the others run beside it. */
+/** The longest group comes first, so that the others run in parallel with it. */
 const groups: readonly ClusterGroup[] = [
   quorumCases,
   membershipCases,
@@ -39,15 +39,15 @@ const groups: readonly ClusterGroup[] = [
   mixedCorruptionCases,
 ];
 
-const groupsAtOnce = 2;
+const concurrentGroups = 2;
 const memberCount = 3;
 const pollMs = 50;
-const patienceMs = 40_000;
+const waitTimeoutMs = 40_000;
 
 export class ClusterRun {
   readonly cluster: Cluster;
   readonly lines: string[] = [];
-  /** Ids of members to their names. */
+  /** Member names by ID. */
   readonly #names = new Map<bigint, string>();
   readonly #clients = new Map<string, TestClient>();
 
@@ -63,7 +63,7 @@ export class ClusterRun {
     return client;
   }
 
-  /** Calls one member and records how it went. */
+  /** Sends a request to one member and records the outcome. */
   async call(
     member: ClusterMember,
     method: string,
@@ -76,8 +76,8 @@ export class ClusterRun {
     return outcome;
   }
 
-  /** Calls without a line in the transcript, and demands an answer. */
-  async ask(member: ClusterMember, method: string, request: InputMessage): Promise<Message> {
+  /** Sends a request without recording it in the transcript, and throws unless it succeeds. */
+  async mustCall(member: ClusterMember, method: string, request: InputMessage): Promise<Message> {
     const outcome = await this.client(member).call(method, request);
     if (!outcome.ok) throw new Error(`${method} ${show(request)}: ${describe(outcome)}`);
     return outcome.response;
@@ -87,14 +87,14 @@ export class ClusterRun {
     this.lines.push(this.#named(line));
   }
 
-  /** Repeats a call until it is answered so that `enough` holds, and records that last answer. */
+  /** Repeats a request until `enough` holds for the outcome, and records only the last outcome. */
   async until(
     member: ClusterMember,
     method: string,
     request: InputMessage,
     enough: (outcome: Outcome) => boolean,
   ): Promise<Outcome> {
-    const end = performance.now() + patienceMs;
+    const end = performance.now() + waitTimeoutMs;
     while (true) {
       const outcome = await this.client(member).call(method, request);
       if (enough(outcome) || performance.now() > end) {
@@ -105,29 +105,29 @@ export class ClusterRun {
     }
   }
 
-  /** Waits for something that has no line of its own. */
+  /** Waits for a condition without recording anything in the transcript. */
   async eventually(what: string, holds: () => Promise<boolean> | boolean): Promise<void> {
-    const end = performance.now() + patienceMs;
+    const end = performance.now() + waitTimeoutMs;
     while (!(await holds())) {
-      if (performance.now() > end) throw new Error(`${what}: not within ${patienceMs} ms`);
+      if (performance.now() > end) throw new Error(`${what}: not within ${waitTimeoutMs} ms`);
       await pause(pollMs);
     }
   }
 
   async idOf(member: ClusterMember): Promise<bigint> {
     for (const [id, name] of this.#names) if (name === member.name) return id;
-    const { header } = await this.ask(member, "Status", {});
+    const { header } = await this.mustCall(member, "Status", {});
     const id = (header as Message)["member_id"] as bigint;
     this.#names.set(id, member.name);
     return id;
   }
 
-  /** Gives a member that does not run yet its name. */
+  /** Registers the name of a member that is not running yet. */
   name(id: bigint, name: string): void {
     this.#names.set(id, name);
   }
 
-  /** The leader, and the others in their order. */
+  /** Returns the leader, and the followers in member order. */
   async roles(): Promise<{ readonly leader: ClusterMember; readonly followers: readonly ClusterMember[] }> {
     const running = this.cluster.members.filter(({ process }) => process !== undefined);
     const ids = new Map<bigint, ClusterMember>();
@@ -136,7 +136,7 @@ export class ClusterRun {
     await this.eventually("a leader that all agree on", async () => {
       const seen = new Set<bigint>();
       for (const member of running) {
-        const status = await this.ask(member, "Status", {});
+        const status = await this.mustCall(member, "Status", {});
         seen.add((status["leader"] as bigint | undefined) ?? 0n);
       }
       const [only] = seen;
@@ -147,7 +147,7 @@ export class ClusterRun {
     return { leader: known, followers: running.filter((member) => member !== known) };
   }
 
-  /** etcd counts a connection that has stood for five seconds: before that most changes are refused. */
+  /** etcd rejects most membership changes until its peers have been connected for 5 s. */
   async settle(): Promise<void> {
     await pause(6_000);
   }
@@ -164,7 +164,7 @@ export class ClusterRun {
     this.record(`${method} ${show(request)}: ${describe(this.#sorted(outcome))}`);
   }
 
-  /** Members come sorted by their ids, which are made from ports: here they are sorted by their names. */
+  /** Sorts members by name. Responses sort them by ID, which depends on the ports. */
   #sorted(outcome: Outcome): Outcome {
     if (!outcome.ok || outcome.response["members"] === undefined) return outcome;
     const members = [...(outcome.response["members"] as readonly Message[])];
@@ -210,7 +210,7 @@ async function transcripts(group: ClusterGroup, kind: MemberKind): Promise<reado
   const run = new ClusterRun(cluster);
   try {
     for (const member of cluster.members) await run.idOf(member);
-    await leadByFirst(run);
+    await makeFirstMemberLeader(run);
     for (const one of group.cases) {
       run.lines.length = 0;
       const error = await one.run(run).then(
@@ -226,8 +226,8 @@ async function transcripts(group: ClusterGroup, kind: MemberKind): Promise<reado
   return all;
 }
 
-/** So that the same member leads in both clusters. */
-async function leadByFirst(run: ClusterRun): Promise<void> {
+/** Moves leadership to the first member, so that the same member leads in both clusters. */
+async function makeFirstMemberLeader(run: ClusterRun): Promise<void> {
   const first = run.cluster.member(0);
   const targetID = await run.idOf(first);
   await run.eventually("the first member leads", async () => {
@@ -253,7 +253,7 @@ export async function runClusters(
       }
     }
   };
-  await Promise.all(Array.from({ length: groupsAtOnce }, work));
+  await Promise.all(Array.from({ length: concurrentGroups }, work));
 }
 
 interface Comparison {
@@ -262,7 +262,7 @@ interface Comparison {
 }
 
 async function compare(group: ClusterGroup, kind: MemberKind): Promise<readonly Comparison[]> {
-  // Most of the time is spent waiting for timeouts, so both clusters run at once.
+  // Most of the time is spent waiting for timeouts, so both clusters run concurrently.
   const [reference, subject] = await Promise.all(
     (["etcd", kind] as const).map((one) => transcripts(group, one).catch(notStarted)),
   );
@@ -272,9 +272,9 @@ async function compare(group: ClusterGroup, kind: MemberKind): Promise<readonly 
   }));
 }
 
-/** A cluster that does not come up, or stop, is a difference like any other. */
+/** Reports a cluster that fails to start or stop as a difference. */
 function notStarted(error: unknown): readonly Transcript[] {
-  return [{ name: "it starts and stops", lines: [], error: String(error) }];
+  return [{ name: "the cluster starts and stops", lines: [], error: String(error) }];
 }
 
 function differenceOf(wanted: Transcript, got: Transcript | undefined, kind: MemberKind): string | undefined {

@@ -4,7 +4,7 @@ import { must } from "../../../node/lib/assert.ts";
 import type { Message } from "../messages.ts";
 import type { ClusterGroup, ClusterRun } from "./run.ts";
 
-/** From the peer port, as members ask each other. */
+/** Fetches a path from the peer port, as another member would. */
 async function peerText(t: ClusterRun, i: number, path: string): Promise<string> {
   const response = await fetch(`${t.cluster.member(i).peerUrl}${path}`);
   return `${response.status} ${(await response.text()).trimEnd()}`;
@@ -15,17 +15,21 @@ async function clusterVersion(t: ClusterRun, i: number): Promise<string> {
   return /"etcdcluster":"([^"]*)"/.exec(text)?.[1] ?? text;
 }
 
-/** etcd notes it a moment after the cluster version. */
+/** Waits for the storage version, which etcd updates shortly after the cluster version. */
 async function storageVersion(t: ClusterRun, version: string): Promise<void> {
   await t.eventually(`storage version ${version}`, async () => {
-    const all = await Promise.all(t.cluster.members.map((one) => t.ask(one, "Status", {})));
+    const all = await Promise.all(t.cluster.members.map((one) => t.mustCall(one, "Status", {})));
     return all.every((status) => status["storageVersion"] === version);
   });
 }
 
 async function recordStatus(t: ClusterRun): Promise<void> {
   for (const member of t.cluster.members) {
-    const { version, storageVersion, downgradeInfo, errors, isLearner } = await t.ask(member, "Status", {});
+    const { version, storageVersion, downgradeInfo, errors, isLearner } = await t.mustCall(
+      member,
+      "Status",
+      {},
+    );
     const info = downgradeInfo as Message | undefined;
     t.record(
       `status: ${isRelease(version)} ${storageVersion} ${JSON.stringify(info)} ${errors} ${isLearner}`,
@@ -41,7 +45,7 @@ export const versionCases: ClusterGroup = {
   name: "versions",
   cases: [
     {
-      name: "three members come to the same version",
+      name: "three members agree on the cluster version",
       async run(t) {
         for (let i = 0; i < 3; i++) {
           await t.eventually("the cluster version", async () => (await clusterVersion(t, i)) === "3.6.0");
@@ -72,7 +76,7 @@ export const versionCases: ClusterGroup = {
       },
     },
     {
-      name: "an enabled downgrade lowers the cluster version, and its end raises it again",
+      name: "an enabled downgrade lowers the cluster version, and canceling it raises the version again",
       async run(t) {
         const { leader, followers } = await t.roles();
         const member = must(followers[0], "there are followers");

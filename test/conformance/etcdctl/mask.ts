@@ -1,5 +1,5 @@
-// What of etcdctl's output may differ between two members on the same ports: the mask of the differential test,
-// for text. Member and cluster ids follow from name and URLs, so here they must be equal.
+// Masks the parts of etcdctl's output that may differ between two members on the same ports. Member and cluster IDs are
+// derived from the name and URLs, so they are not masked and must be equal.
 
 interface Row {
   readonly what: string;
@@ -58,7 +58,7 @@ export function printTextMask(): void {
 
 /** Columns of `endpoint status` that are masked, by heading. */
 const maskedColumn = /VERSION|DB SIZE|IN USE|RAFT/;
-/** The same in the simple form, which has no headings: of 3.6 and of 3.4. */
+/** The masked positions in the simple format, which has no headings, by column count (etcdctl 3.6 and 3.4). */
 const maskedPositions: Readonly<Record<number, readonly number[]>> = {
   16: [2, 3, 4, 5, 6, 10, 11, 12],
   9: [2, 3, 6, 7, 8],
@@ -68,7 +68,7 @@ const maskedPositions: Readonly<Record<number, readonly number[]>> = {
 export function maskText(text: string, command: string): string {
   let masked = text;
   for (const { pattern, replacement } of rows) masked = masked.replaceAll(pattern, replacement);
-  // The words of a table are compared, not the widths of its columns, which follow what is masked.
+  // Compare the cells of a table but not the column widths, which depend on the masked values.
   if (command.includes("-w table")) return maskTable(masked);
   if (command.startsWith("endpoint status")) return masked.split("\n").map(maskStatusLine).join("\n");
   return masked;

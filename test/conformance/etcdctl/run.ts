@@ -1,4 +1,4 @@
-// Runs the script of etcdctl commands against both kinds of member on the same ports and compares the output.
+// Runs the etcdctl script against etcd and the member under test on the same ports, and compares the output.
 import { spawn } from "node:child_process";
 import { debianTool } from "../../tools/debian.ts";
 import { type Member, type MemberKind, start } from "../../tools/member.ts";
@@ -110,7 +110,7 @@ class Session {
       child[name].on("data", (chunk: Buffer) => {
         output[name] += chunk.toString();
       });
-    // A command that refuses its arguments ends before it reads: its output says so, the pipe adds nothing.
+    // A command that rejects its arguments exits before reading stdin. Its output shows that, so ignore the pipe error.
     child.stdin.on("error", () => {});
     child.stdin.end(stdin ?? "");
     const done = new Promise<{ text: string }>((resolve, reject) => {

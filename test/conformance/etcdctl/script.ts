@@ -1,11 +1,11 @@
-// What an operator types, as a list. Every step runs against a real etcd and against the member under test, on
-// the same ports, and its output is compared line by line.
+// A script of etcdctl commands. Every step runs against a real etcd and against the member under test, on the same
+// ports, and the output is compared line by line.
 
 export type Step =
   | { readonly kind: "run"; readonly args: readonly string[]; readonly stdin?: string }
   /** Grants a lease whose id later steps write as `{name}`. */
   | { readonly kind: "grant"; readonly name: string; readonly seconds: number }
-  /** Watches while the steps run, until the output has so many lines. */
+  /** Runs a watch during the nested steps, until its output has `lines` lines. */
   | {
       readonly kind: "watch";
       readonly args: readonly string[];
@@ -105,7 +105,7 @@ export function script(version: "3.4" | "3.6"): readonly Step[] {
     run("compaction", "25", "--physical"),
     run("get", "c", "--rev", "3"),
     { kind: "watch", args: ["watch", "c", "--rev", "3"], during: [], lines: 1 },
-    // Hashes, before lease ids that only the server chooses become part of what is hashed.
+    // Hashes. They come before the leases, because server-chosen lease IDs would change them.
     ...inAllAndTable("endpoint", "hashkv"),
     ...(version === "3.6" ? [run("endpoint", "hashkv", "--rev", "30")] : []),
     // Leases.
@@ -125,7 +125,7 @@ export function script(version: "3.4" | "3.6"): readonly Step[] {
     run("get", "leased", "--prefix"),
     // The recipes that etcdctl builds from keys, leases and watches.
     run("lock", "a-lock", "echo", "held"),
-    // The member.
+    // Endpoint and member commands.
     ...inAllAndTable("endpoint", "status"),
     ...inAllAndTable("endpoint", "health"),
     ...inAllAndTable("member", "list"),

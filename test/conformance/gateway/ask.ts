@@ -1,23 +1,23 @@
-// One HTTP request as the script has it, and what of the answer is compared.
+// Sends one HTTP request of the script, and formats the parts of the response that are compared.
 
 import { type IncomingMessage, type RequestOptions, request } from "node:http";
 import { WebSocket } from "ws";
 
-export interface Question {
+export interface GatewayRequest {
   readonly method?: string;
   readonly path: string;
-  /** Of any bytes: each character is one. */
+  /** Arbitrary bytes, one per character (latin1). */
   readonly body?: string;
   readonly headers?: Readonly<Record<string, string>>;
-  /** A stream is read until it has so many lines; anything else until its end. */
+  /** For a stream, the number of lines to read. Other responses are read to the end. */
   readonly lines?: number;
-  /** Asked over a WebSocket: what is said there, and the protocols that are offered. */
+  /** Sends the request over a WebSocket, with these messages and offered subprotocols. */
   readonly webSocket?: { readonly messages: readonly string[]; readonly protocols?: readonly string[] };
   /** The messages are one valid request of an RPC that takes no stream. Over a WebSocket, etcd never responds to it. */
   readonly isSingleRequest?: boolean;
 }
 
-/** The fields that a client may look at, in this order. */
+/** The response headers that are compared, in this order. */
 const shownFields = [
   "content-type",
   "grpc-metadata-content-type",
@@ -29,26 +29,26 @@ const shownFields = [
   "access-control-allow-headers",
 ];
 
-/** A header with this value has the token of the last user that signed in at the member. */
+/** In a header value, a placeholder for the last token that the member issued. */
 export const lastToken = "<token>";
 const tokens = new Map<string, string>();
 
-const answerTimeoutMs = 10_000;
+const responseTimeoutMs = 10_000;
 
-/** Status, fields and body as lines of text, masked. */
-export function ask(clientUrl: string, question: Question): Promise<string> {
-  return question.webSocket === undefined ? askPlainly(clientUrl, question) : converse(clientUrl, question);
+/** Returns the status, headers and body as masked lines of text. */
+export function sendRequest(clientUrl: string, spec: GatewayRequest): Promise<string> {
+  return spec.webSocket === undefined ? sendOverHttp(clientUrl, spec) : sendOverWebSocket(clientUrl, spec);
 }
 
 /** Sends the messages of a WebSocket in a POST request, and returns the response as a WebSocket would carry it. */
-export async function askByPost(clientUrl: string, { webSocket, ...question }: Question): Promise<string> {
+export async function sendAsPost(clientUrl: string, { webSocket, ...spec }: GatewayRequest): Promise<string> {
   const { messages = [], protocols = [] } = webSocket ?? {};
-  const response = await askPlainly(clientUrl, { ...question, body: messages.join("\n") });
+  const response = await sendOverHttp(clientUrl, { ...spec, body: messages.join("\n") });
   return `protocol ${protocols[0] ?? ""}\ntext ${/^\{.*/m.exec(response)?.[0]}`;
 }
 
-function askPlainly(clientUrl: string, question: Question): Promise<string> {
-  const { method = "POST", path, body = "", headers = {}, lines } = question;
+function sendOverHttp(clientUrl: string, spec: GatewayRequest): Promise<string> {
+  const { method = "POST", path, body = "", headers = {}, lines } = spec;
   const url = new URL(clientUrl);
   const options: RequestOptions = { host: url.hostname, port: url.port, path, method };
   const bytes = Buffer.from(body, "latin1");
@@ -61,7 +61,7 @@ function askPlainly(clientUrl: string, question: Question): Promise<string> {
       ...options,
       headers: { "content-length": bytes.length, ...Object.fromEntries(given) },
     });
-    const timer = setTimeout(() => sent.destroy(new Error("no answer in time")), answerTimeoutMs);
+    const timer = setTimeout(() => sent.destroy(new Error("no response in time")), responseTimeoutMs);
     sent.on("response", (response) => {
       let text = "";
       const finish = (): void => {
@@ -85,30 +85,30 @@ function askPlainly(clientUrl: string, question: Question): Promise<string> {
   });
 }
 
-/** What the member says on a WebSocket, until it has said enough or closes it. */
-function converse(clientUrl: string, { path, webSocket, lines }: Question): Promise<string> {
+/** Collects the member's WebSocket messages until there are `lines` of them or the member closes the socket. */
+function sendOverWebSocket(clientUrl: string, { path, webSocket, lines }: GatewayRequest): Promise<string> {
   const { messages = [], protocols = [] } = webSocket ?? {};
   const socket = new WebSocket(clientUrl.replace("http:", "ws:") + path, [...protocols]);
-  const said: string[] = [];
+  const received: string[] = [];
   return new Promise((resolve, reject) => {
-    const timer = setTimeout(() => reject(new Error("no answer in time")), answerTimeoutMs);
+    const timer = setTimeout(() => reject(new Error("no response in time")), responseTimeoutMs);
     const finish = (): void => {
       clearTimeout(timer);
-      resolve([`protocol ${socket.protocol}`, ...said].join("\n"));
+      resolve([`protocol ${socket.protocol}`, ...received].join("\n"));
       socket.terminate();
     };
     socket.on("open", () => {
       for (const message of messages) socket.send(message);
     });
     socket.on("message", (data, isBinary) => {
-      said.push(`${isBinary ? "binary" : "text"} ${masked(String(data))}`);
-      if (said.length === lines) finish();
+      received.push(`${isBinary ? "binary" : "text"} ${masked(String(data))}`);
+      if (received.length === lines) finish();
     });
     socket.on("unexpected-response", (_request, response) => {
-      said.push(String(response.statusCode));
+      received.push(String(response.statusCode));
       finish();
     });
-    socket.on("error", (error) => said.push(error.message));
+    socket.on("error", (error) => received.push(error.message));
     socket.on("close", finish);
   });
 }
@@ -120,14 +120,14 @@ function shown({ statusCode, headers }: IncomingMessage, text: string): string {
   return [String(statusCode), ...fields, masked(text)].join("\n");
 }
 
-/** Elections and files differ; Go's protojson strews spaces in, as each build of it likes. */
+/** Masks values that depend on elections or file sizes, and the spaces that Go's protojson adds randomly per build. */
 function masked(text: string): string {
   return (
     text
       .replaceAll(/, "/g, `,"`)
       .replaceAll(/, \{/g, ",{")
       .replaceAll("proto:\u00a0", "proto: ")
-      // Which of its two clocks ends a stream first, etcd leaves to chance.
+      // In etcd, two timers race to end the stream, and each has its own message.
       .replace("stream terminated by RST_STREAM with error code: CANCEL", "context deadline exceeded")
       .replaceAll(
         /"(raft_term|raftTerm|raftIndex|raftAppliedIndex|dbSize|dbSizeInUse)":"\d+"/g,

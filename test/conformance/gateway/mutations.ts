@@ -1,9 +1,9 @@
-// Bodies that are nearly right: seeded mutations of good ones. Most are refused, and the words of the refusal count.
+// Seeded mutations of valid request bodies. Most are rejected, and the error messages must match etcd's.
 
 import type { Random } from "../../../node/lib/random.ts";
-import type { Question } from "./ask.ts";
+import type { GatewayRequest } from "./ask.ts";
 
-const originals: readonly Question[] = [
+const originals: readonly GatewayRequest[] = [
   {
     path: "/v3/kv/range",
     body: `{"key":"Zm9v","range_end":"Zm9w","limit":"2","revision":0,"sort_order":"DESCEND","sortTarget":"MOD",
@@ -26,8 +26,8 @@ const pieces: readonly string[] = [
   ...["null", "true", "1e5", ".5", "1.50", "9223372036854775808", `"key"`, `"key":1,`],
 ];
 
-export function mutated(random: Random): Question {
-  const { path, body = "" } = originals[random.below(originals.length)] as Question;
+export function mutated(random: Random): GatewayRequest {
+  const { path, body = "" } = originals[random.below(originals.length)] as GatewayRequest;
   let text = Buffer.from(body).toString("latin1");
   for (let count = 1 + random.below(3); count > 0; count--) text = mutatedOnce(text, random);
   return { path, body: text };

@@ -1,9 +1,9 @@
-// Asks the JSON gateways of both kinds of member the same, one after the other on the same ports, and compares status,
-// fields and bodies: a script, and behind it bodies that are nearly right.
+// Sends the same requests to the JSON gateways of etcd and the member under test, on the same ports, and compares
+// status, headers and bodies. The requests are a fixed script followed by mutated bodies.
 
 import { SeededRandom } from "../../../node/lib/random.ts";
 import { type Member, type MemberKind, start } from "../../tools/member.ts";
-import { ask, askByPost, type Question } from "./ask.ts";
+import { type GatewayRequest, sendAsPost, sendRequest } from "./ask.ts";
 import { mutated } from "./mutations.ts";
 import { script } from "./script.ts";
 
@@ -15,32 +15,32 @@ export async function runGateway(
   report: (ok: boolean, name: string) => void,
 ): Promise<void> {
   const random = new SeededRandom(seed);
-  const questions = [...script, ...Array.from({ length: mutationCount }, () => mutated(random))];
+  const requests = [...script, ...Array.from({ length: mutationCount }, () => mutated(random))];
   const reference = await start({ kind: "etcd" });
-  const expected = await askAll(reference, questions).finally(() => reference.stop());
+  const expected = await sendAll(reference, requests).finally(() => reference.stop());
   const subject = await start({ kind: subjectKind, ports: reference.ports });
-  const got = await askAll(subject, questions).finally(() => subject.stop());
+  const got = await sendAll(subject, requests).finally(() => subject.stop());
   let equal = 0;
-  for (const [i, question] of questions.entries()) {
+  for (const [i, spec] of requests.entries()) {
     if (expected[i] === got[i]) equal++;
-    else report(false, `gateway: ${shown(question)}\n${bothOf(expected[i] ?? "", got[i] ?? "")}`);
+    else report(false, `gateway: ${shown(spec)}\n${bothOf(expected[i] ?? "", got[i] ?? "")}`);
   }
-  const { length } = questions;
-  report(equal === length, `gateway: ${equal} of ${length} answers are equal, mutations of seed ${seed}`);
+  const { length } = requests;
+  report(equal === length, `gateway: ${equal} of ${length} responses are equal, mutations of seed ${seed}`);
 }
 
-async function askAll(member: Member, questions: readonly Question[]): Promise<readonly string[]> {
-  const answers: string[] = [];
-  for (const question of questions) {
-    const send = member.kind === "etcd" && question.isSingleRequest === true ? askByPost : ask;
-    answers.push(await send(member.clientUrl, question).catch((error: Error) => `error: ${error.message}`));
+async function sendAll(member: Member, requests: readonly GatewayRequest[]): Promise<readonly string[]> {
+  const responses: string[] = [];
+  for (const spec of requests) {
+    const send = member.kind === "etcd" && spec.isSingleRequest === true ? sendAsPost : sendRequest;
+    responses.push(await send(member.clientUrl, spec).catch((error: Error) => `error: ${error.message}`));
   }
-  return answers;
+  return responses;
 }
 
 const shownCharacters = 300;
 
-function shown({ method = "POST", path, body = "", headers = {}, webSocket }: Question): string {
+function shown({ method = "POST", path, body = "", headers = {}, webSocket }: GatewayRequest): string {
   const what = webSocket === undefined ? `${method} ${path}` : `WebSocket ${path} ${webSocket.messages}`;
   return `${what} ${JSON.stringify(headers)} ${body}`.slice(0, shownCharacters);
 }

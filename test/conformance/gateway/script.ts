@@ -1,17 +1,17 @@
-// What the gateways are asked, in this order. Keys and values are base64: Zm9v is foo, YmFy is bar.
+// The requests that are sent to both gateways, in order. Keys and values are base64: Zm9v is foo, YmFy is bar.
 
-import { lastToken, type Question } from "./ask.ts";
+import { type GatewayRequest, lastToken } from "./ask.ts";
 
-const post = (path: string, body: string, more: Partial<Question> = {}): Question => ({
+const post = (path: string, body: string, more: Partial<GatewayRequest> = {}): GatewayRequest => ({
   path,
   body,
   ...more,
 });
-const range = (body: string): Question => post("/v3/kv/range", body);
-const put = (body: string): Question => post("/v3/kv/put", body);
-const txn = (body: string): Question => post("/v3/kv/txn", body);
+const range = (body: string): GatewayRequest => post("/v3/kv/range", body);
+const put = (body: string): GatewayRequest => post("/v3/kv/put", body);
+const txn = (body: string): GatewayRequest => post("/v3/kv/txn", body);
 
-const kv: readonly Question[] = [
+const kv: readonly GatewayRequest[] = [
   put(`{"key":"Zm9v","value":"YmFy"}`),
   put(`{"key":"Zm9v","value":"YmF6","prevKv":true}`),
   put(`{"key":"Zm9v","value":"YmF6","prev_kv":true,"ignoreLease":false}`),
@@ -160,9 +160,9 @@ const rangeBodies: readonly string[] = [
   `{"bogus":${"[".repeat(10_000)}`,
 ];
 
-const addMember = (body: string): Question => post("/v3/cluster/member/add", body);
+const addMember = (body: string): GatewayRequest => post("/v3/cluster/member/add", body);
 
-const lists: readonly Question[] = [
+const lists: readonly GatewayRequest[] = [
   addMember(`{"peerURLs":"http://127.0.0.1:1"}`),
   addMember(`{"peerURLs":[null]}`),
   addMember(`{"peerURLs":[1]}`),
@@ -174,7 +174,7 @@ const lists: readonly Question[] = [
   txn(`{"compare":["a"]}`),
 ];
 
-const leases: readonly Question[] = [
+const leases: readonly GatewayRequest[] = [
   post("/v3/lease/grant", `{"ID":"77","TTL":1000}`),
   post("/v3/lease/grant", `{"ID":"77","TTL":1000}`),
   post("/v3/lease/grant", `{"ID":"9223372036854775807","TTL":"1000"}`),
@@ -199,9 +199,9 @@ const leases: readonly Question[] = [
   post("/v3/lease/revoke", `{"ID":77}`),
 ];
 
-const watch = (body: string, lines: number): Question => post("/v3/watch", body, { lines });
+const watch = (body: string, lines: number): GatewayRequest => post("/v3/watch", body, { lines });
 
-const watches: readonly Question[] = [
+const watches: readonly GatewayRequest[] = [
   put(`{"key":"dw==","value":"MQ=="}`),
   put(`{"key":"dw==","value":"Mg=="}`),
   post("/v3/kv/deleterange", `{"key":"dw=="}`),
@@ -222,10 +222,11 @@ const watches: readonly Question[] = [
 const leader = `"name":"Zw==","key":"Zy8xZg==","lease":31`;
 
 /**
- * Asks by a lease of its own for something that another one holds, and gives up. The member takes the key of who gave up
- * away behind the answer; with the lease it is gone for sure, so the revisions of later answers are fixed.
+ * Uses a new lease to wait for a lock or election that another lease holds, and times out. The member deletes the
+ * waiter's key only after it responds. Revoking the lease ensures that the key is gone, so later revisions are
+ * deterministic.
  */
-function inVain(path: string, name: string, lease: number): readonly Question[] {
+function timedOutWaiter(path: string, name: string, lease: number): readonly GatewayRequest[] {
   return [
     post("/v3/lease/grant", `{"ID":${lease},"TTL":1000}`),
     post(path, `{"name":"${name}","lease":${lease}}`, { headers: { "grpc-timeout": "300m" } }),
@@ -233,16 +234,16 @@ function inVain(path: string, name: string, lease: number): readonly Question[] 
   ];
 }
 
-const locks: readonly Question[] = [
+const locks: readonly GatewayRequest[] = [
   post("/v3/lease/grant", `{"ID":31,"TTL":1000}`),
   post("/v3/lock/lock", `{"name":"bA==","lease":31}`),
-  ...inVain("/v3/lock/lock", "bA==", 32),
+  ...timedOutWaiter("/v3/lock/lock", "bA==", 32),
   post("/v3/lock/lock", `{"name":"bA==","lease":33}`),
   post("/v3/lock/unlock", `{"key":"bC8xZg=="}`),
   post("/v3/lock/unlock", "{}"),
   post("/v3/election/leader", `{"name":"Zw=="}`),
   post("/v3/election/campaign", `{"name":"Zw==","lease":31,"value":"YQ=="}`),
-  ...inVain("/v3/election/campaign", "Zw==", 34),
+  ...timedOutWaiter("/v3/election/campaign", "Zw==", 34),
   post("/v3/election/leader", `{"name":"Zw=="}`),
   post("/v3/election/observe", `{"name":"Zw=="}`, { lines: 1 }),
   post("/v3/election/observe", `{"name":"bm9uZQ=="}`, { headers: { "grpc-timeout": "300m" } }),
@@ -253,7 +254,7 @@ const locks: readonly Question[] = [
   post("/v3/lease/revoke", `{"ID":31}`),
 ];
 
-const maintenance: readonly Question[] = [
+const maintenance: readonly GatewayRequest[] = [
   post("/v3/maintenance/status", "{}"),
   post("/v3/maintenance/hash", "{}"),
   post("/v3/maintenance/hashkv", "{}"),
@@ -279,7 +280,7 @@ const maintenance: readonly Question[] = [
   post("/v3/cluster/member/promote", `{"ID":"1"}`),
 ];
 
-const auth: readonly Question[] = [
+const auth: readonly GatewayRequest[] = [
   post("/v3/auth/authenticate", `{"name":"root","password":"a"}`),
   post("/v3/auth/status", "{}"),
   post("/v3/auth/enable", "{}"),
@@ -299,7 +300,7 @@ const auth: readonly Question[] = [
   post("/v3/auth/role/revoke", `{"role":"root","key":"YQ=="}`),
 ];
 
-const methodsAndPaths: readonly Question[] = [
+const methodsAndPaths: readonly GatewayRequest[] = [
   ...["GET", "PUT", "DELETE", "PATCH", "HEAD", "OPTIONS"].flatMap((method) => [
     { method, path: "/v3/kv/range", body: `{"key":"Zm9v"}` },
     { method, path: "/v3/bogus" },
@@ -340,7 +341,7 @@ const methodsAndPaths: readonly Question[] = [
 
 const form = "application/x-www-form-urlencoded";
 
-const headers: readonly Question[] = [
+const headers: readonly GatewayRequest[] = [
   ...[form, "application/json", "text/plain", ";;;", "application/grpc", ""].map((type) =>
     post("/v3/kv/range", `{"key":"Zm9v"}`, { headers: { "content-type": type, accept: "text/html" } }),
   ),
@@ -366,7 +367,11 @@ const headers: readonly Question[] = [
   post("/v3/kv/range", `{"key":"Zm9v"}`, { headers: { "x-http-method-override": "GET" } }),
 ];
 
-const socket = (path: string, messages: readonly string[], more: Partial<Question> = {}): Question => ({
+const socket = (
+  path: string,
+  messages: readonly string[],
+  more: Partial<GatewayRequest> = {},
+): GatewayRequest => ({
   path,
   webSocket: { messages },
   ...more,
@@ -374,7 +379,7 @@ const socket = (path: string, messages: readonly string[], more: Partial<Questio
 
 const single = { isSingleRequest: true };
 
-const webSockets: readonly Question[] = [
+const webSockets: readonly GatewayRequest[] = [
   socket("/v3/watch", [`{"create_request":{"key":"dw=="}}`, `{"create_request":`, `{"key":"eA=="}}`], {
     lines: 2,
   }),
@@ -399,7 +404,7 @@ const webSockets: readonly Question[] = [
 
 const sized = (bytes: number): string => Buffer.alloc(bytes, "x").toString("base64");
 
-const sizes: readonly Question[] = [
+const sizes: readonly GatewayRequest[] = [
   put(`{"key":"Zm9v","value":"${sized(1_500_000)}"}`),
   range(`{"key":"Zm9v"}`),
   put(`{"key":"Zm9v","value":"${sized(1_700_000)}"}`),
@@ -407,10 +412,10 @@ const sizes: readonly Question[] = [
   put(`{"key":"Zm9v","value":"YmFy"}`),
 ];
 
-const signedIn = { headers: { authorization: lastToken } };
+const authenticated = { headers: { authorization: lastToken } };
 
-/** From the first user to the end of authentication. */
-const users: readonly Question[] = [
+/** Adds users, enables authentication, and finally disables it. */
+const users: readonly GatewayRequest[] = [
   post("/v3/auth/user/add", `{"name":"root","password":"secret"}`),
   post("/v3/auth/user/add", `{"name":"cn","options":{"no_password":true}}`),
   post("/v3/auth/role/add", `{"name":"root"}`),
@@ -425,21 +430,21 @@ const users: readonly Question[] = [
   range(`{"key":"Zm9v"}`),
   post("/v3/kv/range", `{"key":"Zm9v"}`, { headers: { authorization: "a.1" } }),
   post("/v3/auth/authenticate", `{"name":"root","password":"secret"}`),
-  post("/v3/kv/range", `{"key":"Zm9v"}`, signedIn),
+  post("/v3/kv/range", `{"key":"Zm9v"}`, authenticated),
   post("/v3/kv/range", `{"key":"Zm9v"}`, { headers: { authorization: `Bearer ${lastToken}` } }),
   post("/v3/kv/range", `{"key":"Zm9v"}`, { headers: { "grpc-metadata-token": lastToken } }),
   post("/v3/watch", `{"create_request":{"key":"Zm9v"}}`, { lines: 1 }),
-  post("/v3/watch", `{"create_request":{"key":"Zm9v"}}`, { ...signedIn, lines: 1 }),
+  post("/v3/watch", `{"create_request":{"key":"Zm9v"}}`, { ...authenticated, lines: 1 }),
   post("/v3/lease/keepalive", `{"ID":"77"}`),
-  post("/v3/auth/status", "{}", signedIn),
-  post("/v3/auth/user/list", "{}", signedIn),
-  post("/v3/auth/user/delete", `{"name":"root"}`, signedIn),
+  post("/v3/auth/status", "{}", authenticated),
+  post("/v3/auth/user/list", "{}", authenticated),
+  post("/v3/auth/user/delete", `{"name":"root"}`, authenticated),
   post("/v3/auth/disable", "{}"),
-  post("/v3/auth/disable", "{}", signedIn),
+  post("/v3/auth/disable", "{}", authenticated),
   post("/v3/auth/status", "{}"),
 ];
 
-export const script: readonly Question[] = [
+export const script: readonly GatewayRequest[] = [
   ...kv,
   ...rangeBodies.map(range),
   ...lists,

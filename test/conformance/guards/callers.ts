@@ -1,4 +1,4 @@
-// Certificates of all kinds that somebody may come with, made for the run.
+// Generates the valid and invalid certificates that callers present.
 import { readFileSync, writeFileSync } from "node:fs";
 import {
   Authority,
@@ -8,27 +8,27 @@ import {
 
 export interface Caller {
   readonly name: string;
-  /** Undefined: shows nothing. */
+  /** Undefined if the caller presents no certificate. */
   readonly pair: { readonly cert: Buffer; readonly key: Buffer } | undefined;
 }
 
 export interface Certificates {
   readonly server: IssuedPair;
   readonly root: string;
-  /** The file of the authority below the root that issued "below" and "below-alone". */
+  /** The file of the intermediate CA that issued "below" and "below-alone". */
   readonly below: string;
-  /** Lists of revoked certificates. */
+  /** The paths of the certificate revocation lists. */
   readonly revoked: string;
   readonly revokedBelow: string;
   readonly revokedPem: string;
   readonly callers: readonly Caller[];
-  /** The same kinds as other members' certificates. */
+  /** The same variants, issued as server certificates for peers. */
   readonly peers: readonly Caller[];
 }
 
 const hosts = ["127.0.0.1", "::1", "localhost", "allowed.example"];
 
-/** By name: what differs from a client's certificate that nobody has anything against. */
+/** How each named variant differs from a valid client certificate. */
 const kinds: Readonly<Record<string, Partial<IssueOptions>>> = {
   right: {},
   revoked: {},
@@ -56,17 +56,17 @@ const kinds: Readonly<Record<string, Partial<IssueOptions>>> = {
   "sha-1": { hash: "SHA-1" },
 };
 
-export async function makeCertificates(folder: string): Promise<Certificates> {
-  const root = await Authority.create(folder, "root");
-  const stranger = await Authority.create(folder, "stranger");
+export async function createCertificates(dir: string): Promise<Certificates> {
+  const root = await Authority.create(dir, "root");
+  const stranger = await Authority.create(dir, "stranger");
   const { authority: below, serial: belowSerial } = await root.intermediate("below-root");
   const lists = {
-    revoked: `${folder}/revoked.crl`,
-    revokedBelow: `${folder}/below.crl`,
-    revokedPem: `${folder}/pem.crl`,
+    revoked: `${dir}/revoked.crl`,
+    revokedBelow: `${dir}/below.crl`,
+    revokedPem: `${dir}/pem.crl`,
   };
-  const authorities = { root, stranger, below };
-  const callers = await issueAll(authorities, "clientAuth");
+  const cas = { root, stranger, below };
+  const callers = await issueAll(cas, "clientAuth");
   const serial = callers.get("revoked")?.serial ?? "";
   await root.revoke(lists.revoked, [serial], "der");
   await root.revoke(lists.revokedBelow, [belowSerial], "der");
@@ -77,18 +77,18 @@ export async function makeCertificates(folder: string): Promise<Certificates> {
     below: below.caFile,
     ...lists,
     callers: [{ name: "nobody", pair: undefined }, ...read(callers)],
-    peers: read(await issueAll(authorities, "serverAuth")),
+    peers: read(await issueAll(cas, "serverAuth")),
   };
 }
 
-interface Authorities {
+interface Cas {
   readonly root: Authority;
   readonly stranger: Authority;
   readonly below: Authority;
 }
 
 async function issueAll(
-  { root, stranger, below }: Authorities,
+  { root, stranger, below }: Cas,
   usage: "clientAuth" | "serverAuth",
 ): Promise<ReadonlyMap<string, IssuedPair>> {
   const usual = { commonName: "good", hosts, usages: [usage] } as const;

@@ -17,7 +17,7 @@ import {
 import * as values from "./chain-values.ts";
 import { oneIn, pick } from "./random-certificates.ts";
 
-export interface Scene {
+export interface ChainSetup {
   /** The leaf is first and the root is last. The root is trusted, and the others are sent. */
   readonly chain: readonly Draft[];
   /** These are sent between the leaf and its CAs. */
@@ -33,7 +33,7 @@ export interface Topic {
   readonly chainCount: number;
   /** The reason why we may reject a chain that Go accepts. Without one the verdicts must be equal. */
   readonly stricter?: string;
-  change(scene: Scene, random: SeededRandom): void;
+  change(setup: ChainSetup, random: SeededRandom): void;
 }
 
 export const topics: readonly Topic[] = [
@@ -92,17 +92,17 @@ function some<T>(random: SeededRandom, from: readonly T[], countMax: number): T[
 }
 
 /** Returns a certificate of the chain, or sometimes one that is sent but not needed. */
-function anyDraft({ chain, alsoSent }: Scene, random: SeededRandom): Draft {
+function anyDraft({ chain, alsoSent }: ChainSetup, random: SeededRandom): Draft {
   if (!oneIn(random, 5)) return pick(random, chain);
   const unused = draftChain(6)[5] as Draft;
   alsoSent.push(unused);
   return unused;
 }
 
-function hostNames(scene: Scene, random: SeededRandom): void {
+function hostNames(setup: ChainSetup, random: SeededRandom): void {
   const names = some(random, [...values.plainNames, ...values.otherNames.slice(-4)], 12);
-  setExtension(scene.chain[0] as Draft, "names", sequence(...names));
-  scene.host = pick(random, values.askedHosts);
+  setExtension(setup.chain[0] as Draft, "names", sequence(...names));
+  setup.host = pick(random, values.verifiedHosts);
 }
 
 function constraintsOf(names: readonly Buffer[], bases: readonly Buffer[]): Topic["change"] {
@@ -120,7 +120,7 @@ function constraintsOf(names: readonly Buffer[], bases: readonly Buffer[]): Topi
   };
 }
 
-function basicConstraints({ chain }: Scene, random: SeededRandom): void {
+function basicConstraints({ chain }: ChainSetup, random: SeededRandom): void {
   const draft = pick(random, chain);
   const length = der(0x02, `0${random.below(3)}`);
   setExtension(draft, "basicConstraints", sequence(pick(random, ["0101ff", "0101ff", "010100", ""]), length));
@@ -128,7 +128,7 @@ function basicConstraints({ chain }: Scene, random: SeededRandom): void {
   if (oneIn(random, 2)) draft.version = pick(random, values.versions);
 }
 
-function keyUsages({ chain }: Scene, random: SeededRandom): void {
+function keyUsages({ chain }: ChainSetup, random: SeededRandom): void {
   for (const draft of some(random, chain, 3)) {
     setExtension(
       draft,
@@ -147,11 +147,11 @@ function keyUsages({ chain }: Scene, random: SeededRandom): void {
   }
 }
 
-function validity({ chain }: Scene, random: SeededRandom): void {
+function validity({ chain }: ChainSetup, random: SeededRandom): void {
   pick(random, chain)[pick(random, ["notBefore", "notAfter"] as const)] = pick(random, values.validTimes);
 }
 
-function policies({ chain }: Scene, random: SeededRandom): void {
+function policies({ chain }: ChainSetup, random: SeededRandom): void {
   const skip = (tag: number): Buffer => der(tag, `0${random.below(3)}`);
   const policy = (): Buffer => objectId(pick(random, oneIn(random, 8) ? values.policies : ["2a01", "2a02"]));
   for (const draft of chain) {
@@ -179,7 +179,7 @@ function selfIssue(chain: readonly Draft[], random: SeededRandom): void {
   if (level > 0) (chain[level - 1] as Draft).issuer = draft.subject;
 }
 
-function signatures({ chain }: Scene, random: SeededRandom): void {
+function signatures({ chain }: ChainSetup, random: SeededRandom): void {
   const level = random.below(chain.length);
   const signer = pick(random, values.oddSigners);
   (chain[level] as Draft).signer = signer;
@@ -187,8 +187,8 @@ function signatures({ chain }: Scene, random: SeededRandom): void {
   if (issuer !== undefined && !oneIn(random, 8)) issuer.publicKey = signer.publicKey;
 }
 
-function keys(scene: Scene, random: SeededRandom): void {
-  const draft = oneIn(random, 2) ? (scene.chain[0] as Draft) : anyDraft(scene, random);
+function keys(setup: ChainSetup, random: SeededRandom): void {
+  const draft = oneIn(random, 2) ? (setup.chain[0] as Draft) : anyDraft(setup, random);
   draft.publicKey = oneIn(random, 3)
     ? pick(random, values.oddSigners).publicKey
     : pick(random, values.oddKeys);
@@ -202,7 +202,7 @@ function setKeyIds(drafts: readonly Draft[], random: SeededRandom): void {
 }
 
 /** Adds cross-signed copies, which may form cycles, and then breaks one certificate so that another path is needed. */
-function paths({ chain, alsoSent, alsoTrusted }: Scene, random: SeededRandom): void {
+function paths({ chain, alsoSent, alsoTrusted }: ChainSetup, random: SeededRandom): void {
   if (oneIn(random, 4)) selfIssue(chain, random);
   for (let count = random.below(5); count > 0; count--) {
     const { issuer, signer } = pick(random, chain);
@@ -222,7 +222,7 @@ function paths({ chain, alsoSent, alsoTrusted }: Scene, random: SeededRandom): v
  * Sends CAs that have the name of the leaf's issuer and lead nowhere. Ten self-signed ones use up the limit if they are
  * tried before the real issuer, which depends on the key ids. About a hundred with another key use it up exactly.
  */
-function manyCandidates({ chain, alsoSent }: Scene, random: SeededRandom): void {
+function manyCandidates({ chain, alsoSent }: ChainSetup, random: SeededRandom): void {
   const [leaf, issuer = leaf] = chain as readonly [Draft, Draft?];
   const isLoop = oneIn(random, 2);
   const decoy = isLoop
@@ -233,8 +233,8 @@ function manyCandidates({ chain, alsoSent }: Scene, random: SeededRandom): void 
   for (let i = 0; i < count; i++) alsoSent.push(copyOf(decoy, { serial: der(0x02, Uint8Array.of(1, i)) }));
 }
 
-function extensions(scene: Scene, random: SeededRandom): void {
-  const draft = anyDraft(scene, random);
+function extensions(setup: ChainSetup, random: SeededRandom): void {
+  const draft = anyDraft(setup, random);
   const name = pick(random, extensionNames);
   const isValid = oneIn(random, 4);
   const choices = values.extensionValues[name].slice(0, isValid ? 1 : undefined);
@@ -243,8 +243,8 @@ function extensions(scene: Scene, random: SeededRandom): void {
     draft.extensions.set("duplicate", draft.extensions.get(extensionIds[name]) ?? "");
 }
 
-function fields(scene: Scene, random: SeededRandom): void {
-  const draft = anyDraft(scene, random);
+function fields(setup: ChainSetup, random: SeededRandom): void {
+  const draft = anyDraft(setup, random);
   const setNames = (): void =>
     setExtension(draft, "names", sequence(pick(random, [...values.malformedNames, ...values.otherNames])));
   const changes = [
@@ -256,15 +256,15 @@ function fields(scene: Scene, random: SeededRandom): void {
         nameConstraints({ excluded: [pick(random, values.malformedBases)] }),
       ),
     () => Object.assign(draft, { [pick(random, ["notBefore", "notAfter"])]: pick(random, values.oddTimes) }),
-    () => Object.assign(scene.chain[0] as Draft, { subject: commonName(pick(random, values.nameValues)) }),
+    () => Object.assign(setup.chain[0] as Draft, { subject: commonName(pick(random, values.nameValues)) }),
     () => Object.assign(draft, { serial: pick(random, values.serials) }),
   ];
   pick(random, changes)();
 }
 
 /** Fills a certificate with valid extensions and changes one byte. The signature is valid for the changed bytes. */
-function changedByte(scene: Scene, random: SeededRandom): void {
-  const draft = anyDraft(scene, random);
+function changedByte(setup: ChainSetup, random: SeededRandom): void {
+  const draft = anyDraft(setup, random);
   for (const name of extensionNames) {
     if (oneIn(random, 2)) setExtension(draft, name, values.extensionValues[name][0] ?? "");
   }
@@ -273,5 +273,5 @@ function changedByte(scene: Scene, random: SeededRandom): void {
     const at = position % body.length;
     body.writeUInt8(body.readUInt8(at) ^ bits, at);
   };
-  scene.damage = { draft, apply };
+  setup.damage = { draft, apply };
 }

@@ -32,7 +32,7 @@ export const hosts = [
   ...["*", "b.*.example", "a_b.example", "-a.example", "10.0.0.1", "other", "", "a.example.", ".a.example"],
   ...["b..a.example", "a b.example", "a.example\0.other"],
 ];
-export const askedHosts = [
+export const verifiedHosts = [
   ...hosts,
   ...[
     "c.example",

@@ -5,8 +5,8 @@ import { type Certificate, readCertificate } from "../../../node/network/tls/go/
 import { chainRefusal } from "../../../node/network/tls/go/chain.ts";
 import { hostNameRefusal } from "../../../node/network/tls/go/host-name.ts";
 import { type Draft, draftChain, draftsNowMs, signed } from "../../../node/network/tls/testing/drafts.ts";
-import { type Scene, type Topic, topics } from "./chain-topics.ts";
-import { type Judgement, judgedByGo, type Question } from "./chains.ts";
+import { type ChainSetup, type Topic, topics } from "./chain-topics.ts";
+import { type Verification, type VerifyResult, verifyWithGo } from "./chains.ts";
 import { pick } from "./random-certificates.ts";
 
 type Report = (ok: boolean, name: string) => void;
@@ -63,10 +63,14 @@ export async function runChangedChains(seed: number, report: Report): Promise<vo
   const reasons = new Set<string>();
   for (const topic of topics) {
     const certificates: Buffer[] = [];
-    const questions = Array.from({ length: topic.chainCount }, () => questionOf(topic, random, certificates));
-    const expected = await judgedByGo(certificates, questions);
+    const verifications = Array.from({ length: topic.chainCount }, () =>
+      verificationOf(topic, random, certificates),
+    );
+    const expected = await verifyWithGo(certificates, verifications);
     for (const { chain, host } of expected) reasons.add(chain).add(host);
-    compare({ topic, certificates, questions, expected }, (ok, text) => report(ok, `${text}, seed ${seed}`));
+    compare({ topic, certificates, verifications, expected }, (ok, text) =>
+      report(ok, `${text}, seed ${seed}`),
+    );
   }
   const seen = [...reasons].join("\n");
   const missing = reasonsExpected.filter((reason) => !new RegExp(reason).test(seen));
@@ -77,21 +81,21 @@ export async function runChangedChains(seed: number, report: Report): Promise<vo
 }
 
 /** Appends the certificates of the question to `certificates`. */
-function questionOf(topic: Topic, random: SeededRandom, certificates: Buffer[]): Question {
+function verificationOf(topic: Topic, random: SeededRandom, certificates: Buffer[]): Verification {
   const chain = draftChain(pick(random, [1, 2, 2, 3, 3, 3, 4, 5]));
-  const scene: Scene = { chain, alsoSent: [], alsoTrusted: [], host: "a.example" };
-  topic.change(scene, random);
-  const places = new Map<Draft, number>();
-  const placeOf = (draft: Draft): number => {
-    const damage = scene.damage?.draft === draft ? scene.damage.apply : undefined;
-    if (!places.has(draft)) places.set(draft, certificates.push(signed(draft, damage)) - 1);
-    return places.get(draft) as number;
+  const setup: ChainSetup = { chain, alsoSent: [], alsoTrusted: [], host: "a.example" };
+  topic.change(setup, random);
+  const indexes = new Map<Draft, number>();
+  const indexOf = (draft: Draft): number => {
+    const damage = setup.damage?.draft === draft ? setup.damage.apply : undefined;
+    if (!indexes.has(draft)) indexes.set(draft, certificates.push(signed(draft, damage)) - 1);
+    return indexes.get(draft) as number;
   };
   return {
-    sent: [...chain.slice(0, 1), ...scene.alsoSent, ...chain.slice(1, -1)].map(placeOf),
-    trusted: [...chain.slice(-1), ...scene.alsoTrusted].map(placeOf),
+    sent: [...chain.slice(0, 1), ...setup.alsoSent, ...chain.slice(1, -1)].map(indexOf),
+    trusted: [...chain.slice(-1), ...setup.alsoTrusted].map(indexOf),
     usage: pick(random, ["clientAuth", "serverAuth"]),
-    host: scene.host,
+    host: setup.host,
     timeMs: draftsNowMs,
   };
 }
@@ -99,32 +103,35 @@ function questionOf(topic: Topic, random: SeededRandom, certificates: Buffer[]):
 interface Batch {
   readonly topic: Topic;
   readonly certificates: readonly Buffer[];
-  readonly questions: readonly Question[];
-  readonly expected: readonly Judgement[];
+  readonly verifications: readonly Verification[];
+  readonly expected: readonly VerifyResult[];
 }
 
-function compare({ topic, certificates, questions, expected }: Batch, report: Report): void {
+function compare({ topic, certificates, verifications, expected }: Batch, report: Report): void {
   const counts = { accepted: 0, rejected: 0, stricter: 0, wrong: 0 };
-  for (const [i, question] of questions.entries()) {
-    const go = expected[i] as Judgement;
-    const ours = judged(certificates, question);
+  for (const [i, verification] of verifications.entries()) {
+    const go = expected[i] as VerifyResult;
+    const ours = verify(certificates, verification);
     const outcome = outcomeOf(topic, { ours, go });
     counts[outcome]++;
     if (outcome !== "wrong" || counts.wrong > differencesShown) continue;
-    const shown = [...question.sent, ...question.trusted].map((at) => certificates[at]?.toString("base64"));
+    const shown = [...verification.sent, ...verification.trusted].map((at) =>
+      certificates[at]?.toString("base64"),
+    );
     const both = `${JSON.stringify(ours)}; Go says ${JSON.stringify(go)}`;
-    report(false, `chains: ${topic.name}: ${JSON.stringify(question)}: ${both}\n${shown.join("\n")}\n`);
+    report(false, `chains: ${topic.name}: ${JSON.stringify(verification)}: ${both}\n${shown.join("\n")}\n`);
   }
   const { accepted, rejected, stricter, wrong } = counts;
-  const isTelling = Math.min(accepted, rejected) >= questions.length / 20 && stricter < questions.length / 2;
+  const isMeaningful =
+    Math.min(accepted, rejected) >= verifications.length / 20 && stricter < verifications.length / 2;
   const onlyWe = stricter === 0 ? "" : `, only we reject ${stricter} (${topic.stricter})`;
   const summary = `both accept ${accepted}, both reject ${rejected}${onlyWe}, ${wrong} wrong`;
-  report(wrong === 0 && isTelling, `chains: ${topic.name}: ${summary}`);
+  report(wrong === 0 && isMeaningful, `chains: ${topic.name}: ${summary}`);
 }
 
 function outcomeOf(
   topic: Topic,
-  { ours, go }: { readonly ours: Judgement | Error; readonly go: Judgement },
+  { ours, go }: { readonly ours: VerifyResult | Error; readonly go: VerifyResult },
 ): "accepted" | "rejected" | "stricter" | "wrong" {
   if (ours instanceof Error) return "wrong";
   if (ours.chain !== "") {
@@ -137,17 +144,17 @@ function outcomeOf(
 }
 
 /** Reading a certificate may throw. Verifying one must not, so such an error is returned as a fault. */
-function judged(certificates: readonly Buffer[], question: Question): Judgement | Error {
-  const read = (places: readonly number[]): Certificate[] =>
-    places.map((at) => readCertificate(certificates[at] as Buffer));
+function verify(certificates: readonly Buffer[], verification: Verification): VerifyResult | Error {
+  const read = (indexes: readonly number[]): Certificate[] =>
+    indexes.map((at) => readCertificate(certificates[at] as Buffer));
   let isRead = false;
   try {
-    const sent = read(question.sent) as [Certificate, ...Certificate[]];
-    const trusted = read(question.trusted);
+    const sent = read(verification.sent) as [Certificate, ...Certificate[]];
+    const trusted = read(verification.trusted);
     isRead = true;
     return {
-      chain: chainRefusal({ sent, trusted, usage: question.usage, nowMs: question.timeMs }) ?? "",
-      host: hostNameRefusal(sent[0], question.host) ?? "",
+      chain: chainRefusal({ sent, trusted, usage: verification.usage, nowMs: verification.timeMs }) ?? "",
+      host: hostNameRefusal(sent[0], verification.host) ?? "",
     };
   } catch (error) {
     return isRead ? Object.assign(new Error(), { threw: String(error) }) : { chain: String(error), host: "" };

@@ -1,12 +1,12 @@
-// Whom a member talks to: it starts as one of a cluster whose other members have certificates of all kinds, and those
-// that hear a request were trusted.
+// Tests which peer certificates a member trusts on outgoing connections. The member starts in a cluster of stub peers
+// with every certificate variant. A peer that receives a request was trusted.
 import { once } from "node:events";
 import { createServer, type Server } from "node:https";
 import type { AddressInfo } from "node:net";
 import { setTimeout as delay } from "node:timers/promises";
 import { loopback, type MemberKind, start } from "../../tools/member.ts";
 import { freePorts } from "../../tools/ports.ts";
-import type { Answer } from "./ask.ts";
+import type { Verdict } from "./ask.ts";
 import type { Caller, Certificates } from "./callers.ts";
 import type { Flags } from "./settings.ts";
 
@@ -18,19 +18,19 @@ export interface OutgoingSetting {
 const pollMs = 50;
 const pollsMax = 1_200;
 
-/** Undefined: the member has not come, or not come to an end with it. */
+/** A stub peer. `seen` is undefined until the member has sent a request or closed a connection. */
 interface Peer {
   readonly name: string;
   readonly server: Server;
   readonly url: string;
-  seen: Answer | undefined;
+  seen: Verdict | undefined;
 }
 
-export async function whomItTrusts(
+export async function trustedPeers(
   kind: MemberKind,
   { name, flags }: OutgoingSetting,
   files: Certificates,
-): Promise<ReadonlyMap<string, Answer | "not asked">> {
+): Promise<ReadonlyMap<string, Verdict | "not asked">> {
   const peers = await Promise.all(
     files.peers.flatMap((peer) => [loopback, "localhost"].map((host) => listen(peer, host))),
   );
@@ -64,7 +64,7 @@ async function listen({ name, pair }: Caller, host: string): Promise<Peer> {
     peer.seen = "in";
     response.writeHead(404).end();
   }).listen(0, loopback);
-  // Go's clients look at the certificate within the handshake, ours behind it: both go without a request.
+  // Go checks the certificate during the handshake, etcdlike right after it. Both disconnect without a request.
   const leave = (): void => {
     peer.seen ??= "out";
   };

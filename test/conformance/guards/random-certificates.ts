@@ -1,4 +1,4 @@
-// Certificates of few subjects that sign each other, rightly and wrongly, with whatever may stand in them.
+// Generates certificates for a few subjects that sign each other, validly and invalidly, with random extensions.
 import "reflect-metadata";
 import { webcrypto } from "node:crypto";
 import { isIP } from "node:net";
@@ -35,7 +35,7 @@ export async function randomCertificates(
   for (let i = 0; i < count; i++) {
     const subject = random.below(subjectCount);
     const issuer = random.below(subjectCount);
-    // Now and then it is somebody else who signs in the issuer's name.
+    // Occasionally sign with a key that does not belong to the named issuer.
     const signer = oneIn(random, 20) ? random.below(subjectCount) : issuer;
     const certificate = await x509.X509CertificateGenerator.create({
       serialNumber: (i + 1).toString(16).padStart(4, "0"),
@@ -56,9 +56,9 @@ export async function randomCertificates(
 function extensions(random: SeededRandom): x509.Extension[] {
   const found: x509.Extension[] = [];
   if (!oneIn(random, 10)) {
-    const isAuthority = !oneIn(random, 4);
-    const length = isAuthority ? pick(random, [undefined, undefined, undefined, 0, 1]) : undefined;
-    found.push(new x509.BasicConstraintsExtension(isAuthority, length, true));
+    const isCa = !oneIn(random, 4);
+    const length = isCa ? pick(random, [undefined, undefined, undefined, 0, 1]) : undefined;
+    found.push(new x509.BasicConstraintsExtension(isCa, length, true));
   }
   if (oneIn(random, 3)) {
     const flags = pick(random, [digitalSignature, keyCertSign, keyCertSign | digitalSignature]);

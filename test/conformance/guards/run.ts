@@ -1,20 +1,20 @@
-// Who is let in: settings that keep somebody out, held against callers with certificates of all kinds on every
-// listener, by a real etcd and by the member under test. Where they differ, the difference is named with its reason.
+// Access control. For each restrictive setting, callers with every certificate variant probe every listener of a real
+// etcd and of the member under test. Each difference must be listed with its reason in differences.ts.
 import { mkdtemp, rm, writeFile } from "node:fs/promises";
 import { tmpdir } from "node:os";
 import { dirname, join } from "node:path";
 import { loopback, type Member, type MemberKind, start } from "../../tools/member.ts";
 import { freePorts } from "../../tools/ports.ts";
-import { type Address, type Answer, type Listener, type QuestionName, questions } from "./ask.ts";
-import { type Caller, type Certificates, makeCertificates } from "./callers.ts";
+import { type Address, type Listener, type ProbeName, probes, type Verdict } from "./ask.ts";
+import { type Caller, type Certificates, createCertificates } from "./callers.ts";
 import { reasonFor } from "./differences.ts";
-import { whomItTrusts } from "./outgoing.ts";
-import { clientSettings, outgoingSettings, peerSettings, type Setting, type Visit } from "./settings.ts";
+import { trustedPeers } from "./outgoing.ts";
+import { clientSettings, outgoingSettings, type ProbeCase, peerSettings, type Setting } from "./settings.ts";
 
 const readyTimeoutMs = 60_000;
-const askedAtOnce = 8;
-/** Of each product. A member that starts leaves the processor idle half of the time. */
-const membersAtOnce = 2;
+const concurrentProbes = 8;
+/** Concurrent members per implementation. A starting member leaves the CPU idle half of the time. */
+const concurrentMembers = 2;
 
 type Ports = Readonly<Record<Listener, number>>;
 
@@ -23,15 +23,15 @@ export async function runGuards(
   report: (ok: boolean, name: string) => void,
   only?: string,
 ): Promise<void> {
-  const folder = await mkdtemp(join(tmpdir(), "guards-test-"));
+  const dir = await mkdtemp(join(tmpdir(), "guards-test-"));
   try {
-    const files = await makeCertificates(folder);
+    const files = await createCertificates(dir);
     const wanted = (name: string | undefined): boolean => only === undefined || name?.includes(only) === true;
     const members = pairs().filter(({ client, peer }) => wanted(client?.name) || wanted(peer?.name));
     const outgoing = outgoingSettings.filter(({ name }) => wanted(name));
-    const runs: readonly ((kind: MemberKind) => Promise<Answers>)[] = [
-      ...members.map((sides) => (kind: MemberKind) => answersOf(kind, sides, files)),
-      ...outgoing.map((setting) => (kind: MemberKind) => whomItTrusts(kind, setting, files)),
+    const runs: readonly ((kind: MemberKind) => Promise<Verdicts>)[] = [
+      ...members.map((sides) => (kind: MemberKind) => verdictsOf(kind, sides, files)),
+      ...outgoing.map((setting) => (kind: MemberKind) => trustedPeers(kind, setting, files)),
     ];
     const next = runs[Symbol.iterator]();
     const worker = async (): Promise<void> => {
@@ -40,37 +40,37 @@ export async function runGuards(
         compare(expected, got, report);
       }
     };
-    await Promise.all(Array.from({ length: membersAtOnce }, worker));
+    await Promise.all(Array.from({ length: concurrentMembers }, worker));
   } finally {
-    await rm(folder, { recursive: true, force: true });
+    await rm(dir, { recursive: true, force: true });
   }
 }
 
-type Answers = ReadonlyMap<string, Answer | "not started" | "not asked">;
+type Verdicts = ReadonlyMap<string, Verdict | "not started" | "not asked">;
 
-function compare(expected: Answers, got: Answers, report: (ok: boolean, name: string) => void): void {
+function compare(expected: Verdicts, got: Verdicts, report: (ok: boolean, name: string) => void): void {
   const counts = new Map<string, { in: number; all: number }>();
-  for (const [cell, answer] of expected) {
+  for (const [cell, verdict] of expected) {
     const [setting = ""] = cell.split(": ");
     const here = got.get(cell) ?? "not started";
-    const isNamed = here !== answer && reasonFor(cell) !== undefined;
-    if (here !== answer && !isNamed) report(false, `${cell} is ${here}, with etcd ${answer}`);
+    const isNamed = here !== verdict && reasonFor(cell) !== undefined;
+    if (here !== verdict && !isNamed) report(false, `${cell} is ${here}, with etcd ${verdict}`);
     const { in: before, all } = counts.get(setting) ?? { in: 0, all: 0 };
-    counts.set(setting, { in: before + (answer === "in" ? 1 : 0), all: all + 1 });
-    // One that nobody can start under guards nothing.
-    if (answer === "not started") report(false, `${setting}: etcd does not start`);
+    counts.set(setting, { in: before + (verdict === "in" ? 1 : 0), all: all + 1 });
+    // A setting with which etcd cannot start tests nothing.
+    if (verdict === "not started") report(false, `${setting}: etcd does not start`);
   }
   for (const [setting, { in: inside, all }] of counts)
     report(true, `${setting}: ${inside} of ${all} are let in`);
 }
 
-/** One setting of each side goes to one member. */
+/** One member tests one client setting and one peer setting together. */
 interface Sides {
   readonly client: Setting | undefined;
   readonly peer: Setting | undefined;
 }
 
-/** Those that stand in a configuration file share no member with flags, which do not count beside it. */
+/** File settings never share a member with flag settings, because a configuration file overrides all flags. */
 function pairs(): readonly Sides[] {
   return [true, false].flatMap((isInFile) => {
     const [clients, peers] = [clientSettings, peerSettings].map((all) =>
@@ -81,9 +81,9 @@ function pairs(): readonly Sides[] {
   });
 }
 
-/** By cell: "setting: caller at question". */
-async function answersOf(kind: MemberKind, sides: Sides, files: Certificates): Promise<Answers> {
-  const answers = new Map<string, Answer | "not started">();
+/** Returns the results by cell name, which is "setting: caller at probe". */
+async function verdictsOf(kind: MemberKind, sides: Sides, files: Certificates): Promise<Verdicts> {
+  const verdicts = new Map<string, Verdict | "not started">();
   const { client: clientPort, peer: peerPort } = await freePorts();
   const { client: httpPort, peer: metricsPort } = await freePorts();
   const isSplit = sides.client?.isSplit === true;
@@ -98,33 +98,36 @@ async function answersOf(kind: MemberKind, sides: Sides, files: Certificates): P
   try {
     member = await startMember(kind, sides, ports, files);
   } catch {
-    for (const { name } of settings) answers.set(`${name}: it`, "not started");
-    return answers;
+    for (const { name } of settings) verdicts.set(`${name}: it`, "not started");
+    return verdicts;
   }
   try {
-    const visits = settings.flatMap((setting) =>
-      visitsOf(setting, setting === sides.peer, files.callers).map((visit) => ({ setting, visit })),
+    const cases = settings.flatMap((setting) =>
+      casesOf(setting, setting === sides.peer, files.callers).map((probeCase) => ({
+        setting,
+        visit: probeCase,
+      })),
     );
-    const next = visits[Symbol.iterator]();
+    const next = cases[Symbol.iterator]();
     const worker = async (): Promise<void> => {
-      for (const { setting, visit } of next) {
-        const [listener, ask] = questions[visit.question];
-        const caller = files.callers.find(({ name }) => name === visit.caller) as Caller;
+      for (const { setting, visit: probeCase } of next) {
+        const [listener, send] = probes[probeCase.probe];
+        const caller = files.callers.find(({ name }) => name === probeCase.caller) as Caller;
         const address = addressOf(setting, ports[listener], member);
         const isSecure = !["http", "unix"].includes(setting.scheme ?? "https");
-        const answer = await ask({ isSecure, ...visit, address, caller });
-        answers.set(`${setting.name}: ${visit.as ?? visit.caller} at ${visit.question}`, answer);
+        const verdict = await send({ isSecure, ...probeCase, address, caller });
+        verdicts.set(`${setting.name}: ${probeCase.as ?? probeCase.caller} at ${probeCase.probe}`, verdict);
       }
     };
-    await Promise.all(Array.from({ length: askedAtOnce }, worker));
+    await Promise.all(Array.from({ length: concurrentProbes }, worker));
   } finally {
     await member.kill();
     await member.stop();
   }
-  return answers;
+  return verdicts;
 }
 
-/** A unix socket is a file in the member's working directory, called like the host and port of its URL. */
+/** A Unix socket is a file in the member's working directory, named after the host and port of its URL. */
 const socketName = (port: number): string => `m:${port}`;
 
 function urlOf({ scheme, isIpv6 }: Setting, port: number): string {
@@ -168,8 +171,8 @@ async function startMember(
   return start({ ...options, dataDir, flags: ["--config-file", configFile] });
 }
 
-/** These ask everything; the others what tells listeners apart by their checks. */
-const asksEverything: readonly string[] = [
+/** These callers send every probe. The others send only `probesForAllCallers`, one for each kind of listener. */
+const callersForAllProbes: readonly string[] = [
   "nobody",
   "right",
   "revoked",
@@ -177,22 +180,22 @@ const asksEverything: readonly string[] = [
   "other-address",
   "host-as-name-with-address",
 ];
-const askedByAll: readonly QuestionName[] = ["grpc", "metrics", "members"];
+const probesForAllCallers: readonly ProbeName[] = ["grpc", "metrics", "members"];
 
-function visitsOf(
+function casesOf(
   setting: Setting,
   isPeer: boolean,
   callers: readonly Caller[],
-): readonly (Visit & { caller: string })[] {
-  const own = (Object.keys(questions) as QuestionName[]).filter(
-    (question) => (questions[question][0] === "peer") === isPeer,
+): readonly (ProbeCase & { caller: string })[] {
+  const own = (Object.keys(probes) as ProbeName[]).filter(
+    (probe) => (probes[probe][0] === "peer") === isPeer,
   );
   const usual = callers.flatMap(({ name }) =>
     own
-      .filter((question) => asksEverything.includes(name) || askedByAll.includes(question))
-      .map((question): Visit => ({ question, caller: name })),
+      .filter((probe) => callersForAllProbes.includes(name) || probesForAllCallers.includes(probe))
+      .map((probe): ProbeCase => ({ probe, caller: name })),
   );
-  return (setting.visits ?? usual)
-    .filter(({ question }) => own.includes(question))
-    .map((visit) => ({ caller: "right", ...visit }));
+  return (setting.cases ?? usual)
+    .filter(({ probe }) => own.includes(probe))
+    .map((probeCase) => ({ caller: "right", ...probeCase }));
 }

@@ -1,38 +1,38 @@
-// Settings that keep somebody out, for clients and for peers. One of each side goes to one member.
+// Settings that restrict access, for clients and for peers. One member tests one setting of each side.
 import type { ConnectionOptions } from "node:tls";
-import type { QuestionName } from "./ask.ts";
+import type { ProbeName } from "./ask.ts";
 import type { Certificates } from "./callers.ts";
 import type { OutgoingSetting } from "./outgoing.ts";
 
-/** By name of the flag, without the member's own names and addresses. */
+/** Flag values by name, without the member's name and addresses. */
 export type Flags = Readonly<Record<string, string>>;
 
-/** Who asks what, where it is not everybody everything. */
-export interface Visit {
-  readonly question: QuestionName;
+/** One probe by one caller, for settings that do not use the default set. */
+export interface ProbeCase {
+  readonly probe: ProbeName;
   readonly caller?: string;
   readonly host?: string;
   readonly headers?: Readonly<Record<string, string>>;
   readonly before?: string;
   readonly tls?: ConnectionOptions;
-  /** As the listener's URL says otherwise. */
+  /** Whether to use TLS. Defaults to the scheme of the listener's URL. */
   readonly isSecure?: boolean;
-  /** What is special about it, for the report. */
+  /** The label in the report. */
   readonly as?: string;
 }
 
 export interface Setting {
   readonly name: string;
   readonly flags?: (files: Certificates) => Flags;
-  /** https otherwise. */
+  /** Defaults to https. */
   readonly scheme?: "http" | "unix" | "unixs";
   /** Listens on ::1. */
   readonly isIpv6?: boolean;
-  /** Keys of a configuration file, which takes the place of the flags. */
+  /** The keys of a configuration file, which replaces the flags. */
   readonly file?: (files: Certificates) => Readonly<Record<string, unknown>>;
-  /** Everybody asks everything otherwise. */
-  readonly visits?: readonly Visit[];
-  /** HTTP has a listener of its own. */
+  /** Defaults to the standard probes from all callers. */
+  readonly cases?: readonly ProbeCase[];
+  /** Whether HTTP has a separate listener (--listen-client-http-urls). */
   readonly isSplit?: boolean;
 }
 
@@ -66,8 +66,8 @@ function inCapitals(keys: Readonly<Record<string, unknown>>): Readonly<Record<st
   return Object.fromEntries(Object.entries(keys).map(([key, value]) => [key.toUpperCase(), value]));
 }
 
-/** Clients that agree on less than others. */
-const handshakes: readonly Visit[] = [
+/** Clients that support only some TLS versions, cipher suites or ALPN protocols. */
+const handshakes: readonly ProbeCase[] = [
   ["TLS 1.2", { maxVersion: "TLSv1.2" }],
   ["TLS 1.3", { minVersion: "TLSv1.3" }],
   ["no forward secrecy", { maxVersion: "TLSv1.2", ciphers: "AES128-SHA:AES128-GCM-SHA256:@SECLEVEL=0" }],
@@ -85,27 +85,28 @@ const handshakes: readonly Visit[] = [
   ["a protocol that nobody has", { ALPNProtocols: ["imap"] }],
   ["HTTP/1.0 and 1.1 named", { ALPNProtocols: ["http/1.0", "http/1.1"] }],
 ].flatMap(([as, tls]) =>
-  (["grpc", "health", "metrics", "members"] as const).map((question) => ({ question, as, tls }) as Visit),
+  (["grpc", "health", "metrics", "members"] as const).map((probe) => ({ probe, as, tls }) as ProbeCase),
 );
 
-/** Whether sockets are encrypted. */
-const inBothForms: readonly Visit[] = (["grpc", "health", "metrics", "members"] as const).flatMap(
-  (question) =>
-    [true, false].map((isSecure) => ({ question, isSecure, as: isSecure ? "over TLS" : "in clear text" })),
+/** Probes with and without TLS, which show whether a listener is encrypted. */
+const inBothForms: readonly ProbeCase[] = (["grpc", "health", "metrics", "members"] as const).flatMap(
+  (probe) =>
+    [true, false].map((isSecure) => ({ probe, isSecure, as: isSecure ? "over TLS" : "in clear text" })),
 );
 
-const origins: readonly Visit[] = ["http://good.example:8080", "http://bad.example:8080"].flatMap((origin) =>
-  (["json over HTTP/1.1", "websocket", "health"] as const).map((question) => ({
-    question,
-    headers: { origin },
-    as: `a page of ${origin}`,
-  })),
+const origins: readonly ProbeCase[] = ["http://good.example:8080", "http://bad.example:8080"].flatMap(
+  (origin) =>
+    (["json over HTTP/1.1", "websocket", "health"] as const).map((probe) => ({
+      probe,
+      headers: { origin },
+      as: `a page of ${origin}`,
+    })),
 );
 
-const hosts: readonly Visit[] = [
+const hosts: readonly ProbeCase[] = [
   ...["http://other", "http://good.example", "http://x@good.example:1"].flatMap((before) =>
     ["good.example", "other"].map(
-      (host): Visit => ({ question: "health", before, host, as: `${before} with ${host}` }),
+      (host): ProbeCase => ({ probe: "health", before, host, as: `${before} with ${host}` }),
     ),
   ),
   ...(
@@ -113,7 +114,7 @@ const hosts: readonly Visit[] = [
   ).flatMap((host) =>
     (
       ["grpc", "json over HTTP/1.1", "json over HTTP/2", "websocket", "health", "metrics", "members"] as const
-    ).map((question) => ({ question, host, as: host })),
+    ).map((probe) => ({ probe, host, as: host })),
   ),
 ];
 
@@ -168,10 +169,10 @@ export const clientSettings: readonly Setting[] = [
     flags: (f) => ({ ...client(f), "client-cert-allowed-hostname": "allowed.example" }),
   },
   { name: "no encryption, --client-cert-auth", scheme: "http", flags: client },
-  { name: "--cors", scheme: "http", visits: origins, flags: () => ({ cors: "http://good.example:8080" }) },
-  { name: "clients at a unix socket", scheme: "unix", visits: inBothForms, flags: client },
-  { name: "clients at a unixs socket", scheme: "unixs", visits: inBothForms, flags: client },
-  { name: "clients over https", visits: inBothForms, flags: client },
+  { name: "--cors", scheme: "http", cases: origins, flags: () => ({ cors: "http://good.example:8080" }) },
+  { name: "clients at a unix socket", scheme: "unix", cases: inBothForms, flags: client },
+  { name: "clients at a unixs socket", scheme: "unixs", cases: inBothForms, flags: client },
+  { name: "clients over https", cases: inBothForms, flags: client },
   { name: "clients over IPv6", isIpv6: true, flags: client },
   {
     name: "client-transport-security.allowed-cn",
@@ -202,30 +203,30 @@ export const clientSettings: readonly Setting[] = [
   {
     name: "--host-whitelist",
     scheme: "http",
-    visits: hosts,
+    cases: hosts,
     flags: () => ({ "host-whitelist": "good.example,::1" }),
   },
   {
     name: "--host-whitelist of nobody",
     scheme: "http",
-    visits: hosts,
+    cases: hosts,
     flags: () => ({ "host-whitelist": "" }),
   },
   {
     name: "--host-whitelist over TLS",
-    visits: hosts,
+    cases: hosts,
     flags: (f) => ({ ...client(f), "host-whitelist": "good.example" }),
   },
-  { name: "--cipher-suites unset", visits: handshakes, flags: client },
-  { name: "--cipher-suites unset, HTTP apart", isSplit: true, visits: handshakes, flags: client },
+  { name: "--cipher-suites unset", cases: handshakes, flags: client },
+  { name: "--cipher-suites unset, HTTP apart", isSplit: true, cases: handshakes, flags: client },
   {
     name: "--cipher-suites with one",
-    visits: handshakes,
+    cases: handshakes,
     flags: (f) => ({ ...client(f), "cipher-suites": "TLS_ECDHE_ECDSA_WITH_AES_128_GCM_SHA256" }),
   },
   {
     name: "--cipher-suites with CBC",
-    visits: handshakes,
+    cases: handshakes,
     flags: (f) => ({
       ...client(f),
       "cipher-suites": "TLS_ECDHE_ECDSA_WITH_AES_128_GCM_SHA256,TLS_ECDHE_ECDSA_WITH_AES_128_CBC_SHA",
@@ -234,7 +235,7 @@ export const clientSettings: readonly Setting[] = [
   {
     name: "--cipher-suites with CBC, HTTP apart",
     isSplit: true,
-    visits: handshakes,
+    cases: handshakes,
     flags: (f) => ({
       ...client(f),
       "cipher-suites": "TLS_ECDHE_ECDSA_WITH_AES_128_GCM_SHA256,TLS_ECDHE_ECDSA_WITH_AES_128_CBC_SHA",
@@ -242,26 +243,26 @@ export const clientSettings: readonly Setting[] = [
   },
   {
     name: "--cipher-suites without what HTTP/2 asks for",
-    visits: handshakes,
+    cases: handshakes,
     flags: (f) => ({ ...client(f), "cipher-suites": "TLS_ECDHE_ECDSA_WITH_AES_256_GCM_SHA384" }),
   },
   {
     name: "--tls-min-version=TLS1.3",
-    visits: handshakes,
+    cases: handshakes,
     flags: (f) => ({ ...client(f), "tls-min-version": "TLS1.3" }),
   },
   {
     name: "--tls-max-version=TLS1.2",
-    visits: handshakes,
+    cases: handshakes,
     flags: (f) => ({ ...client(f), "tls-max-version": "TLS1.2" }),
   },
 ];
 
 export const peerSettings: readonly Setting[] = [
   { name: "peers over IPv6", isIpv6: true, flags: peer },
-  { name: "peers over https", visits: inBothForms, flags: peer },
-  { name: "peers at a unix socket", scheme: "unix", visits: inBothForms, flags: peer },
-  { name: "peers at a unixs socket", scheme: "unixs", visits: inBothForms, flags: peer },
+  { name: "peers over https", cases: inBothForms, flags: peer },
+  { name: "peers at a unix socket", scheme: "unix", cases: inBothForms, flags: peer },
+  { name: "peers at a unixs socket", scheme: "unixs", cases: inBothForms, flags: peer },
   { name: "a certificate alone for peers", flags: peerPair },
   { name: "--peer-client-cert-auth", flags: peer },
   {
@@ -339,7 +340,7 @@ export const peerSettings: readonly Setting[] = [
   },
 ];
 
-/** What members ask of those that they connect to. */
+/** Settings for how a member verifies the peers that it connects to. */
 export const outgoingSettings: readonly OutgoingSetting[] = [
   { name: "connects with --peer-trusted-ca-file", flags: peer },
   { name: "connects without --peer-trusted-ca-file", flags: peerPair },
