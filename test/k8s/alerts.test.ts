@@ -1,5 +1,5 @@
-// Every alert on series: of a cluster that is well none fires; of one thing gone wrong its alert does, after its time
-// and alone. Prometheus' own rules and engine evaluate.
+// Evaluates every alert on synthetic series with Prometheus' own rule engine. No alert fires for a healthy cluster.
+// Each fault fires only its own alert, and only after the alert's pending period.
 import assert from "node:assert/strict";
 import { spawnSync } from "node:child_process";
 import { readFileSync } from "node:fs";
@@ -12,14 +12,14 @@ const rules = readFileSync(
   "utf8",
 );
 
-/** Seconds between samples; that of the tool. */
+/** The sample interval of the check-queries tool. */
 const stepSeconds = 15;
-/** When something goes wrong. */
+/** The time at which the fault begins. */
 const onsetSeconds = 1_200;
 const before = onsetSeconds / stepSeconds;
 const day = 86_400;
 
-/** Values of series, in Prometheus' notation, by their names. */
+/** Sample values in Prometheus' test notation, by series name. */
 type Series = Readonly<Record<string, string>>;
 
 interface Firing {
@@ -45,17 +45,17 @@ function becomes(value: number, later: number): string {
   return `${value}x${before} ${later}x2000`;
 }
 
-/** A counter that grows by these amounts a step, until the onset and then. */
+/** A counter that grows by `by` per step until the onset, and by `later` afterwards. */
 function grows(by: number, later = by): string {
   return `0+${by}x${before} ${by * before}+${later}x2000`;
 }
 
-/** Not there until the onset. */
+/** A series that is absent until the onset. */
 function appears(value: number): string {
   return `_x${before} ${value}x2000`;
 }
 
-/** Gone from the onset on. */
+/** A series that goes stale at the onset. */
 function ends(value: number): string {
   return `${value}x${before} stale`;
 }
@@ -72,7 +72,7 @@ const syncs = (pod: string, le: string) =>
 const runs = (result: string) =>
   `controller_runtime_reconcile_total{${operator},controller="etcdlikecluster",result="${result}"}`;
 
-const well: Series = {
+const healthy: Series = {
   ...Object.fromEntries(
     pods.flatMap((pod) => [
       [`etcdlike_build_info${ofPod(pod)}`, always(1)],
@@ -105,24 +105,24 @@ const well: Series = {
   [`etcdlike_cluster_archive_last_damage_timestamp_seconds{${cluster}}`]: always(-day),
   [`etcdlike_cluster_archive_restorable{${cluster}}`]: always(1),
   [`etcdlike_cluster_archive_rehearsal_failed{${cluster}}`]: always(0),
-  // The etcd of a control plane is somebody else's, whatever happens to it.
+  // The metrics of Kubernetes' own etcd must never fire these alerts.
   [`etcd_server_has_leader{namespace="kube-system",pod="etcd-host"}`]: always(0),
   [`etcd_mvcc_db_total_size_in_bytes{namespace="kube-system",pod="etcd-host"}`]: always(99),
   [`etcd_server_quota_backend_bytes{namespace="kube-system",pod="etcd-host"}`]: always(100),
   [`etcd_server_proposals_failed_total{namespace="kube-system",pod="etcd-host"}`]: grows(100),
 };
 
-interface Wrong {
+interface Fault {
   readonly alert: string;
-  /** Seconds after the onset at which it does not fire yet, and at which it does. */
+  /** The seconds after the onset at which the alert does not fire yet, and at which it fires. */
   readonly silent: number;
   readonly fires: number;
   readonly series: Series;
-  /** What its text has to carry. */
-  readonly says: string;
+  /** Text that the alert's annotations must contain. */
+  readonly text: string;
 }
 
-const wrongs: readonly Wrong[] = [
+const faults: readonly Fault[] = [
   {
     alert: "EtcdlikeQuorumLost",
     silent: 15,
@@ -131,21 +131,21 @@ const wrongs: readonly Wrong[] = [
       [condition("Available", "QuorumHealthy")]: ends(1),
       [condition("Available", "QuorumLost")]: appears(0),
     },
-    says: "default/c",
+    text: "default/c",
   },
   {
     alert: "EtcdlikeMemberWithoutLeader",
     silent: 45,
     fires: 75,
     series: { [`etcd_server_has_leader${ofPod("c-1")}`]: becomes(1, 0) },
-    says: "default/c-1",
+    text: "default/c-1",
   },
   {
     alert: "EtcdlikeMembersMissing",
     silent: 885,
     fires: 930,
     series: { [`etcdlike_cluster_healthy_members{${cluster}}`]: becomes(3, 2) },
-    says: "default/c",
+    text: "default/c",
   },
   {
     alert: "EtcdlikeAlarm",
@@ -155,14 +155,14 @@ const wrongs: readonly Wrong[] = [
       [condition("Degraded", "AllHealthy")]: ends(0),
       [condition("Degraded", "AlarmNoSpace")]: appears(1),
     },
-    says: "AlarmNoSpace",
+    text: "AlarmNoSpace",
   },
   {
     alert: "EtcdlikeDatabaseNearQuota",
     silent: 585,
     fires: 630,
     series: { [`etcd_mvcc_db_total_size_in_bytes${ofPod("c-2")}`]: becomes(1e6, 1.8e9) },
-    says: "90%",
+    text: "90%",
   },
   {
     alert: "EtcdlikeSlowDisk",
@@ -172,21 +172,21 @@ const wrongs: readonly Wrong[] = [
       [syncs("c-0", "0.128")]: grows(100, 90),
       [syncs("c-0", "1.024")]: grows(100, 100),
     },
-    says: "default/c-0",
+    text: "default/c-0",
   },
   {
     alert: "EtcdlikeLeaderChanges",
     silent: 285,
     fires: 600,
     series: { [`etcd_server_leader_changes_seen_total${ofPod("c-0")}`]: `1x${before} 2+1x10 12x2000` },
-    says: "default/c-0",
+    text: "default/c-0",
   },
   {
     alert: "EtcdlikeProposalsFail",
     silent: 285,
     fires: 480,
     series: { [`etcd_server_proposals_failed_total${ofPod("c-0")}`]: grows(0, 15) },
-    says: "default/c-0",
+    text: "default/c-0",
   },
   {
     alert: "EtcdlikeOperationStuck",
@@ -196,7 +196,7 @@ const wrongs: readonly Wrong[] = [
       [condition("Progressing", "Idle")]: ends(0),
       [condition("Progressing", "Blocked")]: appears(0),
     },
-    says: "Blocked",
+    text: "Blocked",
   },
   {
     alert: "EtcdlikeStorageNotReady",
@@ -206,7 +206,7 @@ const wrongs: readonly Wrong[] = [
       [condition("StorageReady", "Sized")]: ends(1),
       [condition("StorageReady", "Resizing")]: appears(0),
     },
-    says: "Resizing",
+    text: "Resizing",
   },
   {
     alert: "EtcdlikeCertificateExpires",
@@ -218,49 +218,49 @@ const wrongs: readonly Wrong[] = [
         4 * day,
       ),
     },
-    says: "default/c (peer)",
+    text: "default/c (peer)",
   },
   {
     alert: "EtcdlikeOperatorDown",
     silent: 285,
     fires: 330,
     series: { [`leader_election_master_status{${operator}}`]: becomes(1, 0) },
-    says: "No etcdlike operator",
+    text: "No etcdlike operator",
   },
   {
     alert: "EtcdlikeOperatorErrors",
     silent: 885,
     fires: 1_200,
     series: { [runs("error")]: grows(0, 1) },
-    says: "reconciles failed",
+    text: "reconciles failed",
   },
   {
     alert: "EtcdlikeOperatorBlind",
     silent: 285,
     fires: 330,
     series: { [`etcdlike_operator_watch_silence_seconds{${operator},kind="Pod"}`]: becomes(20, 400) },
-    says: "no watch events for Pod",
+    text: "no watch events for Pod",
   },
   {
     alert: "EtcdlikeSnapshotsMissing",
     silent: 7_185,
     fires: 7_230,
     series: { [`etcdlike_snapshot_schedule_last_run_timestamp_seconds${schedule}`]: becomes(100, 1_200) },
-    says: "default/nightly",
+    text: "default/nightly",
   },
   {
     alert: "EtcdlikeSnapshotDamaged",
     silent: 45,
     fires: 75,
     series: { [`etcdlike_snapshot_refuted{${cluster},snapshot="s"}`]: becomes(0, 1) },
-    says: "default/s",
+    text: "default/s",
   },
   {
     alert: "EtcdlikeArchiveLagging",
     silent: 285,
     fires: 315,
     series: { [`etcdlike_cluster_archive_lag_seconds{${cluster}}`]: becomes(30, 600) },
-    says: "10m",
+    text: "10m",
   },
   {
     alert: "EtcdlikeArchiveGap",
@@ -269,14 +269,14 @@ const wrongs: readonly Wrong[] = [
     series: {
       [`etcdlike_cluster_archive_last_gap_timestamp_seconds{${cluster}}`]: becomes(-day, onsetSeconds),
     },
-    says: "has a gap",
+    text: "has a gap",
   },
   {
     alert: "EtcdlikeArchiveNotRestorable",
     silent: 285,
     fires: 315,
     series: { [`etcdlike_cluster_archive_restorable{${cluster}}`]: becomes(1, 0) },
-    says: "default/c cannot be restored",
+    text: "default/c cannot be restored",
   },
   {
     alert: "EtcdlikeArchiveDamaged",
@@ -285,46 +285,46 @@ const wrongs: readonly Wrong[] = [
     series: {
       [`etcdlike_cluster_archive_last_damage_timestamp_seconds{${cluster}}`]: becomes(-day, onsetSeconds),
     },
-    says: "has lost files",
+    text: "has lost files",
   },
   {
     alert: "EtcdlikeRehearsalFailed",
     silent: 45,
     fires: 75,
     series: { [`etcdlike_cluster_archive_rehearsal_failed{${cluster}}`]: becomes(0, 1) },
-    says: "failed its rehearsal",
+    text: "failed its rehearsal",
   },
 ];
 
-test("nothing fires while a cluster is well, however long", async () => {
+test("no alert fires for a healthy cluster, even after hours", async () => {
   for (const atSeconds of [stepSeconds, onsetSeconds, 6 * 3_600]) {
-    assert.deepEqual(await firing(well, atSeconds), []);
+    assert.deepEqual(await firing(healthy, atSeconds), []);
   }
 });
 
-test("nothing fires while a migration waits for its user, also before it has members", async () => {
+test("no alert fires while a migration is paused for the user, even before the cluster has members", async () => {
   const paused = {
     [condition("Progressing", "MigrationPaused")]: always(0),
     [condition("StorageReady", "Incomplete")]: always(0),
     [`etcdlike_cluster_healthy_members{${cluster}}`]: always(0),
   };
-  assert.deepEqual(await firing({ ...well, ...paused }, 6 * 3_600), []);
+  assert.deepEqual(await firing({ ...healthy, ...paused }, 6 * 3_600), []);
 });
 
-for (const { alert, silent, fires, series, says } of wrongs) {
-  test(`${alert} fires after its time, and alone`, async () => {
-    const known = Object.keys(series).every((name) => name in well || series[name]?.startsWith("_"));
-    assert.ok(known, "a series that goes wrong was well before");
-    assert.deepEqual(await firing({ ...well, ...series }, onsetSeconds + silent), []);
-    const fired = await firing({ ...well, ...series }, onsetSeconds + fires);
+for (const { alert, silent, fires, series, text } of faults) {
+  test(`${alert} fires after its pending period, and no other alert fires`, async () => {
+    const known = Object.keys(series).every((name) => name in healthy || series[name]?.startsWith("_"));
+    assert.ok(known, "each faulty series has a healthy baseline");
+    assert.deepEqual(await firing({ ...healthy, ...series }, onsetSeconds + silent), []);
+    const fired = await firing({ ...healthy, ...series }, onsetSeconds + fires);
     assert.deepEqual([...new Set(fired.map((one) => one.alert))], [alert]);
     const texts = JSON.stringify(fired[0]?.annotations);
-    assert.ok(texts.includes(says), texts);
+    assert.ok(texts.includes(text), texts);
     assert.doesNotMatch(texts, /error|<no value>/);
   });
 }
 
-test("every alert goes through here", () => {
+test("every alert has a test case", () => {
   const declared = [...rules.matchAll(/- alert: (\S+)/g)].map(([, name = ""]) => name);
-  assert.deepEqual(wrongs.map(({ alert }) => alert).toSorted(), declared.toSorted());
+  assert.deepEqual(faults.map(({ alert }) => alert).toSorted(), declared.toSorted());
 });

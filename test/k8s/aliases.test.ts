@@ -1,4 +1,4 @@
-// Alias Services that somebody deletes, on a real API server, which allocates the addresses.
+// Recreation of deleted alias Services, on a real API server that allocates the addresses.
 import assert from "node:assert/strict";
 import { after, before, test } from "node:test";
 import { eventually } from "../../node/lib/testing/eventually.ts";
@@ -28,7 +28,7 @@ const read = (object: string, path: string) =>
 const addressesOf = (name: string) =>
   read(`service/${name}`, "{.spec.type} {.spec.clusterIP} {.spec.ports[0].name} {.spec.ports[0].nodePort}");
 
-/** Creates a cluster whose alias has a type and a port name that the spec does not give it, as one that was taken over. */
+/** Creates a cluster whose alias has a type and a port name that are not in the spec, like an adopted Service. */
 async function aliasOfType(name: string, type: string): Promise<string> {
   const spec = { replicas: 0, services: { aliases: [{ name }] } };
   await apply(kubectl, {
@@ -61,17 +61,17 @@ test("a deleted alias gets its cluster IP, its port name and its node port again
   assert.equal(await addressesOf("kept"), before);
 });
 
-test("a load balancer that the spec does not ask for is not created again", async () => {
+test("a load balancer that is not in the spec is not recreated", async () => {
   const before = await aliasOfType("balanced", "LoadBalancer");
   await kubectl("delete", "service/balanced");
   assert.match(await recreationEventOf("balanced"), /lost its load balancer/);
   assert.equal(await addressesOf("balanced"), before.replace("LoadBalancer", "NodePort"));
 });
 
-test("an alias whose cluster IP another Service has got is recreated with a new one, and the Event says so", async () => {
+test("an alias whose cluster IP was taken by another Service is recreated with a new IP, and the Event reports it", async () => {
   const [, clusterIP, , nodePort] = (await aliasOfType("moved", "NodePort")).split(" ");
   await patch("elc/moved", { spec: { paused: true } });
-  await eventually("it is paused", async () =>
+  await eventually("the cluster is paused", async () =>
     (await read("elc/moved", "{.status.conditions[*].reason}")).includes("Paused"),
   );
   await kubectl("delete", "service/moved");

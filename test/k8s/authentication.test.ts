@@ -1,5 +1,5 @@
-// Authentication, users and roles from their objects to a real member: the operator as a process, a real API server, and
-// etcdctl as the client that signs in.
+// Authentication, users and roles from custom resources to a real member, with the operator as a process, a real API
+// server, and etcdctl as the client.
 import assert from "node:assert/strict";
 import { after, before, test } from "node:test";
 import { eventually } from "../../node/lib/testing/eventually.ts";
@@ -10,23 +10,23 @@ import { apply, type Cli, installCrds, kubectlFor } from "./support/kubectl.ts";
 import { startFirstMember } from "./support/kubelet.ts";
 import { type RunningOperator, startOperator } from "./support/operator.ts";
 
-let bed: ControlPlane;
+let plane: ControlPlane;
 let kubectl: Cli;
 let operator: RunningOperator | undefined;
 let member: Member | undefined;
 
 before(async () => {
-  bed = await startControlPlane();
-  kubectl = await kubectlFor(bed.adminKubeconfig);
+  plane = await startControlPlane();
+  kubectl = await kubectlFor(plane.adminKubeconfig);
   await installCrds(kubectl);
-  // Without controllers nobody makes the one that Pods have.
+  // No controller manager runs, so create the default ServiceAccount that Pods need.
   await kubectl("create", "serviceaccount", "default");
-  operator = await startOperator(bed);
+  operator = await startOperator(plane);
 });
 after(async () => {
   await operator?.stop();
   await member?.stop();
-  await bed.stop();
+  await plane.stop();
 });
 
 const objectOf = (kind: string, name: string, spec: object) => ({
@@ -52,7 +52,7 @@ function etcdctl(login: string | undefined, ...args: readonly string[]): Promise
   return etcdctlAt(`${member?.endpoint}`, ...user, ...args).catch(String);
 }
 
-test("a declared cluster asks for passwords from the start, and for none once spec says so", async () => {
+test("a cluster with spec.auth.enabled requires passwords from the start", async () => {
   await declare("EtcdLikeCluster", "db", {
     ...{ replicas: 1, tls: { peer: { mode: "None" } }, auth: { enabled: true } },
   });
@@ -64,7 +64,7 @@ test("a declared cluster asks for passwords from the start, and for none once sp
   assert.equal(await etcdctl(root, "put", "/orders/1", "new"), "OK\n");
 });
 
-test("a user reads and writes what its roles allow, follows its Secret, and goes with its object", async () => {
+test("a user has the permissions of its roles, follows its Secret's password, and is deleted with its resource", async () => {
   const clusterRef = { name: "db" };
   await declare("EtcdLikeUser", "shop", { clusterRef, roles: ["orders"] });
   await declare("EtcdLikeRole", "orders", {
@@ -86,7 +86,7 @@ test("a user reads and writes what its roles allow, follows its Secret, and goes
 
   const data = { data: { password: Buffer.from("changed").toString("base64") } };
   await kubectl("patch", "secret", "shop-login", "-p", JSON.stringify(data));
-  await eventually("the new password counts", async () => {
+  await eventually("the new password works", async () => {
     return (await etcdctl("shop:changed", "get", "/flags")) === "";
   });
   assert.match(await etcdctl(login, "get", "/flags"), /authentication failed/);
@@ -96,10 +96,10 @@ test("a user reads and writes what its roles allow, follows its Secret, and goes
   });
 });
 
-test("root's password follows its Secret, whose loss changes nothing", async () => {
+test("root's password follows its Secret, and stays valid when the Secret is deleted", async () => {
   const data = { data: { password: Buffer.from("chosen").toString("base64") } };
   await kubectl("patch", "secret", "db-root-login", "-p", JSON.stringify(data));
-  await eventually("the new password counts", async () => {
+  await eventually("the new password works", async () => {
     return (await etcdctl("root:chosen", "get", "/flags")) === "";
   });
   await kubectl("delete", "secret", "db-root-login");
@@ -113,16 +113,16 @@ test("root's password follows its Secret, whose loss changes nothing", async () 
   assert.equal(await etcdctl("root:again", "get", "/flags"), "");
 });
 
-test("authentication ends on request, and neither status nor log nor events ever had a password", async () => {
+test("authentication can be disabled, and no password appears in the status, the log or Events", async () => {
   const secrets = ["db-root-login", "db-operator-login"];
   const passwords = await Promise.all(secrets.map(passwordIn));
   const off = JSON.stringify({ spec: { auth: { enabled: false } } });
   await kubectl("patch", "elc", "db", "--type=merge", "-p", off);
   await eventually("no user is needed", async () => (await etcdctl(undefined, "get", "/flags")) === "");
   await until("Ready", "elc/db");
-  const told = await kubectl("get", "elc,elro,events,pods", "-o", "json");
+  const output = await kubectl("get", "elc,elro,events,pods", "-o", "json");
   for (const password of passwords) {
-    assert.ok(!`${told}${operator?.tail()}`.includes(password) || password === "again");
+    assert.ok(!`${output}${operator?.tail()}`.includes(password) || password === "again");
   }
   assert.match(await kubectl("get", "events"), /AuthEnabled/);
 });

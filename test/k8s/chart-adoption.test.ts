@@ -26,15 +26,15 @@ const values = {
   ...{ preUpgradeJob: { enabled: false }, commonAnnotations: { "helm.sh/resource-policy": "keep" } },
 };
 
-let bed: ControlPlane;
+let plane: ControlPlane;
 let kubectl: Cli;
 
 before(async () => {
-  bed = await startControlPlane();
-  kubectl = await kubectlFor(bed.adminKubeconfig);
+  plane = await startControlPlane();
+  kubectl = await kubectlFor(plane.adminKubeconfig);
   await installCrds(kubectl);
 });
-after(() => bed.stop());
+after(() => plane.stop());
 
 /** Returns the code blocks in this language from one section of a page. */
 function blocksOf(page: string, { heading, language }: { heading: string; language: string }): string[] {
@@ -45,10 +45,10 @@ function blocksOf(page: string, { heading, language }: { heading: string; langua
   return blocks.map(([, block = ""]) => block);
 }
 
-/** The release shop in a namespace of its own. */
+/** The Helm release "shop" in a dedicated namespace. */
 class Shop {
   readonly namespace: string;
-  readonly #folder = mkdtempSync(join(bed.folder, "shop-"));
+  readonly #dir = mkdtempSync(join(plane.dir, "shop-"));
 
   constructor(namespace: string) {
     this.namespace = namespace;
@@ -59,18 +59,18 @@ class Shop {
   }
 
   async helm(tool: HelmTool, args: readonly string[], given: object = values): Promise<string> {
-    const file = join(this.#folder, "given.yaml");
+    const file = join(this.#dir, "given.yaml");
     writeFileSync(file, stringify(given));
-    const helm = await helmFor(bed.adminKubeconfig, bed.folder, tool);
+    const helm = await helmFor(plane.adminKubeconfig, plane.dir, tool);
     return helm(...args, `--namespace=${this.namespace}`, `--values=${file}`);
   }
 
   /** Runs commands that are written for the namespace shop. */
   async shell(tool: HelmTool, commands: string): Promise<string> {
     const path = [await kubernetesTool(tool), await kubernetesTool("kubectl")].map((one) => dirname(one));
-    const start = `cd ${this.#folder}; export HOME=$PWD PATH=${path.join(":")}:$PATH`;
+    const start = `cd ${this.#dir}; export HOME=$PWD PATH=${path.join(":")}:$PATH`;
     const script = commands.replaceAll("--namespace shop", `--namespace ${this.namespace}`);
-    return cliOf("sh", bed.adminKubeconfig)("-ec", `${start}\n${script.replaceAll("CHART", chart)}`);
+    return cliOf("sh", plane.adminKubeconfig)("-ec", `${start}\n${script.replaceAll("CHART", chart)}`);
   }
 
   async begin(tool: HelmTool, phase = "Completed", more: object = {}): Promise<void> {
@@ -78,7 +78,7 @@ class Shop {
     await this.migrate(phase, more);
   }
 
-  /** Creates the cluster of migration.md as a user does, and gives it the status of a phase. */
+  /** Creates the cluster from migration.md as a user would, and sets its status to the given migration phase. */
   async migrate(phase: string, more: object = {}): Promise<void> {
     const [manifest = ""] = blocksOf("migration.md", { heading: "Steps", language: "yaml" });
     const { metadata, spec, ...type } = parse(manifest) as Cluster;
@@ -174,7 +174,7 @@ for (const [mode, namespace, first, tool] of [
   });
 }
 
-test("values that change before a revision has recorded the cluster are not dropped", async () => {
+test("values that change before any Helm revision has recorded the cluster are still applied", async () => {
   const shop = new Shop("changed");
   const attempt = (retention: string, ...flags: string[]) =>
     shop.helm("helm-3", [...upgrade, ...flags], { ...values, autoCompactionRetention: retention });
@@ -182,7 +182,7 @@ test("values that change before a revision has recorded the cluster are not drop
   await shop.runRequestedCommands(attempt("1h"));
   await shop.runRequestedCommands(attempt("2h"));
   // The API server rejects a change of a Secret's type, so this upgrade leaves a failed revision.
-  const renderer = join(bed.folder, "break-secrets");
+  const renderer = join(plane.dir, "break-secrets");
   writeFileSync(renderer, "#!/bin/sh\nsed 's/^kind: Secret$/&\\ntype: other/'\n", { mode: 0o755 });
   await assert.rejects(attempt("2h", `--post-renderer=${renderer}`), /immutable/);
   await shop.runRequestedCommands(attempt("3h"));
@@ -279,12 +279,12 @@ test("without spec.bootstrap and the old Secrets, the chart compares the values 
 
 test("Argo CD's engine applies the values after the migration, and prunes nothing during it", async () => {
   const shop = new Shop("argo");
-  const argo = cliOf(await toolPath("gitops-sync"), bed.adminKubeconfig);
+  const argo = cliOf(await toolPath("gitops-sync"), plane.adminKubeconfig);
   const sync = async (source: string, given: object) => {
     const served = "--api-versions=etcdlike.io/v1alpha1/EtcdLikeCluster";
     const manifests = await shop.helm("helm-3", ["template", "shop", source, served], given);
     // The engine prunes across namespaces, so the application's name differs from the other tests' releases.
-    const { stdout, stderr } = await argo.withInput(manifests, bed.adminKubeconfig, "argo", shop.namespace);
+    const { stdout, stderr } = await argo.withInput(manifests, plane.adminKubeconfig, "argo", shop.namespace);
     return `${stdout}${stderr}`;
   };
   await kubectl("create", "namespace", shop.namespace);
@@ -301,7 +301,7 @@ test("Argo CD's engine applies the values after the migration, and prunes nothin
   assert.equal(await shop.connection(), connection);
 
   await shop.reach("Completed");
-  // The operator adds this when it takes a Service over.
+  // The operator adds this annotation when it adopts a Service.
   await shop.kubectl("annotate", "svc/shop-etcd", "argocd.argoproj.io/sync-options=Prune=false,Delete=false");
   assert.match(await sync(chart, given), /^StatefulSet shop-etcd: pruned$/m);
   const { spec } = await shop.cluster();

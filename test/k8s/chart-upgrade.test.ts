@@ -13,17 +13,17 @@ const chart = join("charts", "etcdlike");
 const inNamespace = ["--namespace", "system"];
 const values = ["--set", "image.repository=registry.example/operator,workers=8"];
 
-let bed: ControlPlane;
+let plane: ControlPlane;
 let kubectl: Cli;
 let helm: Cli;
 
 before(async () => {
-  bed = await startControlPlane();
-  kubectl = await kubectlFor(bed.adminKubeconfig);
-  helm = await helmFor(bed.adminKubeconfig, bed.folder);
+  plane = await startControlPlane();
+  kubectl = await kubectlFor(plane.adminKubeconfig);
+  helm = await helmFor(plane.adminKubeconfig, plane.dir);
   await kubectl("create", "namespace", "system");
 });
-after(() => bed.stop());
+after(() => plane.stop());
 
 function operatorImage(): Promise<string> {
   const path = "{.items[*].spec.template.spec.containers[*].image}";

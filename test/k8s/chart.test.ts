@@ -1,5 +1,5 @@
-// The chart on a real API server with a real helm: lint, values, install, upgrade, uninstall; and the operator run
-// with nothing but the rights that the chart grants, its requests read from the API server's audit log.
+// The chart with a real Helm and a real API server: lint, values, install, upgrade and uninstall. The operator also
+// runs with only the chart's RBAC permissions, and its requests are read from the API server's audit log.
 
 import assert from "node:assert/strict";
 import { readFileSync } from "node:fs";
@@ -28,16 +28,16 @@ import { apply, type Cli, helmFor, kubectlFor } from "./support/kubectl.ts";
 const root = join(import.meta.dirname, "..", "..");
 const chart = join(root, "charts", "etcdlike");
 
-let bed: ControlPlane;
+let plane: ControlPlane;
 let kubectl: Cli;
 let helm: Cli;
 
 before(async () => {
-  bed = await startControlPlane({ withControllers: true, withAudit: true });
-  kubectl = await kubectlFor(bed.adminKubeconfig);
-  helm = await helmFor(bed.adminKubeconfig, bed.folder);
+  plane = await startControlPlane({ withControllers: true, withAudit: true });
+  kubectl = await kubectlFor(plane.adminKubeconfig);
+  helm = await helmFor(plane.adminKubeconfig, plane.dir);
 });
-after(() => bed.stop());
+after(() => plane.stop());
 
 interface Rule {
   readonly apiGroups: readonly string[];
@@ -82,45 +82,45 @@ const matrix: readonly (readonly string[])[] = [
   ],
 ];
 
-test("the chart is clean for every kind of values", async () => {
+test("the chart lints and renders with every set of values", async () => {
   for (const flags of matrix) {
     await helm("lint", "--strict", chart, ...flags);
     assert.ok((await rendered(...flags)).length >= 3);
   }
 });
 
-const refusedValues: readonly (readonly [string, RegExp])[] = [
+const rejectedValues: readonly (readonly [string, RegExp])[] = [
   ["replicas=3", /additional properties 'replicas' not allowed/],
   ["replicaCount=0", /replicaCount.*minimum/s],
   ["image.pullPolicy=Sometimes", /pullPolicy/],
   ["scope.namespaces={UPPER}", /namespaces/],
 ];
 
-for (const [value, text] of refusedValues) {
-  test(`the value ${value} is refused`, async () => {
+for (const [value, text] of rejectedValues) {
+  test(`the value ${value} is rejected`, async () => {
     const outcome = await helm.attempt("template", "one", chart, "--set", value);
     assert.notEqual(outcome.code, 0);
     assert.match(outcome.stderr, text);
   });
 }
 
-test("definitions are kept at uninstall unless that is switched off, and are the ones in crds/", async () => {
-  const definitions = (objects: readonly Rendered[]) =>
+test("CRDs are kept on uninstall unless crds.keep=false, and match the files in crds/", async () => {
+  const crdsOf = (objects: readonly Rendered[]) =>
     objects.filter(({ kind }) => kind === "CustomResourceDefinition");
-  const kept = definitions(await rendered());
+  const kept = crdsOf(await rendered());
   assert.equal(kept.length, 8);
   for (const { metadata } of kept) assert.equal(metadata.annotations?.["helm.sh/resource-policy"], "keep");
-  const dropped = definitions(await rendered("--set", "crds.keep=false"));
+  const dropped = crdsOf(await rendered("--set", "crds.keep=false"));
   for (const { metadata } of dropped)
     assert.equal(metadata.annotations?.["helm.sh/resource-policy"], undefined);
-  for (const definition of dropped) {
-    const text = readFileSync(join(root, "crds", `${definition.metadata.name}.yaml`), "utf8");
+  for (const crd of dropped) {
+    const text = readFileSync(join(root, "crds", `${crd.metadata.name}.yaml`), "utf8");
     const [wanted] = parseAllDocuments(text).map((document) => document.toJS() as { spec: object });
-    assert.deepEqual((definition as unknown as { spec: object }).spec, wanted?.spec);
+    assert.deepEqual((crd as unknown as { spec: object }).spec, wanted?.spec);
   }
 });
 
-test("no rule has a wildcard, and the namespaced mode grants nothing in the cluster but reading definitions", async () => {
+test("no RBAC rule has a wildcard, and the namespaced mode's only cluster-wide permission is reading CRDs", async () => {
   for (const flags of matrix) {
     for (const { rules = [] } of await rendered(...flags)) {
       assert.ok(!JSON.stringify(rules).includes('"*"'));
@@ -136,21 +136,21 @@ test("no rule has a wildcard, and the namespaced mode grants nothing in the clus
   assert.deepEqual(roles.toSorted(), ["a", "b", "system"]);
 });
 
-test("releases of one name in two namespaces share nothing but the definitions", async () => {
+test("releases with the same name in two namespaces share no objects except the CRDs", async () => {
   for (const values of ["crds.keep=false", "crds.keep=false,scope.namespaces={apps}"]) {
-    const placesIn = async (own: string) =>
+    const objectNamesIn = async (own: string) =>
       (await rendered("--set", values, "--namespace", own))
         .filter(({ kind }) => kind !== "CustomResourceDefinition")
         .map(({ kind, metadata: { name, namespace = "" } }) => `${kind} ${namespace}/${name}`);
-    const [one, other] = [await placesIn("team-a"), await placesIn("team-b")];
+    const [one, other] = [await objectNamesIn("team-a"), await objectNamesIn("team-b")];
     assert.deepEqual(
-      one.filter((place) => other.includes(place)),
+      one.filter((object) => other.includes(object)),
       [],
     );
   }
 });
 
-test("where definitions go with the release, what is declared goes before the operator does", async () => {
+test("with crds.keep=false, a pre-delete hook deletes the custom resources before the operator is removed", async () => {
   const isHook = ({ metadata }: Rendered) => metadata.annotations?.["helm.sh/hook"] === "pre-delete";
   assert.equal((await rendered()).filter(isHook).length, 0);
   const wide = (await rendered("--set", "crds.keep=false")).filter(isHook);
@@ -164,7 +164,7 @@ test("where definitions go with the release, what is declared goes before the op
   assert.match(JSON.stringify(narrow), /"args":\["remove-all","--namespaces=a,b"\]/);
 });
 
-test("install, with Pods that the restricted standard admits", async () => {
+test("the chart installs, and its Pods satisfy the restricted Pod Security Standard", async () => {
   await kubectl("create", "namespace", "system");
   await kubectl("label", "namespace", "system", "pod-security.kubernetes.io/enforce=restricted");
   await kubectl("create", "namespace", "apps");
@@ -174,7 +174,7 @@ test("install, with Pods that the restricted standard admits", async () => {
   );
   assert.match(notes, /manages clusters in the namespaces apps/);
   await kubectl("wait", "--for=condition=Established", "--timeout=60s", "crd/etcdlikeclusters.etcdlike.io");
-  await eventually("the Deployment's Pod is made", async () => {
+  await eventually("the Deployment's Pod is created", async () => {
     const pods = await kubectl("get", "pods", "-n", "system", "-o", "name");
     return pods.includes("one-etcdlike-operator");
   });
@@ -192,7 +192,7 @@ function granted(objects: readonly Rendered[]): string[] {
   return [...new Set(found)].sort();
 }
 
-/** VERB GROUP/RESOURCE[/SUBRESOURCE] of a request. Server-side apply of what does not exist asks for create, too. */
+/** VERB GROUP/RESOURCE[/SUBRESOURCE] of a request. Server-side apply of a new object also needs create. */
 function verbsOf({ path, method, contentType }: ApiRequest): readonly string[] {
   const found = /^\/(?:api|apis\/([^/]+))\/[^/]+\/namespaces\/[^/]+\/([^/]+)(\/[^/]+)?(?:\/([^/]+))?$/.exec(
     path,
@@ -203,7 +203,7 @@ function verbsOf({ path, method, contentType }: ApiRequest): readonly string[] {
   return [`${verb} ${resource}`, ...(contentType?.includes("apply") === true ? [`create ${resource}`] : [])];
 }
 
-/** The same of requests as passes over snapshots make them. */
+/** Returns the verbs that snapshot, restore and archive reconciles use. */
 async function usedBySnapshots(): Promise<readonly string[]> {
   const used = new Set<string>();
   const sim = new SnapshotSimulation({ cluster: observationOf({}).cluster });
@@ -241,7 +241,7 @@ async function usedBySnapshots(): Promise<readonly string[]> {
   return [...used];
 }
 
-/** The same for a migration from etcd, whose aliases are removed afterwards. */
+/** Returns the verbs that a migration from etcd uses, including the later removal of its aliases. */
 async function usedByMigration(): Promise<readonly string[]> {
   const used = new Set<string>();
   const run = new Run({ spec: {} });
@@ -259,8 +259,8 @@ async function usedByMigration(): Promise<readonly string[]> {
   return [...used];
 }
 
-/** The same of requests as the passes make them, over the lives of clusters in the small world. */
-async function usedByPasses(): Promise<Set<string>> {
+/** Returns the verbs that all reconciles use over the life cycle of a simulated cluster. */
+async function usedByReconciles(): Promise<Set<string>> {
   const used = new Set([...(await usedBySnapshots()), ...(await usedByMigration())]);
   const run = new Run({ spec: {} });
   const change = run.sim.api.beforeChange;
@@ -304,7 +304,7 @@ async function usedByPasses(): Promise<Set<string>> {
 
 test("every verb that is granted is used, and every verb that is used is granted", async (t) => {
   const token = await kubectl("create", "token", "one-etcdlike-operator", "-n", "system");
-  const kubeconfig = await bed.kubeconfig("operator", { token: token.trim() });
+  const kubeconfig = await plane.kubeconfig("operator", { token: token.trim() });
   const port = await freePort();
   const operator = startInBackground(
     process.execPath,
@@ -313,7 +313,7 @@ test("every verb that is granted is used, and every verb that is used is granted
       ...["--namespaces=apps", "--lease-namespace=system", "--lease-name=one-etcdlike-operator"],
       `--listen=127.0.0.1:${port}`,
     ],
-    { logFile: join(bed.folder, "operator.log"), env: { KUBECONFIG: kubeconfig } },
+    { logFile: join(plane.dir, "operator.log"), env: { KUBECONFIG: kubeconfig } },
   );
   t.after(() => operator.stop());
   await apply(kubectl, {
@@ -322,8 +322,8 @@ test("every verb that is granted is used, and every verb that is used is granted
     metadata: { name: "first", namespace: "apps" },
     spec: { replicas: 3 },
   });
-  await eventually("the operator made the seed's Pod", async () => {
-    if (!operator.isRunning()) throw new Error(`the operator ended:\n${operator.tail()}`);
+  await eventually("the operator has created the seed's Pod", async () => {
+    if (!operator.isRunning()) throw new Error(`the operator exited:\n${operator.tail()}`);
     return (await kubectl("get", "pods", "-n", "apps", "-o", "name")).includes("pod/first-0-");
   });
   const live = await fetch(`http://127.0.0.1:${port}/readyz`);
@@ -353,17 +353,17 @@ test("every verb that is granted is used, and every verb that is used is granted
   const lease = ["get", "lease", "one-etcdlike-operator", "-n", "system", "-o"];
   assert.equal(await kubectl(...lease, "jsonpath={.spec.holderIdentity}"), "", "the Lease was released");
 
-  const audited = bed.auditOf("system:serviceaccount:system:one-etcdlike-operator");
+  const audited = plane.auditOf("system:serviceaccount:system:one-etcdlike-operator");
   assert.deepEqual(
     audited.filter(({ code }) => code === 403).map(({ request }) => request),
     [],
   );
-  const used = await usedByPasses();
+  const used = await usedByReconciles();
   for (const { request } of audited) used.add(request);
   assert.deepEqual([...used].sort(), granted(await rendered("--set", "scope.namespaces={apps}")));
 });
 
-test("the objects of a cluster are what the restricted standard and a disruption budget want", async () => {
+test("a cluster gets its Services, a PodDisruptionBudget and a NetworkPolicy that restricts the peer port", async () => {
   const services = await kubectl("get", "services", "-n", "apps", "-o", "name");
   assert.deepEqual(services.trim().split("\n").sort(), ["service/first-client", "service/first-peer"]);
   const budget = await kubectl(
@@ -385,7 +385,7 @@ test("the objects of a cluster are what the restricted standard and a disruption
   assert.ok(peer?.from, "the peer port is for members only");
 });
 
-test("upgrade, rollback and uninstall leave definitions and clusters as NOTES says", async () => {
+test("upgrade, rollback and uninstall keep the CRDs and the clusters, as NOTES says", async () => {
   await helm("upgrade", "one", chart, "--namespace", "system", "--set", "scope.namespaces={apps},workers=8");
   const args = await kubectl(
     ...["get", "deployment", "one-etcdlike-operator", "-n", "system"],
@@ -396,8 +396,8 @@ test("upgrade, rollback and uninstall leave definitions and clusters as NOTES sa
   await helm("uninstall", "one", "--namespace", "system");
   assert.match(await kubectl("get", "crd", "-o", "name"), /etcdlikeclusters.etcdlike.io/);
   assert.match(await kubectl("get", "elc", "-n", "apps", "-o", "name"), /first/);
-  // No kubelet runs the member here, so it has formed nothing, and the volume is still bound to it. From the moment it
-  // has, the operator lets the volume outlive it.
+  // No kubelet runs the member here, so the cluster has not formed and the PVC still has an owner. Remove the owner
+  // reference, as the operator does once the cluster has formed.
   const volumes = (await kubectl("get", "pvc", "-n", "apps", "-o", "name")).trim();
   assert.match(volumes, /data-first-0-[a-z0-9]+$/);
   await kubectl(
@@ -409,7 +409,7 @@ test("upgrade, rollback and uninstall leave definitions and clusters as NOTES sa
     "-p",
     '{"metadata":{"ownerReferences":null}}',
   );
-  // Nobody is there to let members go: the way that NOTES gives does it.
+  // No operator is left to remove the members' finalizers, so follow the manual steps in NOTES.
   await kubectl("delete", "elc", "first", "-n", "apps");
   await eventually("the member waits for its finalizer", async () => {
     const text = await kubectl(
@@ -431,11 +431,11 @@ test("upgrade, rollback and uninstall leave definitions and clusters as NOTES sa
   assert.match(await kubectl("get", "pvc", "-n", "apps", "-o", "name"), /data-first-0-/);
 });
 
-test("a first cluster on request is made once, and is no part of the release", async () => {
+test("firstCluster creates a cluster once, and upgrades and uninstalls do not change it", async () => {
   const install = ["install", "one", chart, "--namespace", "system", "--set", "scope.namespaces={apps}"];
-  const wish = ["--set", "firstCluster.enabled=true,firstCluster.name=mine"];
+  const firstClusterFlags = ["--set", "firstCluster.enabled=true,firstCluster.name=mine"];
   const replicas = () => kubectl("get", "elc", "mine", "-n", "apps", "-o", "jsonpath={.spec.replicas}");
-  await helm(...install, ...wish);
+  await helm(...install, ...firstClusterFlags);
   assert.equal(await replicas(), "3");
   const resources = await kubectl(
     "get",
@@ -448,27 +448,27 @@ test("a first cluster on request is made once, and is no part of the release", a
   );
   assert.deepEqual(JSON.parse(resources), { requests: { memory: "128Mi" } });
   await kubectl("scale", "elc", "mine", "-n", "apps", "--replicas=5");
-  await helm("upgrade", "one", chart, "--namespace", "system", "--reuse-values", ...wish);
+  await helm("upgrade", "one", chart, "--namespace", "system", "--reuse-values", ...firstClusterFlags);
   assert.equal(await replicas(), "5");
   await helm("uninstall", "one", "--namespace", "system");
   assert.equal(await replicas(), "5");
-  await helm(...install, ...wish);
-  assert.equal(await replicas(), "5", "one that is there is not made anew");
+  await helm(...install, ...firstClusterFlags);
+  assert.equal(await replicas(), "5", "an existing cluster is not recreated");
   await helm("uninstall", "one", "--namespace", "system");
 });
 
-test("definitions that are not kept go with the release, and the clusters with them", async () => {
+test("with crds.keep=false, an uninstall deletes the CRDs and the clusters", async () => {
   const values = ["--namespace", "system", "--set", "crds.keep=false"];
-  // Those that were kept belong to the release that made them.
-  const refused = await helm.attempt("install", "three", chart, ...values);
-  assert.match(refused.stderr, /invalid ownership metadata/);
+  // The kept CRDs still belong to the release that created them.
+  const rejected = await helm.attempt("install", "three", chart, ...values);
+  assert.match(rejected.stderr, /invalid ownership metadata/);
   await helm("install", "three", chart, ...values, "--take-ownership");
   const notes = await helm("get", "notes", "three", "--namespace", "system");
   assert.match(notes, /DELETES the CRDs/);
   await kubectl("delete", "elc", "--all", "-A");
-  // The Job that deletes what is declared would wait for a kubelet.
+  // Skip the pre-delete hook, whose Job would wait for a kubelet.
   await helm("uninstall", "three", "--namespace", "system", "--no-hooks");
-  await eventually("no definition is left", async () => {
+  await eventually("no CRD is left", async () => {
     return !(await kubectl("get", "crd", "-o", "name")).includes("etcdlike.io");
   });
 });

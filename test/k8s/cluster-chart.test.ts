@@ -14,24 +14,24 @@ const chart = join(root, "charts", "etcdlike-cluster");
 /** Saves the seconds that Helm needs to generate an RSA key. */
 const simple = { type: "simple" };
 
-let bed: ControlPlane;
+let plane: ControlPlane;
 let kubectl: Cli;
 let helm: Cli;
 let parent: string;
 
 before(async () => {
-  bed = await startControlPlane();
-  kubectl = await kubectlFor(bed.adminKubeconfig);
-  helm = await helmFor(bed.adminKubeconfig, bed.folder);
-  parent = join(bed.folder, "application");
+  plane = await startControlPlane();
+  kubectl = await kubectlFor(plane.adminKubeconfig);
+  helm = await helmFor(plane.adminKubeconfig, plane.dir);
+  parent = join(plane.dir, "application");
   cpSync(join(import.meta.dirname, "charts", "application"), parent, { recursive: true });
   cpSync(chart, join(parent, "charts", "etcdlike-cluster"), { recursive: true });
 });
-after(() => bed.stop());
+after(() => plane.stop());
 
 /** Installs or upgrades the application's chart with `etcd` as the values of its dependency. */
 async function install(release: string, etcd: object = {}, more: object = {}): Promise<void> {
-  const file = join(bed.folder, "values.yaml");
+  const file = join(plane.dir, "values.yaml");
   writeFileSync(file, stringify({ etcd, ...more }));
   await helm("upgrade", "--install", release, parent, `--values=${file}`);
 }
@@ -43,7 +43,7 @@ async function specOf(name: string): Promise<Cluster["spec"]> {
 const secretsOf = (name: string) =>
   kubectl("get", "secret", name, `${name}-jwt-token`, "-o", "jsonpath={.items[*].data}");
 
-test("without the operator's CRDs, the installation says what is missing", async () => {
+test("without the operator's CRDs, the installation fails with an explanation", async () => {
   await assert.rejects(install("early"), /the etcdlike operator is not installed/);
   assert.match(
     await helm("template", "early", chart, "--set=requireOperator=false,auth.token.type=simple"),
@@ -82,7 +82,7 @@ test("the defaults give the names of Bitnami's chart, and upgrades keep the pass
   await kubectl("get", "secret", "shop-etcd");
 });
 
-test("names follow the release and the overrides, and a long one still fits", async () => {
+test("names follow the release name and the overrides, even at the maximum length", async () => {
   const long = `a${"b".repeat(49)}`;
   for (const [release, values, service] of [
     ["my-etcd", {}, "my-etcd"],
@@ -153,7 +153,7 @@ test("the values that applications set reach the cluster", async () => {
   assert.notEqual((await kubectl.attempt("get", "secret", "search-etcd")).code, 0);
 });
 
-test("what the chart cannot apply is rejected by name, all at once, unless it is listed as ignored", async () => {
+test("all unsupported values are rejected by name in one error, unless they are listed in ignoredValues", async () => {
   const foreign = {
     image: { tag: "latest" },
     schedulerName: "mine",
@@ -188,7 +188,7 @@ async function dataOf(kind: "configmap" | "secret", name: string): Promise<Recor
   return JSON.parse(await kubectl("get", kind, name, "-o", "jsonpath={.data}")) as Record<string, string>;
 }
 
-test("a parent with the values of APISIX finds the Service, and root's password if authentication is on", async () => {
+test("a parent chart with APISIX's values finds the Service, and root's password if authentication is enabled", async () => {
   const values = (create: boolean) => ({
     ...{ replicaCount: 3, service: { port: 2379 }, prefix: "/routes", timeout: 30 },
     image: { registry: "registry.example.com", repository: "mirror/etcd", tag: "3.6" },
@@ -210,7 +210,7 @@ test("a parent with the values of APISIX finds the Service, and root's password 
   assert.equal(image.repository, undefined);
 });
 
-test("a parent with the values of Milvus finds the host name of each member", async () => {
+test("a parent chart with Milvus' values finds the host name of each member", async () => {
   await install("vectors", {
     ...{ name: "etcd", replicaCount: 3, service: { port: 2379, peerPort: 2380 }, pdb: { create: false } },
     image: { repository: "vendor/etcd", tag: "3.5", pullPolicy: "IfNotPresent" },
@@ -229,16 +229,16 @@ test("a parent with the values of Milvus finds the host name of each member", as
 });
 
 test("other subcharts keep the common.names.fullname of their own library, however deep it is", async () => {
-  const copy = join(bed.folder, "with-library");
+  const copy = join(plane.dir, "with-library");
   cpSync(parent, copy, { recursive: true });
   const queue = join(copy, "charts", "queue");
   const coordinator = join(queue, "charts", "coordinator");
   const library = join(coordinator, "charts", "common");
   mkdirSync(join(library, "templates"), { recursive: true });
-  for (const folder of [queue, coordinator, library])
+  for (const dir of [queue, coordinator, library])
     writeFileSync(
-      join(folder, "Chart.yaml"),
-      stringify({ apiVersion: "v2", name: basename(folder), version: "1.0.0" }),
+      join(dir, "Chart.yaml"),
+      stringify({ apiVersion: "v2", name: basename(dir), version: "1.0.0" }),
     );
   writeFileSync(
     join(library, "templates", "_names.tpl"),
@@ -318,7 +318,7 @@ test("values that Bitnami's chart renders as templates are rendered, and common 
   assert.equal(atob((await dataOf("secret", "tpl-etcd"))["etcd-root-password"] ?? ""), "{{ as it is }}");
 });
 
-test("another program's templates in annotations stay as they are, unless they are escaped for Bitnami's chart", async () => {
+test("another program's templates in annotations are preserved, whether or not they are escaped for Bitnami's chart", async () => {
   const inject = '{{ with secret "db" }}{{ .Data.password }}{{ end }}';
   for (const given of [inject, `{{ \`${inject}\` }}`]) {
     await install("vault", { podAnnotations: { inject: given }, auth: { token: simple } });
@@ -326,14 +326,14 @@ test("another program's templates in annotations stay as they are, unless they a
   }
 });
 
-test("the chart does not start an empty cluster in the place of etcd's data", async () => {
+test("the chart does not start an empty cluster when an etcd StatefulSet's PVCs exist", async () => {
   const spec = { accessModes: ["ReadWriteOnce"], resources: { requests: { storage: "1Gi" } } };
-  const claim = {
+  const pvc = {
     apiVersion: "v1",
     kind: "PersistentVolumeClaim",
     metadata: { name: "data-old-etcd-0" },
     spec,
   };
-  assert.equal((await apply(kubectl, claim)).code, 0);
+  assert.equal((await apply(kubectl, pvc)).code, 0);
   await assert.rejects(install("old"), /StatefulSet old-etcd or its PVCs exist.*Migrate it/);
 });

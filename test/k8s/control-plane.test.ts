@@ -1,4 +1,4 @@
-// The bed itself: what the other tests stand on.
+// Tests the control plane harness that the other tests depend on.
 
 import assert from "node:assert/strict";
 import { after, before, test } from "node:test";
@@ -7,14 +7,14 @@ import { kubernetesVersions } from "../tools/toolchain.ts";
 import { type ControlPlane, chosenRelease, startControlPlane } from "./support/control-plane.ts";
 import { apply, type Cli, helmFor, kubectlFor } from "./support/kubectl.ts";
 
-let bed: ControlPlane;
+let plane: ControlPlane;
 let kubectl: Cli;
 
 before(async () => {
-  bed = await startControlPlane({ withControllers: true });
-  kubectl = await kubectlFor(bed.adminKubeconfig);
+  plane = await startControlPlane({ withControllers: true });
+  kubectl = await kubectlFor(plane.adminKubeconfig);
 });
-after(() => bed.stop());
+after(() => plane.stop());
 
 test("kubectl and helm talk to a real API server", async () => {
   const version = JSON.parse(await kubectl("version", "-o", "json")) as Record<
@@ -22,17 +22,17 @@ test("kubectl and helm talk to a real API server", async () => {
     { gitVersion: string }
   >;
   assert.equal(version["serverVersion"]?.gitVersion, `v${kubernetesVersions[chosenRelease()]}`);
-  const helm = await helmFor(bed.adminKubeconfig, bed.folder);
+  const helm = await helmFor(plane.adminKubeconfig, plane.dir);
   assert.equal((await helm("list", "-o", "json")).trim(), "[]");
 });
 
 test("Helm 3 is available beside Helm 4", async () => {
-  const helm = await helmFor(bed.adminKubeconfig, bed.folder, "helm-3");
+  const helm = await helmFor(plane.adminKubeconfig, plane.dir, "helm-3");
   assert.match(await helm("version", "--short"), /^v3\./);
   assert.equal((await helm("list", "-o", "json")).trim(), "[]");
 });
 
-test("the controller manager collects what an owner leaves behind", async () => {
+test("the controller manager garbage-collects the dependents of a deleted owner", async () => {
   await kubectl("create", "configmap", "owner");
   const uid = await kubectl("get", "configmap", "owner", "-o", "jsonpath={.metadata.uid}");
   const owned = {
@@ -53,8 +53,8 @@ test("the controller manager collects what an owner leaves behind", async () => 
 
 test("objects outlive a restart of the API server", async () => {
   await kubectl("create", "configmap", "kept", "--from-literal=a=1");
-  await bed.killApiServer();
+  await plane.killApiServer();
   assert.notEqual((await kubectl.attempt("get", "configmap", "kept")).code, 0);
-  await bed.startApiServer();
+  await plane.startApiServer();
   assert.equal(await kubectl("get", "configmap", "kept", "-o", "jsonpath={.data.a}"), "1");
 });

@@ -6,15 +6,15 @@ import { apply, type Cli, installCrds, kubectlFor } from "./support/kubectl.ts";
 
 const source = { endpoints: ["http://etcd:2379"], snapshotTo: { pvc: { claimName: "backups" } } };
 
-let bed: ControlPlane;
+let plane: ControlPlane;
 let kubectl: Cli;
 
 before(async () => {
-  bed = await startControlPlane();
-  kubectl = await kubectlFor(bed.adminKubeconfig);
+  plane = await startControlPlane();
+  kubectl = await kubectlFor(plane.adminKubeconfig);
   await installCrds(kubectl);
 });
-after(() => bed.stop());
+after(() => plane.stop());
 
 const migrating = (fields: object) => ({ bootstrap: { migrateFrom: { ...source, ...fields } } });
 const aliased = (alias: object) => ({ services: { aliases: [alias] } });
@@ -53,7 +53,7 @@ test("mistakes in a migration or an alias are rejected by name", async () => {
   }
 });
 
-test("an alias stays headless or not", async () => {
+test("an alias cannot change between headless and not headless", async () => {
   assert.equal(await errorOf("named", aliased({ name: "a" })), "");
   assert.match(
     await errorOf("named", aliased({ name: "a", ordinals: { prefix: "a" } })),

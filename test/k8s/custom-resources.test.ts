@@ -1,5 +1,5 @@
-// The custom resource definitions on a real API server: it accepts them within its cost limits, and defaults,
-// rules, subresources and columns do what a user is promised.
+// The CRDs on a real API server: it accepts them within its CEL cost limits, and their defaults, validation rules,
+// subresources and printer columns work as documented.
 import assert from "node:assert/strict";
 import { globSync, readFileSync } from "node:fs";
 import { join } from "node:path";
@@ -10,15 +10,15 @@ import { apply, type Cli, installCrds, kubectlFor } from "./support/kubectl.ts";
 
 const root = join(import.meta.dirname, "..", "..");
 
-let bed: ControlPlane;
+let plane: ControlPlane;
 let kubectl: Cli;
 
 before(async () => {
-  bed = await startControlPlane();
-  kubectl = await kubectlFor(bed.adminKubeconfig);
+  plane = await startControlPlane();
+  kubectl = await kubectlFor(plane.adminKubeconfig);
   await installCrds(kubectl);
 });
-after(() => bed.stop());
+after(() => plane.stop());
 
 const cluster = (name: string, spec: object = {}) => ({
   apiVersion: "etcdlike.io/v1alpha1",
@@ -33,13 +33,13 @@ async function get(
   return JSON.parse(await kubectl("get", "elc", name, "-o", "json"));
 }
 
-test("the schemas are structural and stored as they are", async () => {
+test("the CRD schemas are structural and their names are accepted", async () => {
   const kinds = ["clusters", "members", "snapshots", "snapshotschedules", "restores", "users", "roles"];
   for (const name of kinds.map((kind) => `etcdlike${kind}.etcdlike.io`)) {
-    const definition = JSON.parse(await kubectl("get", "crd", name, "-o", "json")) as {
+    const crd = JSON.parse(await kubectl("get", "crd", name, "-o", "json")) as {
       status: { conditions: { type: string; status: string; message: string }[] };
     };
-    const problems = definition.status.conditions.filter(
+    const problems = crd.status.conditions.filter(
       ({ type, status }) => type === "NonStructuralSchema" || (type === "NamesAccepted" && status !== "True"),
     );
     assert.deepEqual(problems, []);
@@ -71,23 +71,23 @@ test("an empty spec gets the documented defaults", async () => {
   });
 });
 
-const refusedAtCreation: readonly { readonly what: string; readonly spec: object; readonly text: string }[] =
+const rejectedAtCreation: readonly { readonly what: string; readonly spec: object; readonly text: string }[] =
   [
     { what: "an even size", spec: { replicas: 2 }, text: "replicas must be odd, or 0 to hibernate" },
     { what: "too many members", spec: { replicas: 11 }, text: "should be less than or equal to 9" },
-    { what: "a version of two parts", spec: { version: "1.2" }, text: "spec.version" },
+    { what: "a version without a patch number", spec: { version: "1.2" }, text: "spec.version" },
     {
-      what: "a size that is no quantity",
+      what: "a size that is not a quantity",
       spec: { storage: { size: "8 gigabytes" } },
       text: "spec.storage.size",
     },
     {
-      what: "a label of the operator's",
+      what: "a label that is reserved for the operator",
       spec: { template: { labels: { "etcdlike.io/role": "voter" } } },
       text: "labels with the prefix etcdlike.io/ are reserved for the operator",
     },
     {
-      what: "the label of a volume that was put aside",
+      what: "the label of a quarantined PVC",
       spec: { objectLabels: { "etcdlike.io/quarantined": "true" } },
       text: `spec.objectLabels: Invalid value: labels with the prefix etcdlike.io/ are reserved for the operator`,
     },
@@ -97,7 +97,7 @@ const refusedAtCreation: readonly { readonly what: string; readonly spec: object
       text: "electionTimeoutMs must be at least five times heartbeatIntervalMs",
     },
     {
-      what: "a duration where revisions are counted",
+      what: "a duration as the retention in revision mode",
       spec: { options: { autoCompaction: { mode: "revision", retention: "1h" } } },
       text: "retention must be a number of revisions",
     },
@@ -107,36 +107,36 @@ const refusedAtCreation: readonly { readonly what: string; readonly spec: object
       text: "spec.storage.reclaimPolicy",
     },
     {
-      what: "a Secret of certificates that has no name",
+      what: "source Secret but no secretName",
       spec: { tls: { peer: { source: "Secret" } } },
       text: "secretName must be set when source is Secret, and only then",
     },
     {
-      what: "a Secret that nobody would read",
+      what: "a secretName but source Auto",
       spec: { tls: { client: { mode: "Server", secretName: "certificates" } } },
       text: "secretName must be set when source is Secret, and only then",
     },
     {
-      what: "certificates where there is no TLS",
+      what: "a certificate Secret but no TLS",
       spec: { tls: { client: { source: "Secret", secretName: "certificates" } } },
       text: "source must be unset or Auto when mode is None",
     },
     {
-      what: "names for certificates that somebody else makes",
+      what: "hosts for user-provided certificates",
       spec: {
         tls: { client: { mode: "Server", source: "Secret", secretName: "given", hosts: ["a.example.com"] } },
       },
       text: "hosts requires mode Server or Mutual and source Auto",
     },
     {
-      what: "a name that no certificate can carry",
+      what: "a host that is invalid in a certificate",
       spec: { tls: { client: { mode: "Server", hosts: ["https://etcd.example.com"] } } },
       text: "spec.tls.client.hosts[0]",
     },
   ];
 
-for (const { what, spec, text } of refusedAtCreation) {
-  test(`a new cluster with ${what} is refused`, async () => {
+for (const { what, spec, text } of rejectedAtCreation) {
+  test(`a new cluster with ${what} is rejected`, async () => {
     const outcome = await apply(kubectl, cluster("refused", spec));
     assert.notEqual(outcome.code, 0);
     // Older API servers name the type of the value.
@@ -147,7 +147,7 @@ for (const { what, spec, text } of refusedAtCreation) {
   });
 }
 
-test("every choice of a field can be made", async () => {
+test("every value of the enum fields is accepted", async () => {
   for (const mode of ["Preferred", "Required", "None"]) {
     const outcome = await apply(kubectl, cluster("choices", { spread: { mode } }));
     assert.equal(outcome.code, 0, outcome.stderr);
@@ -166,7 +166,7 @@ test("every choice of a field can be made", async () => {
   }
 });
 
-test("every kind of TLS can be declared", async () => {
+test("every TLS mode and certificate source is accepted", async () => {
   const kinds: readonly object[] = [
     { peer: { mode: "None" } },
     { peer: { source: "Secret", secretName: "peer-certificates" } },
@@ -179,21 +179,21 @@ test("every kind of TLS can be declared", async () => {
   }
 });
 
-test("an unknown field is named", async () => {
+test("an unknown field is rejected by name", async () => {
   const outcome = await apply(kubectl, cluster("refused", { replicaz: 3 }));
   assert.notEqual(outcome.code, 0);
   assert.match(outcome.stderr, /unknown field "(spec\.)?replicaz"/);
 });
 
 for (const name of ["a".repeat(44), "1st", "a.b"]) {
-  test(`the name ${name} is refused`, async () => {
+  test(`the name ${name} is rejected`, async () => {
     const outcome = await apply(kubectl, cluster(name));
     assert.notEqual(outcome.code, 0);
     assert.match(outcome.stderr, /DNS label of at most 43 characters/);
   });
 }
 
-const refusedLater: readonly { readonly what: string; readonly patch: object; readonly text: string }[] = [
+const rejectedUpdates: readonly { readonly what: string; readonly patch: object; readonly text: string }[] = [
   {
     what: "smaller volumes",
     patch: { storage: { size: "8000Mi" } },
@@ -211,7 +211,7 @@ const refusedLater: readonly { readonly what: string; readonly patch: object; re
   },
   { what: "another major version", patch: { version: "2.2.0" }, text: "the major version cannot change" },
   {
-    what: "another way of talking between members",
+    what: "another peer TLS mode",
     patch: { tls: { peer: { mode: "None" } } },
     text: "tls.peer cannot change once the cluster exists",
   },
@@ -221,18 +221,18 @@ const refusedLater: readonly { readonly what: string; readonly patch: object; re
     text: "tls.peer cannot change once the cluster exists",
   },
   {
-    what: "clear text for clients",
+    what: "plaintext for clients",
     patch: { tls: { client: { mode: "None" } } },
     text: "tls.client.mode cannot change to None once members serve TLS",
   },
   {
-    what: "a Secret for certificates that the operator makes",
+    what: "a Secret in place of operator-issued client certificates",
     patch: { tls: { client: { source: "Secret", secretName: "given" } } },
     text: "source and secretName of tls.client cannot change once members serve TLS",
   },
 ];
 
-test("until the cluster is formed, a version, and a size and a class that no volume comes of, can be corrected", async () => {
+test("a wrong version, storage size or storage class can be corrected until the cluster is formed", async () => {
   const wrong = { storage: { size: "100Ti", storageClassName: "fast" } };
   assert.equal((await apply(kubectl, cluster("unformed", wrong))).code, 0);
   const patch = (body: object, ...more: readonly string[]) =>
@@ -240,12 +240,12 @@ test("until the cluster is formed, a version, and a size and a class that no vol
   await patch({ status: { replicas: 0 } }, "--subresource=status");
   await patch({ spec: { storage: { size: "1Gi", storageClassName: null } } });
   for (const version of ["1.5.0", "0.9.0", "0.1.0"]) await patch({ spec: { version } });
-  // An enlargement that no volume got can be taken back, too.
+  // A size increase that no PVC received can be reverted too.
   await patch({ status: { clusterId: "c1", storageSize: "1073741824" } }, "--subresource=status");
   await patch({ spec: { storage: { size: "2Gi" } } });
   await patch({ spec: { storage: { size: "1Gi" } } });
   await assert.rejects(patch({ spec: { storage: { size: "512Mi" } } }), /size cannot be decreased/);
-  // So can a version that no member could be given.
+  // So can a version that was never rolled out to a member.
   await patch({ status: { settledVersion: "0.1.0" } }, "--subresource=status");
   await patch({ spec: { version: "0.2.0" } });
   await patch({ spec: { version: "0.1.0" } });
@@ -254,11 +254,11 @@ test("until the cluster is formed, a version, and a size and a class that no vol
   await assert.rejects(patch({ spec: { version: "0.1.0" } }), /one at a time, and cannot decrease/);
 });
 
-test("a running cluster keeps what cannot change", async (t) => {
+test("a running cluster rejects changes to its immutable fields", async (t) => {
   const fixed = cluster("fixed", { version: "1.2.3", tls: { client: { mode: "Server" } } });
   assert.equal((await apply(kubectl, fixed)).code, 0);
-  for (const { what, patch, text } of refusedLater) {
-    await t.test(`${what} is refused`, async () => {
+  for (const { what, patch, text } of rejectedUpdates) {
+    await t.test(`a change to ${what} is rejected`, async () => {
       const outcome = await kubectl.attempt(
         ...["patch", "elc", "fixed", "--type=merge", "-p", JSON.stringify({ spec: patch })],
       );
@@ -266,20 +266,20 @@ test("a running cluster keeps what cannot change", async (t) => {
       assert.ok(outcome.stderr.includes(text), outcome.stderr);
     });
   }
-  await t.test("one minor version up and a patch version down are taken", async () => {
-    for (const version of ["1.3.0", "1.3.7", "1.3.5"]) {
-      await kubectl("patch", "elc", "fixed", "--type=merge", "-p", JSON.stringify({ spec: { version } }));
-    }
-  });
   await t.test(
-    "certificates may be demanded of clients, or not any more, and hosts may be named",
+    "an upgrade by one minor version and a downgrade of the patch version are accepted",
     async () => {
-      for (const client of [{ mode: "Mutual" }, { mode: "Server" }, { hosts: ["etcd.example.com"] }]) {
-        const patch = JSON.stringify({ spec: { tls: { client } } });
-        await kubectl("patch", "elc", "fixed", "--type=merge", "-p", patch);
+      for (const version of ["1.3.0", "1.3.7", "1.3.5"]) {
+        await kubectl("patch", "elc", "fixed", "--type=merge", "-p", JSON.stringify({ spec: { version } }));
       }
     },
   );
+  await t.test("client TLS can switch between Server and Mutual, and hosts can be added", async () => {
+    for (const client of [{ mode: "Mutual" }, { mode: "Server" }, { hosts: ["etcd.example.com"] }]) {
+      const patch = JSON.stringify({ spec: { tls: { client } } });
+      await kubectl("patch", "elc", "fixed", "--type=merge", "-p", patch);
+    }
+  });
   await t.test("server-side apply without an immutable field keeps it", async () => {
     const outcome = await kubectl.withInput(
       JSON.stringify(cluster("fixed", { replicas: 5, tls: { client: { mode: "Server" } } })),
@@ -290,7 +290,7 @@ test("a running cluster keeps what cannot change", async (t) => {
   });
 });
 
-test("a formed cluster can get another storage class, and client TLS, which can be corrected until a member serves it", async () => {
+test("a formed cluster can change its storage class and enable client TLS, which is correctable until a member serves it", async () => {
   assert.equal((await apply(kubectl, cluster("later"))).code, 0);
   const patch = (body: object, ...more: readonly string[]) =>
     kubectl("patch", "elc", "later", "--type=merge", "-p", JSON.stringify(body), ...more);
@@ -327,7 +327,7 @@ test("status is a subresource: only its own endpoint writes it", async () => {
   assert.match(line, /reported\s+2\s+3\s+2\/2 \(\+0\)/);
 });
 
-test("a member's identity cannot change, and its latch cannot be undone", async () => {
+test("a member's identity cannot change, and its cluster ID can be set only once", async () => {
   const member = {
     apiVersion: "etcdlike.io/v1alpha1",
     kind: "EtcdLikeMember",
@@ -358,15 +358,15 @@ const defrag = (name: string, spec: object) => ({
   spec: { clusterRef: { name: "defaults" }, ...spec },
 });
 
-test("a run of defragmentation says which members, in one way, and cannot change", async () => {
-  const refused: readonly (readonly [object, RegExp])[] = [
+test("an EtcdLikeDefrag needs exactly one kind of rule, and its spec is immutable", async () => {
+  const rejected: readonly (readonly [object, RegExp])[] = [
     [{}, /missing required field "rule"/],
     [{ rule: {} }, /set either all, or at least one of freeSpaceAbove and quotaUsageAbove/],
     [{ rule: { all: true, freeSpaceAbove: "1Gi" } }, /set either all/],
     [{ rule: { quotaUsageAbove: "101%" } }, /spec.rule.quotaUsageAbove/],
     [{ rule: { freeSpaceAbove: "-1Gi" } }, /the quantity must not be negative/],
   ];
-  for (const [spec, text] of refused) {
+  for (const [spec, text] of rejected) {
     const outcome = await apply(kubectl, defrag("refused", spec));
     assert.notEqual(outcome.code, 0, JSON.stringify(spec));
     assert.match(outcome.stderr, text);
@@ -384,13 +384,13 @@ test("a run of defragmentation says which members, in one way, and cannot change
   assert.match(changed.stderr, /spec is immutable; create another EtcdLikeDefrag/);
 });
 
-test("users and roles are their own, and say their keys in one way", async () => {
+test("users and roles cannot use reserved names, and a permission has exactly one of key, prefix and range", async () => {
   const account = (kind: string, name: string, spec: object) => ({
     ...{ apiVersion: "etcdlike.io/v1alpha1", kind, metadata: { name, namespace: "default" } },
     spec: { clusterRef: { name: "c" }, ...spec },
   });
   const roleOf = (permission: object) => account("EtcdLikeRole", "r", { permissions: [permission] });
-  const refused: readonly (readonly [object, string])[] = [
+  const rejected: readonly (readonly [object, string])[] = [
     [account("EtcdLikeUser", "root", {}), "are reserved: see spec.auth"],
     [account("EtcdLikeUser", "a", { name: "etcdlike-operator" }), "are reserved: see spec.auth"],
     [account("EtcdLikeRole", "root", {}), "the root role is built in"],
@@ -404,7 +404,7 @@ test("users and roles are their own, and say their keys in one way", async () =>
     [roleOf({ access: "Read", range: { from: "b", to: "a" } }), "range.from must be less than range.to"],
     [roleOf({ access: "Admin", key: "a" }), "Unsupported value"],
   ];
-  for (const [object, text] of refused) {
+  for (const [object, text] of rejected) {
     const outcome = await apply(kubectl, object);
     assert.ok(outcome.code !== 0 && outcome.stderr.includes(text), outcome.stderr);
   }
@@ -413,7 +413,7 @@ test("users and roles are their own, and say their keys in one way", async () =>
   assert.match(changed.stderr, /authentication is immutable/);
 });
 
-test("a policy of defragmentation says when", async () => {
+test("a defragmentation policy needs at least one threshold", async () => {
   const outcome = await apply(kubectl, cluster("refused", { maintenance: { defrag: {} } }));
   assert.notEqual(outcome.code, 0);
   assert.match(outcome.stderr, /at least one of freeSpaceAbove and quotaUsageAbove must be set/);
@@ -421,7 +421,7 @@ test("a policy of defragmentation says when", async () => {
   assert.equal((await apply(kubectl, fine)).code, 0);
 });
 
-test("what a cluster is made from can be said until it is formed", async () => {
+test("spec.bootstrap can change only until the cluster is formed", async () => {
   const set = (clusterId: string | null) =>
     kubectl.attempt(
       ...["patch", "elc", "adopting", "--type=merge", "-p"],
@@ -439,7 +439,7 @@ test("what a cluster is made from can be said until it is formed", async () => {
   await kubectl("scale", "elc", "adopting", "--replicas=5");
 });
 
-test("a volume can be declared larger", async () => {
+test("the storage size can be increased", async () => {
   assert.equal((await apply(kubectl, cluster("larger", { storage: { size: "1024Mi" } }))).code, 0);
   for (const size of ["1Gi", "2Gi", 4_294_967_296]) {
     const patch = JSON.stringify({ spec: { storage: { size } } });
@@ -447,13 +447,13 @@ test("a volume can be declared larger", async () => {
   }
 });
 
-test("kubectl get etcdlike lists all of them", async () => {
+test("kubectl get etcdlike lists both clusters and members", async () => {
   const names = await kubectl("get", "etcdlike", "-o", "name");
   assert.match(names, /etcdlikemember.etcdlike.io\/one-0-abcd/);
   assert.match(names, /etcdlikecluster.etcdlike.io\/scaled/);
 });
 
-test("the manifests in the documentation are accepted, every field of them", async () => {
+test("the manifests in the documentation pass strict validation", async () => {
   const blocks = globSync("{README.md,docs/**/*.md}", { cwd: root }).flatMap((page) => {
     const text = readFileSync(join(root, page), "utf8");
     // A block that begins with "services:" is a Compose file.

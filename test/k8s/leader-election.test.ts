@@ -8,18 +8,18 @@ import { LeaderElection } from "../../operator/runtime/leader-election.ts";
 import { type ControlPlane, startControlPlane } from "./support/control-plane.ts";
 import { type Cli, kubectlFor } from "./support/kubectl.ts";
 
-let bed: ControlPlane;
+let plane: ControlPlane;
 let kubectl: Cli;
 
 before(async () => {
-  bed = await startControlPlane();
-  kubectl = await kubectlFor(bed.adminKubeconfig);
+  plane = await startControlPlane();
+  kubectl = await kubectlFor(plane.adminKubeconfig);
 });
-after(() => bed.stop());
+after(() => plane.stop());
 
-test("two candidates at a real API server: one leads, and the other follows a release at once", async () => {
+test("one of two candidates becomes leader on a real API server, and the other takes over immediately after a release", async () => {
   const config = new KubeConfig();
-  config.loadFromFile(bed.adminKubeconfig);
+  config.loadFromFile(plane.adminKubeconfig);
   const client = createTransport(config, { userAgent: "etcdlike-test" });
   const candidate = (identity: string) =>
     new LeaderElection({

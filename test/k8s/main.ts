@@ -2,8 +2,8 @@
 //
 //   npm run test:k8s -- [--release usual|newest|oldest] [PART...]
 //
-// Every *.test.ts below this folder whose path contains one of the parts (all without any), one after the other.
-// Needs Go to build Kubernetes once (about six minutes on two cores); nothing here needs kubelets or root.
+// Runs every *.test.ts below this directory whose path contains a PART (all files if none is given), sequentially.
+// Needs Go to build Kubernetes once (about 6 minutes on 2 cores). No test needs kubelets or root.
 
 import { parseArgs } from "node:util";
 import { runSuite } from "../tools/suite.ts";

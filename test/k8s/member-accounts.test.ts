@@ -1,4 +1,4 @@
-// Users and roles of members, as the operator reads and changes them, on a real etcd and on ours.
+// The operator's client reads and changes users and roles, on a real etcd and on etcdlike.
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { eventually } from "../../node/lib/testing/eventually.ts";
@@ -11,7 +11,7 @@ const orders = { access: "ReadWrite", key: "2f6f72646572732f", rangeEnd: "2f6f72
 const all = { access: "Read", key: "00", rangeEnd: "00" } as const;
 
 for (const kind of ["etcd", "etcdlike"] satisfies readonly MemberKind[]) {
-  test(`${kind} takes users, roles and passwords, and tells them`, async (t) => {
+  test(`the operator changes and reads back users, roles and passwords on ${kind}`, async (t) => {
     const member = await start({ kind });
     const members = new GrpcMembers();
     t.after(async () => {
@@ -24,7 +24,7 @@ for (const kind of ["etcd", "etcdlike"] satisfies readonly MemberKind[]) {
     ];
     const at = { address: member.endpoint, logins: [own, root] };
     const change = async (...changes: readonly (readonly [AuthChange, string?])[]) => {
-      // Whoever crashed after a change makes it again.
+      // Each change must be idempotent, because the operator repeats it after a crash.
       for (const [one, password] of changes) {
         await members.changeAuth(at, one, password);
         await members.changeAuth(at, one, password);
@@ -75,8 +75,8 @@ for (const kind of ["etcd", "etcdlike"] satisfies readonly MemberKind[]) {
     );
 
     for (const logins of [[], [{ name: "root", password: "r" }]]) {
-      const refused = (await members.probeMember({ address: member.endpoint, logins })).probe;
-      assert.ok(!refused.hasResponded && refused.isLoginRejected === true, JSON.stringify(refused));
+      const rejected = (await members.probeMember({ address: member.endpoint, logins })).probe;
+      assert.ok(!rejected.hasResponded && rejected.isLoginRejected === true, JSON.stringify(rejected));
     }
     await change([{ kind: "Disable" }]);
     assert.deepEqual((await members.readAuth(at)).isEnabled, false);
@@ -85,7 +85,7 @@ for (const kind of ["etcd", "etcdlike"] satisfies readonly MemberKind[]) {
 }
 
 for (const kind of ["etcd", "etcdlike"] satisfies readonly MemberKind[]) {
-  test(`a learner of ${kind} with authentication is asked with a token from a voter`, async (t) => {
+  test(`the operator probes an ${kind} learner with a token from a voter when authentication is enabled`, async (t) => {
     const cluster = await Cluster.start({ kinds: [kind] });
     const members = new GrpcMembers();
     t.after(async () => {
@@ -101,11 +101,11 @@ for (const kind of ["etcd", "etcdlike"] satisfies readonly MemberKind[]) {
     await members.changeAuth(voter, { kind: "GrantRole", user: "root", role: "root" });
     await members.changeAuth(voter, { kind: "Enable" });
     const at = { address: learner.process?.endpoint ?? "", logins };
-    await eventually("it needs a voter", async () => {
+    await eventually("the probe reports that it needs a voter", async () => {
       const { probe } = await members.probeMember(at);
       return !probe.hasResponded && probe.needsVoter === true;
     });
-    await eventually("it answers", async () => {
+    await eventually("the learner responds", async () => {
       const { probe } = await members.probeMember({ ...at, loginAt: voter });
       return probe.hasResponded && probe.isLearner;
     });

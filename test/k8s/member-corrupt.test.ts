@@ -1,5 +1,5 @@
-// What the operator needs of members while the alarm CORRUPT stands, on a real etcd and on ours: their hashes, changes of
-// members, and an end of the alarm.
+// The requests that the operator needs while a CORRUPT alarm is active, on a real etcd and on etcdlike: KV hashes,
+// membership changes, and disarming the alarm.
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { eventually } from "../../node/lib/testing/eventually.ts";
@@ -8,7 +8,7 @@ import { type MemberKind, start } from "../tools/member.ts";
 
 const base64 = (text: string) => Buffer.from(text).toString("base64");
 
-test("members compare their data and change places although nobody may write", async (t) => {
+test("KV hashes, membership changes and disarming work while a CORRUPT alarm blocks writes", async (t) => {
   const hashes: (string | undefined)[] = [];
   for (const kind of ["etcd", "etcdlike"] satisfies readonly MemberKind[]) {
     const member = await start({ kind });
@@ -35,8 +35,8 @@ test("members compare their data and change places although nobody may write", a
 
     const peerUrl = "http://127.0.0.1:1";
     const listed = async () => (await members.probeMember(at)).memberList?.members ?? [];
-    // etcd counts itself as connected only some seconds after its start.
-    await eventually("the learner is taken", () =>
+    // etcd considers itself connected only a few seconds after its start.
+    await eventually("the learner is added", () =>
       members.addLearner(at, peerUrl).then(
         () => true,
         (error: unknown) => {

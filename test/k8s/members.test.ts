@@ -1,4 +1,4 @@
-// The operator's calls to members, to a real etcd and to ours: what it decides from has to read the same in both.
+// The operator's requests to members. A real etcd and etcdlike must give the operator the same observations.
 import assert from "node:assert/strict";
 import { writeFile } from "node:fs/promises";
 import { join } from "node:path";
@@ -13,7 +13,7 @@ import { type MemberKind, start } from "../tools/member.ts";
 import { releasedProgram } from "../tools/released.ts";
 
 for (const kind of ["etcd", "etcdlike"] satisfies readonly MemberKind[]) {
-  test(`${kind} tells who it is, takes a learner and lets it go`, async (t) => {
+  test(`the operator probes ${kind}, adds a learner and removes it`, async (t) => {
     const member = await start({ kind });
     const members = new GrpcMembers();
     t.after(async () => {
@@ -41,8 +41,8 @@ for (const kind of ["etcd", "etcdlike"] satisfies readonly MemberKind[]) {
     ]);
 
     const peerUrl = "http://127.0.0.1:1";
-    // etcd counts itself as connected only some seconds after its start.
-    await eventually("the learner is taken", async () => {
+    // etcd considers itself connected only a few seconds after its start.
+    await eventually("the learner is added", async () => {
       try {
         await members.addLearner(at, peerUrl);
         return true;
@@ -67,20 +67,20 @@ for (const kind of ["etcd", "etcdlike"] satisfies readonly MemberKind[]) {
 }
 
 for (const kind of ["etcd", "etcdlike"] satisfies readonly MemberKind[]) {
-  test(`${kind} that demands certificates is asked by name with one of its authority`, async (t) => {
-    const folder = scratchFolder(t);
+  test(`the operator connects to ${kind} with mutual TLS, and verifies the server name and the CA`, async (t) => {
+    const dir = scratchFolder(t);
     const pki = createPki();
     const validity = { notBeforeMs: Date.now() - 60_000, notAfterMs: Date.now() + 3_600_000 };
-    const [authority, other] = [await pki.createCa("one", validity), await pki.createCa("other", validity)];
-    // As in a Pod: the address that is dialled is in no certificate.
+    const [ca, other] = [await pki.createCa("one", validity), await pki.createCa("other", validity)];
+    // As with a Pod IP, the dialed address is not in the certificate.
     const serverName = "c-0.c-peer.default.svc";
-    const server = await pki.issue(authority, { commonName: "c-0", hosts: [serverName], ...validity });
-    const operator = await pki.issue(authority, { commonName: "operator", hosts: [], ...validity });
+    const server = await pki.issue(ca, { commonName: "c-0", hosts: [serverName], ...validity });
+    const operator = await pki.issue(ca, { commonName: "operator", hosts: [], ...validity });
     const stranger = await pki.issue(other, { commonName: "operator", hosts: [], ...validity });
-    const path = (name: string) => join(folder, name);
+    const path = (name: string) => join(dir, name);
     await writeFile(path("tls.crt"), server.certPem);
     await writeFile(path("tls.key"), server.keyPem);
-    await writeFile(path("ca.crt"), authority.certPem);
+    await writeFile(path("ca.crt"), ca.certPem);
     const ports = { client: await freePort(), peer: await freePort() };
     const url = `https://127.0.0.1:${ports.client}`;
     const member = await start({
@@ -97,15 +97,23 @@ for (const kind of ["etcd", "etcdlike"] satisfies readonly MemberKind[]) {
       members.close();
       await member.stop();
     });
-    const ask = async (shown: typeof operator, caPem: string, name: string) => {
+    const probeWith = async (shown: typeof operator, caPem: string, name: string) => {
       const tls = { caPem, certPem: shown.certPem, keyPem: shown.keyPem, serverName: name };
       return (await members.probeMember({ address: member.endpoint, tls })).probe.hasResponded;
     };
-    assert.equal(await ask(operator, authority.certPem, serverName), true);
-    assert.equal(await ask(operator, other.certPem + authority.certPem, serverName), true);
-    assert.equal(await ask(operator, other.certPem, serverName), false, "another authority's server");
-    assert.equal(await ask(operator, authority.certPem, "c-1.c-peer.default.svc"), false, "another name");
-    assert.equal(await ask(stranger, authority.certPem, serverName), false, "another authority's client");
+    assert.equal(await probeWith(operator, ca.certPem, serverName), true);
+    assert.equal(await probeWith(operator, other.certPem + ca.certPem, serverName), true);
+    assert.equal(
+      await probeWith(operator, other.certPem, serverName),
+      false,
+      "a server certificate from another CA",
+    );
+    assert.equal(await probeWith(operator, ca.certPem, "c-1.c-peer.default.svc"), false, "another name");
+    assert.equal(
+      await probeWith(stranger, ca.certPem, serverName),
+      false,
+      "a client certificate from another CA",
+    );
     assert.equal(
       (await members.probeMember({ address: member.endpoint })).probe.hasResponded,
       false,

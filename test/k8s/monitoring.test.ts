@@ -1,5 +1,5 @@
-// What the chart gives to Prometheus and Grafana: rules and dashboard are read by Prometheus' own parser, ask only
-// for metrics that a member or the operator really serves, and every alert has its runbook.
+// The chart's Prometheus rules and Grafana dashboard. Prometheus' own parser must accept them, they may query only
+// metrics that a member or the operator serves, and every alert must have a runbook.
 import assert from "node:assert/strict";
 import { spawnSync } from "node:child_process";
 import { readdirSync, readFileSync } from "node:fs";
@@ -18,16 +18,16 @@ import { startOperator } from "./support/operator.ts";
 const root = join(import.meta.dirname, "..", "..");
 const chart = join(root, "charts", "etcdlike");
 
-let bed: ControlPlane;
+let plane: ControlPlane;
 let kubectl: Cli;
 let helm: Cli;
 
 before(async () => {
-  bed = await startControlPlane();
-  kubectl = await kubectlFor(bed.adminKubeconfig);
-  helm = await helmFor(bed.adminKubeconfig, bed.folder);
+  plane = await startControlPlane();
+  kubectl = await kubectlFor(plane.adminKubeconfig);
+  helm = await helmFor(plane.adminKubeconfig, plane.dir);
 });
-after(() => bed.stop());
+after(() => plane.stop());
 
 interface Endpoint {
   readonly port: string;
@@ -78,8 +78,8 @@ async function rule(...values: readonly string[]): Promise<Rendered> {
   return found;
 }
 
-/** The metrics that are asked for; throws with what Prometheus' parser says. */
-async function asked(kind: "rules" | "expressions", text: string): Promise<readonly string[]> {
+/** Returns the metrics that the text queries. Throws with the error of Prometheus' parser. */
+async function queriedMetrics(kind: "rules" | "expressions", text: string): Promise<readonly string[]> {
   const outcome = spawnSync(await toolPath("check-queries"), [kind], { input: text, encoding: "utf8" });
   assert.equal(outcome.status, 0, outcome.stderr);
   return outcome.stdout.trim().split("\n");
@@ -90,7 +90,7 @@ function expressionsOf(dashboard: string): readonly string[] {
   return panels.flatMap(({ targets }) => targets.map(({ expr }) => expr));
 }
 
-/** Names of series that an answer to /metrics declares. */
+/** Returns the series names that a /metrics response declares. */
 async function served(url: string): Promise<readonly string[]> {
   const text = await (await fetch(`${url}/metrics`)).text();
   return [...text.matchAll(/^# TYPE (\S+) (\S+)$/gm)].flatMap(([, name = "", type]) =>
@@ -98,7 +98,7 @@ async function served(url: string): Promise<readonly string[]> {
   );
 }
 
-test("nothing of it is there unless it is asked for", async () => {
+test("no monitoring object is rendered unless it is enabled", async () => {
   const kinds = ["PodMonitor", "PrometheusRule", "ConfigMap"];
   assert.deepEqual(
     (await rendered()).filter(({ kind }) => kinds.includes(kind)),
@@ -108,19 +108,19 @@ test("nothing of it is there unless it is asked for", async () => {
   assert.equal(names.length, 4);
 });
 
-test("Prometheus reads the alerts, and its parser sees what is wrong", async () => {
+test("Prometheus' parser accepts the alert rules, and rejects a broken expression", async () => {
   const { spec } = await rule();
-  assert.ok((await asked("rules", stringify(spec))).length > 5);
+  assert.ok((await queriedMetrics("rules", stringify(spec))).length > 5);
   const broken = stringify(spec).replace("etcd_server_has_leader == 0", "etcd_server_has_leader ==");
   assert.notEqual(broken, stringify(spec));
-  await assert.rejects(asked("rules", broken), /parse error/);
+  await assert.rejects(queriedMetrics("rules", broken), /parse error/);
 });
 
-test("alerts and dashboard ask only for what members and operator serve", async (t) => {
+test("the alerts and the dashboard query only metrics that members and the operator serve", async (t) => {
   const member = await start({ kind: "etcdlike" });
   t.after(() => member.stop());
   await installCrds(kubectl);
-  const operator = await startOperator(bed);
+  const operator = await startOperator(plane);
   t.after(() => operator.stop());
   await apply(kubectl, {
     apiVersion: "etcdlike.io/v1alpha1",
@@ -128,7 +128,7 @@ test("alerts and dashboard ask only for what members and operator serve", async 
     metadata: { name: "first", namespace: "default" },
     spec: {},
   });
-  await eventually("the operator tells of the cluster", async () => {
+  await eventually("the operator exports the cluster's metrics", async () => {
     const text = await (await fetch(`${operator.url}/metrics`)).text();
     return text.includes(
       'etcdlike_cluster_condition{namespace="default",cluster="first",condition="Available"',
@@ -139,8 +139,8 @@ test("alerts and dashboard ask only for what members and operator serve", async 
   const expressions = expressionsOf(dashboard?.data?.["etcdlike.json"] ?? "");
   assert.ok(expressions.length > 10);
   const names = [
-    ...(await asked("rules", stringify((await rule()).spec))),
-    ...(await asked("expressions", expressions.join("\n"))),
+    ...(await queriedMetrics("rules", stringify((await rule()).spec))),
+    ...(await queriedMetrics("expressions", expressions.join("\n"))),
   ];
   assert.deepEqual(
     names.filter((name) => !known.has(name)),
@@ -167,7 +167,7 @@ test("every alert has a severity, a text and a runbook, and every runbook an ale
   );
 });
 
-test("the monitors select the Pods that the operator makes, and its own", async () => {
+test("the PodMonitors select the member Pods and the operator's Pod", async () => {
   const objects = await rendered(...everything, "monitoring.podMonitor.labels.release=mine");
   const monitor = (name: string) => {
     const found = objects.find(({ kind, metadata }) => kind === "PodMonitor" && metadata.name === name);
@@ -203,5 +203,9 @@ test("the monitors select the Pods that the operator makes, and its own", async 
   for (const [name, value] of Object.entries(own.selector.matchLabels)) {
     assert.equal(deployment?.spec.template.metadata.labels[name], value);
   }
-  assert.equal(own.podMetricsEndpoints[0]?.honorLabels, true, "its labels tell of clusters, not of itself");
+  assert.equal(
+    own.podMetricsEndpoints[0]?.honorLabels,
+    true,
+    "the operator's labels describe clusters, not its own Pod",
+  );
 });

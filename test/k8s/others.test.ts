@@ -1,5 +1,5 @@
-// The operator among other people's objects, on a real API server with the real garbage collector: it takes nothing over,
-// holds nothing back, and shares a cluster with no other operator.
+// The operator among objects that it does not own, on a real API server with the real garbage collector. It must not
+// adopt foreign objects, block deletions, or share a cluster with another operator.
 import assert from "node:assert/strict";
 import { after, before, test } from "node:test";
 import { eventually } from "../../node/lib/testing/eventually.ts";
@@ -9,18 +9,18 @@ import { apply, type Cli, cliOf, kubectlFor } from "./support/kubectl.ts";
 import { startFirstMember } from "./support/kubelet.ts";
 import { type RunningOperator, startOperator } from "./support/operator.ts";
 
-let bed: ControlPlane;
+let plane: ControlPlane;
 let kubectl: Cli;
 let operator: RunningOperator;
 
 before(async () => {
-  bed = await startControlPlane({ withCrds: true, withControllers: true });
-  kubectl = await kubectlFor(bed.adminKubeconfig);
-  operator = await startOperator(bed);
+  plane = await startControlPlane({ withCrds: true, withControllers: true });
+  kubectl = await kubectlFor(plane.adminKubeconfig);
+  operator = await startOperator(plane);
 });
 after(async () => {
   await operator?.stop();
-  await bed.stop();
+  await plane.stop();
 });
 
 const cluster = (name: string, namespace = "default") => ({
@@ -33,7 +33,7 @@ async function conditionOf(name: string, type: string): Promise<string> {
   return kubectl("get", "elc", name, "-o", path);
 }
 
-test("objects that were there before stay as they are, and outlive the cluster", async () => {
+test("existing objects with conflicting names are not modified, and outlive the cluster", async () => {
   const meta = (name: string) => ({ name, namespace: "default" });
   const web = { app: "web" };
   const theirs = [
@@ -55,24 +55,24 @@ test("objects that were there before stay as they are, and outlive the cluster",
   const specs = () => kubectl("get", ...names, "-o", "jsonpath={range .items[*]}{.metadata.uid}{.spec}{end}");
   const before = await specs();
   await apply(kubectl, cluster("shop"));
-  await eventually("the one in the way is named", async () =>
+  await eventually("the conflicting object is named", async () =>
     (await conditionOf("shop", "ObjectsReady")).includes(
       "Service/shop-client already exists and does not belong",
     ),
   );
-  await eventually("the member's Pod is made all the same", async () =>
+  await eventually("the member's Pod is created anyway", async () =>
     (await kubectl("get", "pods", "-l", "etcdlike.io/cluster=shop", "-o", "name")).includes("pod/shop-0-"),
   );
   assert.equal(await specs(), before);
   await kubectl("delete", "elc", "shop");
-  await eventually("what the operator made is gone", async () => {
+  await eventually("the operator's objects are deleted", async () => {
     const left = await kubectl("get", "elm,pods,pdb,networkpolicies", "-o", "name");
     return !left.includes("shop-");
   });
   assert.equal(await specs(), before);
 });
 
-test("a mistyped field of who may connect is named, and correcting it is enough", async () => {
+test("a mistyped field in spec.access is reported by name, and correcting it unblocks the cluster", async () => {
   const listed = (selector: object) => {
     const access = { from: "Listed", peers: [{ namespaceSelector: selector }] };
     return { ...cluster("typo"), spec: { ...cluster("typo").spec, access } };
@@ -82,13 +82,13 @@ test("a mistyped field of who may connect is named, and correcting it is enough"
     (await conditionOf("typo", "ObjectsReady")).includes("namespaceSelector.matchLabel: field not declared"),
   );
   await apply(kubectl, listed({ matchLabels: { team: "shop" } }));
-  await eventually("the member's Pod is made", async () =>
+  await eventually("the member's Pod is created", async () =>
     (await kubectl("get", "pods", "-l", "etcdlike.io/cluster=typo", "-o", "name")).includes("pod/typo-0-"),
   );
   await kubectl("delete", "elc", "typo");
 });
 
-test("where a policy asks for a label on everything, spec gives it", async () => {
+test("spec.objectLabels satisfies an admission policy that requires a label on every object", async () => {
   const apiVersion = policyApiVersion();
   const kinds: readonly (readonly [string, string])[] = [
     ["", "services"],
@@ -126,25 +126,25 @@ test("where a policy asks for a label on everything, spec gives it", async () =>
     return reason === "PolicyRefused";
   });
   await apply(kubectl, { ...declared, spec: { ...declared.spec, objectLabels: { team: "shop" } } });
-  await eventually("the member's Pod is made", async () =>
+  await eventually("the member's Pod is created", async () =>
     (await kubectl("get", "pods", "-n", "strict", "-o", "name")).includes("pod/labelled-0-"),
   );
 });
 
-test("a claim that gets no volume is told, and no trouble of one before", async () => {
+test("the status reports why a PVC is unbound, and replaces an earlier reason", async () => {
   const of = (storage: object) => {
     const { spec, ...rest } = cluster("claims");
     return { ...rest, spec: { ...spec, storage: { ...spec.storage, ...storage } } };
   };
-  const told = (text: string) => async () => (await conditionOf("claims", "StorageReady")).includes(text);
+  const reports = (text: string) => async () => (await conditionOf("claims", "StorageReady")).includes(text);
   await apply(kubectl, of({ storageClassName: "missing" }));
-  await eventually("the class is named", told('"missing" not found'));
+  await eventually("the class is named", reports('"missing" not found'));
   await apply(kubectl, of({}));
-  await eventually("there is no default class", told("no storage class is set"));
+  await eventually("there is no default class", reports("no storage class is set"));
   await kubectl("delete", "elc", "claims");
 });
 
-test("a cluster that is deleted and declared again at once goes on without its old members", async () => {
+test("a cluster that is deleted and immediately recreated starts without its old members", async () => {
   await apply(kubectl, cluster("again"));
   const members = () => kubectl("get", "elm", "-l", "etcdlike.io/cluster=again", "-o", "name");
   await eventually("there is a member", async () => (await members()) !== "");
@@ -163,7 +163,7 @@ test("a cluster that is deleted and declared again at once goes on without its o
   );
 });
 
-test("a cluster that is deleted without its members has them back when it is declared again", async (t) => {
+test("a cluster that is deleted with --cascade=orphan adopts its members when it is recreated", async (t) => {
   const declared = { ...cluster("back"), spec: { ...cluster("back").spec, tls: { peer: { mode: "None" } } } };
   await apply(kubectl, declared);
   const member = await startFirstMember(kubectl, "back");
@@ -176,13 +176,13 @@ test("a cluster that is deleted without its members has them back when it is dec
   assert.equal(await ready(), before);
   const ofBack = ["-l", "etcdlike.io/cluster=back"];
   await kubectl("label", "pod,pvc,elm,secret", ...ofBack, "etcdlike.io/cluster-");
-  await eventually("what lost its label is found and gets it back", async () => {
+  await eventually("the operator restores the removed labels", async () => {
     const names = await kubectl("get", "pod,pvc", ...ofBack, "-o", "name");
     return names.trim().split("\n").length === 2;
   });
   assert.equal(await ready(), before);
   await kubectl("delete", "elc", "back");
-  await eventually("all of it goes with the new one", async () => {
+  await eventually("all objects are deleted with the recreated cluster", async () => {
     const left = await kubectl("get", "elm,pods,pvc,services,pdb,networkpolicies", ...ofBack, "-o", "name");
     return left === "";
   });
@@ -199,7 +199,7 @@ function podOf(name: string): Promise<string> {
   );
 }
 
-test("a namespace with a stored snapshot goes away, and an event names the file", async () => {
+test("a namespace with a stored snapshot can be deleted, and an Event names the remaining file", async () => {
   await kubectl("create", "namespace", "gone");
   const destination = { pvc: { claimName: "backups" } };
   const snapshot = {
@@ -219,27 +219,27 @@ test("a namespace with a stored snapshot goes away, and an event names the file"
   );
   await kubectl("delete", "namespace", "gone", "--wait=false");
   await eventually(
-    "it is gone",
+    "the namespace is deleted",
     async () => !(await kubectl("get", "namespaces", "-o", "name")).includes("gone"),
   );
   const events = await kubectl("get", "events", "-o", "jsonpath={range .items[*]}{.reason} {.message}{end}");
   assert.match(events, /SnapshotLeftBehind .* kept is kept .*pvc:\/\/backups\/c\/kept-/);
 });
 
-test("a second operator leaves the clusters of the first alone, and says so", async (t) => {
+test("a second operator ignores the first operator's clusters, and reports that in an Event", async (t) => {
   await apply(kubectl, cluster("held"));
   const operatorOf = () => kubectl("get", "elc", "held", "-o", "jsonpath={.status.operator}");
   await eventually(
-    "the first one holds it",
+    "the first operator manages the cluster",
     async () => (await operatorOf()) === "default/etcdlike-operator",
   );
   const pods = () => podOf("held");
-  await eventually("it has a Pod", async () => (await pods()) !== "");
+  await eventually("the cluster has a Pod", async () => (await pods()) !== "");
   const before = await pods();
   const flags = ["--lease-name=second", "--member-image-repository=registry.example/etcdlike"];
-  const second = await startOperator(bed, flags);
+  const second = await startOperator(plane, flags);
   t.after(() => second.stop());
-  await eventually("the second one says so", async () => {
+  await eventually("the second operator records an Event", async () => {
     const messages = await kubectl("get", "events", "-o", "jsonpath={.items[*].message}");
     return messages.includes(
       "this cluster is managed by default/etcdlike-operator, so default/second ignores it",
@@ -248,30 +248,31 @@ test("a second operator leaves the clusters of the first alone, and says so", as
   assert.deepEqual([await operatorOf(), await pods()], ["default/etcdlike-operator", before]);
 });
 
-test("Argo CD applies a cluster, and prunes nothing that the operator made of it, volumes without an owner included", async () => {
-  const argo = cliOf(await toolPath("gitops-sync"), bed.adminKubeconfig);
+test("Argo CD applies a cluster, and prunes none of the operator's objects, including PVCs without an owner", async () => {
+  const argo = cliOf(await toolPath("gitops-sync"), plane.adminKubeconfig);
   const declared = { ...cluster("kept"), spec: { replicas: 1, storage: { size: "1Gi" } } };
   const sync = async (...manifests: readonly object[]) => {
     const text = manifests.map((one) => JSON.stringify(one)).join("\n---\n");
-    const outcome = await argo.withInput(text, bed.adminKubeconfig, "kept", "default");
+    const outcome = await argo.withInput(text, plane.adminKubeconfig, "kept", "default");
     assert.equal(outcome.code, 0, outcome.stderr);
     return outcome.stdout.trim().split("\n").sort();
   };
   assert.deepEqual(await sync(declared), ["EtcdLikeCluster kept: etcdlikecluster.etcdlike.io/kept created"]);
-  const made = () =>
+  const ownedObjects = () =>
     kubectl("get", "elm,pods,pvc,services,pdb,secrets", "-l", "etcdlike.io/cluster=kept", "-o", "name");
-  await eventually("the operator makes a Pod with a volume", async () => {
-    const names = await made();
+  await eventually("the operator creates a Pod with a PVC", async () => {
+    const names = await ownedObjects();
     return names.includes("pod/kept-0-") && names.includes("persistentvolumeclaim/");
   });
-  // As the volume stands from the moment when it holds data that have to outlive the cluster.
-  const volume = (await made()).split("\n").find((name) => name.startsWith("persistentvolumeclaim/")) ?? "";
+  // The operator removes the owner like this once the PVC holds data that must outlive the cluster.
+  const volume =
+    (await ownedObjects()).split("\n").find((name) => name.startsWith("persistentvolumeclaim/")) ?? "";
   await kubectl("patch", volume, "--type=merge", "-p", '{"metadata":{"ownerReferences":null}}');
-  const before = await made();
+  const before = await ownedObjects();
   assert.deepEqual(await sync(declared), [
     "EtcdLikeCluster kept: etcdlikecluster.etcdlike.io/kept unchanged",
   ]);
-  assert.equal(await made(), before);
+  assert.equal(await ownedObjects(), before);
   assert.deepEqual(await sync(), ["EtcdLikeCluster kept: pruned"]);
   await eventually(
     "the cluster is gone",
@@ -280,18 +281,18 @@ test("Argo CD applies a cluster, and prunes nothing that the operator made of it
   assert.equal((await kubectl("get", volume, "-o", "name")).trim(), volume);
 });
 
-test("a cluster that is applied on the server's side, as Flux does, shows no drift once the operator has seen it", async () => {
+test("a cluster created with server-side apply, as Flux does, shows no drift after the operator reconciles it", async () => {
   const text = JSON.stringify({ ...cluster("flux"), spec: { storage: { size: "1Gi" } } });
   const flags = ["--server-side", "--field-manager=kustomize-controller", "-f", "-"];
   const applied = await kubectl.withInput(text, "apply", ...flags);
   assert.equal(applied.code, 0, applied.stderr);
   const path = "jsonpath={.metadata.generation} {.status.observedGeneration}";
-  await eventually("the operator has seen it", async () => {
+  await eventually("the operator has observed the generation", async () => {
     const [declared, seen] = (await kubectl("get", "elc", "flux", "-o", path)).split(" ");
     return declared === seen;
   });
   // kubectl reads the object twice, and also shows a status that the operator wrote in between.
-  const drift = await eventually("the object stays as it is while it is compared", async () => {
+  const drift = await eventually("the object does not change during the diff", async () => {
     const version = () => kubectl("get", "elc", "flux", "-o", "jsonpath={.metadata.resourceVersion}");
     const before = await version();
     const found = await kubectl.withInput(text, "diff", ...flags);

@@ -1,5 +1,5 @@
-// The operator on Kubernetes as other people set it up, on a real API server: quotas, a platform that gives out user ids,
-// a slow webhook that injects a sidecar, templates, drains.
+// The operator on differently configured platforms, on a real API server: quotas, platform-assigned user IDs, a slow
+// webhook that injects a sidecar, Pod templates and drains.
 import assert from "node:assert/strict";
 import { once } from "node:events";
 import { readFileSync, writeFileSync } from "node:fs";
@@ -18,35 +18,38 @@ import { type RunningOperator, startOperator } from "./support/operator.ts";
 const admission = "admissionregistration.k8s.io/v1";
 const podCreations = [{ apiGroups: [""], apiVersions: ["v1"], operations: ["CREATE"], resources: ["pods"] }];
 
-let bed: ControlPlane;
+let plane: ControlPlane;
 let kubectl: Cli;
 let operator: RunningOperator;
 
 before(async () => {
-  bed = await startControlPlane({ withCrds: true, withControllers: true });
-  kubectl = await kubectlFor(bed.adminKubeconfig);
-  operator = await startOperator(bed, ["--pod-ids=platform", "--allow-pod-templates"]);
+  plane = await startControlPlane({ withCrds: true, withControllers: true });
+  kubectl = await kubectlFor(plane.adminKubeconfig);
+  operator = await startOperator(plane, ["--pod-ids=platform", "--allow-pod-templates"]);
 });
 after(async () => {
   await operator?.stop();
-  await bed.stop();
+  await plane.stop();
 });
 
-async function make(apiVersion: string, kind: string, name: string, fields: object): Promise<void> {
+async function create(apiVersion: string, kind: string, name: string, fields: object): Promise<void> {
   const { code, stderr } = await apply(kubectl, { apiVersion, kind, metadata: { name }, ...fields });
   assert.equal(code, 0, stderr);
 }
 
-/** Each cluster finds a volume, or the status would name its claim before any trouble of the Pod. */
+/**
+ * Creates a cluster and a volume for it. Otherwise the status would report the unbound PVC instead of the Pod's
+ * problem.
+ */
 async function declare(name: string, spec: object = {}): Promise<void> {
-  await make("v1", "PersistentVolume", name, {
+  await create("v1", "PersistentVolume", name, {
     spec: {
       capacity: { storage: "1Gi" },
       accessModes: ["ReadWriteOnce"],
       hostPath: { path: `/unused/${name}` },
     },
   });
-  await make("etcdlike.io/v1alpha1", "EtcdLikeCluster", name, {
+  await create("etcdlike.io/v1alpha1", "EtcdLikeCluster", name, {
     spec: { replicas: 1, storage: { size: "1Gi" }, tls: { peer: { mode: "None" } }, ...spec },
   });
 }
@@ -75,30 +78,30 @@ function containerStatus(name: string, state: object): object {
   return { name, state, image: name, imageID: "", restartCount: 0, ready: false };
 }
 
-async function isTold(cluster: string, text: string): Promise<void> {
+async function waitForStatusText(cluster: string, text: string): Promise<void> {
   await eventually(`the status of ${cluster} says ${text}`, async () =>
     (await kubectl("get", "elc", cluster, "-o", "jsonpath={.status}")).includes(text),
   );
 }
 
-/** Admission takes new rules a moment after they are stored. This waits until the answer to a trial Pod shows them. */
-async function isInForce(text: string, ...flags: string[]): Promise<void> {
+/** New admission rules take effect with a delay. Waits until the response to a dry-run Pod contains `text`. */
+async function waitForAdmission(text: string, ...flags: string[]): Promise<void> {
   const trial = ["run", "trial", "--image=trial", "--dry-run=server", "-o=json", ...flags];
   await eventually(`a trial Pod meets ${text}`, async () =>
     (await kubectl(...trial).catch(String)).includes(text),
   );
 }
 
-test("a first cluster whose version has no image says so, and correcting it replaces the Pod", async () => {
+test("a new cluster whose version has no image reports the pull error, and correcting the version replaces the Pod", async () => {
   await declare("typo", { version: "0.1.9" });
   const waiting = { reason: "ImagePullBackOff", message: 'Back-off pulling image "etcdlike:0.1.9"' };
   await setPodStatus("typo", { containerStatuses: [containerStatus("etcdlike", { waiting })] });
-  await isTold("typo", "ImagePullBackOff");
+  await waitForStatusText("typo", "ImagePullBackOff");
   await declare("typo", { version: "0.1.0" });
   await eventually(async () => (await ofPod("typo", ".spec.containers[0].image")) === "etcdlike:0.1.0");
 });
 
-test("Pods are admitted where the platform refuses those that name a user or a group", async () => {
+test("Pods are admitted on a platform that rejects explicit user and group IDs", async () => {
   const namesNoIds = (of: string) =>
     `!has(${of}.securityContext) || !(has(${of}.securityContext.runAsUser) || has(${of}.securityContext.runAsGroup))`;
   const validations = [
@@ -106,13 +109,13 @@ test("Pods are admitted where the platform refuses those that name a user or a g
     "!has(object.spec.securityContext.fsGroup)",
     `object.spec.containers.all(one, ${namesNoIds("one")})`,
   ].map((expression) => ({ expression, message: "the platform gives the ids" }));
-  await make(policyApiVersion(), "ValidatingAdmissionPolicy", "ids", {
+  await create(policyApiVersion(), "ValidatingAdmissionPolicy", "ids", {
     spec: { matchConstraints: { resourceRules: podCreations }, validations },
   });
-  await make(policyApiVersion(), "ValidatingAdmissionPolicyBinding", "ids", {
+  await create(policyApiVersion(), "ValidatingAdmissionPolicyBinding", "ids", {
     spec: { policyName: "ids", validationActions: ["Deny"] },
   });
-  await isInForce(
+  await waitForAdmission(
     "the platform gives the ids",
     '--overrides={"spec":{"securityContext":{"runAsUser":65532}}}',
   );
@@ -133,11 +136,11 @@ test("a template gives members a service account, a variable and a native sideca
   assert.equal(await ofPod("template", '.spec.containers[0].env[?(@.name=="ETCD_LOG_LEVEL")].value'), "warn");
 });
 
-test("a webhook that takes 6 s to put a sidecar first neither stops a member nor hides how it ends", async (t) => {
-  const key = readFileSync(join(bed.folder, "certs", "apiserver.key"));
+test("a webhook that takes 6 s to prepend a sidecar neither blocks a member nor hides its termination reason", async (t) => {
+  const key = readFileSync(join(plane.dir, "certs", "apiserver.key"));
   const patch = [{ op: "add", path: "/spec/containers/0", value: { name: "injected", image: "proxy" } }];
-  const webhook = createServer({ cert: bed.ca, key }, async (call, answer) => {
-    const { request, ...review } = (await json(call)) as { request: { uid: string; name: string } };
+  const webhook = createServer({ cert: plane.ca, key }, async (incoming, reply) => {
+    const { request, ...review } = (await json(incoming)) as { request: { uid: string; name: string } };
     if (request.name !== "trial") await delay(6_000);
     const response = {
       uid: request.uid,
@@ -145,22 +148,22 @@ test("a webhook that takes 6 s to put a sidecar first neither stops a member nor
       patchType: "JSONPatch",
       patch: btoa(JSON.stringify(patch)),
     };
-    answer.setHeader("content-type", "application/json").end(JSON.stringify({ ...review, response }));
+    reply.setHeader("content-type", "application/json").end(JSON.stringify({ ...review, response }));
   });
   await once(webhook.listen(0, "127.0.0.1"), "listening");
   t.after(() => webhook.close().closeAllConnections());
   const url = `https://127.0.0.1:${(webhook.address() as AddressInfo).port}`;
-  await make(admission, "MutatingWebhookConfiguration", "mesh", {
+  await create(admission, "MutatingWebhookConfiguration", "mesh", {
     webhooks: [
       {
         ...{ name: "inject.mesh.example", admissionReviewVersions: ["v1"], sideEffects: "None" },
-        clientConfig: { url, caBundle: btoa(bed.ca) },
+        clientConfig: { url, caBundle: btoa(plane.ca) },
         rules: podCreations,
         objectSelector: { matchLabels: { mesh: "on" } },
       },
     ],
   });
-  await isInForce('"injected"', "--labels=mesh=on");
+  await waitForAdmission('"injected"', "--labels=mesh=on");
   await declare("mesh", { template: { labels: { mesh: "on" } } });
   assert.equal(await ofPod("mesh", ".spec.containers[*].name"), "injected etcdlike");
   const terminated = { exitCode: 137, reason: "OOMKilled" };
@@ -169,28 +172,28 @@ test("a webhook that takes 6 s to put a sidecar first neither stops a member nor
     containerStatus("etcdlike", { terminated }),
   ];
   await setPodStatus("mesh", { phase: "Running", containerStatuses });
-  await isTold("mesh", "OOMKilled");
+  await waitForStatusText("mesh", "OOMKilled");
 });
 
-test("under a quota a member without resources is refused in its words; with them it runs, and so do its Jobs", async (t) => {
+test("a ResourceQuota's rejection of a member without resources is reported, and with resources the member and its Jobs run", async (t) => {
   const hard = {
     "limits.cpu": "100",
     "limits.memory": "100Gi",
     "requests.cpu": "100",
     "requests.memory": "100Gi",
   };
-  await make("v1", "ResourceQuota", "compute", { spec: { hard } });
-  await isInForce("failed quota");
+  await create("v1", "ResourceQuota", "compute", { spec: { hard } });
+  await waitForAdmission("failed quota");
   await declare("one");
-  await isTold("one", "failed quota: compute");
+  await waitForStatusText("one", "failed quota: compute");
   await declare("one", { template: { resources: { limits: { cpu: "1", memory: "512Mi" } } } });
   const member = await startFirstMember(kubectl, "one");
   t.after(() => member.stop());
   await kubectl("wait", "--for=condition=Available", "--timeout=120s", "elc/one");
-  await make("v1", "PersistentVolumeClaim", "backups", {
+  await create("v1", "PersistentVolumeClaim", "backups", {
     spec: { accessModes: ["ReadWriteOnce"], resources: { requests: { storage: "1Gi" } } },
   });
-  await make("etcdlike.io/v1alpha1", "EtcdLikeSnapshot", "now", {
+  await create("etcdlike.io/v1alpha1", "EtcdLikeSnapshot", "now", {
     spec: { clusterRef: { name: "one" }, destination: { pvc: { claimName: "backups" } } },
   });
   await eventually("the Job has a Pod", () =>
@@ -198,14 +201,14 @@ test("under a quota a member without resources is refused in its words; with the
   );
 
   await t.test(
-    "the only member of a cluster can be evicted, and a condition says what that means",
+    "the only member of a cluster can be evicted, and the SurvivesDrain condition is False",
     async () => {
       await kubectl("wait", "--for=condition=SurvivesDrain=False", "--timeout=120s", "elc/one");
       const name = await ofPod("one", ".metadata.name");
-      const file = join(bed.folder, "eviction.json");
+      const file = join(plane.dir, "eviction.json");
       writeFileSync(file, JSON.stringify({ apiVersion: "policy/v1", kind: "Eviction", metadata: { name } }));
       const evict = ["create", "--raw", `/api/v1/namespaces/default/pods/${name}/eviction`, "-f", file];
-      await eventually("the eviction is taken", () => kubectl(...evict).catch(() => ""));
+      await eventually("the eviction is accepted", () => kubectl(...evict).catch(() => ""));
     },
   );
 });

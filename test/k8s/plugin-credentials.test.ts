@@ -19,8 +19,8 @@ after(() => user.stop());
 const apiVersion = "client.authentication.k8s.io/v1";
 const credentialOf = (status: object) => JSON.stringify({ apiVersion, kind: "ExecCredential", status });
 
-// It appends its input to the file in RUNS, and prints the first line of the file in its argument. That line is then dropped,
-// unless it is the last.
+// A fake credential plugin. It appends its input to the file in RUNS, and prints the first line of the file in its
+// argument. It then drops that line, unless it is the last.
 await write(
   "kube/tools/login",
   `#!/bin/sh
@@ -48,7 +48,7 @@ async function runs(): Promise<readonly unknown[]> {
   return lines.map((line) => JSON.parse(line));
 }
 
-test("a command beside the kubeconfig runs once, with the same KUBERNETES_EXEC_INFO as under kubectl", async () => {
+test("a credential plugin next to the kubeconfig runs once, with the same KUBERNETES_EXEC_INFO as under kubectl", async () => {
   const extensions = [{ name: "client.authentication.k8s.io/exec", extension: { audience: ["a"] } }];
   const cluster = { extensions, "tls-server-name": "kubernetes", "disable-compression": true };
   for (const provideClusterInfo of [false, true]) {
@@ -68,7 +68,7 @@ test("a bare command is looked up in the user's PATH, not in the one that the ku
   await assertBothWork({ ...variables, PATH: `${home}/bin:${home}/kubectl-bin:${home}/kube/tools` });
 });
 
-test("a login prompts on the terminal and reads the reply, in a command that forwards ports", async () => {
+test("a credential plugin can prompt on the terminal and read the reply, also in a command that forwards ports", async () => {
   const script = `#!/bin/sh
 test -t 0 && test -t 2 || exit 1
 printf '%s Password: ' "$KUBERNETES_EXEC_INFO" >&2
@@ -88,7 +88,7 @@ printf '${credentialOf({ token: "%s" })}' "$password"
   await assertBothFail(variables, /interactiveMode is Always, but standard input is not a terminal/);
 });
 
-test("a login that is not interactive shows its messages, and leaves standard input to the command", async () => {
+test("a non-interactive credential plugin shows its messages, and leaves standard input to the command", async () => {
   const script = `#!/bin/sh\nread -r stolen\necho "Open the browser. $stolen" >&2\necho '${credentialOf({ token })}'\n`;
   const variables = await loginWith([], { exec: { command: await write("browser", script) } });
   await assertBothWork(variables);
@@ -97,7 +97,7 @@ test("a login that is not interactive shows its messages, and leaves standard in
   assert.deepEqual(await running.finished, { code: 0, stdout: "OK\n", stderr: "Open the browser. \n" });
 });
 
-test("a signal ends a login that waits", async () => {
+test("a signal terminates a waiting credential plugin", async () => {
   const command = await write("waiting", "#!/bin/sh\necho waiting >&2\nexec /bin/sleep 100\n");
   const running = user.start(["kubectl", "etcdlike", "status"], await loginWith([], { exec: { command } }));
   await running.printed("waiting");
@@ -110,7 +110,7 @@ test("a signal ends a login that waits", async () => {
   assert.equal((await running.finished).code, 143);
 });
 
-test("a login that fails is explained, and its output is not quoted", async () => {
+test("a credential plugin's failure is explained without quoting its standard output", async () => {
   const failing = async (exec: object, message: RegExp) =>
     assertBothFail(await loginWith([{}], { exec }), message);
   await failing(
@@ -125,7 +125,7 @@ test("a login that fails is explained, and its output is not quoted", async () =
   await failing({}, /neither a token nor a client certificate/);
 });
 
-test("a token or a certificate in the kubeconfig or a flag makes the login unnecessary", async () => {
+test("a token or certificate in the kubeconfig or a flag skips the credential plugin", async () => {
   const { certPem, keyPem } = await user.certificateOf("ann");
   const fields = { "client-certificate-data": btoa(certPem), "client-key-data": btoa(keyPem) };
   await assertBothWork(await loginWith([{}], { fields }));
@@ -134,7 +134,7 @@ test("a token or a certificate in the kubeconfig or a flag makes the login unnec
   assert.deepEqual(await runs(), []);
 });
 
-test("a client certificate from a login is used, and replaced when it has expired, also behind a proxy", async (t) => {
+test("a credential plugin's client certificate is used, and replaced when it has expired, also behind a proxy", async (t) => {
   const proxy = await startProxy(plane.port);
   t.after(() => proxy.close());
   const statusOf = async (name: string) => {
@@ -154,7 +154,7 @@ test("a client certificate from a login is used, and replaced when it has expire
   }
 });
 
-test("a long command logs in again when its token is revoked, and reads a tokenFile again", async () => {
+test("a long-running command reruns the credential plugin or rereads tokenFile when its token is revoked", async () => {
   const tokenFile = await write("token", await user.tokenOf("filed"));
   const cases = {
     revoked: await loginWith([{ token: await user.tokenOf("revoked") }, { token }]),

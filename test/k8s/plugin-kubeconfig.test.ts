@@ -14,13 +14,13 @@ after(() => {
 });
 
 const using = async (config: object | string) => ({ KUBECONFIG: await write("config", config) });
-/** Only the proxy knows where this name leads. */
+/** A server name that only the proxy can resolve. */
 const hidden = { server: "https://api.invalid:6443", "tls-server-name": "kubernetes.default.svc" };
 
-/** Returns the destinations that the proxy was asked for since the last call. */
+/** Returns the destinations that were requested from the proxy since the last call. */
 const destinations = () => [...new Set(proxy.requests.splice(0))];
 
-test("entries that are not in use may be broken", async () => {
+test("unused kubeconfig entries may be invalid", async () => {
   const { clusters, users, contexts, ...rest } = configOf();
   await assertBothWork(
     await using({
@@ -61,7 +61,7 @@ contexts: [{ name: main, context: { cluster: main, user: main, namespace: "" } }
   await assertBothWork(await using(text));
 });
 
-test("flags make up for entries that a context names and the kubeconfig lacks", async () => {
+test("flags supply the cluster and user that a context names but the kubeconfig lacks", async () => {
   const flags = [`--server=${plane.server}`, `--token=${token}`, "--insecure-skip-tls-verify"];
   await assertBothWork(await using({ ...configOf(), users: null, clusters: null }), ...flags);
 });
@@ -78,7 +78,7 @@ test("without a CA in the kubeconfig, the system's CAs are trusted", async () =>
   await assertBothWork({ ...variables, SSL_CERT_FILE: await write("system.crt", plane.ca) });
 });
 
-test("tokenFile is read, and comes before token but after --token", async () => {
+test("tokenFile takes precedence over token, and --token over tokenFile", async () => {
   await write("d/token", `${await user.tokenOf("filed")}\n`);
   const variables = { KUBECONFIG: await write("d/config", configOf({ tokenFile: "token", token })) };
   assert.match((await assertBothWork(variables)).username ?? "", /:filed$/);
@@ -101,7 +101,7 @@ test("as, as-uid, as-groups and as-user-extra impersonate, and flags replace the
   });
 });
 
-test("a plain HTTP server, as kubectl proxy is, needs no scheme and gets no credentials", async (t) => {
+test("a plain HTTP server, such as kubectl proxy, needs no scheme and gets no credentials", async (t) => {
   const served = user.start(["kubectl", "proxy", "--port=0"], { KUBECONFIG: plane.adminKubeconfig });
   t.after(() => served.child.kill());
   await served.printed("\n");
@@ -144,14 +144,14 @@ test("a proxy-url with https is verified with the cluster's CA", async (t) => {
   assert.deepEqual(new Set(secure.requests), new Set([`127.0.0.1:${plane.port}`]));
 });
 
-test("HTTPS_PROXY is used, in either case and with any scheme", async () => {
+test("HTTPS_PROXY is used in upper or lower case, and with any scheme", async () => {
   const variables = await using(configOf({ token }, hidden));
   const address = `127.0.0.1:${proxy.port}`;
   await assertBothWork({ ...variables, HTTPS_PROXY: `socks5://${address}` });
   await assertBothWork({ ...variables, https_proxy: address, NO_PROXY: ".api.invalid,pi.invalid,invalid:1" });
 });
 
-test("HTTPS_PROXY is not used for the loopback address, or for what NO_PROXY names", async () => {
+test("HTTPS_PROXY is not used for the loopback address, or for hosts in NO_PROXY", async () => {
   const HTTPS_PROXY = `http://127.0.0.1:${proxy.port}`;
   destinations();
   await assertBothWork({ ...(await using(configOf())), HTTPS_PROXY });

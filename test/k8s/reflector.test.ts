@@ -20,7 +20,7 @@ interface ConfigMap extends KubeObject {
 const configMaps = { apiVersion: "v1", kind: "ConfigMap", plural: "configmaps" };
 const labelSelector = "test=reflector";
 
-let bed: ControlPlane;
+let plane: ControlPlane;
 let proxy: CuttingProxy;
 let direct: KubeClient;
 let stop: AbortController;
@@ -34,24 +34,24 @@ function clientOf(kubeconfig: string): KubeClient {
   return createTransport(config, { userAgent: "etcdlike-test" });
 }
 
-/** Real time, but the watchdog's ninety seconds pass in three. */
-const hastyClock: Clock = {
+/** A real clock that shortens the watchdog's 90 s to 3 s. */
+const fastWatchdogClock: Clock = {
   ...realClock,
   after: (delayMs, callback) => realClock.after(delayMs === 90_000 ? 3_000 : delayMs, callback),
 };
 
 before(async () => {
-  bed = await startControlPlane();
-  proxy = await cuttingProxy(bed.port);
-  direct = clientOf(bed.adminKubeconfig);
+  plane = await startControlPlane();
+  proxy = await cuttingProxy(plane.port);
+  direct = clientOf(plane.adminKubeconfig);
   for (let i = 0; i < 1_200; i++) await put(`preset-${i}`, "0");
   stop = new AbortController();
   problems = [];
   reflector = new Reflector<ConfigMap>({
-    client: clientOf(await bed.kubeconfig("proxied", { server: proxy.url })),
+    client: clientOf(await plane.kubeconfig("proxied", { server: proxy.url })),
     path: resourcePath(configMaps, { namespace: "default" }),
     labelSelector,
-    clock: hastyClock,
+    clock: fastWatchdogClock,
     random: Math.random,
     log: {
       ...silentLogger,
@@ -65,7 +65,7 @@ after(async () => {
   stop.abort();
   await running;
   proxy.close();
-  await bed.stop();
+  await plane.stop();
 });
 
 async function put(name: string, value: string): Promise<void> {
@@ -88,8 +88,8 @@ async function remove(name: string): Promise<void> {
   await direct.request({ method: "DELETE", path: resourcePath(configMaps, { namespace: "default", name }) });
 }
 
-/** The copy equals what a fresh list says. */
-async function agrees(): Promise<boolean> {
+/** Whether the cache equals a fresh list. */
+async function isCacheCurrent(): Promise<boolean> {
   const list = (await direct.request({
     method: "GET",
     path: resourcePath(configMaps, { namespace: "default" }),
@@ -100,53 +100,53 @@ async function agrees(): Promise<boolean> {
   return JSON.stringify(form(list.items)) === JSON.stringify(form(reflector.all()));
 }
 
-test("1,200 objects come in three pages", async () => {
-  await eventually("the copy is complete", () => reflector.hasSynced);
+test("the initial list loads 1,200 objects in three pages", async () => {
+  await eventually("the cache is synced", () => reflector.hasSynced);
   assert.equal([...reflector.all()].length, 1_200);
   assert.equal(reflector.lists, 1);
 });
 
-test("changes arrive by the watch alone", async () => {
+test("changes arrive through the watch, without another list", async () => {
   await put("one", "1");
   await put("one", "2");
   await remove("preset-3");
-  await eventually("the copy follows", agrees);
+  await eventually("the cache is up to date", isCacheCurrent);
   assert.equal(reflector.get("default", "one")?.data?.["value"], "2");
   assert.equal(reflector.get("default", "preset-3"), undefined);
   assert.equal(reflector.lists, 1);
 });
 
-test("connections that are cut resume without a list and miss nothing", async () => {
+test("the watch resumes after a connection reset without a list, and misses nothing", async () => {
   for (let i = 0; i < 5; i++) {
     proxy.cut();
     await put("cut", String(i));
     await remove(`preset-${10 + i}`);
   }
-  await eventually("the copy follows", agrees);
+  await eventually("the cache is up to date", isCacheCurrent);
   assert.equal(reflector.lists, 1);
   assert.ok(problems.length > 0, "the cuts were noticed");
 });
 
-test("a connection that only fell silent is given up and resumed", async () => {
+test("a watch whose connection goes silent is closed and resumed", async () => {
   const before = problems.length;
   proxy.silence();
   await put("silent", "1");
-  await eventually("the copy follows", agrees);
+  await eventually("the cache is up to date", isCacheCurrent);
   assert.ok(problems.slice(before).some((text) => text.includes("received no data and was reopened")));
   assert.equal(reflector.lists, 1);
-  proxy.hear();
+  proxy.unsilence();
 });
 
-test("an API server that was killed and came back is watched again, and nothing is missed", async () => {
-  await bed.killApiServer();
-  await bed.startApiServer();
+test("the watch resumes after an API server restart, and misses nothing", async () => {
+  await plane.killApiServer();
+  await plane.startApiServer();
   await put("after-restart", "1");
   await remove("preset-30");
-  await eventually("the copy follows", agrees);
+  await eventually("the cache is up to date", isCacheCurrent);
   assert.equal(reflector.get("default", "preset-30"), undefined);
 });
 
-test("a point that the API server no longer knows leads to a new list", async () => {
+test("an expired resourceVersion causes a new list", async () => {
   const ancient = new Reflector<ConfigMap>({
     client: {
       request: (request) => direct.request(request),
@@ -171,14 +171,14 @@ test("a point that the API server no longer knows leads to a new list", async ()
   }
   const done = new AbortController();
   const ran = ancient.run(done.signal);
-  await eventually("it listed again", () => ancient.lists >= 2);
+  await eventually("the reflector lists again", () => ancient.lists >= 2);
   done.abort();
   await ran;
 });
 
-test("a refusal carries Kubernetes' own reason", async () => {
+test("a rejected request's error has the Kubernetes status and reason", async () => {
   const missing = resourcePath(kinds.pod, { namespace: "default", name: "missing" });
   await assert.rejects(direct.request({ method: "GET", path: missing }), { status: 404, reason: "NotFound" });
-  const stranger = clientOf(await bed.kubeconfig("stranger", { token: "unknown" }));
+  const stranger = clientOf(await plane.kubeconfig("stranger", { token: "unknown" }));
   await assert.rejects(stranger.request({ method: "GET", path: missing }), { status: 401 });
 });

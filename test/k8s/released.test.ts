@@ -1,18 +1,18 @@
-// Manifests as people have them since the first release, with every field that there was: none is refused or dropped.
+// Manifests that use every released field. The API server must neither reject nor prune any of them.
 import assert from "node:assert/strict";
 import { after, before, test } from "node:test";
 import { type ControlPlane, startControlPlane } from "./support/control-plane.ts";
 import { type Cli, installCrds, kubectlFor } from "./support/kubectl.ts";
 
-let bed: ControlPlane;
+let plane: ControlPlane;
 let kubectl: Cli;
 
 before(async () => {
-  bed = await startControlPlane();
-  kubectl = await kubectlFor(bed.adminKubeconfig);
+  plane = await startControlPlane();
+  kubectl = await kubectlFor(plane.adminKubeconfig);
   await installCrds(kubectl);
 });
-after(() => bed.stop());
+after(() => plane.stop());
 
 const server = {
   ...{ bucket: "backups", endpoint: "https://minio.example:9000", region: "eu-central-1" },
@@ -54,7 +54,7 @@ const fullCluster = {
     rotation,
   },
   options: {
-    // Larger than the volume, as nobody refused it.
+    // Larger than the volume, which earlier releases accepted.
     quotaBackendBytes: 8_589_934_592,
     maxRequestBytes: 2_000_000,
     snapshotCount: 5_000,
@@ -153,7 +153,7 @@ const manifests: readonly (readonly [string, string, object])[] = [
   ["EtcdLikeDefrag", "some", { clusterRef, rule: { freeSpaceAbove: "1Gi", quotaUsageAbove: "70%" } }],
 ];
 
-/** Everything of `wanted` is in `found`, which may have defaults beside it. */
+/** Checks that `found` contains all of `wanted`. It may have additional defaulted fields. */
 function assertKept(found: unknown, wanted: unknown, path: string): void {
   if (typeof wanted !== "object" || wanted === null) {
     assert.deepEqual(found, wanted, path);
@@ -164,7 +164,7 @@ function assertKept(found: unknown, wanted: unknown, path: string): void {
   }
 }
 
-test("every field that was released is taken and kept", async () => {
+test("every released field is accepted and stored", async () => {
   const items = manifests.map(([kind, name, spec]) => ({
     ...{ apiVersion: "etcdlike.io/v1alpha1", kind, metadata: { name, namespace: "default" }, spec },
   }));
@@ -179,7 +179,7 @@ test("every field that was released is taken and kept", async () => {
   }
 });
 
-test("a cluster that was formed before keeps taking changes of spec and status", async () => {
+test("a cluster formed by an earlier release still accepts spec and status changes", async () => {
   const patch = (body: object, ...more: readonly string[]) =>
     kubectl("patch", "elc", "full", "--type=merge", "-p", JSON.stringify(body), ...more);
   const since = "2026-01-01T00:00:00Z";

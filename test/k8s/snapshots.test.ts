@@ -1,5 +1,5 @@
-// Snapshots and schedules on a real API server with its job controller: rules, Jobs under the restricted standard, and
-// what becomes of an agent's last words. Nothing runs the Pods here; the test says how they ended.
+// Snapshots and schedules on a real API server with the Job controller: validation rules, Jobs under the restricted Pod
+// Security Standard, and the handling of termination messages. No kubelet runs, so the test writes the Pods' status.
 import assert from "node:assert/strict";
 import { after, before, test } from "node:test";
 import { KubeConfig } from "@kubernetes/client-node";
@@ -14,16 +14,16 @@ import { apply, type Cli, kubectlFor } from "./support/kubectl.ts";
 
 const stop = new AbortController();
 
-let bed: ControlPlane;
+let plane: ControlPlane;
 let kubectl: Cli;
 let running: Promise<unknown> = Promise.resolve();
 
 before(async () => {
-  bed = await startControlPlane({ withCrds: true, withControllers: true });
-  kubectl = await kubectlFor(bed.adminKubeconfig);
+  plane = await startControlPlane({ withCrds: true, withControllers: true });
+  kubectl = await kubectlFor(plane.adminKubeconfig);
   await kubectl("label", "namespace", "default", "pod-security.kubernetes.io/enforce=restricted");
   const config = new KubeConfig();
-  config.loadFromFile(bed.adminKubeconfig);
+  config.loadFromFile(plane.adminKubeconfig);
   const client = createTransport(config, { userAgent: "etcdlike-test" });
   const { cluster } = observationOf({});
   const controller = new SnapshotController({
@@ -32,21 +32,21 @@ before(async () => {
     clusters: () => [cluster as never],
   });
   const reflecting = controller.watched.map(({ reflector }) => reflector.run(stop.signal));
-  await eventually("the copies are read", async () =>
+  await eventually("the caches are synced", async () =>
     controller.watched.every(({ reflector }) => reflector.hasSynced),
   );
   const settings = { memberImageRepository: "etcdlike", operator: "system/operator" };
-  const passing = controller.run(
+  const reconciling = controller.run(
     { client, settings, fetchPage: async () => undefined, recordEvent: () => {} },
     stop.signal,
   );
-  running = Promise.all([...reflecting, passing]);
+  running = Promise.all([...reflecting, reconciling]);
 });
 
 after(async () => {
   stop.abort();
   await running;
-  await bed.stop();
+  await plane.stop();
 });
 
 const destination = {
@@ -75,35 +75,35 @@ const cluster = (restoreFrom: object) => object("EtcdLikeCluster", "no", { boots
 
 const pvc = { claimName: "backups" };
 const s3 = destination.s3;
-const refused: readonly (readonly [string, object, RegExp])[] = [
+const rejected: readonly (readonly [string, object, RegExp])[] = [
   ["two destinations", snapshot("no", { destination: { s3, pvc } }), /exactly one of s3 and pvc must be set/],
   ["no destination", snapshot("no", { destination: {} }), /exactly one of s3 and pvc must be set/],
   [
-    "a path that leaves its folder",
+    "a path that escapes its directory",
     snapshot("no", { destination: { pvc: { ...pvc, subPath: "../a" } } }),
     /subPath/,
   ],
   ["a name that Jobs cannot have", snapshot("n".repeat(53)), /DNS label of at most 52 characters/],
-  ["six fields", schedule("no", { schedule: "0 0 3 * * *" }), /spec.schedule/],
+  ["a cron expression of six fields", schedule("no", { schedule: "0 0 3 * * *" }), /spec.schedule/],
   ["a name that its snapshots cannot have", schedule("n".repeat(42)), /DNS label of at most 41 characters/],
   ["a restore without consent", restore({ consent: "other" }), /consent must equal clusterRef.name/],
   [
-    "a restore from two places",
+    "two restore sources",
     restore({ source: { pvc: { claimName: "b", path: "a.db" } } }),
     /exactly one of snapshotRef, source, latest and survivor must be set/,
   ],
   [
-    "the loss of another member's writes than the one named",
+    "acceptBehind for a different member than the survivor",
     restore({ snapshotRef: undefined, survivor: { member: "c-0", acceptBehind: "c-1" } }),
     /acceptBehind must equal member/,
   ],
   [
-    "a store without anybody who asks",
+    "object storage but no credentials",
     snapshot("no", { destination: { s3: { ...s3, credentialsSecretRef: undefined } } }),
     /exactly one of credentialsSecretRef and serviceAccountName must be set/,
   ],
   [
-    "a cluster from no snapshot",
+    "restoreFrom but no source",
     cluster({}),
     /exactly one of snapshotRef, source, latest and archive must be set/,
   ],
@@ -126,27 +126,31 @@ const refused: readonly (readonly [string, object, RegExp])[] = [
     }),
     /kmsKeyId needs the algorithm aws:kms/,
   ],
-  ["encryption to nobody", snapshot("no", { encryption: { recipients: [] } }), /at least one recipient/],
+  [
+    "encryption but no recipients",
+    snapshot("no", { encryption: { recipients: [] } }),
+    /at least one recipient/,
+  ],
   [
     "a private key as a recipient",
     snapshot("no", { encryption: { recipients: ["AGE-SECRET-KEY-1"] } }),
     /recipients/,
   ],
   [
-    "a cluster from a path that leaves its volume",
+    "a restore path that escapes its volume",
     cluster({ source: { pvc: { claimName: "b", path: "a/../../b" } } }),
     /path/,
   ],
 ];
 
-test("without a name the furthest member is meant", async () => {
+test("a restore from a survivor does not need a member name", async () => {
   const outcome = await apply(kubectl, restore({ snapshotRef: undefined, survivor: {} }));
   assert.equal(outcome.code, 0, outcome.stderr);
   await kubectl("delete", "elr", "no");
 });
 
-for (const [what, given, text] of refused) {
-  test(`${what} is refused`, async () => {
+for (const [what, given, text] of rejected) {
+  test(`a manifest with ${what} is rejected`, async () => {
     const outcome = await apply(kubectl, given);
     assert.notEqual(outcome.code, 0);
     assert.match(outcome.stderr, text);
@@ -165,14 +169,14 @@ test("defaults are stored, and the spec of a snapshot cannot change", async () =
   const changed = await apply(kubectl, snapshot("fixed"));
   assert.match(changed.stderr, /the spec of a snapshot cannot change/);
   await eventually(
-    "it waits for its cluster",
+    "the snapshot waits for its cluster",
     async () =>
       (await kubectl("get", "els", "fixed", "-o", "jsonpath={.status.conditions[0].reason}")) ===
       "ClusterNotFound",
   );
 });
 
-/** As a kubelet would say it. */
+/** Marks the Job's Pod as terminated, as a kubelet would. */
 async function endPod(job: string, message: object, exitCode = 0): Promise<void> {
   const selector = ["-l", `batch.kubernetes.io/job-name=${job}`];
   const name = await eventually(`${job} has a Pod`, async () =>
@@ -192,9 +196,9 @@ async function endPod(job: string, message: object, exitCode = 0): Promise<void>
   await kubectl("patch", "pod", name, "--subresource=status", "--type=merge", "-p", patch);
 }
 
-test("a snapshot's Job is admitted, reports, and its stored file is removed with it", async () => {
+test("a snapshot's Job is admitted and reports its result, and the stored file is deleted with the snapshot", async () => {
   assert.equal((await apply(kubectl, snapshot("one", { deletionPolicy: "Delete" }))).code, 0);
-  await eventually("its Job is made", async () => {
+  await eventually("the snapshot's Job is created", async () => {
     const names = await kubectl("get", "jobs", "-o", "name");
     return names.includes("job.batch/one-take");
   });
@@ -214,7 +218,7 @@ test("a snapshot's Job is admitted, reports, and its stored file is removed with
   assert.match(columns, /^one\s+c\s+Succeeded\s+True\s+7\s+5\s/);
 
   await kubectl("annotate", "els", "one", "etcdlike.io/verify=again");
-  const verifying = await eventually("a Job verifies it", async () => {
+  const verifying = await eventually("a Job verifies the snapshot", async () => {
     const names = await kubectl("get", "jobs", "-o", "jsonpath={.items[*].metadata.name}");
     return names.split(" ").find((name) => name.startsWith("one-v"));
   });
@@ -225,23 +229,26 @@ test("a snapshot's Job is admitted, reports, and its stored file is removed with
 
   await kubectl("delete", "els", "one", "--wait=false");
   await endPod("one-delete", {});
-  await eventually("it is gone", async () => !(await kubectl("get", "els", "-o", "name")).includes("/one"));
+  await eventually(
+    "the snapshot is deleted",
+    async () => !(await kubectl("get", "els", "-o", "name")).includes("/one"),
+  );
 });
 
-test("a Job that fails says why in the snapshot's own words", async () => {
+test("a failed Job's error appears in the snapshot's status", async () => {
   const spec = { activeDeadlineSeconds: 30 };
   assert.equal((await apply(kubectl, snapshot("failing", spec))).code, 0);
   await endPod("failing-take", { error: "no member can give a snapshot" }, 1);
-  await eventually("it failed", async () => {
+  await eventually("the snapshot has failed", async () => {
     const message = await kubectl("get", "els", "failing", "-o", "jsonpath={.status.conditions[0].message}");
     return message.includes("no member can give a snapshot");
   });
   assert.equal(await kubectl("get", "els", "failing", "-o", "jsonpath={.status.phase}"), "Failed");
 });
 
-test("a schedule makes the snapshot of its time", async () => {
+test("a schedule creates a snapshot that is named after its scheduled time", async () => {
   assert.equal((await apply(kubectl, schedule("often", { schedule: "* * * * *" }))).code, 0);
-  const name = await eventually("a snapshot is made", async () => {
+  const name = await eventually("a snapshot is created", async () => {
     const names = await kubectl("get", "els", "-l", "etcdlike.io/schedule=often", "-o", "name");
     return names
       .trim()

@@ -1,6 +1,6 @@
-// A Kubernetes control plane for one test file: a real kube-apiserver over a real etcd, and on request the
-// controller manager, whose garbage collector and disruption controller tests need. Everything listens on
-// loopback, lives in a temporary folder and goes away with `stop`.
+// A Kubernetes control plane for one test file: a real kube-apiserver on a real etcd, and optionally the controller
+// manager for tests that need garbage collection or the disruption controller. Everything listens on loopback and uses
+// a temporary directory, which `stop` removes.
 import { generateKeyPairSync, randomBytes } from "node:crypto";
 import { readFileSync } from "node:fs";
 import { mkdir, mkdtemp, readFile, rm, writeFile } from "node:fs/promises";
@@ -15,22 +15,22 @@ import { kubernetesVersions, toolPath } from "../../tools/toolchain.ts";
 import { installCrds, kubectlFor } from "./kubectl.ts";
 
 export interface ControlPlane {
-  readonly folder: string;
+  readonly dir: string;
   readonly server: string;
   readonly port: number;
-  /** The certificate authority's certificate, PEM. */
+  /** The CA certificate in PEM. */
   readonly ca: string;
-  /** Of a user in system:masters. */
+  /** The kubeconfig of a user in system:masters. */
   readonly adminKubeconfig: string;
   readonly adminToken: string;
   /** Writes a kubeconfig for another server address (a proxy's) or token; returns its path. */
   kubeconfig(name: string, options?: { readonly server?: string; readonly token?: string }): Promise<string>;
-  /** What a user asked for, as "VERB GROUP/RESOURCE", and the answers' codes; with `withAudit` only. */
+  /** Returns a user's requests as "VERB GROUP/RESOURCE", with their response codes. Needs `withAudit`. */
   auditOf(user: string): readonly AuditedRequest[];
-  /** Kills it: asked to stop, it would first wait for everybody's watches to end. */
+  /** Sends SIGKILL, because a graceful shutdown would wait for all watches to end. */
   killApiServer(): Promise<void>;
   startApiServer(): Promise<void>;
-  /** SIGSTOP and SIGCONT to the API server: connections stay, nothing answers. */
+  /** Sends SIGSTOP or SIGCONT to the API server. While it is frozen, connections stay open but get no responses. */
   freezeApiServer(): void;
   thawApiServer(): void;
   stop(): Promise<void>;
@@ -43,11 +43,11 @@ export interface AuditedRequest {
 
 const readyTimeoutMs = 120_000;
 
-/** A store that runs already, in the place of a real etcd. */
+/** An already running storage backend to use instead of a real etcd. */
 export interface GivenStorage {
-  /** What kube-apiserver is told about it. */
+  /** The storage flags for kube-apiserver. */
   readonly flags: readonly string[];
-  /** Knows the names of its members: the content of kube-apiserver's resolv.conf. */
+  /** The content of kube-apiserver's resolv.conf, for resolving the members' names. */
   readonly resolverConfig?: string;
 }
 
@@ -60,12 +60,12 @@ export function chosenRelease(): KubernetesRelease {
   throw new Error(`the release must be one of ${Object.keys(kubernetesVersions).join(", ")}, not "${name}"`);
 }
 
-/** The controller manager is always of the usual release. These controllers need no API that the other releases lack. */
+/** The controller manager always has the default version. These controllers need no API that the other versions lack. */
 const commonControllers =
   "garbagecollector,namespace,serviceaccount,serviceaccount-token,root-ca-cert-publisher,disruption,deployment,replicaset,job," +
   "endpointslice,persistentvolume-binder,pvc-protection,pv-protection,resourcequota,clusterrole-aggregation";
 
-/** Features that tests use, and that the oldest release has only on request. */
+/** Features that the tests use, and that are off by default in the oldest release. */
 const oldestFlags = [
   "--feature-gates=RecoverVolumeExpansionFailure=true,ValidatingAdmissionPolicy=true",
   "--runtime-config=admissionregistration.k8s.io/v1beta1=true",
@@ -77,26 +77,26 @@ export function policyApiVersion(): string {
 }
 
 export interface ControlPlaneOptions {
-  /** Of kube-apiserver. */
+  /** The release of kube-apiserver. */
   readonly release?: KubernetesRelease;
   /** Installs the CRDs. The controllers start afterwards, because they look for new kinds only every 30 s. */
   readonly withCrds?: boolean;
   readonly withControllers?: boolean;
   readonly withAudit?: boolean;
   readonly storage?: GivenStorage;
-  /** Further flags of kube-apiserver. */
+  /** Additional kube-apiserver flags. */
   readonly flags?: readonly string[];
 }
 
 export async function startControlPlane(options: ControlPlaneOptions = {}): Promise<ControlPlane> {
-  const folder = await mkdtemp(join(tmpdir(), "etcdlike-k8s-"));
+  const dir = await mkdtemp(join(tmpdir(), "etcdlike-k8s-"));
   const port = await freePort();
   const server = `https://127.0.0.1:${port}`;
   const tokens = { admin: randomToken(), controllers: randomToken() };
-  await mkdir(join(folder, "certs"));
-  await writeServiceAccountKeys(folder);
+  await mkdir(join(dir, "certs"));
+  await writeServiceAccountKeys(dir);
   await writeFile(
-    join(folder, "tokens.csv"),
+    join(dir, "tokens.csv"),
     [
       `${tokens.admin},admin,admin,"system:masters"`,
       `${tokens.controllers},system:kube-controller-manager,controllers,"system:masters"`,
@@ -104,8 +104,8 @@ export async function startControlPlane(options: ControlPlaneOptions = {}): Prom
     ].join("\n"),
   );
 
-  const auditPolicy = join(folder, "audit-policy.json");
-  const auditLog = join(folder, "audit.log");
+  const auditPolicy = join(dir, "audit-policy.json");
+  const auditLog = join(dir, "audit.log");
   await writeFile(
     auditPolicy,
     JSON.stringify({
@@ -118,7 +118,7 @@ export async function startControlPlane(options: ControlPlaneOptions = {}): Prom
   const own: Member | undefined = options.storage === undefined ? await start({ kind: "etcd" }) : undefined;
   const storageFlags = options.storage?.flags ?? [`--etcd-servers=${own?.clientUrl}`];
   const release = options.release ?? chosenRelease();
-  const [program, ...before] = await apiServerCommand(release, folder, options.storage);
+  const [program, ...before] = await apiServerCommand(release, dir, options.storage);
   let apiServer: Background | undefined;
   let controllers: Background | undefined;
 
@@ -133,13 +133,13 @@ export async function startControlPlane(options: ControlPlaneOptions = {}): Prom
         "--bind-address=127.0.0.1",
         "--advertise-address=127.0.0.1",
         `--secure-port=${port}`,
-        `--cert-dir=${join(folder, "certs")}`,
-        `--token-auth-file=${join(folder, "tokens.csv")}`,
+        `--cert-dir=${join(dir, "certs")}`,
+        `--token-auth-file=${join(dir, "tokens.csv")}`,
         "--authorization-mode=RBAC",
         "--service-cluster-ip-range=10.96.0.0/16",
         "--service-account-issuer=https://kubernetes.default.svc",
-        `--service-account-key-file=${join(folder, "sa.pub")}`,
-        `--service-account-signing-key-file=${join(folder, "sa.key")}`,
+        `--service-account-key-file=${join(dir, "sa.pub")}`,
+        `--service-account-signing-key-file=${join(dir, "sa.key")}`,
         "--endpoint-reconciler-type=none",
         ...(options.withAudit === true
           ? [
@@ -149,7 +149,7 @@ export async function startControlPlane(options: ControlPlaneOptions = {}): Prom
             ]
           : []),
       ],
-      { logFile: join(folder, "kube-apiserver.log") },
+      { logFile: join(dir, "kube-apiserver.log") },
     );
     await untilReady(server, tokens.admin, apiServer);
   };
@@ -157,16 +157,16 @@ export async function startControlPlane(options: ControlPlaneOptions = {}): Prom
     await controllers?.stop();
     await apiServer?.kill();
     await own?.stop();
-    await rm(folder, { recursive: true, force: true });
+    await rm(dir, { recursive: true, force: true });
   };
   const kubeconfig: ControlPlane["kubeconfig"] = async (name, given = {}) => {
-    const file = join(folder, `${name}.kubeconfig`);
+    const file = join(dir, `${name}.kubeconfig`);
     await writeFile(
       file,
       kubeconfigText({
         server: given.server ?? server,
         token: given.token ?? tokens.admin,
-        ca: await readFile(join(folder, "certs", "apiserver.crt"), "utf8"),
+        ca: await readFile(join(dir, "certs", "apiserver.crt"), "utf8"),
       }),
       { mode: 0o600 },
     );
@@ -184,20 +184,20 @@ export async function startControlPlane(options: ControlPlaneOptions = {}): Prom
           `--kubeconfig=${await kubeconfig("controllers", { token: tokens.controllers })}`,
           "--leader-elect=false",
           "--secure-port=0",
-          `--service-account-private-key-file=${join(folder, "sa.key")}`,
-          `--root-ca-file=${join(folder, "certs", "apiserver.crt")}`,
+          `--service-account-private-key-file=${join(dir, "sa.key")}`,
+          `--root-ca-file=${join(dir, "certs", "apiserver.crt")}`,
           "--concurrent-gc-syncs=2",
           ...(release === "usual" ? [] : [`--controllers=${commonControllers}`]),
           ...(release === "oldest" ? ["--feature-gates=VolumeAttributesClass=false"] : []),
         ],
-        { logFile: join(folder, "kube-controller-manager.log") },
+        { logFile: join(dir, "kube-controller-manager.log") },
       );
     }
     return {
-      folder,
+      dir,
       server,
       port,
-      ca: await readFile(join(folder, "certs", "apiserver.crt"), "utf8"),
+      ca: await readFile(join(dir, "certs", "apiserver.crt"), "utf8"),
       adminKubeconfig,
       adminToken: tokens.admin,
       kubeconfig,
@@ -216,15 +216,15 @@ export async function startControlPlane(options: ControlPlaneOptions = {}): Prom
   }
 }
 
-/** With a resolver of its own it gets a mount namespace of its own: it reads the one file that everybody reads. */
+/** A custom resolver needs a separate mount namespace, because kube-apiserver always reads /etc/resolv.conf. */
 async function apiServerCommand(
   release: KubernetesRelease,
-  folder: string,
+  dir: string,
   storage: GivenStorage | undefined,
 ): Promise<readonly [string, ...string[]]> {
   const path = await toolPath(release === "usual" ? "kube-apiserver" : `kube-apiserver-${release}`);
   if (storage?.resolverConfig === undefined) return [path];
-  const file = join(folder, "resolv.conf");
+  const file = join(dir, "resolv.conf");
   await writeFile(file, storage.resolverConfig);
   const script = 'mount --bind "$0" /etc/resolv.conf && exec "$@"';
   return ["unshare", "--mount", "sh", "-c", script, file, path];
@@ -258,12 +258,12 @@ function randomToken(): string {
   return randomBytes(16).toString("hex");
 }
 
-async function writeServiceAccountKeys(folder: string): Promise<void> {
+async function writeServiceAccountKeys(dir: string): Promise<void> {
   const { privateKey, publicKey } = generateKeyPairSync("rsa", { modulusLength: 2048 });
-  await writeFile(join(folder, "sa.key"), privateKey.export({ type: "pkcs8", format: "pem" }), {
+  await writeFile(join(dir, "sa.key"), privateKey.export({ type: "pkcs8", format: "pem" }), {
     mode: 0o600,
   });
-  await writeFile(join(folder, "sa.pub"), publicKey.export({ type: "spki", format: "pem" }));
+  await writeFile(join(dir, "sa.pub"), publicKey.export({ type: "spki", format: "pem" }));
 }
 
 export function kubeconfigText(of: {
@@ -286,10 +286,10 @@ export function kubeconfigText(of: {
   });
 }
 
-/** Waits for /readyz. The certificate is not checked: the server writes it only now. */
+/** Waits for /readyz. The certificate is not verified, because the server generates it during startup. */
 async function untilReady(server: string, token: string, apiServer: Background): Promise<void> {
   const deadline = performance.now() + readyTimeoutMs;
-  let last = "no answer";
+  let last = "no response";
   while (performance.now() < deadline) {
     if (!apiServer.isRunning()) break;
     last = await new Promise<string>((resolve) => {
@@ -306,7 +306,7 @@ async function untilReady(server: string, token: string, apiServer: Background):
           response.on("close", () => resolve(String(response.statusCode)));
         },
       );
-      call.on("timeout", () => call.destroy(new Error("no answer within 5 s")));
+      call.on("timeout", () => call.destroy(new Error("no response within 5 s")));
       call.on("error", (error) => resolve(error.message));
       call.end();
     });

@@ -3,13 +3,13 @@ import { connect, createServer, type Socket } from "node:net";
 
 export interface CuttingProxy {
   readonly url: string;
-  /** Connections open now. */
+  /** Returns the number of open connections. */
   readonly open: () => number;
   /** Resets every connection. */
   cut(): void;
-  /** Bytes from the server are dropped and connections stay, as behind a half-open connection. */
+  /** Drops the server's bytes but keeps the connections open, like a half-open connection. */
   silence(): void;
-  hear(): void;
+  unsilence(): void;
   close(): void;
 }
 
@@ -47,7 +47,7 @@ export function cuttingProxy(targetPort: number): Promise<CuttingProxy> {
         silence() {
           for (const [client] of pairs) silenced.add(client);
         },
-        hear: () => silenced.clear(),
+        unsilence: () => silenced.clear(),
         close() {
           for (const [client] of pairs) client.destroy();
           server.close();

@@ -1,4 +1,4 @@
-// kubectl and helm as a user calls them.
+// Runs kubectl and helm as a user does.
 import { spawn } from "node:child_process";
 import { join } from "node:path";
 import { kubernetesTool } from "../../tools/kubectl-helm.ts";
@@ -10,11 +10,11 @@ export interface Outcome {
 }
 
 export interface Cli {
-  /** Runs and demands success; returns what it printed. */
+  /** Runs the command and returns its standard output. Throws if it fails. */
   (...args: string[]): Promise<string>;
-  /** Runs, whatever comes of it. */
+  /** Runs the command and returns its outcome, even if it fails. */
   attempt(...args: string[]): Promise<Outcome>;
-  /** With text on its standard input. */
+  /** Like `attempt`, with text on standard input. */
   withInput(input: string, ...args: string[]): Promise<Outcome>;
 }
 
@@ -22,7 +22,7 @@ export async function kubectlFor(kubeconfig: string): Promise<Cli> {
   return cli(await kubernetesTool("kubectl"), kubeconfig, []);
 }
 
-/** Helm 4 or 3 with folders of its own below `home`, so that nothing of the user's is read or written. */
+/** Helm 4 or 3 with its directories below `home`, so that the user's Helm files are never read or written. */
 export async function helmFor(
   kubeconfig: string,
   home: string,
@@ -35,7 +35,7 @@ export async function helmFor(
   ]);
 }
 
-/** Another program that talks to the API server. */
+/** Wraps any other program that talks to the API server. */
 export function cliOf(path: string, kubeconfig: string): Cli {
   return cli(path, kubeconfig, []);
 }

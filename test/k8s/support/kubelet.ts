@@ -1,5 +1,5 @@
-// Does what a kubelet would for the only member of a cluster: a real member as a process, at an address that its Pod's
-// status tells.
+// Plays the kubelet for the only member of a cluster: runs a real member as a process, and writes its address into the
+// Pod's status.
 import { randomInt } from "node:crypto";
 import { eventually } from "../../../node/lib/testing/eventually.ts";
 import { type Member, start } from "../../tools/member.ts";
@@ -9,7 +9,7 @@ import type { Cli } from "./kubectl.ts";
 const ports = { client: 2379, peer: 2380 };
 const metricsPort = 2381;
 
-/** `cluster`: of one member, in the namespace default, with spec.tls.peer.mode None. */
+/** `cluster` must have one member, be in the default namespace, and have spec.tls.peer.mode None. */
 export async function startFirstMember(kubectl: Cli, cluster: string): Promise<Member> {
   let name = "";
   await eventually(`${cluster} has a Pod`, async () => {
@@ -17,7 +17,7 @@ export async function startFirstMember(kubectl: Cli, cluster: string): Promise<M
     name = await kubectl("get", "pods", selector, "-o", "jsonpath={.items[*].metadata.name}");
     return name !== "";
   });
-  // Every address that begins with 127 is this machine's own, so ports that are fixed meet nobody's.
+  // All of 127.0.0.0/8 is loopback, so a random address avoids conflicts on the fixed ports.
   const host = `127.${randomInt(1, 255)}.${randomInt(1, 255)}.${randomInt(1, 255)}`;
   const peerUrl = `http://${name}.${cluster}-peer.default.svc:${ports.peer}`;
   const args = await kubectl("get", "pod", name, "-o", "jsonpath={.spec.containers[0].args[*]}");

@@ -1,4 +1,4 @@
-// An HTTP or SOCKS5 proxy that records what it is asked for, and always connects to one port of 127.0.0.1.
+// An HTTP or SOCKS5 proxy that records the requested destinations, and always connects to one port of 127.0.0.1.
 import { once } from "node:events";
 import { type AddressInfo, connect, createServer, type Socket } from "node:net";
 import { pipeline } from "node:stream";

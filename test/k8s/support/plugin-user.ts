@@ -1,4 +1,5 @@
-// A user's machine for the kubectl plugin: a home folder, a PATH with kubectl, the plugin and etcdctl, and no other variables.
+// A user's machine for the kubectl plugin: a home directory, a PATH with kubectl, the plugin and etcdctl, and no other
+// variables.
 import assert from "node:assert/strict";
 import { mkdir, mkdtemp, readFile, rm, symlink, writeFile } from "node:fs/promises";
 import { tmpdir } from "node:os";
@@ -67,7 +68,7 @@ export async function startPluginUser() {
     return new Running(["env", "-i", ...words, ...command], { cwd: home, timeoutMs: 60_000 });
   };
   const audited = async () =>
-    (await readFile(join(plane.folder, "audit.log"), "utf8"))
+    (await readFile(join(plane.dir, "audit.log"), "utf8"))
       .split("\n")
       .slice(0, -1)
       .map((line) => JSON.parse(line) as AuditEvent)
@@ -89,15 +90,15 @@ export async function startPluginUser() {
       contexts: [{ name: "main", context: { cluster: "main", user: "main" } }],
     }),
 
-    /** Creates a ServiceAccount, and returns a token of it. */
+    /** Creates a ServiceAccount, and returns a token for it. */
     async tokenOf(name: string): Promise<string> {
       await admin("create", "serviceaccount", name);
       return (await admin("create", "token", name)).trim();
     },
 
     /**
-     * Asserts that kubectl reads the cluster, that the plugin reads it and forwards a port, and that the API server takes both
-     * for the same user. Returns that user. The plugin runs without kubectl in the PATH.
+     * Asserts that kubectl reads the cluster, that the plugin reads it and forwards a port, and that the API server
+     * authenticates both as the same user. Returns that user. The plugin runs without kubectl in the PATH.
      */
     async assertBothWork(variables: Variables, ...flags: readonly string[]) {
       const kubectl = await start(["kubectl", "get", "elc", "first", ...flags], variables).finished;
