@@ -1,4 +1,4 @@
-// A client of kube-apiserver that costs little beside it: one HTTP/2 connection, and answers that stay bytes.
+// A low-overhead kube-apiserver client: it uses one HTTP/2 connection and does not parse responses.
 import { once } from "node:events";
 import { type ClientHttp2Session, type ClientHttp2Stream, connect } from "node:http2";
 import type { ControlPlane } from "../k8s/support/control-plane.ts";
@@ -21,18 +21,18 @@ export class ApiClient {
     this.#token = adminToken;
   }
 
-  /** Resolves with the JSON text of the answer. Rejects unless its status is 200 or 201. */
+  /** Resolves with the JSON text of the response. Rejects unless the status is 200 or 201. */
   async call(method: "GET" | "POST" | "PUT", path: string, body?: object): Promise<Buffer> {
     const stream = this.#open(method, path, body);
     const chunks: Buffer[] = [];
     stream.on("data", (chunk: Buffer) => chunks.push(chunk));
     const [status] = await Promise.all([statusOf(stream), once(stream, "end")]);
-    const answer = Buffer.concat(chunks);
-    if (status > 201) throw new Error(`${method} ${path} was answered with ${status}: ${answer}`);
-    return answer;
+    const response = Buffer.concat(chunks);
+    if (status > 201) throw new Error(`${method} ${path} failed with status ${status}: ${response}`);
+    return response;
   }
 
-  /** Counts the events of a collection, until the client is closed. The objects that exist are its first events. */
+  /** Counts the events of a collection until the client is closed. Existing objects count as the first events. */
   async watch(path: string): Promise<CountedWatch> {
     const stream = this.#open("GET", `${path}?watch=true`);
     const watch = { eventCount: 0 };
@@ -40,7 +40,7 @@ export class ApiClient {
       for (let at = chunk.indexOf(newline); at >= 0; at = chunk.indexOf(newline, at + 1)) watch.eventCount++;
     });
     const status = await statusOf(stream);
-    if (status !== 200) throw new Error(`a watch of ${path} was answered with ${status}`);
+    if (status !== 200) throw new Error(`a watch of ${path} failed with status ${status}`);
     return watch;
   }
 

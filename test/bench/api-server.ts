@@ -1,5 +1,5 @@
-// Members behind a real kube-apiserver, while a client watches every kind of object. The API server takes most of the
-// CPU, so the members' CPU time and memory say more than the rate.
+// Members behind a real kube-apiserver, while a client watches every resource type. The API server uses most of the
+// CPU, so the members' CPU time and memory are more meaningful than the throughput.
 import { setTimeout as delay } from "node:timers/promises";
 import { must } from "../../node/lib/assert.ts";
 import { eventually } from "../../node/lib/testing/eventually.ts";
@@ -23,7 +23,7 @@ const renewalMs = 10_000;
 const text = "x".repeat(3_000);
 const configMaps = "/api/v1/namespaces/default/configmaps";
 const leases = "/apis/coordination.k8s.io/v1/namespaces/kube-node-lease/leases";
-/** With its cache the API server would answer lists without the member. Other kinds keep theirs. */
+/** Disables the watch cache for ConfigMaps only. With it, the API server would serve lists without querying the member. */
 const uncached = "--watch-cache-sizes=configmaps#0";
 
 /** One round on new members. Rejects when a request fails, or when a list or a watch lacks an object. */
@@ -38,7 +38,7 @@ export async function measureBehindApiServer(
   return loadThroughApiServer(members, callsDivisor).finally(() => cluster.stop());
 }
 
-/** Runs the loads on members that are running. CPU time is the sum over the members, and memory is that of the largest. */
+/** Runs the loads against running members. Reports their total CPU time, and the memory of the largest member. */
 export async function loadThroughApiServer(
   members: readonly Member[],
   callsDivisor: number,
@@ -184,10 +184,10 @@ class Collection {
   /** Creates the object, or updates the version that was written last. */
   async write(i: number, fields: object): Promise<void> {
     const metadata = { name: `object-${i}`, resourceVersion: this.#versions.get(i) };
-    const answer = await (metadata.resourceVersion === undefined
+    const response = await (metadata.resourceVersion === undefined
       ? this.#client.call("POST", this.#path, { metadata, ...fields })
       : this.#client.call("PUT", `${this.#path}/${metadata.name}`, { metadata, ...fields }));
-    this.#versions.set(i, metadataField(answer, "resourceVersion"));
+    this.#versions.set(i, metadataField(response, "resourceVersion"));
   }
 
   /** Reads the first `count` objects. There must be more. */
@@ -200,20 +200,20 @@ class Collection {
   }
 }
 
-/** Metadata stand at the beginning of an answer. Parsing all of it would take processor time from what is measured. */
-function metadataField(answer: Buffer, name: string): string {
-  const found = new RegExp(`"${name}":"([^"]+)"`).exec(answer.toString("latin1", 0, 1_000));
-  return must(found?.[1], "the answer lacks a field of its metadata", { name });
+/** Searches only the start of a response, where the metadata is. Parsing all of it would take CPU from the members. */
+function metadataField(response: Buffer, name: string): string {
+  const found = new RegExp(`"${name}":"([^"]+)"`).exec(response.toString("latin1", 0, 1_000));
+  return must(found?.[1], "the response lacks a metadata field", { name });
 }
 
 interface Load {
   readonly count: number;
   readonly inFlight: number;
-  /** The time from one call to the next; without it each follows an answer at once. */
+  /** The interval between requests. By default, the next request is sent as soon as a response arrives. */
   readonly intervalMs?: number;
 }
 
-/** Returns the milliseconds that each call took, in ascending order. */
+/** Returns the latency of each request in ms, in ascending order. */
 async function run(
   { count, inFlight, intervalMs = 0 }: Load,
   call: (i: number) => Promise<void>,
@@ -221,7 +221,7 @@ async function run(
   const durationsMs: number[] = [];
   const firstMs = performance.now();
   let next = 0;
-  const lane = async () => {
+  const worker = async () => {
     for (let i = next++; i < count; i = next++) {
       const earlyMs = firstMs + i * intervalMs - performance.now();
       if (earlyMs > 0) await delay(earlyMs);
@@ -230,7 +230,7 @@ async function run(
       durationsMs.push(performance.now() - startedMs);
     }
   };
-  await Promise.all(Array.from({ length: inFlight }, lane));
+  await Promise.all(Array.from({ length: inFlight }, worker));
   return durationsMs.sort((a, b) => a - b);
 }
 

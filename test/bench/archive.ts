@@ -1,4 +1,4 @@
-// A continuous archive under load: its lag, what it costs the member that feeds it, and the speed and memory of a restore.
+// A continuous archive under load: its lag, its CPU cost on the source member, and the speed and memory of a restore.
 //
 //   npm run bench:archive -- [--entries N] [--rate N] [--s3] [--packed] [--random-keys] [--limit MIB]
 //                            [--member built|etcdlike]
@@ -35,7 +35,7 @@ import { CallClient } from "./calls.ts";
 import { leaderOf } from "./cluster.ts";
 import { contendersOf } from "./contenders.ts";
 import { preciseCpuSecondsOf } from "./process.ts";
-import { roomyQuota } from "./workloads.ts";
+import { largeQuotaFlags } from "./workloads.ts";
 
 const { values: args } = parseArgs({
   options: {
@@ -55,13 +55,13 @@ const tickMs = 10;
 const timeoutMs = 3_600_000;
 
 const { program } = must(contendersOf(args.member)[0], "a member is named");
-const folder = mkdtempSync(join(tmpdir(), "archive-bench-"));
+const dir = mkdtempSync(join(tmpdir(), "archive-bench-"));
 const group = args.limit === undefined ? undefined : new MemoryGroup(Number(args.limit) << 20);
 const minio = args.s3 ? await startMinio() : undefined;
 const cluster = await Cluster.start({
   kinds: ["etcdlike", "etcdlike", "etcdlike"],
   program,
-  flags: roomyQuota,
+  flags: largeQuotaFlags,
 });
 const { identity, recipient } = await newIdentity();
 const env = {
@@ -69,12 +69,12 @@ const env = {
   AWS_SECRET_ACCESS_KEY: minio?.secretKey ?? "",
   ETCDLIKE_AGE_IDENTITY: identity,
 };
-const uri = minio === undefined ? join(folder, "archive") : `s3://${minio.bucket}/archive`;
+const uri = minio === undefined ? join(dir, "archive") : `s3://${minio.bucket}/archive`;
 
 async function startCommand(word: string, ...flags: readonly string[]): Promise<Running> {
   const [node = "", ...bin] = [...(group?.prefix ?? []), ...(await commandOf({ kind: "etcdlike", program }))];
-  const place = [uri, `--s3-endpoint=${minio?.endpoint ?? ""}`, "--s3-path-style"];
-  return new Running([node, ...bin, "archive", word, ...place, ...flags], { env, timeoutMs });
+  const locationArgs = [uri, `--s3-endpoint=${minio?.endpoint ?? ""}`, "--s3-path-style"];
+  return new Running([node, ...bin, "archive", word, ...locationArgs, ...flags], { env, timeoutMs });
 }
 
 /** Samples rarely, because the load needs all of the CPU. */
@@ -90,10 +90,10 @@ async function peakAnonymous(pid: number, during: Promise<unknown>): Promise<num
 /** Returns the revision of the base snapshot. */
 async function measureArchiving(): Promise<number> {
   const leader = await leaderOf(cluster);
-  const [feeder, other] = cluster.members.flatMap(({ process }) =>
+  const [source, other] = cluster.members.flatMap(({ process }) =>
     process === undefined || process === leader ? [] : [process],
   );
-  assert(feeder !== undefined && other !== undefined, "there are two followers");
+  assert(source !== undefined && other !== undefined, "there are two followers");
   const client = await CallClient.open(leader.endpoint, "/etcdserverpb.KV/Put");
   const values = Array.from({ length: 4_096 }, () => utf8(randomBytes(768).toString("base64")));
   let written = 0;
@@ -105,7 +105,7 @@ async function measureArchiving(): Promise<number> {
       }),
     );
   const write = async (count: number) => {
-    const cpu = () => Promise.all([preciseCpuSecondsOf(feeder.pid), preciseCpuSecondsOf(other.pid)]);
+    const cpu = () => Promise.all([preciseCpuSecondsOf(source.pid), preciseCpuSecondsOf(other.pid)]);
     const [before, startedMs] = [await cpu(), performance.now()];
     for (let done = 0; done < count; ) {
       const due = Math.min(count, Math.ceil(((performance.now() - startedMs) * rate) / 1000)) - done;
@@ -125,7 +125,7 @@ async function measureArchiving(): Promise<number> {
   const archiver = await startCommand(
     "run",
     "--endpoints",
-    feeder.clientUrl,
+    source.clientUrl,
     `--listen=127.0.0.1:${port}`,
     ...packing,
   );
@@ -158,7 +158,7 @@ async function measureArchiving(): Promise<number> {
 
 async function measureRestore(baseRevision: number, count: number): Promise<void> {
   const revision = baseRevision + count;
-  const out = join(folder, "restored.db");
+  const out = join(dir, "restored.db");
   const startedMs = performance.now();
   const restore = await startCommand("restore", `--to-revision=${revision}`, "--out", out);
   const peak = await peakAnonymous(
@@ -173,7 +173,7 @@ async function measureRestore(baseRevision: number, count: number): Promise<void
   );
 }
 
-/** Times the replay alone, from its first segment to its last, with download and decryption. */
+/** Times only the replay, from its first segment to its last, including download and decryption. */
 async function measureReplay(baseRevision: number): Promise<void> {
   Object.assign(process.env, env);
   configureCollector();
@@ -181,7 +181,7 @@ async function measureReplay(baseRevision: number): Promise<void> {
     await openStore(parseFolder(uri, { endpoint: minio?.endpoint, region: "us-east-1", isPathStyle: true })),
   );
   const point = await findPoint(archive, { kind: "revision", revision: baseRevision + entryCount });
-  const directory = join(folder, "replay");
+  const directory = join(dir, "replay");
   mkdirSync(directory);
   let startedMs: number | undefined;
   const onRevision = () => {
@@ -207,6 +207,6 @@ try {
 } finally {
   await Promise.all([cluster.stop(), minio?.stop()]);
   group?.remove();
-  rmSync(folder, { recursive: true, force: true });
+  rmSync(dir, { recursive: true, force: true });
 }
 endProcess(0);

@@ -1,4 +1,5 @@
-// What authentication costs: the same calls on one member while it is off and on, in turn, and a crowd that signs in.
+// The cost of authentication: the same requests on one member with it disabled and enabled, and a burst of concurrent
+// logins.
 import { TestClient } from "../conformance/client.ts";
 import { succeed } from "../e2e/support/kv.ts";
 import { Cluster } from "../tools/cluster.ts";
@@ -12,7 +13,7 @@ import { type Figure, figuresOf, median } from "./table.ts";
 const key = "/app/settings";
 const turns = 9;
 const loginCount = 64;
-const patienceMs = 60_000;
+const timeoutMs = 60_000;
 const put = { path: "/etcdserverpb.KV/Put", type: "PutRequest", request: { key, value: "v".repeat(256) } };
 const range = { path: "/etcdserverpb.KV/Range", type: "RangeRequest", request: { key } };
 const loads = [
@@ -20,7 +21,7 @@ const loads = [
   { calls: 15_000, connections: 4, streams: 4 },
 ];
 
-/** The user is not root, and has one prefix. */
+/** The requests run as a non-root user with permissions for one prefix. */
 export async function measureAuth(contender: Contender, callsDivisor: number): Promise<Figure[]> {
   const member = await start(contender);
   const client = new TestClient(member.endpoint);
@@ -54,13 +55,13 @@ export async function measureAuth(contender: Contender, callsDivisor: number): P
 export async function measureLogins({ kind, program, tool }: Contender): Promise<Figure[]> {
   const cluster = await Cluster.start({ kinds: [kind, kind, kind], program, tool, isVerified: false });
   const leader = await leaderOf(cluster);
-  const client = new TestClient(leader.endpoint, patienceMs);
+  const client = new TestClient(leader.endpoint, timeoutMs);
   try {
     await addUsers(client);
     await succeed(client, "AuthEnable", {});
     const lateHeartbeats = () => metricOf(leader, "etcd_server_heartbeat_send_failures_total");
     const [lateBefore, startedMs] = [await lateHeartbeats(), performance.now()];
-    await Promise.all(Array.from({ length: loginCount }, () => signIn(client, "app")));
+    await Promise.all(Array.from({ length: loginCount }, () => authenticate(client, "app")));
     return figuresOf(`authentication: ${loginCount} logins at once`, {
       "took ms": performance.now() - startedMs,
       "late heartbeats": (await lateHeartbeats()) - lateBefore,
@@ -81,21 +82,21 @@ async function addUsers(client: TestClient): Promise<void> {
   await succeed(client, "RoleGrantPermission", { name: "app", perm });
 }
 
-async function signIn(client: TestClient, name: string): Promise<string> {
+async function authenticate(client: TestClient, name: string): Promise<string> {
   return String((await succeed(client, "Authenticate", { name, password: name }))["token"]);
 }
 
-/** Throws when a call was refused meanwhile, which h2load does not notice. */
+/** Runs `work` with authentication enabled. Throws if any request was rejected, which h2load does not detect. */
 async function whileEnabled<T>(
   member: Member,
   client: TestClient,
   work: (token: string) => Promise<T>,
 ): Promise<T> {
   await succeed(client, "AuthEnable", {});
-  const result = await work(await signIn(client, "app"));
-  const outcome = await client.call("AuthDisable", {}, { token: await signIn(client, "root") });
+  const result = await work(await authenticate(client, "app"));
+  const outcome = await client.call("AuthDisable", {}, { token: await authenticate(client, "root") });
   if (!outcome.ok) throw new Error(`AuthDisable: ${outcome.text}`);
-  const refused = await metricOf(member, 'grpc_server_handled_total\\{(?!.*"OK").*\\}');
-  if (refused > 0) throw new Error(`${refused} calls were refused`);
+  const rejected = await metricOf(member, 'grpc_server_handled_total\\{(?!.*"OK").*\\}');
+  if (rejected > 0) throw new Error(`${rejected} requests were rejected`);
   return result;
 }

@@ -1,6 +1,6 @@
-// A gRPC client that costs little beside a member: one connection, one method, a bounded number of calls in flight. It
-// writes frames as grpc-go does: after the first request all fields are references into HPACK's table. It checks of an
-// answer that it has a message, which a failed call has not.
+// A low-overhead gRPC client: one connection, one method, and a bounded number of requests in flight. It writes frames
+// as grpc-go does: after the first request, all headers are references into the HPACK table. It only checks that a
+// response has a message, which a failed request lacks.
 import { connect, type Socket } from "node:net";
 import { must } from "../../node/lib/assert.ts";
 import { flags, frame, frameType, headBytes, noBytes, preface, text, uint32 } from "./frames.ts";
@@ -9,12 +9,12 @@ const noError = 0;
 const frameBytesMax = 16_384;
 const windowBytes = 2 ** 31 - 1;
 const firstWindowBytes = 65_535;
-/** Received bytes after which the connection's window is filled up again. */
+/** The connection's receive window is replenished after this many bytes. */
 const refillBytes = 64 * 1024 * 1024;
 
 interface Call {
   readonly startedMs: number;
-  answerBytes: number;
+  responseBytes: number;
 }
 
 export class CallClient {
@@ -24,7 +24,7 @@ export class CallClient {
   readonly #calls = new Map<number, Call>();
   #isFirst = true;
   #nextStream = 1;
-  /** What the member lets this client send. */
+  /** The connection's send window. */
   #window = firstWindowBytes;
   #waiting: { readonly bytes: Buffer; readonly dataBytes: number }[] = [];
   #received = Buffer.alloc(0);
@@ -32,10 +32,10 @@ export class CallClient {
   #onEnd: (tookMs: number) => void = () => {};
   #onError: (error: Error) => void = () => {};
 
-  private constructor(socket: Socket, path: string, authority: string) {
+  private constructor(socket: Socket, path: string, ca: string) {
     this.#socket = socket;
     this.#path = path;
-    this.#authority = authority;
+    this.#authority = ca;
     socket.setNoDelay(true);
     socket.on("data", (chunk) => this.#read(chunk));
     socket.on("error", (error) => this.#onError(error));
@@ -60,7 +60,7 @@ export class CallClient {
     });
   }
 
-  /** Makes `count` calls, `inFlight` at a time, and returns how long each took. `request` gives the message of each. */
+  /** Sends `count` requests, `inFlight` at a time, and returns their latencies. `request` creates each message. */
   run(count: number, inFlight: number, request: (i: number) => Uint8Array): Promise<readonly number[]> {
     return new Promise((resolve, reject) => {
       const durationsMs: number[] = [];
@@ -93,7 +93,7 @@ export class CallClient {
       const isLast = at + frameBytesMax >= body.length;
       frames.push(frame(frameType.data, isLast ? flags.endStream : 0, id, piece));
     }
-    this.#calls.set(id, { startedMs: performance.now(), answerBytes: 0 });
+    this.#calls.set(id, { startedMs: performance.now(), responseBytes: 0 });
     this.#waiting.push({ bytes: Buffer.concat(frames), dataBytes: body.length });
     this.#flush();
   }
@@ -108,7 +108,7 @@ export class CallClient {
     }
   }
 
-  /** The first block puts five fields into the table, newest at 62; the others name them. */
+  /** The first header block adds five fields to the HPACK table, the newest at index 62. Later blocks refer to them. */
   #fields(): Buffer {
     if (!this.#isFirst) return Buffer.from([0x83, 0x86, 0xc2, 0xc1, 0xc0, 0xbf, 0xbe]);
     this.#isFirst = false;
@@ -145,7 +145,7 @@ export class CallClient {
     switch (type) {
       case frameType.data:
         this.#acknowledge(payload.length);
-        must(this.#calls.get(id), "an answer belongs to a call").answerBytes += payload.length;
+        must(this.#calls.get(id), "a response belongs to a request").responseBytes += payload.length;
         break;
       case frameType.settings:
         if ((flag & flags.ack) === 0) this.#socket.write(frame(frameType.settings, flags.ack, 0, noBytes));
@@ -159,7 +159,7 @@ export class CallClient {
         this.#flush();
         return;
       case frameType.reset:
-        // A busy grpc-go server resets a stream that is over when it answers before it has noted the request's end.
+        // A busy grpc-go server resets a finished stream if it responds before it has seen the end of the request.
         if (!this.#calls.has(id) && payload.readUInt32BE() === noError) return;
         this.#onError(new Error(`the member reset a call with code ${payload.readUInt32BE()}`));
         return;
@@ -172,9 +172,9 @@ export class CallClient {
         return;
     }
     if ((flag & flags.endStream) === 0) return;
-    const call = must(this.#calls.get(id), "an answer belongs to a call");
+    const call = must(this.#calls.get(id), "a response belongs to a request");
     this.#calls.delete(id);
-    if (call.answerBytes === 0) this.#onError(new Error(`a call of ${this.#path} failed`));
+    if (call.responseBytes === 0) this.#onError(new Error(`a call of ${this.#path} failed`));
     else this.#onEnd(performance.now() - call.startedMs);
   }
 

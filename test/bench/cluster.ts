@@ -1,4 +1,4 @@
-// Three members on this machine: load on all of them at once, and how long a cluster is without its leader.
+// Three members on this machine: throughput under load, and failover time.
 import { must } from "../../node/lib/assert.ts";
 import { TestClient } from "../conformance/client.ts";
 import type { Message } from "../conformance/messages.ts";
@@ -30,7 +30,7 @@ interface ClusterWorkload {
   readonly name: string;
   readonly calls: number;
   readonly run: (members: ClusterMembers, calls: number) => Promise<LoadResult & Partial<Latencies>>;
-  /** Where `run` tells no latencies. */
+  /** Measures latencies separately, for workloads whose `run` reports none. */
   readonly timed?: (members: ClusterMembers, calls: number) => Promise<Latencies>;
 }
 
@@ -116,7 +116,7 @@ export async function measureCluster(
   }
 }
 
-/** From SIGKILL of the leader until a write sent after it is acknowledged, once a kill. */
+/** For each kill, measures the time from SIGKILL of the leader until a later write is acknowledged. */
 export async function measureFailover({ kind, program, tool }: Contender, kills: number): Promise<Figure[]> {
   const cluster = await Cluster.start({
     kinds: Array.from({ length: memberCount }, () => kind),
@@ -162,7 +162,7 @@ async function firstWriteAt(survivors: readonly Member[]): Promise<number> {
   return acknowledgedAt;
 }
 
-/** Once all running members agree on a leader. */
+/** Waits until all running members agree on a leader, and returns the leader and a follower. */
 async function rolesOf(cluster: Cluster): Promise<ClusterMembers> {
   const all = cluster.members.flatMap(({ process }) => process ?? []);
   const leader = await leaderOf(cluster);
@@ -176,21 +176,21 @@ async function rolesOf(cluster: Cluster): Promise<ClusterMembers> {
   };
 }
 
-/** Waits until the members that run agree on a leader. */
+/** Waits until all running members agree on a leader. */
 export async function leaderOf(cluster: Cluster): Promise<Member> {
   const all = cluster.members.flatMap(({ process }) => process ?? []);
   const end = performance.now() + leaderTimeoutMs;
   while (performance.now() < end) {
-    const claims = await Promise.all(all.map(claimOf));
-    const leader = all[claims.findIndex((claim) => claim?.isOwn === true)];
-    const isAgreed = new Set(claims.map((claim) => claim?.leader)).size === 1;
+    const reports = await Promise.all(all.map(leaderReportedBy));
+    const leader = all[reports.findIndex((report) => report?.isOwn === true)];
+    const isAgreed = new Set(reports.map((report) => report?.leader)).size === 1;
     if (leader !== undefined && isAgreed) return leader;
     await sleep(pollMs);
   }
   throw new Error(`no leader that all agree on within ${leaderTimeoutMs} ms`);
 }
 
-async function claimOf({
+async function leaderReportedBy({
   endpoint,
 }: Member): Promise<{ readonly leader: unknown; readonly isOwn: boolean } | undefined> {
   const client = new TestClient(endpoint);

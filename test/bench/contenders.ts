@@ -5,18 +5,18 @@ import { bundledProgram, sourceProgram } from "../tools/bundle.ts";
 import type { MemberKind } from "../tools/member.ts";
 
 export interface Contender {
-  /** As on the command line. */
+  /** The name on the command line. */
   readonly name: string;
   readonly kind: MemberKind;
-  /** As in MemberOptions. */
+  /** See `MemberOptions.program`. */
   readonly program?: string;
-  /** As in MemberOptions. */
+  /** See `MemberOptions.tool`. */
   readonly tool?: string;
 }
 
 /**
- * Reads names with commas between them: `etcd`; `etcd-3.7`; `etcdlike`, the sources of this checkout; `built`, the bundle that the
- * package and the images hold; or the folder of another checkout. Throws for any other name.
+ * Parses comma-separated names: `etcd`, `etcd-3.7`, `etcdlike` (the sources of this checkout), `built` (the bundle in
+ * the package and the images), or the directory of another checkout. Throws for any other name.
  */
 export function contendersOf(names: string): readonly Contender[] {
   return names.split(",").map((name) => {
@@ -26,7 +26,7 @@ export function contendersOf(names: string): readonly Contender[] {
     if (name === "built") return { name, kind: "etcdlike", program: bundledProgram() };
     const program = resolve(name, "node", "bin.mjs");
     if (!existsSync(program)) {
-      throw new Error(`"${name}" is not etcd, etcd-3.7, etcdlike, built or the folder of a checkout`);
+      throw new Error(`"${name}" is not etcd, etcd-3.7, etcdlike, built or the directory of a checkout`);
     }
     return { name, kind: "etcdlike", program };
   });

@@ -1,4 +1,4 @@
-// Kill -9 under load, and a check that every acknowledged put is there with the revision it was told.
+// Kills a member with SIGKILL under load, and checks that every acknowledged put exists at its acknowledged revision.
 import { TestClient } from "../conformance/client.ts";
 import type { Message } from "../conformance/messages.ts";
 import { start } from "../tools/member.ts";
@@ -14,7 +14,7 @@ export interface CrashResult {
   readonly restartMs: number;
 }
 
-const lanes = 64;
+const workers = 64;
 const pageKeys = 10_000;
 
 export async function killUnderLoad(
@@ -26,7 +26,7 @@ export async function killUnderLoad(
   let isDead = false;
   try {
     const client = new TestClient(first.endpoint);
-    const lane = async (id: number) => {
+    const worker = async (id: number) => {
       for (let i = 0; !isDead; i++) {
         const key = `crash/${id}/${i}`;
         const outcome = await client.call("Put", { key, value: key });
@@ -34,7 +34,7 @@ export async function killUnderLoad(
         acknowledged.set(key, Number((outcome.response["header"] as Message)["revision"]));
       }
     };
-    const writing = Promise.all(Array.from({ length: lanes }, (_, id) => lane(id)));
+    const writing = Promise.all(Array.from({ length: workers }, (_, id) => worker(id)));
     await new Promise((resolve) => setTimeout(resolve, loadMs));
     await first.kill();
     isDead = true;
@@ -61,7 +61,7 @@ export async function killUnderLoad(
   }
 }
 
-/** Every key with its revision, a page at a time. */
+/** Reads every key with its mod revision, with pagination. */
 async function readAll(client: TestClient): Promise<Map<string, number>> {
   const stored = new Map<string, number>();
   for (let key = "crash/"; ; ) {

@@ -1,5 +1,5 @@
-// A large store defragmented while clients write: how long writes stand still, what it needs on the disk, what it gives
-// back. Once with nothing to give back, once after nine tenths were deleted and compacted.
+// Defragments a large store while clients write. Measures the pause in writes, the extra disk space needed, and the
+// space reclaimed. Runs once on a full store, and once after 90 % of the keys were deleted and compacted.
 import { readdir, stat } from "node:fs/promises";
 import { join } from "node:path";
 import { setTimeout as delay } from "node:timers/promises";
@@ -10,24 +10,24 @@ import { type Member, start } from "../tools/member.ts";
 import type { Contender } from "./contenders.ts";
 import { Puts } from "./puts.ts";
 import { type Figure, figuresOf } from "./table.ts";
-import { load, revisionOf, roomyQuota } from "./workloads.ts";
+import { largeQuotaFlags, load, revisionOf } from "./workloads.ts";
 
 const valueBytes = 1_000;
 const prefix = "bulk/";
-/** For what takes long on a store of this size. */
-const patienceMs = 600_000;
-const lookMs = 20;
+/** The timeout for operations that are slow on a store of this size. */
+const timeoutMs = 600_000;
+const pollIntervalMs = 20;
 const settleMs = 1_000;
-const flags = [...roomyQuota, "--max-txn-ops", "1000"];
+const flags = [...largeQuotaFlags, "--max-txn-ops", "1000"];
 
-/** Throws where a hash changed. */
+/** Throws if a defragmentation changes the KV hash. */
 export async function measureDefragmentation(
   { kind, program, tool }: Contender,
   storeBytes: number,
 ): Promise<Figure[]> {
   const keys = Math.ceil(storeBytes / (valueBytes + 100));
   const member = await start({ kind, program, tool, flags });
-  const client = new TestClient(member.endpoint, patienceMs);
+  const client = new TestClient(member.endpoint, timeoutMs);
   try {
     await load(client, prefix, keys, "x".repeat(valueBytes));
     const full = await defragment(member, client);
@@ -62,7 +62,7 @@ async function defragment(member: Member, client: TestClient): Promise<Record<st
   const startedMs = performance.now();
   await call(client, "Defragment", {});
   const tookMs = performance.now() - startedMs;
-  await delay(lookMs);
+  await delay(pollIntervalMs);
   const written = await puts.stop();
   const spaceNeeded = ((await disk.stop()) - diskBefore) / sizeBefore;
   const status = await call(client, "Status", {});
@@ -76,20 +76,20 @@ async function defragment(member: Member, client: TestClient): Promise<Record<st
   };
 }
 
-/** The most that a folder's files take, looked at again and again. */
+/** Polls the disk usage of a directory, and keeps the peak. */
 class DiskWatch {
   readonly #watching: Promise<number>;
   #isStopped = false;
 
-  constructor(folder: string) {
-    this.#watching = this.#watch(folder);
+  constructor(dir: string) {
+    this.#watching = this.#watch(dir);
   }
 
-  async #watch(folder: string): Promise<number> {
+  async #watch(dir: string): Promise<number> {
     let most = 0;
     while (!this.#isStopped) {
-      most = Math.max(most, await diskBytes(folder));
-      await delay(lookMs);
+      most = Math.max(most, await diskBytes(dir));
+      await delay(pollIntervalMs);
     }
     return most;
   }
@@ -100,11 +100,11 @@ class DiskWatch {
   }
 }
 
-/** Blocks that the files of a folder hold. Files may come and go meanwhile. */
-async function diskBytes(folder: string): Promise<number> {
+/** Returns the allocated bytes of the files in a directory. Files may be created or deleted meanwhile. */
+async function diskBytes(dir: string): Promise<number> {
   let bytes = 0;
-  // The folder of the old store may go while it is listed. The next look counts then.
-  const entries = await readdir(folder, { recursive: true, withFileTypes: true }).catch(() => []);
+  // The old store's directory may be deleted while it is listed. The next poll then gives the result.
+  const entries = await readdir(dir, { recursive: true, withFileTypes: true }).catch(() => []);
   for (const entry of entries) {
     if (!entry.isFile()) continue;
     const file = await stat(join(entry.parentPath, entry.name)).catch(() => undefined);

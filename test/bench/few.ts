@@ -1,13 +1,15 @@
-// Few calls at a time, as most clusters see them: kube-apiserver's writes and reads and plain puts, with 1 to 64 calls in
-// flight and values of 256 bytes to 16 kB. Both members run; each row is measured on one and then on the other.
+// Low concurrency, as in most clusters: kube-apiserver's writes and reads and plain puts, with 1 to 64 requests in
+// flight and values of 256 bytes to 16 kB. All contenders run at the same time, and each row is measured on one after
+// the other.
 //
 //   npm run bench:few -- [--rounds N] [--calls N] [--work put,create,update,get,list] [--values 256,2048,16384]
 //                        [--in-flight 1,4,16,64] [--members etcd,etcdlike] [--size 3] [--round-trip MS]
 //
-// The rows tell processor time a call, since other work on the machine changes it least, by threads for ours. `--members`
-// takes the names of contenders.ts. With `--size` each is a cluster whose leader is called: the processor time is that of all
-// members, the memory that of the leader. `--round-trip` (root) is the distance between the client and a single member, or
-// between the members of a cluster, which the client is half as far from.
+// The rows report CPU time per request, which is least affected by other load on the machine, and per thread for
+// etcdlike. `--members` takes the names in contenders.ts. With `--size`, each contender is a cluster and requests go to
+// its leader: CPU time is the sum over all members, and memory is the leader's. `--round-trip` (needs root) is the
+// round-trip time between the client and a single member, or between the members of a cluster, in which case the
+// client's is half of that.
 import { parseArgs } from "node:util";
 import { must } from "../../node/lib/assert.ts";
 import { endProcess } from "../../node/lib/end-process.ts";
@@ -23,7 +25,7 @@ import { contendersOf } from "./contenders.ts";
 import { quantile, warmUpDivisor } from "./load.ts";
 import { memoryOf, type ThreadTimes, threadTimesOf } from "./process.ts";
 import { median } from "./table.ts";
-import { roomyQuota } from "./workloads.ts";
+import { largeQuotaFlags } from "./workloads.ts";
 
 const { values: args } = parseArgs({
   options: {
@@ -40,7 +42,7 @@ const { values: args } = parseArgs({
 
 const memberCount = Number(args.size);
 const roundTripMs = Number(args["round-trip"]);
-/** Over a network a row makes no more calls than have their round trips in this time. */
+/** With a network delay, a row sends only as many requests as fit into this time. */
 const rowMs = 2_000;
 const pageKeys = 500;
 const placeholder = "00000000";
@@ -51,13 +53,13 @@ const warmUpValueBytes = 1_024;
 interface Work {
   readonly path: string;
   readonly type: string;
-  /** The eight zeros in it become the number of the call's key. */
+  /** The eight zeros in the request are replaced by the key number. */
   readonly request: (prefix: string, value: string) => InputMessage;
-  /** Which key the call with this number is about. */
+  /** Returns the key number for the nth request. */
   readonly key: (call: number) => number;
-  /** Keys that are there before. */
+  /** The number of keys to create beforehand. */
   readonly keys: number;
-  /** A call that takes as long as so many others. */
+  /** The cost of one request relative to a simple one. The request count is divided by it. */
   readonly weight: number;
 }
 
@@ -122,16 +124,16 @@ interface Row {
   readonly p99Ms: number;
 }
 
-/** Requests differ in the eight digits alone, so one encoding serves them all. */
+/** Requests differ only in the eight digits, so they are patched into one encoded template. */
 function requestsOf(work: Work, prefix: string, valueBytes: number): (call: number) => Uint8Array {
   const template = encode(work.type, work.request(prefix, "v".repeat(valueBytes)));
-  const places: number[] = [];
+  const offsets: number[] = [];
   const next = (from: number) => template.indexOf(placeholder, from);
-  for (let at = next(0); at >= 0; at = next(at + placeholder.length)) places.push(at);
+  for (let at = next(0); at >= 0; at = next(at + placeholder.length)) offsets.push(at);
   return (call) => {
     const bytes = Buffer.from(template);
     const digits = String(work.key(call)).padStart(placeholder.length, "0");
-    for (const place of places) bytes.write(digits, place, "latin1");
+    for (const offset of offsets) bytes.write(digits, offset, "latin1");
     return bytes;
   };
 }
@@ -147,7 +149,7 @@ function chosenWorks(): ReadonlyMap<string, Work> {
   return new Map(args.work.split(",").map((name) => [name, must(works[name], "no such work", { name })]));
 }
 
-/** Members run for months: code has to be compiled before a call is worth measuring. Many calls at a time do it soonest. */
+/** Production members run for months, so measure only JIT-compiled code. High concurrency warms it up fastest. */
 async function warmUp(member: Member): Promise<void> {
   for (const work of chosenWorks().values()) {
     const prefix = `/registry/warm-up/${work.path}${work.weight}/`;
@@ -198,7 +200,7 @@ async function threadTimesOfAll({ members }: Cluster): Promise<ThreadTimes> {
   return new Map(times.flatMap((one) => [...one]));
 }
 
-/** Microseconds a call, by names of threads. */
+/** Returns the CPU microseconds per request, by thread name. */
 function spent(before: ThreadTimes, after: ThreadTimes, calls: number): Map<string, number> {
   const byName = new Map<string, number>();
   for (const [id, { name, seconds }] of after) {
@@ -227,33 +229,33 @@ function describe(rows: readonly Row[], showsThreads: boolean): string {
   return `${figures} (${threads.join(", ")})`;
 }
 
-/** Returns the hosts of the members of every contender; none where they run on loopback. */
-async function layNetwork(): Promise<readonly Host[]> {
+/** Sets up the delayed network, and returns the hosts that every contender uses. Returns none for loopback. */
+async function setUpNetwork(): Promise<readonly Host[]> {
   if (roundTripMs === 0) return [];
   if (isOutside) {
     await toolPath("etcd");
     await runInside({ namespaces: ["net"] });
   }
   const network = new Network();
-  // Packets between two members pass the wires of both.
+  // Packets between two members cross the links of both.
   const wire = { roundTripMs: memberCount === 1 ? roundTripMs : roundTripMs / 2 };
   const hosts: Host[] = [];
   while (hosts.length < memberCount) hosts.push(await network.addLink(wire));
   return hosts;
 }
 
-const hosts = await layNetwork();
+const hosts = await setUpNetwork();
 const contenders = contendersOf(args.members);
 const clusters: Cluster[] = [];
 for (const { kind, program } of contenders) {
   const kinds = Array.from({ length: memberCount }, () => kind);
-  const cluster = await Cluster.start({ kinds, program, hosts, flags: roomyQuota, isVerified: false });
+  const cluster = await Cluster.start({ kinds, program, hosts, flags: largeQuotaFlags, isVerified: false });
   await warmUp(await leaderOf(cluster));
   clusters.push(cluster);
 }
 
 console.log(
-  `ratios of processor time and rate; processor time a call, calls a second, p50/p99 of the latency and resident memory of ${args.members}; ${args.rounds} rounds`,
+  `ratios of CPU time and throughput; CPU time per request, requests per second, p50/p99 of the latency and resident memory of ${args.members}; ${args.rounds} rounds`,
 );
 for (const [workName, work] of chosenWorks())
   for (const valueBytes of args.values.split(",").map(Number))
@@ -271,13 +273,13 @@ for (const [workName, work] of chosenWorks())
       );
     }
 
-// One more call after all rows shows that the members still serve.
+// One more request after all rows shows that the members still serve.
 for (const cluster of clusters) {
   const leader = await leaderOf(cluster);
   const client = new TestClient(leader.endpoint);
   const outcome = await client.call("Put", { key: "end", value: "" });
   client.close();
   await cluster.stop();
-  if (!outcome.ok) throw new Error(`${leader.kind} refuses a put at the end: ${outcome.text}`);
+  if (!outcome.ok) throw new Error(`${leader.kind} rejects a put at the end: ${outcome.text}`);
 }
 endProcess(0);

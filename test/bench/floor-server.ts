@@ -1,6 +1,6 @@
-// The least that a server in Node can do for a write: one read of the socket, one write and fdatasync of a prepared file,
-// and one write of the socket. Calls that arrive within a turn of the event loop share the sync. It looks at the heads of
-// frames only, stores no keys, and answers every call with an empty message. It is started like a member.
+// The minimum that a Node server must do for a write: one socket read, one write and fdatasync of a preallocated file,
+// and one socket write. Requests that arrive in one event loop iteration share the sync. It parses only frame headers,
+// stores no keys, and responds to every request with an empty message. It takes a member's flags.
 import { fdatasyncSync, openSync, writeSync, writevSync } from "node:fs";
 import { createServer, type Socket } from "node:net";
 import { parseArgs } from "node:util";
@@ -17,12 +17,12 @@ const zeros = Buffer.alloc(64 * 1024);
 const windowBytes = 2 ** 31 - 2 ** 16;
 const head = Buffer.concat([Buffer.from([0x88, 0x0f, 0x10]), text("application/grpc")]);
 const trailers = Buffer.concat([Buffer.from([0]), text("grpc-status"), text("0")]);
-const answerFrames = [
+const responseFrames = [
   frame(frameType.headers, flags.endHeaders, 0, head),
   frame(frameType.data, 0, 0, Buffer.alloc(5)),
   frame(frameType.headers, flags.endHeaders | flags.endStream, 0, trailers),
 ];
-const answer = Buffer.concat(answerFrames);
+const response = Buffer.concat(responseFrames);
 
 const file = openSync(`${args["data-dir"]}/log`, "w");
 for (let at = 0; at < fileBytes; at += zeros.length) writeSync(file, zeros);
@@ -37,14 +37,14 @@ function commit(): void {
   offset = (offset + writevSync(file, chunks, offset)) % fileBytes;
   fdatasyncSync(file);
   for (const { socket, streamIds } of waiting) {
-    const answers = Buffer.allocUnsafe(answer.length * streamIds.length).fill(answer);
+    const responses = Buffer.allocUnsafe(response.length * streamIds.length).fill(response);
     let at = 0;
     for (const id of streamIds)
-      for (const { length } of answerFrames) {
-        answers.writeUInt32BE(id, at + 5);
+      for (const { length } of responseFrames) {
+        responses.writeUInt32BE(id, at + 5);
         at += length;
       }
-    socket.write(answers);
+    socket.write(responses);
   }
   waiting = [];
 }

@@ -1,5 +1,5 @@
-// How far members are from the floor: the loads that write, on them and on a server that only syncs and answers. A row that
-// the floor does not reach is limited by the load generator, the kernel, the disk or Node.
+// Compares members with a lower bound: runs the write workloads on them and on a server that only syncs and responds. A
+// rate that this floor server does not reach is limited by the load generator, the kernel, the disk or Node.
 //
 //   npm run bench:floor -- [--rounds N] [--kinds etcd,built]
 import { join } from "node:path";

@@ -1,11 +1,11 @@
-// What a member takes without data, and after steady writes for some minutes.
+// A member's memory and CPU use when it is empty and idle, and after several minutes of steady writes.
 import { setTimeout as delay } from "node:timers/promises";
 import { start } from "../tools/member.ts";
 import type { Contender } from "./contenders.ts";
 import { benchmark } from "./load.ts";
 import { memoryOf, preciseCpuSecondsOf } from "./process.ts";
 import { type Figure, figuresOf } from "./table.ts";
-import { roomyQuota } from "./workloads.ts";
+import { largeQuotaFlags } from "./workloads.ts";
 
 const idleMs = 3_000;
 const putsPerSecond = 5_000;
@@ -29,7 +29,7 @@ export async function measureIdle(contender: Contender): Promise<Figure[]> {
 }
 
 export async function measureSteady(contender: Contender, seconds: number): Promise<Figure[]> {
-  const member = await start({ ...contender, flags: roomyQuota });
+  const member = await start({ ...contender, flags: largeQuotaFlags });
   try {
     const calls = seconds * putsPerSecond;
     const size = ["--total", String(calls), "--key-space-size", String(calls), "--val-size", "1000"];

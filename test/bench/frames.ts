@@ -1,4 +1,4 @@
-// Frames of HTTP/2, for the client and the server of the benchmarks that must cost next to nothing.
+// HTTP/2 frames for the benchmarks' low-overhead client and server.
 
 export const preface = "PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n";
 export const frameType = { data: 0, headers: 1, reset: 3, settings: 4, ping: 6, goaway: 7, windowUpdate: 8 };
@@ -22,7 +22,7 @@ export function uint32(value: number): Buffer {
   return bytes;
 }
 
-/** A string of HPACK, shorter than 127 bytes and without Huffman's code. */
+/** Encodes an HPACK string of fewer than 127 bytes, without Huffman coding. */
 export function text(value: string): Buffer {
   return Buffer.concat([Buffer.from([value.length]), Buffer.from(value, "latin1")]);
 }

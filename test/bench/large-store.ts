@@ -1,9 +1,9 @@
-// The life of a store that is far larger than the memory limit of its members (root).
+// The life cycle of a store that is far larger than its members' memory limit. Needs root.
 //
 //   npm run bench:store -- [--gigabytes 2,20] [--limit MIB] [--member built]
 //
-// Prints the time of each step, also per GB. The limit includes the page cache. The disk needs room for 2.5 times the
-// largest size. It fails when a member ends, a request fails, or a copy of the store has another hash.
+// Prints the time of each step, also per GB. The limit includes the page cache. The disk needs free space for 2.5 times
+// the largest size. The run fails if a member exits, a request fails, or a copy of the store has a different hash.
 
 import { mkdtemp, rm, stat } from "node:fs/promises";
 import { tmpdir } from "node:os";
@@ -20,7 +20,7 @@ import { loadThroughApiServer } from "./api-server.ts";
 import { CallClient } from "./calls.ts";
 import { type Contender, contendersOf } from "./contenders.ts";
 import { quantile } from "./load.ts";
-import { ask, maintain, promote, restore } from "./maintenance.ts";
+import { maintain, mustCall, promote, restore } from "./maintenance.ts";
 import { peakDuring } from "./process.ts";
 import { Puts } from "./puts.ts";
 
@@ -34,7 +34,7 @@ const { values: args } = parseArgs({
 
 const prefix = "/objects/";
 const valueBytes = 3_900;
-/** What a key takes in the store, and in a snapshot file. */
+/** The size of one key in the store, and in a snapshot file. */
 const recordBytes = 4_096;
 const keysPerTxn = 128;
 const readCount = 20_000;
@@ -61,19 +61,19 @@ class Run {
     this.#keyCount = 10 * Math.round((gigabytes * 1e8) / recordBytes);
   }
 
-  async play(): Promise<void> {
+  async run(): Promise<void> {
     const { kind, program, tool } = this.#contender;
-    const folder = await mkdtemp(join(tmpdir(), "large-store-test-"));
+    const dir = await mkdtemp(join(tmpdir(), "large-store-test-"));
     try {
       const options = { program, tool, flags, readyTimeoutMs, isVerified: false };
       this.#cluster = await Cluster.start({ kinds: [kind], hosts: [this.#newHost()], ...options });
       await this.#load();
       await this.#maintain();
       const hashed = await this.#replaceMember(this.#cluster);
-      await this.#backUpAndRestore(this.#cluster, folder, hashed);
+      await this.#backUpAndRestore(this.#cluster, dir, hashed);
     } finally {
       await this.#cluster?.stop();
-      await rm(folder, { recursive: true, force: true });
+      await rm(dir, { recursive: true, force: true });
       for (const group of this.#groups) group.remove();
     }
   }
@@ -118,7 +118,7 @@ class Run {
 
   async #maintain(): Promise<void> {
     const member = this.#member;
-    // The first compaction visits every record. Later ones visit the changes, but hash the whole store like the first.
+    // The first compaction visits every record. Later ones visit only the changes, but still hash the whole store.
     for (const title of ["first compaction", "next compaction"]) {
       const revision = await revisionOf(member);
       await this.#step(title, () =>
@@ -134,36 +134,36 @@ class Run {
   /** Adds a member, promotes it, and removes the first one. */
   async #replaceMember(cluster: Cluster): Promise<Hashed> {
     const [old, leader] = [cluster.member(0), this.#member];
-    const place = await cluster.reserve(leader.kind, this.#newHost());
-    const added = await ask(leader, "MemberAdd", { peerURLs: [place.peerUrl], isLearner: true });
+    const learner = await cluster.reserve(leader.kind, this.#newHost());
+    const added = await mustCall(leader, "MemberAdd", { peerURLs: [learner.peerUrl], isLearner: true });
     const { ID } = added["member"] as Message;
     await this.#step("add a member and promote it", () =>
       underPuts(leader, () => {
-        const started = cluster.run(place, "existing");
+        const started = cluster.run(learner, "existing");
         return Promise.all([started, promote(leader, ID, started)]);
       }),
     );
     const revision = await revisionOf(leader);
-    const joined = must(place.process, "the new member runs");
+    const joined = must(learner.process, "the new member runs");
     let hash: unknown;
     await this.#step("HashKV on both members", async () => {
-      await ask(joined, "Range", { key: "linearizable" });
+      await mustCall(joined, "Range", { key: "linearizable" });
       const [expected, found] = await Promise.all([hashOf(leader, revision), hashOf(joined, revision)]);
       hash = expected;
       return checkedHash(found, expected);
     });
-    const { member_id } = (await ask(leader, "Status", {}))["header"] as Message;
-    await ask(leader, "MoveLeader", { targetID: ID });
-    await ask(joined, "MemberRemove", { ID: member_id });
+    const { member_id } = (await mustCall(leader, "Status", {}))["header"] as Message;
+    await mustCall(leader, "MoveLeader", { targetID: ID });
+    await mustCall(joined, "MemberRemove", { ID: member_id });
     await cluster.kill(old);
     cluster.forget(old);
     await rm(old.dataDir, { recursive: true });
     return { revision, hash };
   }
 
-  async #backUpAndRestore(cluster: Cluster, folder: string, hashed: Hashed): Promise<void> {
+  async #backUpAndRestore(cluster: Cluster, dir: string, hashed: Hashed): Promise<void> {
     const member = this.#member;
-    const file = join(folder, "snapshot.db");
+    const file = join(dir, "snapshot.db");
     await this.#step("save a snapshot", async () => {
       const puts = await underPuts(member, () => maintain(member, "snapshot", "save", file));
       return `${puts}, file of ${((await stat(file)).size / 1e9).toFixed(1)} GB`;
@@ -174,7 +174,7 @@ class Run {
       ...this.#contender,
       flags,
       prefix: this.#newHost().prefix,
-      dataDir: join(folder, "restored"),
+      dataDir: join(dir, "restored"),
     };
     let restored: Member | undefined;
     try {
@@ -190,7 +190,7 @@ class Run {
     }
   }
 
-  /** `work` resolves with its remarks. */
+  /** Times one step and prints its line. `work` resolves with text to append to that line. */
   async #step(title: string, work: () => Promise<string>): Promise<void> {
     const startedMs = performance.now();
     const remarks = work();
@@ -217,15 +217,15 @@ async function underPuts(member: Member, work: () => Promise<unknown>): Promise<
 }
 
 async function sizeOf(member: Member): Promise<string> {
-  return `store of ${(Number((await ask(member, "Status", {}))["dbSize"]) / 1e9).toFixed(1)} GB`;
+  return `store of ${(Number((await mustCall(member, "Status", {}))["dbSize"]) / 1e9).toFixed(1)} GB`;
 }
 
 async function revisionOf(member: Member): Promise<string> {
-  return String(((await ask(member, "Status", {}))["header"] as Message)["revision"]);
+  return String(((await mustCall(member, "Status", {}))["header"] as Message)["revision"]);
 }
 
 async function hashOf(member: Member, revision: string): Promise<unknown> {
-  return (await ask(member, "HashKV", { revision }))["hash"];
+  return (await mustCall(member, "HashKV", { revision }))["hash"];
 }
 
 function checkedHash(found: unknown, expected: unknown): string {
@@ -236,5 +236,5 @@ function checkedHash(found: unknown, expected: unknown): string {
 
 const [contender] = contendersOf(args.member);
 for (const gigabytes of args.gigabytes.split(","))
-  await new Run(must(contender, "a member was named"), Number(gigabytes)).play();
+  await new Run(must(contender, "a member was named"), Number(gigabytes)).run();
 endProcess(0);

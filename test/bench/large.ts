@@ -1,4 +1,4 @@
-// A store of a million keys: how long a start takes, and how much memory the member holds.
+// A store with a million keys: the member's start time and memory use.
 import { TestClient } from "../conformance/client.ts";
 import { type Member, start } from "../tools/member.ts";
 import type { Contender } from "./contenders.ts";
@@ -41,7 +41,7 @@ export async function measureLarge(
   }
 }
 
-/** Resident memory once the member has counted its keys, which also proves that they are there. */
+/** Returns the RSS after the member has counted its keys, which also proves that they exist. */
 async function memoryAfterCount(member: Member, keys: number): Promise<number> {
   const client = new TestClient(member.endpoint);
   const outcome = await client.call("Range", { key: "large/", range_end: "large0", count_only: true });

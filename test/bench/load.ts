@@ -1,4 +1,4 @@
-// The two load generators: h2load, which sends one gRPC request over and over, and etcd's own benchmark.
+// The two load generators: h2load, which repeats one gRPC request, and etcd's own benchmark tool.
 import { spawn } from "node:child_process";
 import { mkdtemp, readFile, rm, writeFile } from "node:fs/promises";
 import { tmpdir } from "node:os";
@@ -22,13 +22,16 @@ export interface Latencies {
 
 export interface Concurrency {
   readonly connections: number;
-  /** Calls in flight on each connection. */
+  /** Requests in flight on each connection. */
   readonly streams: number;
 }
 
-/** Members run for months: what is measured is one whose code is compiled and whose caches are filled. */
+/**
+ * The warm-up sends the request count divided by this, so that code is JIT-compiled and caches are filled, as in
+ * production.
+ */
 export const warmUpDivisor = 2;
-/** Of the calls, so many are timed one by one, after the others. */
+/** Latencies are measured in a separate, later run with the request count divided by this. */
 export const timedDivisor = 4;
 
 const loadTimeoutMs = 900_000;
@@ -38,7 +41,7 @@ export interface GrpcCall {
   readonly path: string;
   readonly type: string;
   readonly request: InputMessage;
-  /** The token of a user who has signed in. */
+  /** The token of an authenticated user. */
   readonly token?: string;
 }
 
@@ -53,7 +56,7 @@ export async function h2load(
   return { calls, callsPerSecond };
 }
 
-/** The same load in a run of its own: a line for each call costs h2load more than the call. */
+/** Measures latencies in a separate run, because logging each request costs h2load more than sending it. */
 export async function h2loadLatencies(
   member: Member,
   call: GrpcCall,
@@ -77,7 +80,7 @@ interface H2load {
   readonly isTimed: boolean;
 }
 
-/** Durations are in ascending order, and there are none of a run that is not timed. */
+/** Returns the durations in ascending order, or none if the run is not timed. */
 async function runH2load({
   call,
   calls,
@@ -86,13 +89,13 @@ async function runH2load({
   isTimed,
 }: H2load): Promise<{ readonly callsPerSecond: number; readonly durationsMs: readonly number[] }> {
   const { connections, streams } = concurrency;
-  const folder = await mkdtemp(join(tmpdir(), "h2load-"));
+  const dir = await mkdtemp(join(tmpdir(), "h2load-"));
   try {
     const message = encode(call.type, call.request);
     const body = Buffer.alloc(grpcPrefixBytes + message.length);
     body.writeUInt32BE(message.length, 1);
     message.copy(body, grpcPrefixBytes);
-    const [bodyFile, log] = [join(folder, "body"), join(folder, "log")];
+    const [bodyFile, log] = [join(dir, "body"), join(dir, "log")];
     await writeFile(bodyFile, body);
     const output = await run(await debianTool("h2load"), [
       ...["-n", String(calls), "-c", String(connections), "-m", String(streams), "-d", bodyFile],
@@ -113,11 +116,11 @@ async function runH2load({
       .sort((a, b) => a - b);
     return { callsPerSecond, durationsMs };
   } finally {
-    await rm(folder, { recursive: true, force: true });
+    await rm(dir, { recursive: true, force: true });
   }
 }
 
-/** Runs etcd's benchmark; `section` is the heading of the summary to read where it prints several. */
+/** Runs etcd's benchmark tool. If it prints several summaries, `section` is the heading of the one to read. */
 export async function benchmark(
   member: Pick<Member, "endpoint">,
   args: readonly string[],
@@ -162,7 +165,7 @@ function run(program: string, args: readonly string[]): Promise<string> {
       if (code === 0) resolve(output);
       else
         reject(
-          new Error(`${program} ${args.join(" ")} ended with ${code ?? signal}\n${output.slice(-2_000)}`),
+          new Error(`${program} ${args.join(" ")} exited with ${code ?? signal}\n${output.slice(-2_000)}`),
         );
     });
   });

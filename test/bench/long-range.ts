@@ -1,4 +1,4 @@
-// One answer of 200 MiB while clients write: how far the member's memory grows for it, and how long puts wait.
+// One response of 200 MiB while clients write: the member's memory growth, and the latency of the puts.
 import { writeFile } from "node:fs/promises";
 import { setTimeout as delay } from "node:timers/promises";
 import { TestClient } from "../conformance/client.ts";
@@ -17,12 +17,12 @@ const quietMs = 3_000;
 
 export async function measureLongRange(
   { kind, program, tool }: Contender,
-  answerBytes: number,
+  responseBytes: number,
 ): Promise<Figure[]> {
   const member = await start({ kind, program, tool });
   try {
     const client = new TestClient(member.endpoint);
-    await load(client, prefix, answerBytes / valueBytes, "x".repeat(valueBytes));
+    await load(client, prefix, responseBytes / valueBytes, "x".repeat(valueBytes));
     client.close();
     await delay(settleMs);
     const quietPuts = new Puts(member);
@@ -30,17 +30,17 @@ export async function measureLongRange(
     const quiet = await quietPuts.stop();
     const puts = new Puts(member);
     await delay(settleMs);
-    // The peak begins anew.
+    // Reset the kernel's RSS high-water mark.
     await writeFile(`/proc/${member.pid}/clear_refs`, "5");
     const before = await memoryOf(member);
     const request = { key: prefix, range_end: "long0" };
     const call = { path: "/etcdserverpb.KV/Range", type: "RangeRequest", request };
     const { meanMs: tookMs } = await h2loadLatencies(member, call, 1, { connections: 1, streams: 1 });
     const { peakMib } = await memoryOf(member);
-    const memoryOverAnswer = ((peakMib - before.residentMib) * 1024 * 1024) / answerBytes;
-    return figuresOf(`range of ${answerBytes / 1024 ** 2} MiB under puts`, {
+    const memoryPerResponseByte = ((peakMib - before.residentMib) * 1024 * 1024) / responseBytes;
+    return figuresOf(`range of ${responseBytes / 1024 ** 2} MiB under puts`, {
       "took ms": tookMs,
-      "memory / answer": memoryOverAnswer,
+      "memory / answer": memoryPerResponseByte,
       "put p99 ms, no range": quiet["put p99 ms"],
       ...(await puts.stop()),
     });

@@ -1,13 +1,13 @@
-// Side by side with etcd: the same loads on both, in turn, on one file system and one machine.
+// Compares etcdlike with etcd: runs the same workloads on both in turn, on one machine and one file system.
 //
 //   npm run bench -- [--quick] [--rounds N] [--only NAME] [--kinds etcd,etcdlike]
 //   npm run bench -- --write [--only NAME]
 //
 // `--write` measures what docs/benchmarks.md shows, on etcd, etcd 3.7 and the bundle, and writes that page and the README's table.
 // With `--only` it rewrites only the sections that were measured.
-// `--only` takes a part of the name of a workload (workloads.ts) or of a scenario (below), or "crash";
-// several with "+" between them. `--kinds` takes the names of contenders.ts. Load generator and member share the
-// processors, so figures compare members with each other and not with other machines.
+// `--only` takes a substring of the name of a workload (workloads.ts) or of a scenario (below), or "crash". Separate
+// several with "+". `--kinds` takes the names in contenders.ts. The load generator and the member share the CPUs, so
+// the results are comparable between members, but not between machines.
 import { execFileSync } from "node:child_process";
 import { cpus, tmpdir } from "node:os";
 import { parseArgs } from "node:util";
@@ -27,11 +27,11 @@ import { timedDivisor, warmUpDivisor } from "./load.ts";
 import { measureLongRange } from "./long-range.ts";
 import { writePages } from "./page.ts";
 import { isOnPage } from "./page-rows.ts";
-import { cpuSecondsOfEnded, usageOf } from "./process.ts";
+import { cpuSecondsOfExitedChildren, usageOf } from "./process.ts";
 import { measureProduction } from "./production.ts";
 import { measureRecovery } from "./recovery.ts";
 import { type Figure, Table } from "./table.ts";
-import { revisionOf, roomyQuota, type Workload, workloads } from "./workloads.ts";
+import { largeQuotaFlags, revisionOf, type Workload, workloads } from "./workloads.ts";
 
 const { values: args } = parseArgs({
   options: {
@@ -49,18 +49,21 @@ const contenders = contendersOf(args.kinds ?? (args.write ? "etcd-3.7,etcd,built
 const divisor = args.quick ? 10 : 1;
 const crashLoadMs = args.quick ? 1_000 : 3_000;
 
-/** A measurement that starts members of its own. */
+/** A measurement that starts its own members. */
 interface Scenario {
   readonly name: string;
-  /** It takes long, or makes its rounds itself. */
+  /** Runs in the first round only, because it is slow or repeats its measurement itself. */
   readonly isOnce?: true;
-  /** Its section of the page has a column for etcd 3.7. */
+  /** Whether its section of the page has a column for etcd 3.7. */
   readonly hasSecondPeer?: true;
   readonly run: (contender: Contender) => Promise<readonly Figure[]>;
 }
 
-/** Every figure of the page has a spread, so each of these runs in every round, and some are smaller for that. */
-const scenariosOfPage: readonly Scenario[] = [
+/**
+ * Every result on the page has a spread, so each of these is measured in every round, and some are scaled down for
+ * that.
+ */
+const pageScenarios: readonly Scenario[] = [
   { name: "production", hasSecondPeer: true, run: (one) => measureProduction(one, 1) },
   { name: "production, slow-disk", hasSecondPeer: true, run: (one) => measureProduction(one, 2, 2) },
   { name: "production, kubernetes", hasSecondPeer: true, run: (one) => measureBehindApiServer(one, 4, 3) },
@@ -126,9 +129,9 @@ async function measure(
     await workload.run(member, Math.ceil(calls / warmUpDivisor), secureUrl);
     const revision = await revisionOf(client);
     const before = await usageOf(member);
-    const clientSecondsBefore = await cpuSecondsOfEnded();
+    const clientSecondsBefore = await cpuSecondsOfExitedChildren();
     const result = await workload.run(member, calls, secureUrl);
-    const clientSeconds = (await cpuSecondsOfEnded()) - clientSecondsBefore;
+    const clientSeconds = (await cpuSecondsOfExitedChildren()) - clientSecondsBefore;
     const after = await usageOf(member);
     const made = (await revisionOf(client)) - revision;
     const latencies = await workload.timed?.(member, Math.ceil(calls / timedDivisor), secureUrl);
@@ -170,14 +173,14 @@ for (let round = 1; round <= rounds && chosen.length > 0; round++)
     const member = await start({
       ...contender,
       ports: secure.ports,
-      flags: [...roomyQuota, ...secure.flags],
+      flags: [...largeQuotaFlags, ...secure.flags],
     });
     for (const workload of chosen) await measure(contender, member, workload, secure.url);
     await member.stop();
     await secure.remove();
   }
 
-for (const scenario of (args.write ? scenariosOfPage : scenarios).filter(({ name }) => isChosen(name)))
+for (const scenario of (args.write ? pageScenarios : scenarios).filter(({ name }) => isChosen(name)))
   for (let round = 1; round <= (scenario.isOnce ? 1 : rounds); round++)
     for (const contender of contendersFor(scenario)) {
       console.log(`round ${round}, ${scenario.name}, ${contender.name}`);

@@ -1,4 +1,4 @@
-// What an administrator does to a cluster, for the benchmarks that time it.
+// Administrative operations on a cluster, for the benchmarks that time them.
 
 import { execFile } from "node:child_process";
 import { setTimeout as delay } from "node:timers/promises";
@@ -10,27 +10,27 @@ import { commandOf, loopback, type Member, type MemberOptions, start } from "../
 import { freePorts } from "../tools/ports.ts";
 import { toolPath } from "../tools/toolchain.ts";
 
-const patienceMs = 3_600_000;
+const timeoutMs = 3_600_000;
 const run = promisify(execFile);
 
 /** Runs an etcdctl command that may take very long on a large store. */
-export async function maintain(member: Member, ...words: string[]): Promise<void> {
-  await etcdctl(member, `--command-timeout=${patienceMs}ms`, ...words);
+export async function maintain(member: Member, ...args: string[]): Promise<void> {
+  await etcdctl(member, `--command-timeout=${timeoutMs}ms`, ...args);
 }
 
-/** Makes one call. Rejects when it fails. */
-export async function ask({ endpoint }: Member, method: string, request: object): Promise<Message> {
-  const client = new TestClient(endpoint, patienceMs);
+/** Sends one request, and throws if it fails. */
+export async function mustCall({ endpoint }: Member, method: string, request: object): Promise<Message> {
+  const client = new TestClient(endpoint, timeoutMs);
   const outcome = await client.call(method, request as never);
   client.close();
   if (!outcome.ok) throw new Error(`${method}: ${outcome.text}`);
   return outcome.response;
 }
 
-/** The leader rejects a promotion until the learner has caught up. Rejects when `started` does. */
+/** Retries the promotion, which the leader rejects until the learner has caught up. Throws if `started` rejects. */
 export async function promote(leader: Member, ID: unknown, started: Promise<Member>): Promise<void> {
   const client = new TestClient(leader.endpoint);
-  const deadlineMs = performance.now() + patienceMs;
+  const deadlineMs = performance.now() + timeoutMs;
   let hasFailed = false;
   started.catch(() => {
     hasFailed = true;

@@ -1,8 +1,8 @@
-// The day of a small cluster whose three members each have a container's limit of memory (root).
+// A typical mix of workloads on a small cluster whose three members each have a cgroup memory limit. Needs root.
 //
 //   npm run bench:limit -- [--limit MIB] [--members etcd,built]
 //
-// Prints the most private memory of a member in each step. It fails when the kernel ends a member of ours.
+// Prints the peak anonymous memory of a member in each step. The run fails if the kernel kills an etcdlike member.
 
 import { setTimeout as delay } from "node:timers/promises";
 import { parseArgs } from "node:util";
@@ -85,8 +85,8 @@ async function call(
   await client.run(load.calls, load.inFlight, request).finally(() => client.close());
 }
 
-/** Returns whether the members came through all steps. */
-async function play({ name, kind, program }: Contender): Promise<boolean> {
+/** Returns whether the members survived all steps. */
+async function runSteps({ name, kind, program }: Contender): Promise<boolean> {
   const groups = Array.from({ length: 3 }, () => new MemoryGroup(Number(args.limit) * 1024 * 1024));
   const hosts = groups.map(({ prefix }) => ({ address: loopback, prefix }));
   let cluster: Cluster | undefined;
@@ -113,6 +113,6 @@ async function play({ name, kind, program }: Contender): Promise<boolean> {
 
 let failures = 0;
 for (const contender of contendersOf(args.members)) {
-  if (!(await play(contender)) && contender.kind === "etcdlike") failures++;
+  if (!(await runSteps(contender)) && contender.kind === "etcdlike") failures++;
 }
 endProcess(failures === 0 ? 0 : 1);

@@ -1,5 +1,5 @@
-// The operator of the image with a real API server, for more clusters than this machine has room for. One stub process
-// responds for all members, and this process reports their Pods as running. It needs root.
+// Runs the image's operator against a real API server, with more clusters than this machine could run. One stub process
+// responds for all members, and this process reports their Pods as running. Needs root.
 import { type ChildProcess, fork } from "node:child_process";
 import { join } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
@@ -21,7 +21,7 @@ type Pod = KubeObject & {
 
 export interface OperatorBed {
   readonly operator: RunningOperator;
-  /** Of the API server, as its administrator. */
+  /** An API server client with admin permissions. */
   readonly client: Client;
   readonly logFile: string;
   /** Creates an EtcdLikeCluster in the namespace `default`. */
@@ -46,7 +46,7 @@ export async function startOperatorBed(nodeFlags: readonly string[] = []): Promi
   return {
     operator,
     client,
-    logFile: join(plane.folder, "operator.log"),
+    logFile: join(plane.dir, "operator.log"),
     createCluster: (name, spec) =>
       client.request({
         method: "POST",
@@ -63,20 +63,20 @@ export async function startOperatorBed(nodeFlags: readonly string[] = []): Promi
   };
 }
 
-/** Runs the bundle of the image, with a service account where a Pod has it. A kubeconfig would load a large package. */
+/** Runs the image's bundle with a service account at its in-cluster path. A kubeconfig would load a large package. */
 function commandOfPod(plane: ControlPlane, nodeFlags: readonly string[]): [string, ...string[]] {
-  const folder = "/var/run/secrets/kubernetes.io/serviceaccount";
-  const script = `mount -t tmpfs tmpfs /var/run && mkdir -p ${folder} && cd ${folder} &&
+  const dir = "/var/run/secrets/kubernetes.io/serviceaccount";
+  const script = `mount -t tmpfs tmpfs /var/run && mkdir -p ${dir} && cd ${dir} &&
     echo "$0" >token && echo "$1" >ca.crt && shift && exec env -i "$@"`;
   return [
     "unshare",
     ...["--mount", "sh", "-c", script, plane.adminToken, plane.ca],
-    ...[`HOME=${folder}`, "KUBERNETES_SERVICE_HOST=127.0.0.1", `KUBERNETES_SERVICE_PORT=${plane.port}`],
+    ...[`HOME=${dir}`, "KUBERNETES_SERVICE_HOST=127.0.0.1", `KUBERNETES_SERVICE_PORT=${plane.port}`],
     ...[process.execPath, ...nodeFlags, bundledProgram("operator/main.js")],
   ];
 }
 
-/** Every Pod gets an address of this machine and runs; the stub responds for it there. */
+/** Gives every Pod a loopback address at which the stub responds, and marks the Pod as running. */
 async function playKubelet(client: Client, stub: ChildProcess, signal: AbortSignal): Promise<void> {
   let count = 0;
   while (!signal.aborted) {
@@ -89,7 +89,7 @@ async function playKubelet(client: Client, stub: ChildProcess, signal: AbortSign
     for (const pod of items) {
       const podIP = `127.77.${Math.floor(count / 200)}.${(count % 200) + 1}`;
       count++;
-      await settle(stub, {
+      await register(stub, {
         address: `${podIP}:2379`,
         cluster: pod.metadata.labels?.["etcdlike.io/cluster"] ?? "",
         name: pod.metadata.name,
@@ -118,7 +118,7 @@ async function playKubelet(client: Client, stub: ChildProcess, signal: AbortSign
   }
 }
 
-function settle(stub: ChildProcess, member: NewMember): Promise<void> {
+function register(stub: ChildProcess, member: NewMember): Promise<void> {
   return new Promise((resolve) => {
     const onMessage = (name: unknown) => {
       if (name !== member.name) return;

@@ -1,4 +1,4 @@
-// What the operator itself costs: memory, CPU time and requests, with no cluster and with many at rest. It needs root.
+// The operator's memory, CPU time and API requests, with no clusters and with many idle clusters. Needs root.
 //
 //   npm run bench:operator -- [--clusters 50] [--seconds 60]
 import { setTimeout as sleep } from "node:timers/promises";
@@ -20,13 +20,13 @@ const seconds = Number(args.seconds);
 const settleMs = 30_000;
 const formMs = 1_800_000;
 
-const bed = await startOperatorBed();
-const { pid, url } = bed.operator;
+const harness = await startOperatorBed();
+const { pid, url } = harness.operator;
 try {
-  console.log(`clusters  memory MiB  processor ms/s  requests/s  passes/s  (over ${seconds} s)`);
+  console.log(`clusters  memory MiB        CPU ms/s  requests/s  reconciles/s  (over ${seconds} s)`);
   await measure(0);
   const startedMs = performance.now();
-  for (let i = 0; i < clusterCount; i++) await bed.createCluster(`bench-${i}`, { replicas: 3 });
+  for (let i = 0; i < clusterCount; i++) await harness.createCluster(`bench-${i}`, { replicas: 3 });
   await eventually(
     `${clusterCount} clusters are Ready`,
     async () => (await metricsOf(url))?.("etcdlike_cluster_ready{") === clusterCount,
@@ -35,7 +35,7 @@ try {
   console.log(`${clusterCount} clusters formed in ${((performance.now() - startedMs) / 1_000).toFixed(0)} s`);
   await measure(clusterCount);
 } finally {
-  await bed.stop();
+  await harness.stop();
 }
 
 async function measure(clusters: number): Promise<void> {
@@ -49,7 +49,7 @@ async function measure(clusters: number): Promise<void> {
     ((await memoryOf(pid)).rss / 2 ** 20).toFixed(0).padStart(10),
     rate("cpuMs").padStart(14),
     rate("requests").padStart(10),
-    rate("passes").padStart(8),
+    rate("reconciles").padStart(12),
   ];
   console.log(columns.join("  "));
 }
@@ -59,6 +59,6 @@ async function totals() {
   return {
     cpuMs: must(await resourcesOf(pid), "the operator runs").cpuMs,
     requests: sum("rest_client_requests_total"),
-    passes: sum("controller_runtime_reconcile_total"),
+    reconciles: sum("controller_runtime_reconcile_total"),
   };
 }

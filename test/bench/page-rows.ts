@@ -1,4 +1,4 @@
-// Says which results go into docs/benchmarks.md and the README, and under which words.
+// Selects the results that go into docs/benchmarks.md and the README, and their labels.
 
 export interface Row {
   /** The name under which the benchmark reports the workload. */

@@ -41,7 +41,7 @@ function isMeasured(table: Table, { workload, measures }: Row): boolean {
   return measures.some((measure) => table.valuesOf(workload, measure, "built").length > 0);
 }
 
-/** Keeps the rows that were not measured. */
+/** Returns the README's table. Rows that were not measured keep their old values. */
 function headlineOf(table: Table): string {
   const before = blockOf("README.md")
     .split("\n")

@@ -1,12 +1,12 @@
-// What the operating system and the member itself say about a running member.
+// Resource usage of a running member, from /proc and from the member's metrics.
 import { readdir, readFile } from "node:fs/promises";
 import { setTimeout as delay } from "node:timers/promises";
 import type { Cluster } from "../tools/cluster.ts";
 import type { Member } from "../tools/member.ts";
 
-/** Clock ticks a second in /proc: fixed to 100 on every Linux that Node supports. */
+/** Clock ticks per second in /proc, which is 100 on every Linux that Node supports. */
 const ticksPerSecond = 100;
-const lookMs = 10;
+const pollIntervalMs = 10;
 const fsyncCountMetric = "etcd_disk_wal_fsync_duration_seconds_count";
 
 export interface Usage {
@@ -27,18 +27,18 @@ export async function metricOf({ clientUrl }: Member, series: string): Promise<n
   return lines.length === 0 ? Number.NaN : lines.reduce((sum, [, value]) => sum + Number(value), 0);
 }
 
-/** CPU seconds of the threads that a process has now, finer than clock ticks. */
+/** CPU seconds of a process's current threads, with finer resolution than clock ticks. */
 export async function preciseCpuSecondsOf(pid: number): Promise<number> {
   return [...(await threadTimesOf(pid)).values()].reduce((sum, { seconds }) => sum + seconds, 0);
 }
 
-/** CPU seconds of this process's children that have ended, as a load generator does after its load. */
-export async function cpuSecondsOfEnded(): Promise<number> {
+/** CPU seconds of this process's exited children, such as a load generator that has finished. */
+export async function cpuSecondsOfExitedChildren(): Promise<number> {
   const [, ended] = await cpuSecondsOf("self");
   return ended;
 }
 
-/** CPU seconds of a process, and of its children that have ended, user and system. */
+/** User plus system CPU seconds of a process, and of its exited children. */
 export async function cpuSecondsOf(pid: string): Promise<readonly [own: number, ended: number]> {
   const stat = await readFile(`/proc/${pid}/stat`, "utf8");
   // The process name in parentheses may hold spaces; utime, stime, cutime and cstime are fields 14 to 17 of the line.
@@ -54,9 +54,9 @@ export async function cpuSecondsOfAll(members: readonly Member[]): Promise<numbe
 
 export interface Memory {
   readonly residentMib: number;
-  /** Heaps, buffers and stacks. The rest is pages of files, which the kernel may take back. */
+  /** Heaps, buffers and stacks. The rest of the RSS is file pages, which the kernel can reclaim. */
   readonly anonymousMib: number;
-  /** The most that was resident so far. */
+  /** The peak RSS so far. */
   readonly peakMib: number;
 }
 
@@ -75,7 +75,7 @@ export async function largestMemoryOf(members: readonly Member[]): Promise<Omit<
   };
 }
 
-/** Returns the most private memory of a member, in MiB, until `work` is done. Rejects when a member has ended. */
+/** Returns the peak anonymous memory of any member, in MiB, until `work` is done. Rejects if a member exits. */
 export async function peakDuring(cluster: Cluster, work: Promise<unknown>): Promise<number> {
   const isDone = work.then(
     () => true,
@@ -83,28 +83,28 @@ export async function peakDuring(cluster: Cluster, work: Promise<unknown>): Prom
   );
   let peakMib = 0;
   for (let isLast = false; !isLast; ) {
-    isLast = await Promise.race([isDone, delay(lookMs, false)]);
+    isLast = await Promise.race([isDone, delay(pollIntervalMs, false)]);
     for (const member of cluster.members) {
       if (member.process === undefined) continue;
       const mib = (await memoryOf(member.process).catch(() => undefined))?.anonymousMib;
       if (mib) peakMib = Math.max(peakMib, mib);
-      else if (member.process !== undefined) throw new Error(`${member.name} has ended`);
+      else if (member.process !== undefined) throw new Error(`${member.name} has exited`);
     }
   }
   await work;
   return peakMib;
 }
 
-/** Seconds on a processor, by the thread's id. */
+/** CPU seconds by thread ID. */
 export type ThreadTimes = ReadonlyMap<string, { readonly name: string; readonly seconds: number }>;
 
 export async function threadTimesOf(pid: number): Promise<ThreadTimes> {
   const times = new Map<string, { readonly name: string; readonly seconds: number }>();
   for (const id of await readdir(`/proc/${pid}/task`)) {
-    const folder = `/proc/${pid}/task/${id}`;
-    // A thread may end meanwhile.
+    const dir = `/proc/${pid}/task/${id}`;
+    // A thread may exit meanwhile.
     const [name, schedule] = await Promise.all(
-      ["comm", "schedstat"].map((file) => readFile(`${folder}/${file}`, "utf8").catch(() => "")),
+      ["comm", "schedstat"].map((file) => readFile(`${dir}/${file}`, "utf8").catch(() => "")),
     );
     const nanoseconds = Number(schedule?.split(" ")[0] ?? 0);
     times.set(id, { name: name?.trim() ?? "", seconds: nanoseconds / 1e9 });

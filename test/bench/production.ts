@@ -1,5 +1,5 @@
-// The shape that most clusters have: three members with mTLS for clients and peers, and few requests in flight. The members
-// are not warmed up, because they restart with every rolling update.
+// The most common production setup: three members with mTLS for clients and peers, and few requests in flight. The
+// members are not warmed up, because they restart with every rolling update.
 import { mkdtemp, rm } from "node:fs/promises";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
@@ -23,24 +23,19 @@ export async function measureProduction(
 ): Promise<Figure[]> {
   const prefix = syncDelayMs === 0 ? [] : [await toolPath("slow-sync"), `${syncDelayMs}ms`];
   const shape = `3 members, mTLS${syncDelayMs === 0 ? "" : `, syncs delayed by ${syncDelayMs} ms`}`;
-  const folder = await mkdtemp(join(tmpdir(), "production-test-"));
-  const authority = await Authority.create(folder);
-  const { certFile, keyFile } = await authority.issue({ name: "member", hosts: [loopback] });
+  const dir = await mkdtemp(join(tmpdir(), "production-test-"));
+  const ca = await Authority.create(dir);
+  const { certFile, keyFile } = await ca.issue({ name: "member", hosts: [loopback] });
   const tlsFlags = ["", "peer-"].flatMap((side) => [
     ...[`--${side}cert-file=${certFile}`, `--${side}key-file=${keyFile}`],
-    ...[`--${side}trusted-ca-file=${authority.caFile}`, `--${side}client-cert-auth`],
+    ...[`--${side}trusted-ca-file=${ca.caFile}`, `--${side}client-cert-auth`],
   ]);
   const started = await startMembers({ ...contender, prefix }, tlsFlags);
   const members = started.flatMap((one) => (one.status === "fulfilled" ? [one.value] : []));
   try {
     for (const one of started) if (one.status === "rejected") throw one.reason;
     const count = Math.ceil(requestCount / divisor);
-    const common = [
-      `--cacert=${authority.caFile}`,
-      `--cert=${certFile}`,
-      `--key=${keyFile}`,
-      `--total=${count}`,
-    ];
+    const common = [`--cacert=${ca.caFile}`, `--cert=${certFile}`, `--key=${keyFile}`, `--total=${count}`];
     const put = ["put", "--key-size=16", `--key-space-size=${count}`, "--val-size=2048", ...common];
     return [
       ...figuresOf(`${shape}, put of 2 kB, 4 x 4`, await measure(members, put, count)),
@@ -49,7 +44,7 @@ export async function measureProduction(
   } finally {
     await Promise.all(members.map((member) => member.kill()));
     await Promise.all(members.map((member) => member.stop()));
-    await rm(folder, { recursive: true, force: true });
+    await rm(dir, { recursive: true, force: true });
   }
 }
 

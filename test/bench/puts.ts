@@ -1,4 +1,4 @@
-// Small puts beside something large, and how long they waited for it.
+// Sends small puts during a large operation, and measures how long they are delayed.
 import { TestClient } from "../conformance/client.ts";
 import type { Member } from "../tools/member.ts";
 import { quantile } from "./load.ts";
@@ -12,19 +12,19 @@ export type PutFigures = {
   readonly "puts refused": number;
 };
 
-/** Writers that put one key after the other until they are stopped. */
+/** Concurrent writers that each send puts sequentially until they are stopped. */
 export class Puts {
   readonly #clients: readonly TestClient[];
-  readonly #lanes: readonly Promise<void>[];
+  readonly #writers: readonly Promise<void>[];
   readonly #tookMs: number[] = [];
   #lastMs = performance.now();
   #stallMs = 0;
-  #refused = 0;
+  #failedCount = 0;
   #isStopped = false;
 
   constructor(member: Member) {
     this.#clients = Array.from({ length: writers }, () => new TestClient(member.endpoint));
-    this.#lanes = this.#clients.map((client, lane) => this.#write(client, lane));
+    this.#writers = this.#clients.map((client, worker) => this.#write(client, worker));
   }
 
   /** The number of puts that were acknowledged. */
@@ -32,18 +32,18 @@ export class Puts {
     return this.#tookMs.length;
   }
 
-  /** Forgets the puts so far, which were a warm-up. */
+  /** Discards the measurements so far, which were a warm-up. */
   restart(): void {
     this.#tookMs.length = 0;
     this.#stallMs = 0;
   }
 
-  async #write(client: TestClient, lane: number): Promise<void> {
+  async #write(client: TestClient, worker: number): Promise<void> {
     while (!this.#isStopped) {
       const startedMs = performance.now();
-      const outcome = await client.call("Put", { key: `during/${lane}`, value: "x".repeat(100) });
+      const outcome = await client.call("Put", { key: `during/${worker}`, value: "x".repeat(100) });
       if (!outcome.ok) {
-        this.#refused++;
+        this.#failedCount++;
         continue;
       }
       const nowMs = performance.now();
@@ -55,13 +55,13 @@ export class Puts {
 
   async stop(): Promise<PutFigures> {
     this.#isStopped = true;
-    await Promise.all(this.#lanes);
+    await Promise.all(this.#writers);
     for (const client of this.#clients) client.close();
     this.#tookMs.sort((a, b) => a - b);
     return {
       "no put answered, ms": this.#stallMs,
       "put p99 ms": quantile(this.#tookMs, 0.99),
-      "puts refused": this.#refused,
+      "puts refused": this.#failedCount,
     };
   }
 }

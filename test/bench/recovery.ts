@@ -12,45 +12,45 @@ import { Cluster } from "../tools/cluster.ts";
 import { loopback, type Member } from "../tools/member.ts";
 import type { Contender } from "./contenders.ts";
 import { benchmark } from "./load.ts";
-import { ask, maintain, promote, restore } from "./maintenance.ts";
+import { maintain, mustCall, promote, restore } from "./maintenance.ts";
 import { Puts } from "./puts.ts";
 import { type Figure, figuresOf, median } from "./table.ts";
-import { revisionOf, roomyQuota } from "./workloads.ts";
+import { largeQuotaFlags, revisionOf } from "./workloads.ts";
 
-const patienceMs = 600_000;
+const timeoutMs = 600_000;
 const settleMs = 2_000;
 const hashCount = 5;
-/** A new member has CPUs of its own in production. Here it gets the CPU time that the leader and its clients leave. */
+/** In production a new member has its own CPUs. Here it gets only the CPU time that the leader and its clients leave. */
 const lowPriority = { address: loopback, prefix: ["nice", "-n", "19"] };
 
-/** One round on a new member. Rejects when a restored or added member has another hash. */
+/** One round on a new member. Rejects if a restored or added member has a different hash. */
 export async function measureRecovery(contender: Contender, keys: number): Promise<Figure[]> {
   const { kind, program, tool } = contender;
   // A member may be added right after another one was removed.
-  const flags = [...roomyQuota, "--strict-reconfig-check=false"];
+  const flags = [...largeQuotaFlags, "--strict-reconfig-check=false"];
   const cluster = await Cluster.start({ kinds: [kind], program, tool, flags, isVerified: false });
   const leader = must(cluster.member(0).process, "the member runs");
-  const client = new TestClient(leader.endpoint, patienceMs);
-  const folder = await mkdtemp(join(tmpdir(), "recovery-test-"));
+  const client = new TestClient(leader.endpoint, timeoutMs);
+  const dir = await mkdtemp(join(tmpdir(), "recovery-test-"));
   try {
     // The keys are random, so the key index is not in the order of the revisions.
     const put = ["put", `--total=${keys}`, "--key-size=16", "--key-space-size=2000000000", "--val-size=1024"];
     await benchmark(leader, put, keys, { connections: 10, streams: 50 });
     const revision = await revisionOf(client);
     const hashOf = async (member: Member): Promise<unknown> =>
-      (await ask(member, "HashKV", { revision }))["hash"];
-    // The first hash brings the file into the page cache.
+      (await mustCall(member, "HashKV", { revision }))["hash"];
+    // The first hash loads the file into the page cache.
     const hash = await hashOf(leader);
-    // A hash is short, so one measurement would mostly show what else the machine was doing.
+    // Hashing is fast, so a single measurement would mostly show noise from other processes.
     const hashTimesMs: number[] = [];
     for (let i = 0; i < hashCount; i++) hashTimesMs.push((await timed(() => hashOf(leader)))[1]);
     const expectHash = async (member: Member): Promise<void> => {
       if ((await hashOf(member)) !== hash) throw new Error("the new member has another hash");
     };
-    const file = join(folder, "snapshot.db");
+    const file = join(dir, "snapshot.db");
     const [, saveMs] = await timed(() => maintain(leader, "snapshot", "save", file));
     const [restored, restoreMs] = await timed(() =>
-      restore(file, { ...contender, dataDir: join(folder, "restored"), flags: roomyQuota }),
+      restore(file, { ...contender, dataDir: join(dir, "restored"), flags: largeQuotaFlags }),
     );
     await expectHash(restored).finally(() => restored.stop());
     const name = `${keys.toLocaleString("en")} keys of 1 kB`;
@@ -60,12 +60,12 @@ export async function measureRecovery(contender: Contender, keys: number): Promi
       ...figuresOf(`${name}: restore until it serves`, { "took ms": restoreMs }),
       ...figuresOf(`${name}: new member`, await addLearner(cluster, expectHash, false)),
       ...figuresOf(`${name}: new member under puts`, await addLearner(cluster, expectHash, true)),
-      ...figuresOf(`${name}: dd`, await writeAsMuch(leader, join(folder, "zeros"))),
+      ...figuresOf(`${name}: dd`, await measureDd(leader, join(dir, "zeros"))),
     ];
   } finally {
     client.close();
     await cluster.stop();
-    await rm(folder, { recursive: true, force: true });
+    await rm(dir, { recursive: true, force: true });
   }
 }
 
@@ -78,8 +78,8 @@ async function addLearner(
   const leader = must(cluster.member(0).process, "the member runs");
   await delay(settleMs);
   const before = isUnderPuts ? await putsPerSecond(leader, () => delay(settleMs)) : undefined;
-  const place = await cluster.reserve(leader.kind, isUnderPuts ? lowPriority : undefined);
-  const added = await ask(leader, "MemberAdd", { peerURLs: [place.peerUrl], isLearner: true });
+  const learner = await cluster.reserve(leader.kind, isUnderPuts ? lowPriority : undefined);
+  const added = await mustCall(leader, "MemberAdd", { peerURLs: [learner.peerUrl], isLearner: true });
   const { ID } = added["member"] as Message;
   let tookMs = 0;
   let startedMs = 0;
@@ -87,7 +87,7 @@ async function addLearner(
   const join = async (): Promise<void> => {
     startedMs = performance.now();
     // An etcd learner in an idle cluster may not serve clients before the promotion, which is the next entry.
-    started = cluster.run(place, "existing");
+    started = cluster.run(learner, "existing");
     await promote(leader, ID, started);
     tookMs = performance.now() - startedMs;
   };
@@ -95,9 +95,9 @@ async function addLearner(
   const member = await must(started, "the learner was started");
   const servesMs = performance.now() - startedMs;
   await check(member);
-  await ask(leader, "MemberRemove", { ID });
-  await cluster.kill(place);
-  cluster.forget(place);
+  await mustCall(leader, "MemberRemove", { ID });
+  await cluster.kill(learner);
+  cluster.forget(learner);
   if (before === undefined || during === undefined) return { "promoted ms": tookMs, "serves ms": servesMs };
   return {
     "promoted ms": tookMs,
@@ -106,12 +106,12 @@ async function addLearner(
   };
 }
 
-/** Measures the least that a new member costs on this machine: `dd` writes and syncs as many bytes as the store has. */
-async function writeAsMuch(leader: Member, file: string): Promise<Record<string, number>> {
-  const count = Math.ceil(Number((await ask(leader, "Status", {}))["dbSizeInUse"]) / mebibyte);
+/** Measures a lower bound for adding a member on this machine: `dd` writes and syncs as many bytes as the store has. */
+async function measureDd(leader: Member, file: string): Promise<Record<string, number>> {
+  const count = Math.ceil(Number((await mustCall(leader, "Status", {}))["dbSizeInUse"]) / mebibyte);
   const dd = async (output: string): Promise<void> => {
-    const words = ["dd", "if=/dev/zero", `of=${output}`, "bs=1M", `count=${count}`, "conv=fsync"];
-    await promisify(execFile)("nice", ["-n", "19", ...words]);
+    const args = ["dd", "if=/dev/zero", `of=${output}`, "bs=1M", `count=${count}`, "conv=fsync"];
+    await promisify(execFile)("nice", ["-n", "19", ...args]);
   };
   const [, tookMs] = await timed(() => dd(`${file}-idle`));
   const before = await putsPerSecond(leader, () => delay(settleMs));
@@ -136,7 +136,7 @@ async function putsPerSecond(
   }
 }
 
-/** Lets the disk finish what the last step wrote, and then times this one. */
+/** Waits for the disk to finish the previous step's writes, and then times this step. */
 async function timed<T>(step: () => Promise<T>): Promise<readonly [T, number]> {
   await delay(settleMs);
   const startedMs = performance.now();

@@ -1,5 +1,6 @@
-// Members of many clusters in one process, which respond to an operator that forms, scales and updates clusters. One
-// server tells them apart by the address that is called. operator-bed.ts starts it, and reports new Pods over IPC.
+// Stubs for the members of many clusters in one process, which respond to an operator that forms, scales and updates
+// clusters. One server distinguishes them by the requested address. operator-bed.ts starts it, and reports new Pods
+// over IPC.
 import { create, type DescMessage, fromBinary, type MessageInitShape, toBinary } from "@bufbuild/protobuf";
 import { Server, ServerCredentials, type ServerUnaryCall, type sendUnaryData } from "@grpc/grpc-js";
 import {
@@ -32,22 +33,22 @@ interface Entry {
 
 interface Cluster {
   readonly id: bigint;
-  /** The first is the leader. */
+  /** The first entry is the leader. */
   entries: Entry[];
 }
 
 const clusters = new Map<string, Cluster>();
-const places = new Map<string, { readonly cluster: Cluster; readonly entry: Entry }>();
+const membersByAddress = new Map<string, { readonly cluster: Cluster; readonly entry: Entry }>();
 let ids = 1n;
 
-function settle({ address, cluster: key, name, peerUrl }: NewMember): void {
+function register({ address, cluster: key, name, peerUrl }: NewMember): void {
   const cluster = clusters.get(key) ?? { id: ids++, entries: [] };
   clusters.set(key, cluster);
   const known = cluster.entries.find((one) => one.peerURLs[0] === peerUrl);
   const entry = known ?? { ID: ids++, name, peerURLs: [peerUrl], isLearner: false };
   if (known === undefined) cluster.entries.push(entry);
   entry.name = name;
-  places.set(address, { cluster, entry });
+  membersByAddress.set(address, { cluster, entry });
 }
 
 function headerOf(cluster: Cluster, entry: Entry) {
@@ -56,13 +57,13 @@ function headerOf(cluster: Cluster, entry: Entry) {
 
 type Handler = (cluster: Cluster, entry: Entry, request: Uint8Array) => Uint8Array;
 
-function answer<O extends DescMessage>(schema: O, message: MessageInitShape<O>): Uint8Array {
+function encodeResponse<O extends DescMessage>(schema: O, message: MessageInitShape<O>): Uint8Array {
   return toBinary(schema, create(schema, message));
 }
 
 const handlers: Readonly<Record<string, Handler>> = {
   "Maintenance/Status": (cluster, entry) =>
-    answer(StatusResponseSchema, {
+    encodeResponse(StatusResponseSchema, {
       header: headerOf(cluster, entry),
       version: "3.6.14",
       dbSize: 1_000_000n,
@@ -75,28 +76,34 @@ const handlers: Readonly<Record<string, Handler>> = {
       isLearner: entry.isLearner,
     }),
   "Cluster/MemberList": (cluster, entry) =>
-    answer(MemberListResponseSchema, { header: headerOf(cluster, entry), members: cluster.entries }),
+    encodeResponse(MemberListResponseSchema, { header: headerOf(cluster, entry), members: cluster.entries }),
   "Cluster/MemberAdd": (cluster, entry, request) => {
     const { peerURLs } = fromBinary(MemberAddRequestSchema, request);
     cluster.entries.push({ ID: ids++, name: "", peerURLs, isLearner: true });
-    return answer(MemberAddResponseSchema, { header: headerOf(cluster, entry), members: cluster.entries });
+    return encodeResponse(MemberAddResponseSchema, {
+      header: headerOf(cluster, entry),
+      members: cluster.entries,
+    });
   },
   "Cluster/MemberRemove": (cluster, entry, request) => {
     const { ID } = fromBinary(MemberRemoveRequestSchema, request);
     cluster.entries = cluster.entries.filter((one) => one.ID !== ID);
-    return answer(MemberRemoveResponseSchema, { header: headerOf(cluster, entry), members: cluster.entries });
+    return encodeResponse(MemberRemoveResponseSchema, {
+      header: headerOf(cluster, entry),
+      members: cluster.entries,
+    });
   },
   "Maintenance/MoveLeader": (cluster, entry, request) => {
     const { targetID } = fromBinary(MoveLeaderRequestSchema, request);
     cluster.entries.sort((a, b) => Number(b.ID === targetID) - Number(a.ID === targetID));
-    return answer(MoveLeaderResponseSchema, { header: headerOf(cluster, entry) });
+    return encodeResponse(MoveLeaderResponseSchema, { header: headerOf(cluster, entry) });
   },
   "Auth/AuthStatus": (cluster, entry) =>
-    answer(AuthStatusResponseSchema, { header: headerOf(cluster, entry) }),
+    encodeResponse(AuthStatusResponseSchema, { header: headerOf(cluster, entry) }),
   "Cluster/MemberPromote": (cluster, entry, request) => {
     const { ID } = fromBinary(MemberPromoteRequestSchema, request);
     for (const one of cluster.entries) if (one.ID === ID) one.isLearner = false;
-    return answer(MemberPromoteResponseSchema, {
+    return encodeResponse(MemberPromoteResponseSchema, {
       header: headerOf(cluster, entry),
       members: cluster.entries,
     });
@@ -117,15 +124,15 @@ for (const [name, handler] of Object.entries(handlers)) {
     responseDeserialize: raw,
   } as const;
   const handle = (call: ServerUnaryCall<Buffer, Buffer>, respond: sendUnaryData<Buffer>) => {
-    const place = places.get(call.getHost());
-    if (place === undefined) respond(new Error(`nobody is at ${call.getHost()}`));
-    else respond(null, Buffer.from(handler(place.cluster, place.entry, call.request)));
+    const found = membersByAddress.get(call.getHost());
+    if (found === undefined) respond(new Error(`no member is at ${call.getHost()}`));
+    else respond(null, Buffer.from(handler(found.cluster, found.entry, call.request)));
   };
   server.addService({ [path]: definition }, { [path]: handle });
 }
 
 process.on("message", (member: NewMember) => {
-  settle(member);
+  register(member);
   server.bindAsync(member.address, ServerCredentials.createInsecure(), (error) => {
     if (error !== null) throw error;
     process.send?.(member.name);

@@ -1,4 +1,4 @@
-// Collects figures by workload, measure and member, and prints medians, spread and the ratio.
+// Collects results by workload, measure and member, and prints the medians, the spread and the ratio.
 
 export interface Figure {
   readonly workload: string;
@@ -39,7 +39,7 @@ export class Table {
     console.log("");
   }
 
-  /** The last member's median over the first's. */
+  /** The last member's median divided by the first member's. */
   #ratio(byName: ReadonlyMap<string, readonly number[]>): string {
     const [first, last] = [this.#names[0], this.#names.at(-1)];
     if (first === undefined || last === undefined || first === last) return "";

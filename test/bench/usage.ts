@@ -4,9 +4,9 @@
 //   npm run bench:usage -- --profile [--rounds 5]
 //   npm run bench:usage -- --baseline CHECKOUT [--rounds 15]
 //
-// The first form times the scans, and puts meanwhile. The keys have the layout of Kubernetes, and a tenth of them is written
-// twice, so there is history. The second form reports the share of the main thread's CPU profile that goes to the counting
-// for Top. The third compares the CPU time per request with that of another checkout, and needs a quiet machine.
+// The first form times the scans, and concurrent puts. The keys have Kubernetes' layout, and a tenth of them is written
+// twice to create history. The second form reports the share of the main thread's CPU profile that traffic accounting
+// for Top uses. The third compares the CPU time per request with another checkout, and needs an idle machine.
 
 import { once } from "node:events";
 import type { Profiler } from "node:inspector";
@@ -25,7 +25,7 @@ import { freePorts } from "../tools/ports.ts";
 import { h2load, quantile } from "./load.ts";
 import { preciseCpuSecondsOf } from "./process.ts";
 import { Puts } from "./puts.ts";
-import { roomyQuota } from "./workloads.ts";
+import { largeQuotaFlags } from "./workloads.ts";
 
 const { values: args } = parseArgs({
   options: {
@@ -114,7 +114,7 @@ async function compareCpu(members: readonly [ours: Member, baseline: Member]): P
   }
 }
 
-/** Returns the share of the samples, except idle ones, that have the counting code on their stack. */
+/** Returns the share of non-idle samples that have the traffic accounting code on their stack. */
 function countingShare({ nodes }: Profiler.Profile): number {
   const counted = new Set<number>();
   let [countingHits, hits] = [0, 0];
@@ -158,7 +158,7 @@ async function profileCounting(member: Member, inspector: string): Promise<void>
   socket.close();
 }
 
-const flags = [...roomyQuota];
+const flags = [...largeQuotaFlags];
 const inspector = `127.0.0.1:${(await freePorts()).client}`;
 const env = args.profile ? { NODE_OPTIONS: `--inspect=${inspector}` } : {};
 const member = await start({ kind: "etcdlike", flags, env, program: sourceProgram });

@@ -1,4 +1,4 @@
-// The loads that are measured on a running member.
+// The workloads that are measured on a running member.
 import { setTimeout as delay } from "node:timers/promises";
 import { TestClient } from "../conformance/client.ts";
 import type { Message } from "../conformance/messages.ts";
@@ -15,7 +15,7 @@ import {
 
 export interface Workload {
   readonly name: string;
-  /** Calls of one round; a tenth of it with `--quick`. */
+  /** The number of requests per round. `--quick` sends a tenth. */
   readonly calls: number;
   readonly prepare?: (client: TestClient) => Promise<void>;
   /** `secureUrl` is where the member serves clients over TLS. */
@@ -24,14 +24,14 @@ export interface Workload {
     calls: number,
     secureUrl: string,
   ) => Promise<LoadResult & Partial<Latencies>>;
-  /** Where `run` tells no latencies. */
+  /** Measures latencies separately, for workloads whose `run` reports none. */
   readonly timed?: (member: Member, calls: number, secureUrl: string) => Promise<Latencies>;
-  /** How many revisions so many calls make, where that is known. */
+  /** Returns how many revisions this many requests create, if that is known. */
   readonly revisions?: (calls: number) => number;
 }
 
-/** A million keys need more than the two GiB that are etcd's default while they are loaded. */
-export const roomyQuota = ["--quota-backend-bytes", String(8 * 1024 ** 3)];
+/** Loading a million keys needs more than etcd's default quota of 2 GiB. */
+export const largeQuotaFlags = ["--quota-backend-bytes", String(8 * 1024 ** 3)];
 
 const valueBytes = 256;
 const value = "v".repeat(valueBytes);
@@ -69,20 +69,20 @@ const keepAliveCall = {
   request: { ID: renewedLease },
 };
 
-/** What else goes on while a load runs. */
-type Beside = <T>(member: Member, run: () => Promise<T>) => Promise<T>;
+/** Wraps a workload with a background activity. */
+type Background = <T>(member: Member, run: () => Promise<T>) => Promise<T>;
 
-const nothingBeside: Beside = (_member, run) => run();
+const noBackground: Background = (_member, run) => run();
 
 function loadOf(
   call: GrpcCall,
   concurrency: Concurrency,
-  { isSecure = false, beside = nothingBeside } = {},
+  { isSecure = false, background = noBackground } = {},
 ): Pick<Workload, "run" | "timed"> {
   const sending =
     <T>(send: (...args: Parameters<typeof h2load>) => Promise<T>) =>
     (member: Member, calls: number, secureUrl: string): Promise<T> =>
-      beside(member, () => send(member, call, calls, concurrency, isSecure ? secureUrl : undefined));
+      background(member, () => send(member, call, calls, concurrency, isSecure ? secureUrl : undefined));
   return { run: sending(h2load), timed: sending(h2loadLatencies) };
 }
 
@@ -157,11 +157,11 @@ export const workloads: readonly Workload[] = [
     revisions: () => 0,
   },
   {
-    // Equal ranges share one reading of a revision: here there is a new one every few milliseconds.
+    // Identical ranges at one revision share a single read, so create a new revision every few milliseconds.
     name: "range of 10,000 keys, h2load, 2 x 2, a put every 5 ms",
     calls: 200,
     prepare: (client) => load(client, "big/", rangeKeys, value),
-    ...loadOf(rangeOfMany, { connections: 2, streams: 2 }, { beside: whilePutting }),
+    ...loadOf(rangeOfMany, { connections: 2, streams: 2 }, { background: whilePutting }),
   },
   {
     name: "txn, compare and put and get, h2load, 10 x 100",
@@ -195,7 +195,7 @@ export const workloads: readonly Workload[] = [
     revisions: () => 0,
   },
   {
-    // As clients do that renew once: a stream for each renewal.
+    // Opens a new stream for each renewal, as KeepAliveOnce does.
     name: "lease keep-alive once, h2load, 10 x 100",
     calls: 200_000,
     prepare: async (client) => {
@@ -207,7 +207,7 @@ export const workloads: readonly Workload[] = [
   },
 ];
 
-/** One key is put after the other meanwhile, the next one 5 ms after the last was acknowledged. */
+/** Runs `run` while putting a key repeatedly, with 5 ms between an acknowledgement and the next put. */
 async function whilePutting<T>(member: Member, run: () => Promise<T>): Promise<T> {
   const client = new TestClient(member.endpoint);
   let isRunning = true;
@@ -230,16 +230,16 @@ async function putOne(client: TestClient): Promise<void> {
   await client.call("Put", { key: "one", value });
 }
 
-/** Stores `count` keys, many to a transaction. */
+/** Writes `count` keys, many per transaction. */
 export async function load(
   client: TestClient,
   prefix: string,
   count: number,
   content: string,
 ): Promise<void> {
-  const lanes = 8;
+  const workers = 8;
   let next = 0;
-  const lane = async () => {
+  const worker = async () => {
     while (next < count) {
       const first = next;
       next += keysPerTxn;
@@ -250,7 +250,7 @@ export async function load(
       if (!outcome.ok) throw new Error(`loading ${prefix}${first}: ${outcome.text}`);
     }
   };
-  await Promise.all(Array.from({ length: lanes }, lane));
+  await Promise.all(Array.from({ length: workers }, worker));
 }
 
 export async function revisionOf(client: TestClient): Promise<number> {
