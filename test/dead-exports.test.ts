@@ -1,4 +1,4 @@
-// Finds dead code by its exports. The compiler reports what is unused within a file, but not once it is exported.
+// Finds unused exports. The compiler reports unused declarations within a file, but not exported ones.
 
 import assert from "node:assert/strict";
 import { globSync, readFileSync } from "node:fs";
@@ -8,7 +8,7 @@ import { test } from "node:test";
 type Files = ReadonlyMap<string, string>;
 
 const root = join(import.meta.dirname, "..");
-/** The interface of the npm package, whose users are elsewhere. */
+/** The npm package's public API, whose users are outside this repository. */
 const publicEntry = "node/index.ts";
 
 const isTest = (path: string): boolean => /^test\/|\.test\.ts$|\/testing\//.test(path);
@@ -34,7 +34,8 @@ function deadExports(files: Files): string[] {
     return [...declared].flatMap(([, kind = "", name = ""]) => {
       const users = (importers.get(path) ?? []).filter((user) => usesOf(name, code.get(user) ?? "") > 0);
       const isUsedInside = usesOf(name, text) > 1;
-      // A type that a signature in its file names belongs to the file's interface, whether or not a caller spells it out.
+      // A type that is used in its own file, such as in a signature, is part of that file's API even if no caller
+      // imports it.
       const isSignature = isUsedInside && (kind === "interface" || kind === "type");
       if (users.length === 0 && !isSignature) return [`${path}: nothing imports ${name}`];
       if (users.every(isTest) && !isUsedInside) return [`${path}: only tests use ${name}`];

@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { factors, type Row, rows } from "./nodes/matrix-rows.ts";
 
-test("the matrix on three nodes has every pair of values of two settings", () => {
+test("the three-node test matrix covers every pair of setting values", () => {
   const values = (Object.keys(factors) as (keyof Row)[]).flatMap((name) =>
     factors[name].map((value) => ({ name, value })),
   );

@@ -8,7 +8,7 @@ import { optionsOf } from "../.ci/release/options.ts";
 import { scratchFolder } from "../node/lib/testing/scratch.ts";
 import { checkout, packageVersion } from "./release/version.ts";
 
-test("the release command accepts registries as docker and helm both read them, and names what it rejects", () => {
+test("the release command accepts registry names that both docker and helm understand, and names invalid options", () => {
   for (const registry of ["localhost", "127.0.0.1:5000", "registry.example/team/a-b_c", "registry:5000/x"]) {
     assert.equal(optionsOf(["--registry", `${registry}/`])?.registry, registry);
   }
@@ -33,7 +33,7 @@ test("the release command accepts registries as docker and helm both read them, 
   assert.throws(() => optionsOf(["--push"]), /Unknown option '--push'/);
 });
 
-test("a tag with a suffix is published as a prerelease, apart from the final release", (t) => {
+test("a tag with a suffix is published as a prerelease, separately from the final release", (t) => {
   const workflow = parse(readFileSync(join(checkout, ".github/workflows/release.yml"), "utf8"));
   const scripts: readonly string[] = workflow.jobs.release.steps.flatMap(
     ({ run }: { run?: string }) => run ?? [],

@@ -1,6 +1,7 @@
-// Runs every unit and simulation test that needs npm packages only. Arguments narrow it to matching paths.
-// With ETCDLIKE_TEST_MODE=full, it runs the full forms of the tests.
-// As a whole: an older Node does not export globSync, and would exit before the check below.
+// Runs every unit and simulation test that needs only npm packages. Arguments narrow the run to matching paths.
+// With ETCDLIKE_TEST_MODE=full, it runs the long variants of the tests.
+// node:fs is imported as a whole: an older Node does not export globSync, and would exit before the version check
+// below.
 import fs from "node:fs";
 import { availableParallelism, tmpdir } from "node:os";
 import { join } from "node:path";
@@ -19,15 +20,15 @@ if (difference < 0) {
   process.exit(1);
 }
 
-/** These files take longest. They start first, so that no core is left with one of them at the end. */
+/** These files take longest. They start first, so that none of them is still running alone at the end. */
 const slow =
   /^(operator\/clusters\/[^/]*|test\/sim\/.*|node\/tools\/archive\/commands.*|node\/storage\/lmdb\/(engine|build-generation).*)$/;
-/** A file that measures or changes its process has one to itself. */
+/** A file that measures or modifies its process runs in a separate process. */
 const needsOwnProcess = /process\.(memoryUsage|env)|setFlagsFromString/;
 
 /**
- * Splits the files into batches of neighbours. The files of a batch run in turn in one process, because they load and
- * optimize the same modules, which costs more than most tests. The batches do not depend on the number of cores.
+ * Splits the files into batches of neighbors. The files of a batch run sequentially in one process, because they load
+ * and optimize the same modules, which costs more than most tests. The batches do not depend on the number of cores.
  */
 function batchesOf(files) {
   const alone = files.filter((file) => needsOwnProcess.test(fs.readFileSync(join(root, file), "utf8")));
@@ -72,10 +73,10 @@ if (files.length === 0) {
 // Each batch is a process, and each store has a thread. Without the cache, all of them strip and compile their modules.
 process.env.NODE_COMPILE_CACHE ??= `${root}node_modules/.cache/etcdlike`;
 process.chdir(root);
-const folder = fs.mkdtempSync(join(tmpdir(), "etcdlike-batches-"));
-process.on("exit", () => fs.rmSync(folder, { recursive: true }));
+const dir = fs.mkdtempSync(join(tmpdir(), "etcdlike-batches-"));
+process.on("exit", () => fs.rmSync(dir, { recursive: true }));
 const batches = batchesOf(files).map((batch, i) =>
-  writeBatch(join(folder, `${String(i).padStart(3, "0")}-from-${batch[0].replaceAll("/", "-")}.mjs`), batch),
+  writeBatch(join(dir, `${String(i).padStart(3, "0")}-from-${batch[0].replaceAll("/", "-")}.mjs`), batch),
 );
 // One more process than cores, because some tests wait for the disk or for a timer.
 run({ files: batches, concurrency: availableParallelism() + 1 })

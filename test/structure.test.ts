@@ -1,5 +1,5 @@
-// Holds the shape of the house: which folder may import which, that no files import each other in a circle, and what
-// the deterministic core must not touch.
+// Enforces the architecture: which directory may import which, that there are no import cycles, and which APIs the
+// deterministic core must not use.
 
 import assert from "node:assert/strict";
 import { globSync, readFileSync } from "node:fs";
@@ -21,7 +21,7 @@ const core = [
   "node/core/watch",
 ] as const;
 
-/** The folders that every tool may import. */
+/** The directories that every tool may import. */
 const belowTools = [
   "node/lib",
   "node/wire",
@@ -37,8 +37,8 @@ const belowTools = [
 const tools = (...names: readonly string[]) => names.map((name) => `node/tools/${name}`);
 
 /**
- * Every folder with source, and the folders below it whose files it may import. A file belongs to the longest name
- * that its path begins with. `lib` and `wire` may be used by all above them.
+ * Every source directory, and the lower layers that it may import. A file belongs to the longest directory name that is
+ * a prefix of its path. `lib` and `wire` may be used by all layers above them.
  */
 const mayImport: Readonly<Record<string, readonly string[]>> = {
   "node/lib": [],
@@ -162,7 +162,7 @@ const mayImport: Readonly<Record<string, readonly string[]>> = {
   ],
 };
 
-/** Files that declare a port: adapters may import them wherever they stand. */
+/** Files that declare a port interface. Adapters may import them from any layer. */
 const ports: readonly string[] = [
   "node/tools/archive/format.ts",
   "node/tools/command.ts",
@@ -175,7 +175,7 @@ const ports: readonly string[] = [
   "node/network/peer/port.ts",
 ];
 
-/** Synchronous and deterministic: simulators and tables run these from a seed or an observation alone. */
+/** Synchronous and deterministic directories. Simulators and table tests run them from only a seed or an observation. */
 const deterministic: readonly string[] = [
   ...core,
   "operator/api",
@@ -183,7 +183,7 @@ const deterministic: readonly string[] = [
   "operator/clusters/decide",
   "operator/snapshots/decide",
 ];
-/** A command of the project that writes files from what `operator/api` declares. */
+/** A code generator that writes files from the declarations in `operator/api`. */
 const exempt = "operator/api/generate.ts";
 
 const banned: readonly { readonly what: string; readonly pattern: RegExp }[] = [
@@ -200,18 +200,18 @@ const banned: readonly { readonly what: string; readonly pattern: RegExp }[] = [
 
 interface SourceFile {
   readonly path: string;
-  /** The row of `mayImport` that it belongs to. */
-  readonly folder: string;
+  /** The file's row in `mayImport`. */
+  readonly dir: string;
   readonly text: string;
-  /** Files of the project that it imports, as paths from the root. */
+  /** The project files that it imports, as paths from the root. */
   readonly targets: readonly string[];
 }
 
-function folderOf(path: string): string {
-  for (let folder = dirname(path); folder !== "."; folder = dirname(folder)) {
-    if (folder in mayImport || folder === "proto") return folder;
+function dirOf(path: string): string {
+  for (let dir = dirname(path); dir !== "."; dir = dirname(dir)) {
+    if (dir in mayImport || dir === "proto") return dir;
   }
-  return assert.fail(`${path} has no row in the table of directions`);
+  return assert.fail(`${path} has no row in the table of allowed imports`);
 }
 
 function read(path: string): SourceFile {
@@ -219,7 +219,7 @@ function read(path: string): SourceFile {
   const targets = [...text.matchAll(/(?:from|import\()\s*"(\.[^"]+)"/g)].map((match) =>
     relative(root, normalize(join(root, dirname(path), match[1] as string))),
   );
-  return { path, folder: folderOf(path), text, targets };
+  return { path, dir: dirOf(path), text, targets };
 }
 
 const sources = globSync("{node,operator}/**/*.{ts,tsx}", { cwd: root })
@@ -227,14 +227,14 @@ const sources = globSync("{node,operator}/**/*.{ts,tsx}", { cwd: root })
   .sort()
   .map(read);
 
-/** Comments may speak of clocks and promises; code of the core may not use them. */
+/** Strips comments, which may mention clocks and promises although the core's code may not use them. */
 function withoutComments(text: string): string {
   return text.replace(/\/\*[\s\S]*?\*\//g, "").replace(/(^|[^:"'`])\/\/.*$/gm, "$1");
 }
 
-test("the tables name only what is there", () => {
-  const folders = new Set(sources.map(({ folder }) => folder));
-  const unused = Object.keys(mayImport).filter((folder) => !folders.has(folder));
+test("the import tables name only existing directories and files", () => {
+  const dirs = new Set(sources.map(({ dir }) => dir));
+  const unused = Object.keys(mayImport).filter((dir) => !dirs.has(dir));
   assert.deepEqual(unused, []);
   const files = new Set(sources.map(({ path }) => path));
   assert.deepEqual(
@@ -243,20 +243,20 @@ test("the tables name only what is there", () => {
   );
 });
 
-test("every folder imports only what lies below it", () => {
+test("every directory imports only from lower layers", () => {
   const wrong: string[] = [];
-  for (const { path, folder, targets } of sources) {
-    const allowed = mayImport[folder] as readonly string[];
+  for (const { path, dir, targets } of sources) {
+    const allowed = mayImport[dir] as readonly string[];
     for (const target of targets) {
-      const below = folderOf(target);
-      if (below === folder || allowed.includes(below) || ports.includes(target)) continue;
+      const below = dirOf(target);
+      if (below === dir || allowed.includes(below) || ports.includes(target)) continue;
       wrong.push(`${path} imports ${target}`);
     }
   }
   assert.deepEqual(wrong, []);
 });
 
-/** Returns the files that these import, directly or not, and themselves. */
+/** Returns these files and everything that they import transitively. */
 function reachedFrom(paths: readonly string[]): readonly string[] {
   const targetsOf = new Map(sources.map(({ path, targets }) => [path, targets]));
   const reached = new Set(paths);
@@ -264,7 +264,7 @@ function reachedFrom(paths: readonly string[]): readonly string[] {
   return [...reached];
 }
 
-test("a member imports nothing from tools/, and main.ts loads only their list, on demand", () => {
+test("a member imports nothing from tools/, and main.ts imports only the command list, lazily", () => {
   const main = read("node/main.ts");
   const isTool = (path: string) => path.startsWith("node/tools/");
   assert.deepEqual(main.targets.filter(isTool), ["node/tools/commands.ts"]);
@@ -273,7 +273,7 @@ test("a member imports nothing from tools/, and main.ts loads only their list, o
   assert.deepEqual(reachedFrom(others).filter(isTool), []);
 });
 
-test("the operator imports only common/ from node/, and gets none of a member's code with it", () => {
+test("the operator imports only common/ from node/, and no member code transitively", () => {
   const direct = sources.filter(({ path }) => path.startsWith("operator/")).flatMap(({ targets }) => targets);
   assert.deepEqual(
     direct.filter((path) => /^node\/(?!common\/)/.test(path)),
@@ -285,9 +285,9 @@ test("the operator imports only common/ from node/, and gets none of a member's 
   );
 });
 
-test("only the common client and the exporter of traces use the gRPC library", () => {
-  const folders = sources.filter(({ text }) => text.includes('"@grpc/grpc-js"')).map(({ folder }) => folder);
-  assert.deepEqual([...new Set(folders)], ["node/common/etcd-client", "node/observe"]);
+test("only the common client and the trace exporter use the gRPC library", () => {
+  const dirs = sources.filter(({ text }) => text.includes('"@grpc/grpc-js"')).map(({ dir }) => dir);
+  assert.deepEqual([...new Set(dirs)], ["node/common/etcd-client", "node/observe"]);
 });
 
 test("every package that the product imports is a production dependency, and so in the release's SBOM", () => {
@@ -305,15 +305,15 @@ test("every package that the product imports is a production dependency, and so 
   );
 });
 
-test("the table of directions has no circle", () => {
-  assert.deepEqual(findCircle(new Map(Object.entries(mayImport))), undefined);
+test("the table of allowed imports has no cycle", () => {
+  assert.deepEqual(findCycle(new Map(Object.entries(mayImport))), undefined);
 });
 
-test("no files import each other in a circle", () => {
-  assert.deepEqual(findCircle(new Map(sources.map(({ path, targets }) => [path, targets]))), undefined);
+test("there are no import cycles between files", () => {
+  assert.deepEqual(findCycle(new Map(sources.map(({ path, targets }) => [path, targets]))), undefined);
 });
 
-test("threads and processes begin with modules that the build finds", () => {
+test("worker threads and child processes use entry points that the build can find", () => {
   const wrong = sources.filter(({ text }) =>
     /new Worker\(new URL|import\.meta\.main|"\.\/[\w-]+\.js"/.test(text),
   );
@@ -323,7 +323,7 @@ test("threads and processes begin with modules that the build finds", () => {
   );
 });
 
-test("no file imports more of Node's HTTP than types", () => {
+test("node/ imports only types from node:http and node:https", () => {
   const wrong = sources.filter(({ text }) => /^import (?!type ).*"node:https?"/m.test(text));
   assert.deepEqual(
     wrong.map(({ path }) => path).filter((path) => path.startsWith("node/")),
@@ -331,17 +331,17 @@ test("no file imports more of Node's HTTP than types", () => {
   );
 });
 
-test("a circle is found", () => {
-  const circle = new Map([
+test("the cycle detector finds a cycle", () => {
+  const cycle = new Map([
     ["a", ["b"]],
     ["b", ["c"]],
     ["c", ["b"]],
   ]);
-  assert.deepEqual(findCircle(circle), ["b", "c", "b"]);
+  assert.deepEqual(findCycle(cycle), ["b", "c", "b"]);
 });
 
-/** The first circle of arrows, from a name back to itself. */
-function findCircle(arrows: ReadonlyMap<string, readonly string[]>): string[] | undefined {
+/** Returns the first cycle in the graph, as a path from a node back to itself. */
+function findCycle(edges: ReadonlyMap<string, readonly string[]>): string[] | undefined {
   const done = new Set<string>();
   const trail: string[] = [];
   const visit = (name: string): string[] | undefined => {
@@ -349,7 +349,7 @@ function findCircle(arrows: ReadonlyMap<string, readonly string[]>): string[] | 
     if (at >= 0) return [...trail.slice(at), name];
     if (done.has(name)) return undefined;
     trail.push(name);
-    for (const next of arrows.get(name) ?? []) {
+    for (const next of edges.get(name) ?? []) {
       const found = next === name ? undefined : visit(next);
       if (found) return found;
     }
@@ -357,7 +357,7 @@ function findCircle(arrows: ReadonlyMap<string, readonly string[]>): string[] | 
     done.add(name);
     return undefined;
   };
-  for (const name of arrows.keys()) {
+  for (const name of edges.keys()) {
     const found = visit(name);
     if (found) return found;
   }
@@ -366,8 +366,8 @@ function findCircle(arrows: ReadonlyMap<string, readonly string[]>): string[] | 
 
 test("the core and the operator's decisions use no clock, randomness, promise, timer or I/O", () => {
   const wrong: string[] = [];
-  for (const { path, folder, text } of sources) {
-    if (!deterministic.includes(folder) || path === exempt) continue;
+  for (const { path, dir, text } of sources) {
+    if (!deterministic.includes(dir) || path === exempt) continue;
     const code = withoutComments(text);
     for (const { what, pattern } of banned) {
       const match = pattern.exec(code);
@@ -377,7 +377,7 @@ test("the core and the operator's decisions use no clock, randomness, promise, t
   assert.deepEqual(wrong, []);
 });
 
-test("the ban sees what it forbids", () => {
+test("the banned patterns match code but not comments", () => {
   const planted = "const t = Date.now(); // fine";
   assert.ok(banned.some(({ pattern }) => pattern.test(withoutComments(planted))));
   assert.ok(

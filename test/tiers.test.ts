@@ -12,7 +12,7 @@ import { type Suite, suites, suitesOf } from "./tiers/table.ts";
 const own = new Checkout(checkout);
 const inputs = new Map(suites.map((suite) => [suite.name, own.inputsOf(suite)]));
 
-test("every test script runs a suite of the table", () => {
+test("every npm test script runs a suite in the tier table", () => {
   const { scripts } = JSON.parse(readFileSync(join(checkout, "package.json"), "utf8")) as {
     scripts: Record<string, string>;
   };
@@ -35,7 +35,7 @@ test("the times in the table fit the budgets of the gate and the release tier", 
   );
 });
 
-test("a suite that contains another covers all of its files", () => {
+test("a suite that contains another suite covers all of that suite's files", () => {
   for (const { name, partOf } of suites.filter((suite) => suite.partOf !== undefined)) {
     const whole = inputs.get(partOf ?? "");
     assert.deepEqual(
@@ -46,22 +46,22 @@ test("a suite that contains another covers all of its files", () => {
   }
 });
 
-test("a suite covers the top-level folders that its tests read", () => {
+test("a suite covers the top-level directories that its tests read", () => {
   const named = /(?:checkout|root|"\.\."), "(docs|charts|crds|Dockerfile|README\.md)[/"]/g;
   for (const { name, covers } of suites.filter((suite) => suite.tier === "release")) {
     const files = [...(inputs.get(name) ?? [])].filter((file) => /^test\/.*\.ts$/.test(file));
     for (const file of files) {
-      for (const [, folder = ""] of readFileSync(join(checkout, file), "utf8").matchAll(named)) {
+      for (const [, dir = ""] of readFileSync(join(checkout, file), "utf8").matchAll(named)) {
         assert.ok(
-          covers.some((start) => start.startsWith(folder)),
-          `${name} must cover ${folder}, for ${file}`,
+          covers.some((start) => start.startsWith(dir)),
+          `${name} must cover ${dir}, for ${file}`,
         );
       }
     }
   }
 });
 
-test("an edit affects the suites that can see it, and no others", () => {
+test("an edit affects exactly the suites that depend on the file", () => {
   const affected = (file: string) =>
     suitesOf("release")
       .filter(({ name }) => inputs.get(name)?.has(file))
@@ -78,10 +78,10 @@ test("an edit affects the suites that can see it, and no others", () => {
 
 /** A repository with the suites `good` and `bad`, each of which appends its name to the file `ran`. */
 function repository(t: TestContext) {
-  const folder = scratchFolder(t);
+  const dir = scratchFolder(t);
   const write = (file: string, text: string) => {
-    mkdirSync(dirname(join(folder, file)), { recursive: true });
-    writeFileSync(join(folder, file), text);
+    mkdirSync(dirname(join(dir, file)), { recursive: true });
+    writeFileSync(join(dir, file), text);
   };
   write(".gitignore", "ran\nresults\n");
   write("good/run.sh", "echo good >>ran; echo all is well");
@@ -89,7 +89,7 @@ function repository(t: TestContext) {
   write("bad/run.sh", "echo bad >>ran; printf 'ok one\\nfailed:\\nFAIL two\\n'; exit 3");
   const identity = ["-c", "user.name=test", "-c", "user.email=test@example.com"];
   for (const args of ["init -q -b main", "add .", "commit -q -m first"]) {
-    execFileSync("git", [...identity, ...args.split(" ")], { cwd: folder });
+    execFileSync("git", [...identity, ...args.split(" ")], { cwd: dir });
   }
   const two = ["good", "bad"].map(
     (name): Suite => ({
@@ -106,15 +106,15 @@ function repository(t: TestContext) {
     const lines: string[] = [];
     const print = (line: string) => lines.push(line);
     const hasPassed = await runSuites(two, {
-      checkout: folder,
-      folder: join(folder, "results"),
+      checkout: dir,
+      folder: join(dir, "results"),
       reusesResults,
       print,
     });
-    return { hasPassed, text: lines.join("\n"), ran: readFileSync(join(folder, "ran"), "utf8") };
+    return { hasPassed, text: lines.join("\n"), ran: readFileSync(join(dir, "ran"), "utf8") };
   };
-  const changed = () => new Checkout(folder).affectedSince("main", two).map(({ name }) => name);
-  return { folder, write, run, changed };
+  const changed = () => new Checkout(dir).affectedSince("main", two).map(({ name }) => name);
+  return { dir, write, run, changed };
 }
 
 test("a result is reused until an input changes, and the report says so", async (t) => {
@@ -134,7 +134,7 @@ test("a result is reused until an input changes, and the report says so", async 
   assert.equal((await run(false)).ran, "good\nbad\n");
 });
 
-test("a result is not kept if an input changed while its suite ran", async (t) => {
+test("a result is not cached if an input changed while its suite ran", async (t) => {
   const { write, run } = repository(t);
   write("good/run.sh", "echo good >>ran; echo edited >good/data");
   await run(true);
@@ -143,9 +143,9 @@ test("a result is not kept if an input changed while its suite ran", async (t) =
 });
 
 test("two light suites run together, and the next suite waits for both", async (t) => {
-  const { folder, write } = repository(t);
+  const { dir, write } = repository(t);
   // Opening a named pipe blocks until its other end is opened.
-  execFileSync("mkfifo", [join(folder, "ran")]);
+  execFileSync("mkfifo", [join(dir, "ran")]);
   const scripts = {
     writer: "timeout 60 sh -c 'echo hello >ran'",
     reader: "timeout 60 cat ran >/dev/null && sleep 0.2 && touch results/read",
@@ -158,16 +158,16 @@ test("two light suites run together, and the next suite waits for both", async (
   });
   const lines: string[] = [];
   const print = (line: string) => lines.push(line);
-  await runSuites(three, { checkout: folder, folder: join(folder, "results"), reusesResults: false, print });
+  await runSuites(three, { checkout: dir, folder: join(dir, "results"), reusesResults: false, print });
   assert.equal(lines.at(-1), "3 passed, 0 failed", lines.join("\n"));
 });
 
-test("--changed sees edited, new and deleted files", (t) => {
-  const { folder, write, changed } = repository(t);
+test("--changed detects edited, new and deleted files", (t) => {
+  const { dir, write, changed } = repository(t);
   assert.deepEqual(changed(), []);
   write("notes.txt", "");
   assert.deepEqual(changed(), []);
-  rmSync(join(folder, "good/data"));
+  rmSync(join(dir, "good/data"));
   assert.deepEqual(changed(), ["good"]);
   write("bad/new", "");
   assert.deepEqual(changed(), ["good", "bad"]);

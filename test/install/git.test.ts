@@ -4,7 +4,7 @@ import { test } from "node:test";
 import { checkout } from "../e2e/support/command.ts";
 import { emptyProject, npm, startAsUser } from "./npm.ts";
 
-test("installed from a git URL, the command runs compiled code", async () => {
+test("the command runs compiled code when it is installed from a git URL", async () => {
   const project = await emptyProject();
   const { stderr } = await npm(project, "install", `git+file://${checkout}`);
   assert.doesNotMatch(stderr, /EBADENGINE/);

@@ -1,4 +1,4 @@
-// The package as people install it: packed, from a git URL, for one project or for the machine, in folders of its own.
+// Installs the package as users do, in temporary directories: from a tarball or a git URL, locally or globally.
 //
 //   npm run test:install -- [PART...]
 import { runSuite } from "../tools/suite.ts";

@@ -1,4 +1,4 @@
-// npm as a user has it, and what it installs.
+// Runs npm and the installed programs in a user's environment.
 import { execFile } from "node:child_process";
 import { rmSync } from "node:fs";
 import { chmod, mkdir, mkdtemp, writeFile } from "node:fs/promises";
@@ -8,16 +8,19 @@ import { promisify } from "node:util";
 import { checkout, Running } from "../e2e/support/command.ts";
 
 const outputBytesMax = 1 << 24;
-/** For one command; a busy machine takes its time. */
+/** The timeout for one command, generous enough for a busy machine. */
 const timeoutMs = 400_000;
 
-/** Removed with the end of this process. Every user may read it, and its path has a space, as people's have. */
+/**
+ * Creates a world-readable directory that is removed when this process exits. Its path has a space, as users' paths
+ * may.
+ */
 export async function scratch(name: string): Promise<string> {
-  const folder = await mkdtemp(join(tmpdir(), "etcdlike install-"));
-  process.once("exit", () => rmSync(folder, { recursive: true, force: true }));
-  await chmod(folder, 0o755);
-  await mkdir(join(folder, name));
-  return join(folder, name);
+  const dir = await mkdtemp(join(tmpdir(), "etcdlike install-"));
+  process.once("exit", () => rmSync(dir, { recursive: true, force: true }));
+  await chmod(dir, 0o755);
+  await mkdir(join(dir, name));
+  return join(dir, name);
 }
 
 export async function emptyProject(): Promise<string> {
@@ -26,19 +29,17 @@ export async function emptyProject(): Promise<string> {
   return project;
 }
 
-/** Without what the checkout and the npm that runs this test put there. `nodeFolder` has the user's Node. */
-export function userEnvironment(nodeFolder?: string): NodeJS.ProcessEnv {
+/** Returns the environment without the additions of this checkout and of the parent npm. `nodeDir` has the user's Node. */
+export function userEnvironment(nodeDir?: string): NodeJS.ProcessEnv {
   const kept = Object.entries(process.env).filter(
     ([name]) => !/^(npm_(?!config_)|INIT_CWD$|NODE$)/.test(name),
   );
-  const folders = (process.env["PATH"] ?? "")
-    .split(delimiter)
-    .filter((folder) => !folder.startsWith(checkout));
-  const path = (nodeFolder === undefined ? folders : [nodeFolder, ...folders]).join(delimiter);
+  const dirs = (process.env["PATH"] ?? "").split(delimiter).filter((dir) => !dir.startsWith(checkout));
+  const path = (nodeDir === undefined ? dirs : [nodeDir, ...dirs]).join(delimiter);
   return { ...Object.fromEntries(kept), PATH: path };
 }
 
-/** Resolves to what npm printed. */
+/** Runs npm, and resolves to its output. */
 export async function npm(
   cwd: string,
   ...args: readonly string[]
@@ -48,23 +49,23 @@ export async function npm(
   return promisify(execFile)("npm", [...args, ...quiet], options);
 }
 
-/** The folder of a Node of this version, from its platform package. */
+/** Installs this Node version from its platform package, and returns its bin directory. */
 export async function olderNode(version: string): Promise<string> {
-  const folder = await emptyProject();
+  const dir = await emptyProject();
   const name = `node-linux-${process.arch}`;
-  await npm(folder, "install", `${name}@${version}`);
-  return join(folder, "node_modules", name, "bin");
+  await npm(dir, "install", `${name}@${version}`);
+  return join(dir, "node_modules", name, "bin");
 }
 
 export interface UserOptions {
   readonly cwd: string;
-  readonly nodeFolder?: string;
+  readonly nodeDir?: string;
   readonly env?: Readonly<Record<string, string>>;
 }
 
-/** Starts a program as a shell of a user does; the process is the program itself. */
-export function startAsUser(command: readonly string[], { cwd, nodeFolder, env }: UserOptions): Running {
-  const variables = Object.entries({ ...userEnvironment(nodeFolder), ...env });
+/** Starts a program with a user's environment. The child process is the program itself, not a shell. */
+export function startAsUser(command: readonly string[], { cwd, nodeDir, env }: UserOptions): Running {
+  const variables = Object.entries({ ...userEnvironment(nodeDir), ...env });
   const assignments = variables.map(([name, value]) => `${name}=${value}`);
   return new Running(["env", "-i", ...assignments, ...command], { cwd, timeoutMs });
 }

@@ -9,7 +9,7 @@ import { checkout, logLines, nodePath, type Running } from "../e2e/support/comma
 import { etcdctl } from "../tools/etcdctl.ts";
 import { emptyProject, npm, olderNode, scratch, startAsUser } from "./npm.ts";
 
-/** The oldest that is allowed. It cannot become another program by itself. */
+/** The oldest supported Node. It cannot exec another program by itself. */
 const olderVersion = "20.9.0";
 const ready = "ready to serve client requests";
 const nobody = "65534";
@@ -23,21 +23,21 @@ let packed: Packed;
 let packageFile: string;
 /** A project that has installed the package. */
 let project: string;
-/** The folder of the older Node. */
-let nodeFolder: string;
+/** The bin directory of the older Node. */
+let nodeDir: string;
 
 before(async () => {
-  const folder = await scratch("packed");
-  const { stdout } = await npm(checkout, "pack", "--json", "--silent", "--pack-destination", folder);
-  const answer: Packed[] | Record<string, Packed> = JSON.parse(stdout.slice(stdout.search(/^[[{]/m)));
-  packed = Object.values(answer)[0] as Packed;
-  packageFile = join(folder, packed.filename);
+  const dir = await scratch("packed");
+  const { stdout } = await npm(checkout, "pack", "--json", "--silent", "--pack-destination", dir);
+  const response: Packed[] | Record<string, Packed> = JSON.parse(stdout.slice(stdout.search(/^[[{]/m)));
+  packed = Object.values(response)[0] as Packed;
+  packageFile = join(dir, packed.filename);
   project = await emptyProject();
   await npm(project, "install", packageFile, "--omit=dev");
-  nodeFolder = await olderNode(olderVersion);
+  nodeDir = await olderNode(olderVersion);
 });
 
-/** Flags of a member of its own on free ports, and where it is reached. */
+/** Returns the flags and the client URL for a single member on free ports. */
 async function memberFlags(dataDir: string) {
   const [client, peer] = [`http://127.0.0.1:${await freePort()}`, `http://127.0.0.1:${await freePort()}`];
   return {
@@ -50,7 +50,7 @@ async function memberFlags(dataDir: string) {
   };
 }
 
-/** Serves, keeps what is put, and ends well at SIGTERM. */
+/** Checks that the member serves a put and a get, and exits with 0 on SIGTERM. */
 async function assertServes(member: Running, endpoint: string): Promise<void> {
   await member.printed(ready);
   assert.equal(await etcdctl(endpoint, "put", "greeting", "hello"), "OK\n");
@@ -60,7 +60,7 @@ async function assertServes(member: Running, endpoint: string): Promise<void> {
   assert.equal(code, 0, stderr);
 }
 
-test("the package holds compiled code, declarations, licence, README and a unit file, and nothing of tests", () => {
+test("the package has compiled code, declarations, the license, the README and a systemd unit, but no test files", () => {
   const paths = packed.files.map(({ path }) => path);
   for (const path of [
     "LICENSE",
@@ -75,21 +75,21 @@ test("the package holds compiled code, declarations, licence, README and a unit 
   assert.deepEqual(unwanted, []);
 });
 
-test("npx runs a member, and a signal to npx ends it", async () => {
+test("npx runs a member, and a signal to npx stops the member", async () => {
   const { client, flags } = await memberFlags(join(project, "data"));
   const command = startAsUser(["npx", "etcdlike", ...flags], { cwd: project });
   await command.printed(ready);
   assert.equal(await etcdctl(client, "put", "greeting", "hello"), "OK\n");
   command.child.kill("SIGTERM");
-  // The member has npx' output, so this waits for both.
+  // The member shares npx's output pipes, so this waits for both processes.
   const { stderr } = await command.finished;
   assert.match(stderr, /"msg":"closed etcd server"/);
 });
 
-test("with an older Node the process that was started becomes the member", async () => {
+test("with an older Node, the started process replaces itself with the packaged Node", async () => {
   const { client, flags } = await memberFlags(join(project, "data-older"));
   const command = join(project, "node_modules", ".bin", "etcdlike");
-  const member = startAsUser([command, ...flags], { cwd: project, nodeFolder });
+  const member = startAsUser([command, ...flags], { cwd: project, nodeDir });
   await member.printed(ready);
   const program = await readlink(`/proc/${member.child.pid}/exe`);
   assert.ok(program.startsWith(project), `${program} is the Node that came with the package`);
@@ -98,7 +98,7 @@ test("with an older Node the process that was started becomes the member", async
 
 test("with an older Node the kubectl plugin runs from the package, and loads its Kubernetes client", async () => {
   const command = join(project, "node_modules", ".bin", "kubectl-etcdlike");
-  const options = { cwd: project, nodeFolder };
+  const options = { cwd: project, nodeDir };
   const help = await startAsUser([command, "--help"], options).finished;
   assert.match(help.stdout, /^Usage:\n {2}kubectl etcdlike COMMAND/, help.stderr);
   await writeFile(join(project, "kubeconfig"), "contexts: [{ name: one, context: { cluster: one } }]\n");
@@ -109,7 +109,7 @@ test("with an older Node the kubectl plugin runs from the package, and loads its
   assert.deepEqual([code, stderr], [1, 'Error: the kubeconfig has no context "two"; it has: one\n']);
 });
 
-test("installed for the machine, another user runs it", async () => {
+test("another user can run a global installation", async () => {
   const prefix = await scratch("prefix");
   await npm(prefix, "install", "--global", "--prefix", prefix, packageFile);
   const home = await scratch("home");
@@ -123,16 +123,16 @@ test("installed for the machine, another user runs it", async () => {
   await assertServes(member, client);
 });
 
-test("threads and processes of their own, and the commands on files, are in the package", async () => {
-  const folder = await scratch("commands");
+test("the package includes the worker threads, child processes and offline commands", async () => {
+  const dir = await scratch("commands");
   const command = join(project, "node_modules", ".bin", "etcdlike");
   const run = async (...args: readonly string[]) => {
-    const { code, stdout, stderr } = await startAsUser([command, ...args], { cwd: folder }).finished;
+    const { code, stdout, stderr } = await startAsUser([command, ...args], { cwd: dir }).finished;
     assert.equal(code, 0, `etcdlike ${args.join(" ")}: ${stderr}`);
     return stdout;
   };
-  const { client, flags } = await memberFlags(join(folder, "data"));
-  const member = startAsUser([command, ...flags], { cwd: folder });
+  const { client, flags } = await memberFlags(join(dir, "data"));
+  const member = startAsUser([command, ...flags], { cwd: dir });
   await member.printed(ready);
   const callers = logLines(member.stderr).map(({ caller }) => String(caller));
   assert.deepEqual(
@@ -142,14 +142,14 @@ test("threads and processes of their own, and the commands on files, are in the 
   );
   await etcdctl(client, "put", "a", "1");
   await etcdctl(client, "defrag");
-  await etcdctl(client, "snapshot", "save", join(folder, "saved.db"));
-  const artifact = await run("snapshot", "upload", join(folder, "uploaded.db"), "--endpoints", client);
+  await etcdctl(client, "snapshot", "save", join(dir, "saved.db"));
+  const artifact = await run("snapshot", "upload", join(dir, "uploaded.db"), "--endpoints", client);
   assert.match(artifact, /"sha256":/);
   member.child.kill("SIGTERM");
   await member.finished;
 
   const web = startAsUser([command, "console", "--snapshot", "saved.db", "--listen", "127.0.0.1:0"], {
-    cwd: folder,
+    cwd: dir,
   });
   await web.printed("token=");
   const script = await fetch(new URL("page.js", web.stdout));
@@ -159,21 +159,21 @@ test("threads and processes of their own, and the commands on files, are in the 
 
   assert.match(await run("snapshot", "status", "saved.db"), /^[0-9a-f]+, 2, /);
   await run("snapshot", "restore", "saved.db", "--data-dir", "restored");
-  await run("snapshot", "verify", join(folder, "uploaded.db"), "--scratch-dir", folder);
+  await run("snapshot", "verify", join(dir, "uploaded.db"), "--scratch-dir", dir);
   assert.match(await run("inspect", "data"), /"revision": ?2/);
   await run("defrag", "--data-dir", "data");
   await run("export-datadir", "--data-dir", "data", "--out", "exported");
-  await access(join(folder, "exported", "member", "snap", "db"));
+  await access(join(dir, "exported", "member", "snap", "db"));
 });
 
-test("a program that imports the package has its types", async () => {
-  const folder = await scratch("types");
-  await promisify(execFile)("ln", ["-s", join(project, "node_modules"), folder]);
+test("a program that imports the package gets its type declarations", async () => {
+  const dir = await scratch("types");
+  await promisify(execFile)("ln", ["-s", join(project, "node_modules"), dir]);
   const program =
     'import { run } from "etcdlike";\nexport const ended: Promise<void> = run(["--version"]);\n';
-  await writeFile(join(folder, "program.mts"), program);
+  await writeFile(join(dir, "program.mts"), program);
   const tsc = join(checkout, "node_modules", ".bin", "tsc");
   await promisify(execFile)(nodePath, [tsc, "--noEmit", "--strict", "--module", "nodenext", "program.mts"], {
-    cwd: folder,
+    cwd: dir,
   });
 });

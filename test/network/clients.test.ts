@@ -1,4 +1,5 @@
-// Large values with the clients people have, near and far: every answer is whole, and no connection is lost.
+// Large values with common clients, over fast, slow and lossy links. Every response must be intact, and no connection
+// may drop.
 
 import assert from "node:assert/strict";
 import { join } from "node:path";
@@ -31,29 +32,29 @@ const clients: Readonly<Record<string, readonly string[]>> = {
 };
 const clientCount = Object.keys(clients).length;
 
-/** Each client writes so many values of 1 MB, which makes 21 MB to read, and then one of 20 MB. */
+/** Each client writes this many 1 MB values, 21 MB in total, and then one 20 MB value. */
 const valuesEach = 7;
 const valueBytes = 1_000_000;
 const hugeBytes = 20_000_000;
 /**
- * Twelve clients and four wires leave the members little of a busy machine. A request may take two election timeouts and
- * 5 s, and a member that is alone waits for no election.
+ * Twelve clients on four links leave the members little CPU on a busy machine. The long election timeout raises the
+ * request timeout, which is two election timeouts plus 5 s. A single member does not wait for an election.
  */
 const flags = ["--max-request-bytes", "30000000", "--election-timeout", "30000"];
 const programMsMax = 200_000;
 const readyTimeoutMs = 90_000;
 
-// Every program that runs wants to hear of this process's end.
+// Every child process adds an exit listener to this process.
 process.setMaxListeners(0);
 
-test("large values", { concurrency: true }, async (t) => {
+test("large values arrive intact with every client on every link", { concurrency: true }, async (t) => {
   const network = new Network();
   const members: Member[] = [];
   t.after(async () => {
     await Promise.all(members.map((member) => member.stop()));
     network.stop();
   });
-  // All of them before the first value moves, which leaves a busy machine little for a start.
+  // Start all members before any transfer, which would leave little CPU for a start on a busy machine.
   const rows: { readonly name: string; readonly member: Member; readonly host: Host }[] = [];
   for (const [name, wire] of Object.entries(wires)) {
     const host = await network.addLink(wire);
@@ -81,7 +82,7 @@ async function moveValues(t: TestContext, { endpoint }: Member, { prefix }: Host
   await all("write", "large/", valuesEach, valueBytes);
   await all("read", "large/", valuesEach * clientCount);
   await all("write", "huge/", 1, hugeBytes);
-  await t.test(`${t.name}: every value of 20 MB is there`, () =>
+  await t.test(`${t.name}: every 20 MB value is stored intact`, () =>
     runClient([...prefix, clientv3, endpoint, "read", "huge/", String(clientCount)]),
   );
 }

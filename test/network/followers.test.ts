@@ -1,4 +1,4 @@
-// Followers at the end of a narrow line: what they lack comes once, on streams that stand.
+// Followers behind a slow link must receive missing data exactly once, without losing their Raft streams.
 import assert from "node:assert/strict";
 import { readFile } from "node:fs/promises";
 import { type TestContext, test } from "node:test";
@@ -9,7 +9,7 @@ import { Cluster, type ClusterMember } from "../tools/cluster.ts";
 import { Network } from "../tools/network.ts";
 
 const valueBytes = 1_000_000;
-/** What is sent besides the values: frames, heartbeats, pages of a store that are not full. */
+/** The allowed overhead factor for frames, heartbeats and partly filled store pages. */
 const shareMax = 1.3;
 
 async function post(member: ClusterMember, path: string, body: object): Promise<Record<string, unknown>> {
@@ -40,7 +40,7 @@ async function fill(member: ClusterMember, count: number): Promise<void> {
   }
 }
 
-/** Bytes of Raft messages and stores that one member has sent to another. */
+/** Returns the bytes of Raft messages and snapshots that one member has sent to another. */
 async function sentBytes(from: ClusterMember, to: string): Promise<number> {
   const text = await (await fetch(`${must(from.process, "the member runs").clientUrl}/metrics`)).text();
   const name = `etcd_network_peer_sent_bytes_total{To="${BigInt(to).toString(16)}"}`;
@@ -56,7 +56,7 @@ async function countInLog(member: ClusterMember, text: string): Promise<number> 
   return (await readFile(must(member.process, "the member runs").logFile, "utf8")).split(text).length - 1;
 }
 
-/** Three members, of which a follower has a line that takes seconds for a value. `id` is that follower's. */
+/** Starts three members, of which one follower's link takes seconds per value. `id` is that follower's ID. */
 async function withSlowFollower(t: TestContext) {
   const network = new Network();
   const narrow = { roundTripMs: 20, bytesPerSecond: 300_000, queueBytes: 256 * 1024 };
@@ -71,54 +71,54 @@ async function withSlowFollower(t: TestContext) {
   const { id, leader } = await statusOf(slow);
   if (leader === id) await post(slow, "maintenance/transfer-leadership", { targetID: near.id });
   await eventually(async () => ![id, "0"].includes((await statusOf(cluster.member(0))).leader));
-  const leads =
+  const leading =
     (await statusOf(cluster.member(0))).leader === near.id ? cluster.member(0) : cluster.member(1);
-  return { cluster, leads, slow, id };
+  return { cluster, leads: leading, slow, id };
 }
 
-test("a follower whose line takes seconds for a value gets each once, and no stream is lost", async (t) => {
-  const { cluster, leads, slow, id } = await withSlowFollower(t);
-  const before = await sentBytes(leads, id);
+test("a follower whose link takes seconds per value receives each value once, and loses no stream", async (t) => {
+  const { cluster, leads: leading, slow, id } = await withSlowFollower(t);
+  const before = await sentBytes(leading, id);
   const count = 5;
-  await fill(leads, count);
-  const { revision } = await statusOf(leads);
+  await fill(leading, count);
+  const { revision } = await statusOf(leading);
   await eventually(async () => (await statusOf(slow)).revision >= revision);
-  const sent = (await sentBytes(leads, id)) - before;
+  const sent = (await sentBytes(leading, id)) - before;
   assert.ok(sent < shareMax * count * valueBytes, `${sent} bytes were sent`);
   for (const member of cluster.members) assert.equal(await countInLog(member, "lost TCP streaming"), 0);
 });
 
 const skip = subject === "etcd" && "etcd sends the first value again after every heartbeat";
 
-test("a follower that returns over such a line gets what it missed once", { skip }, async (t) => {
-  const { cluster, leads, slow, id } = await withSlowFollower(t);
+test("a follower that restarts behind a slow link receives the missed entries once", { skip }, async (t) => {
+  const { cluster, leads: leading, slow, id } = await withSlowFollower(t);
   await cluster.end(slow);
   const count = 3;
-  await fill(leads, count);
-  const { revision } = await statusOf(leads);
-  const before = await sentBytes(leads, id);
+  await fill(leading, count);
+  const { revision } = await statusOf(leading);
+  const before = await sentBytes(leading, id);
   await cluster.run(slow, "existing");
   await eventually(async () => (await statusOf(slow)).revision >= revision);
-  const sent = (await sentBytes(leads, id)) - before;
+  const sent = (await sentBytes(leading, id)) - before;
   assert.ok(sent < shareMax * count * valueBytes, `${sent} bytes were sent`);
 });
 
-test("a learner that is too far behind gets the store once, while it is made", async (t) => {
+test("a learner that is too far behind receives a streamed snapshot exactly once", async (t) => {
   const network = new Network();
   const hosts = [await network.addLink(), await network.addLink({ bytesPerSecond: 5_000_000 })];
-  // The log keeps nothing that a learner could begin with.
+  // Keep too few log entries for a learner to catch up without a snapshot.
   const flags = ["--snapshot-count", "5", "--experimental-snapshot-catchup-entries", "1"];
   const cluster = await Cluster.start({ kinds: [subject], hosts, flags });
   t.after(async () => {
     await cluster.stop();
     network.stop();
   });
-  const leads = cluster.member(0);
+  const leading = cluster.member(0);
   const count = 20;
-  await fill(leads, count);
-  const { revision } = await statusOf(leads);
+  await fill(leading, count);
+  const { revision } = await statusOf(leading);
   const learner = await cluster.reserve(subject, hosts[1]);
-  const added = (await post(leads, "cluster/member/add", {
+  const added = (await post(leading, "cluster/member/add", {
     peerURLs: [learner.peerUrl],
     isLearner: true,
   })) as {
@@ -126,8 +126,8 @@ test("a learner that is too far behind gets the store once, while it is made", a
   };
   await cluster.run(learner, "existing");
   await eventually(async () => (await statusOf(learner)).revision >= revision);
-  const sent = await sentBytes(leads, added.member.ID);
+  const sent = await sentBytes(leading, added.member.ID);
   assert.ok(sent < shareMax * count * valueBytes, `${sent} bytes were sent`);
-  assert.equal(await countInLog(leads, '"sent database snapshot"'), 1);
-  assert.equal(await countInLog(leads, "lost TCP streaming"), 0);
+  assert.equal(await countInLog(leading, '"sent database snapshot"'), 1);
+  assert.equal(await countInLog(leading, "lost TCP streaming"), 0);
 });

@@ -1,10 +1,10 @@
-// Clients and members over a network with delay, loss and narrow links, where loopback would hide what is wrong.
+// Clients and members over a network with delay, packet loss and low bandwidth, to find problems that loopback hides.
 //
 //   npm run test:network -- [--subject etcd] [PART...]
 //
-// Every *.test.ts below this folder whose path contains one of the parts (all without any), one after the other, in a
-// network of its own: `test/tools/network.ts` says how to lay one. It takes root.
-// --subject etcd runs the clients against a real etcd, which checks the tests.
+// Runs every *.test.ts below this directory whose path contains a PART (all files if none is given), sequentially, in a
+// separate network namespace. `test/tools/network.ts` explains how to set up the links. Needs root.
+// --subject etcd runs the clients against a real etcd, to validate the tests.
 import { parseArgs } from "node:util";
 import { subjectVariable } from "../e2e/support/mode.ts";
 import { isOutside, runInside } from "../tools/network.ts";

@@ -5,14 +5,14 @@ import { join } from "node:path";
 
 export const checkout = join(import.meta.dirname, "..", "..");
 
-/** Every release so far. A release adds its row, which makes the next change raise the version. */
+/** Every release so far. Each release adds its row, which forces the next change to raise the version. */
 export const releases: readonly { readonly commit: string; readonly version: string }[] = [
   { commit: "82b1ff0", version: "0.1.0" },
   { commit: "2a818f9", version: "0.1.0" },
   { commit: "1b8264f", version: "0.2.0" },
 ];
 
-/** Each pattern matches the version itself, wherever the file has it. The CRDs are generated from the operator's. */
+/** Each pattern matches every copy of the version in its file. The CRDs are generated from the operator's copy. */
 export const versionPlaces: readonly { readonly file: string; readonly pattern: RegExp }[] = [
   { file: "node/lib/version.ts", pattern: /(?<=buildVersion = ")[^"]+/g },
   { file: "operator/api/cluster-spec.ts", pattern: /(?<=defaultVersion = ")[^"]+/g },

@@ -1,10 +1,11 @@
-// The generated requests that a real etcd does not get, or answers differently on purpose. This is the whole list.
+// The complete list of generated requests that are not sent to etcd, or for which etcdlike deliberately responds
+// differently.
 import { parsePeerUrls } from "../../node/core/membership/peer-urls.ts";
 import { services } from "../../node/wire/services.ts";
 import type { Fields, Value } from "./generate.ts";
 import type { Reply, Request } from "./send.ts";
 
-interface Departure {
+interface Deviation {
   readonly what: string;
   readonly applies: (request: Request) => boolean;
 }
@@ -12,8 +13,8 @@ interface Departure {
 const { auth, cluster, election, health, kv, maintenance, watch } = services;
 const lengthOf = (fields: Fields, name: string): number => String(fields[name] ?? "").length;
 
-/** Only our member gets these. They change nothing there, so both servers stay in step. */
-export const departures: readonly Departure[] = [
+/** Only etcdlike gets these requests. They change nothing there, so both servers keep the same state. */
+export const deviations: readonly Deviation[] = [
   {
     what: "RangeStream, which etcd 3.6 does not have",
     applies: ({ method }) => method === kv.rangeStream,
@@ -45,7 +46,7 @@ export const departures: readonly Departure[] = [
   },
 ];
 
-/** Both servers get these requests, and the response of etcd tells that ours may differ. */
+/** Both servers get these requests, but the matching responses are allowed to differ. */
 export const toleratedReplies: readonly {
   readonly what: string;
   readonly applies: (request: Request, etcd: Reply, ours: Reply) => boolean;
@@ -72,7 +73,7 @@ export const toleratedReplies: readonly {
 export const rewrittenForEtcd =
   "an empty range_end that is encoded in a read: etcd takes it for all keys from the key on, we take it for an absent one";
 
-/** Returns the request for which etcd must respond as we do to the original. */
+/** Returns the request to which etcd must respond as etcdlike does to the original. */
 export function equivalentForEtcd(request: Request): Request {
   const { method, transport, fields } = request;
   const isAffected = transport === "gRPC" && (method === kv.range || method === kv.txn);
@@ -89,7 +90,7 @@ function withoutEmptyRangeEnd(fields: Fields): Fields {
 }
 
 /** etcd 3.5 exits on an unknown sort target, and on an unknown type of alarm. */
-export function endsEtcd35({ fields }: Request): boolean {
+export function crashesEtcd35({ fields }: Request): boolean {
   let isUnknown = false;
   JSON.stringify(fields, (name, value) => {
     isUnknown ||= name === "sort_target" && (value < 0n || value > 4n);

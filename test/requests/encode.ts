@@ -1,5 +1,5 @@
-// Encodes generated requests as protobuf and as JSON. It does not use the member's codecs, and it writes what they
-// would not: zero values, unknown fields, strings that are not UTF-8.
+// Encodes generated requests as protobuf and as JSON. It avoids the member's codecs, and writes values that they would
+// not: zero values, unknown fields, and strings that are not UTF-8.
 import { type DescField, type DescMessage, ScalarType } from "@bufbuild/protobuf";
 import { BinaryWriter, WireType } from "@bufbuild/protobuf/wire";
 import { type Fields, type MemberName, unknownFields, type Value } from "./generate.ts";

@@ -4,14 +4,14 @@
 import { type DescField, type DescMessage, ScalarType } from "@bufbuild/protobuf";
 import type { SeededRandom } from "../../node/lib/random.ts";
 
-/** A string holds bytes, one for each character. A member id is a name that each server resolves for itself. */
+/** A string holds one byte per character. A member ID is given by name, and each server resolves it separately. */
 export type Value = bigint | boolean | string | { readonly member: MemberName } | Fields | readonly Value[];
 export type MemberName = "self" | "learner";
 /** Fields by their names in the .proto file. */
 export interface Fields {
   readonly [name: string]: Value;
 }
-/** The name under which `Fields` holds encoded fields that no .proto file has. */
+/** The key under which `Fields` holds encoded fields that no .proto file declares. */
 export const unknownFields = "#unknown";
 
 export interface Context {
@@ -22,7 +22,7 @@ export interface Context {
   readonly port: number;
 }
 
-/** Makes one request when it is due, since ordinary values follow the state of the store. */
+/** Creates one request just before it is sent, because ordinary values depend on the store's current state. */
 export type Recipe = (context: Context) => Fields;
 
 const hex = (text: string): string => Buffer.from(text, "hex").toString("latin1");
@@ -126,10 +126,10 @@ function ordinary(field: DescField, context: Context, depth: number): Value | un
   }
 }
 
-/** Transactions nest to this many messages; below it, lists are empty. */
+/** The maximum nesting depth of messages in transactions. At this depth, lists are empty. */
 const depthMax = 4;
 
-/** `edgeShare` is the chance, in percent, that a field gets an edge value, and a oneof a further field. */
+/** `edgeShare` is the percent chance that a field gets an edge value, and that a oneof gets an extra field. */
 function ordinaryFields(message: DescMessage, context: Context, depth = 0, edgeShare = 0): Fields {
   const isEdge = () => context.random.below(100) < edgeShare;
   const one = (field: DescField): Value | undefined => {
@@ -151,7 +151,7 @@ function ordinaryFields(message: DescMessage, context: Context, depth = 0, edgeS
   return fields;
 }
 
-/** Returns the recipes that vary one field each. `outer` has the messages around this one. */
+/** Returns the recipes that vary one field each. `outer` has the enclosing messages. */
 function variations(message: DescMessage, port: number, outer: readonly DescMessage[]): readonly Recipe[] {
   const base: Recipe = (context) => ordinaryFields(message, context, outer.length);
   const recipes: Recipe[] = [base, () => ({})];
@@ -173,7 +173,7 @@ function variations(message: DescMessage, port: number, outer: readonly DescMess
         [field.name]: isList ? [value(context)] : value(context),
       }));
     }
-    // A duplicate, and both sides of the limit on operations.
+    // A duplicate, and lengths on both sides of the operation limit.
     for (const length of isList ? [2, 128, 129] : []) {
       recipes.push((context) => ({
         ...without(context),

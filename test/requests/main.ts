@@ -2,11 +2,11 @@
 //
 //   npm run test:requests -- [--seed N] [--requests N] [--only RPC] [PART...]
 //
-// The part `compare` sends them to our member and to a real etcd 3.6, and compares the responses. The parts `etcd-3.5`,
-// `etcd` and `etcd-3.7` send them through a real member of that release, in a cluster with two of ours, which must
-// apply whatever it proposes. No member may exit, and all must start again with the same data.
+// The part `compare` sends them to etcdlike and to a real etcd 3.6, and compares the responses. The parts `etcd-3.5`,
+// `etcd` and `etcd-3.7` send them through an etcd member of that release, in a cluster with two etcdlike members, which
+// must apply whatever it proposes. No member may exit, and all must restart with the same data.
 //
-// The full form sends every request with every caller and transport. The short form sends samples, see `shortForms`.
+// A full run sends every request with every caller and transport. A short run sends samples, see `shortForms`.
 import assert from "node:assert/strict";
 import { readFile } from "node:fs/promises";
 import { parseArgs } from "node:util";
@@ -14,7 +14,7 @@ import { endProcess } from "../../node/lib/end-process.ts";
 import { eventually } from "../../node/lib/testing/eventually.ts";
 import { isFull } from "../../node/lib/testing/mode.ts";
 import { Cluster, type ClusterOptions } from "../tools/cluster.ts";
-import { departures, endsEtcd35, rewrittenForEtcd, toleratedReplies } from "./departures.ts";
+import { crashesEtcd35, deviations, rewrittenForEtcd, toleratedReplies } from "./departures.ts";
 import { type RunOptions, sendRequests, serverFlags } from "./run.ts";
 import { Subject } from "./subject.ts";
 
@@ -24,7 +24,7 @@ const { values, positionals } = parseArgs({
 });
 const options = { seed: Number(values.seed), only: values.only };
 
-/** The comparison still sends every request once. */
+/** Even in a short run, the comparison sends every request at least once. */
 const shortForms = {
   compare: { requestsMax: 5, openRequestsMax: { gRPC: Infinity, JSON: 30 } },
   mixed: { requestsMax: 1, openRequestsMax: { gRPC: 20 } },
@@ -58,7 +58,7 @@ async function using<T>(
 
 const subjectOf = (cluster: Cluster, i: number) => new Subject(`127.0.0.1:${cluster.member(i).ports.client}`);
 
-/** Returns the hash of each member after all were stopped and started again. */
+/** Restarts all members, and returns their hashes. */
 async function hashesAfterRestart(cluster: Cluster): Promise<readonly string[]> {
   await Promise.all(cluster.members.map((member) => cluster.end(member)));
   await Promise.all(cluster.members.map((member) => cluster.run(member, "new")));
@@ -67,7 +67,7 @@ async function hashesAfterRestart(cluster: Cluster): Promise<readonly string[]> 
   return Promise.all(subjects.map((subject) => subject.hashKv()));
 }
 
-async function send(servers: Pick<RunOptions, "ours" | "etcd" | "isLeftOut">): Promise<number> {
+async function send(servers: Pick<RunOptions, "ours" | "etcd" | "isSkipped">): Promise<number> {
   let problemCount = 0;
   const shown = new Set<string>();
   const onProblem = (text: string): void => {
@@ -97,14 +97,14 @@ function sendThrough(tool: string): Promise<number> {
   return using({ kinds: ["etcd", "etcdlike", "etcdlike"], tool }, async (cluster) => {
     const etcd = subjectOf(cluster, 0);
     await eventually("members can be added", () => etcd.canChangeMembers(), 60_000);
-    const count = await send({ etcd, isLeftOut: tool === "etcd-3.5" ? endsEtcd35 : undefined });
+    const count = await send({ etcd, isSkipped: tool === "etcd-3.5" ? crashesEtcd35 : undefined });
     const hashes = await hashesAfterRestart(cluster);
     assert.equal(new Set(hashes).size, 1, hashes.join("; "));
     return count;
   });
 }
 
-for (const { what } of departures) console.log(`not sent to etcd: ${what}`);
+for (const { what } of deviations) console.log(`not sent to etcd: ${what}`);
 for (const { what } of toleratedReplies) console.log(`not compared: ${what}`);
 console.log(`left out of the request to etcd: ${rewrittenForEtcd}`);
 const parts = positionals.length > 0 ? positionals : ["compare", "etcd-3.5", "etcd", "etcd-3.7"];

@@ -1,4 +1,4 @@
-// A seeded slice of the generated requests, against our member alone. `npm run test:requests` sends all of them, and
+// A seeded sample of the generated requests, against etcdlike only. `npm run test:requests` sends all of them, and
 // compares the responses with etcd's.
 import assert from "node:assert/strict";
 import { createHmac } from "node:crypto";
@@ -11,7 +11,7 @@ import { start } from "../tools/member.ts";
 import { sendRequests, serverFlags } from "./run.ts";
 import { Subject } from "./subject.ts";
 
-test("a member responds to generated requests of every RPC, and starts again with the same data", async (t) => {
+test("a member responds to generated requests for every RPC, and restarts with the same data", async (t) => {
   const cluster = await Cluster.start({ kinds: ["etcdlike"], flags: serverFlags });
   t.after(() => cluster.stop());
   const member = cluster.member(0);

@@ -1,12 +1,12 @@
-// Sends generated requests for every RPC to a server, or to two in step whose responses are then compared.
+// Sends generated requests for every RPC to one server, or to two in lockstep whose responses are compared.
 import { once } from "node:events";
 import { type AddressInfo, createServer } from "node:net";
 import { SeededRandom } from "../../node/lib/random.ts";
 import { type Method, methods, services } from "../../node/wire/services.ts";
 import { type InputMessage, show } from "../conformance/messages.ts";
-import { departures, equivalentForEtcd, toleratedReplies } from "./departures.ts";
+import { deviations, equivalentForEtcd, toleratedReplies } from "./departures.ts";
 import { type Fields, recipesOf, type Value } from "./generate.ts";
-import { gatewayPaths, isOwnMethod, type Reply, type Request, type Transport } from "./send.ts";
+import { gatewayPaths, isExtensionMethod, type Reply, type Request, type Transport } from "./send.ts";
 import { type Caller, callers, type Subject } from "./subject.ts";
 
 /** The flags of every server under test. */
@@ -18,15 +18,15 @@ export interface RunOptions {
   readonly requestsMax: number;
   /** Replaces `requestsMax` for a transport while authentication is off, when requests get past the permission checks. */
   readonly openRequestsMax?: Partial<Record<Transport, number>>;
-  /** Our member, if it gets the requests. */
+  /** The etcdlike member, if it gets the requests. */
   readonly ours?: Subject;
   /** A real etcd, if it gets the requests. */
   readonly etcd?: Subject;
-  /** Requests that no server gets. */
-  readonly isLeftOut?: ((request: Request) => boolean) | undefined;
+  /** Selects requests that are skipped for all servers. */
+  readonly isSkipped?: ((request: Request) => boolean) | undefined;
   /** Only RPCs whose path contains this. */
   readonly only?: string | undefined;
-  /** Gets a text for each request with different responses, or with one that shows a bug. */
+  /** Called with a description of each request whose responses differ or reveal a bug. */
   readonly onProblem: (text: string) => void;
 }
 
@@ -38,7 +38,7 @@ const { cluster, election, maintenance, watch } = services;
  * responding.
  */
 export async function sendRequests(options: RunOptions): Promise<number> {
-  const { seed, requestsMax, openRequestsMax, ours, etcd, only, isLeftOut, onProblem } = options;
+  const { seed, requestsMax, openRequestsMax, ours, etcd, only, isSkipped, onProblem } = options;
   const subjects = [ours, etcd].filter((one) => one !== undefined);
   const random = new SeededRandom(seed);
   const closing = createServer((socket) => socket.destroy()).listen(0, "127.0.0.1");
@@ -59,10 +59,10 @@ export async function sendRequests(options: RunOptions): Promise<number> {
         }
         const fields = harmless(method, transport, recipe({ random, revision, port }), requestCount);
         const request = { method, fields, transport };
-        if (isLeftOut?.(request) === true) continue;
+        if (isSkipped?.(request) === true) continue;
         const problem = await problemOf(request, caller, {
           ours,
-          etcd: isOwnMethod(method) ? undefined : etcd,
+          etcd: isExtensionMethod(method) ? undefined : etcd,
         });
         if (problem !== undefined) onProblem(problem);
       }
@@ -73,7 +73,7 @@ export async function sendRequests(options: RunOptions): Promise<number> {
 }
 
 function routes(only = ""): readonly (readonly [Method, Transport])[] {
-  // Observe has no response until somebody leads, and decodes the same request as Leader.
+  // Skip Observe: it has no response until an election has a leader, and it decodes the same request as Leader.
   return methods
     .filter((method) => method.path.includes(only) && method !== election.observe)
     .flatMap((method) => [[method, "gRPC"] as const, [method, "JSON"] as const])
@@ -83,11 +83,11 @@ function routes(only = ""): readonly (readonly [Method, Transport])[] {
 /** Changes the few valid requests that would leave the cluster without a quorum or at another version, or get no response. */
 function harmless(method: Method, transport: Transport, fields: Fields, serial: number): Fields {
   const isSelf = (id: Value | undefined) => (id as Fields | undefined)?.["member"] === "self";
-  // After a message that is malformed, as two fields of a oneof are in JSON, a stream stays open and silent.
+  // Keep one field: two fields of a oneof are malformed JSON, after which the stream stays open and silent.
   if (method === watch.watch && transport === "JSON")
     return Object.fromEntries(Object.entries(fields).slice(0, 1));
   if (method === cluster.memberAdd) {
-    // A further URL gives each member an id of its own.
+    // An extra URL gives each member a unique ID.
     const urls = (fields["peerURLs"] ?? []) as readonly Value[];
     return {
       ...fields,
@@ -114,7 +114,7 @@ async function problemOf(
 ): Promise<string | undefined> {
   const { method, transport, fields } = request;
   const what = `${method.name} over ${transport} as ${caller}: ${show(fields as InputMessage).slice(0, 600)}`;
-  const isDeparture = departures.some(({ applies }) => applies(request));
+  const isDeviation = deviations.some(({ applies }) => applies(request));
   const send = (name: string, subject: Subject | undefined, sent: Request) =>
     subject
       ?.send(sent, caller)
@@ -129,7 +129,7 @@ async function problemOf(
     send("our member", servers.ours, request),
     send(
       "etcd",
-      isDeparture ? undefined : servers.etcd,
+      isDeviation ? undefined : servers.etcd,
       servers.ours === undefined ? request : equivalentForEtcd(request),
     ),
   ]);

@@ -26,14 +26,14 @@ export const gatewayPaths: ReadonlyMap<Method, string> = new Map(
   [...methodByGatewayPath].map(([path, method]) => [method, path]),
 );
 
-/** etcd does not have these. */
-export function isOwnMethod({ service }: Method): boolean {
+/** Whether this is an etcdlike extension that etcd does not have. */
+export function isExtensionMethod({ service }: Method): boolean {
   return service.startsWith("etcdlikepb.");
 }
 
 const timeoutMs = 60_000;
 const unavailable = 14;
-/** Follows every watch request, so that there is a response even if that request has none. */
+/** Sent after every watch request, so that there is a response even if that request has none. */
 const lastWatch: Fields = { create_request: { key: "last", watch_id: 777n } };
 const pass = (bytes: Buffer): Buffer => bytes;
 
@@ -50,7 +50,7 @@ export class Sender {
     });
   }
 
-  /** Of a stream, this returns the first response that does not depend on timing. */
+  /** For a stream, returns the first response that does not depend on timing. */
   send(request: Request, ids: MemberIds, token: string | undefined): Promise<Reply> {
     const { method, fields, transport } = request;
     const messages = method === services.watch.watch ? [fields, lastWatch] : [fields];
@@ -73,8 +73,8 @@ export class Sender {
     if (method.kind !== "bidi") call.end();
     return new Promise((resolve) => {
       call.on("data", (bytes: Buffer) => {
-        // Our own services have nothing to be compared with, so their responses need only be well-formed.
-        const reply = isOwnMethod(method)
+        // etcdlike's extensions have no reference to compare with, so their responses only need to be well-formed.
+        const reply = isExtensionMethod(method)
           ? { code: 0, body: Object.keys(method.response.decode(bytes) as object).join() }
           : replyOf(method, decode(method.responseType.name, bytes));
         if (reply === undefined) return;
@@ -117,16 +117,16 @@ export class Sender {
   }
 }
 
-/** Go's protobuf library varies its spaces on purpose, and the reason for a decoding error is in its own words. */
+/** Normalizes an error. Go's protobuf library varies its spaces on purpose, and words its decoding errors differently. */
 function failure(code: number, text: string): Reply {
   return { code, body: text.replaceAll("\u00a0", " ").replace(/^(grpc: .*?unmarshal[^:]*):.*/s, "$1") };
 }
 
 /** Fields that differ between two correct servers. */
-const ownFields = ["cluster_id", "member_id", "raft_term", "token", "memberID"];
-const ownFieldsByResponse: Readonly<Record<string, readonly string[]>> = {
+const varyingFields = ["cluster_id", "member_id", "raft_term", "token", "memberID"];
+const varyingFieldsByResponse: Readonly<Record<string, readonly string[]>> = {
   StatusResponse: ["version", "dbSize", "dbSizeInUse", "leader", "raftIndex", "raftTerm", "raftAppliedIndex"],
-  // It covers the members, which have other URLs.
+  // The hash covers the members, whose URLs differ between the servers.
   HashResponse: ["hash"],
   SnapshotResponse: ["blob", "remaining_bytes", "header"],
   // A map, whose entries may be encoded with or without an empty key.
@@ -144,10 +144,10 @@ const ownFieldsByResponse: Readonly<Record<string, readonly string[]>> = {
 /** etcd lists these in the order of a Go map. */
 const unordered = ["keys", "leases", "alarms"];
 
-/** Returns undefined for a watch response that may come earlier or later. */
+/** Returns undefined for a watch response whose timing is nondeterministic. */
 function replyOf(method: Method, response: Readonly<Record<string, unknown>>): Reply | undefined {
   if (method === services.watch.watch && response["created"] !== true) return undefined;
-  const masked = [...ownFields, ...(ownFieldsByResponse[method.responseType.name] ?? [])];
+  const masked = [...varyingFields, ...(varyingFieldsByResponse[method.responseType.name] ?? [])];
   const textOf = (message: unknown): string =>
     JSON.stringify(message, (name, value) => {
       if (masked.includes(name)) return undefined;

@@ -1,5 +1,5 @@
-// A server that generated requests are sent to. It is prepared for each request and put back in order afterwards, so
-// that no request blocks later ones (an alarm, a held lock) or makes them depend on time (a short lease).
+// A server under test for generated requests. It is prepared for each request and cleaned up afterwards, so that no
+// request blocks later ones (an alarm, a held lock) or makes them depend on time (a short lease).
 import { must } from "../../node/lib/assert.ts";
 import { type Method, services } from "../../node/wire/services.ts";
 import { TestClient } from "../conformance/client.ts";
@@ -58,7 +58,7 @@ export class Subject {
     if (isIn(method, cluster)) await this.#removeLearners();
     if (method === maintenance.alarm) await this.#disarm();
     if (isIn(method, lease)) await this.#restoreLeases();
-    // These create keys that block the next request, with leases of the server's choice.
+    // These create keys that would block the next request, with server-chosen leases.
     if (isIn(method, lock) || isIn(method, election)) await this.reset();
     return reply;
   }
@@ -120,7 +120,7 @@ export class Subject {
     }
   }
 
-  /** The id of a member follows from its URL and the second, and is never used twice. So each has a new URL. */
+  /** Uses a new URL each time, because a member ID is derived from the URL and the current second and cannot be reused. */
   async #addLearner(): Promise<bigint> {
     const peerURLs = [`unix://learner:${++this.#learnerCount}`];
     const { member } = await this.#call("MemberAdd", { peerURLs, isLearner: true });
@@ -137,7 +137,7 @@ export class Subject {
     return ((await this.#call(method, {}))[field] ?? []) as readonly Message[];
   }
 
-  /** Calls as root. Throws unless the call succeeds, or fails with the `tolerated` text. */
+  /** Sends a request as root. Throws unless it succeeds or fails with the `tolerated` text. */
   async #call(method: string, request: InputMessage, tolerated?: RegExp): Promise<Message> {
     const token = this.#tokens.get("root");
     const outcome = await this.#client.call(method, request, token === undefined ? {} : { token });

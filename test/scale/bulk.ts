@@ -1,5 +1,5 @@
-// Loads many keys for as little processor time as it can, since the load shares the machine with the member: a transaction
-// is encoded once, and only the digits of its keys change.
+// Loads many keys with minimal CPU time, because the loader shares the machine with the member. A transaction is
+// encoded once, and only the digits of its keys are patched.
 import { setTimeout as delay } from "node:timers/promises";
 import { type Client, credentials, Metadata, makeGenericClientConstructor } from "@grpc/grpc-js";
 import type { TestClient } from "../conformance/client.ts";
@@ -9,19 +9,19 @@ import type { Member } from "../tools/member.ts";
 const requestBytesMax = 1024 * 1024;
 const keysPerTxnMax = 1_000;
 const digits = 9;
-const betweenLooksMs = 20;
+const pollIntervalMs = 20;
 const txnPath = "/etcdserverpb.KV/Txn";
 
 export interface Bulk {
-  /** In front of the digits of each key. */
+  /** The part of each key before its digits. */
   readonly prefix: string;
   readonly count: number;
   readonly valueBytes: number;
-  /** As many as a request of 1 MB holds, at most 1,000, where it is left out. */
+  /** Defaults to as many keys as fit into a 1 MB request, at most 1,000. */
   readonly keysPerTxn?: number;
-  /** Transactions at a time; 4 where it is left out. */
-  readonly lanes?: number;
-  /** Returns the number of the key that is put as the ith; they ascend from 0 where it is left out. */
+  /** The number of concurrent transactions. Defaults to 4. */
+  readonly workers?: number;
+  /** Returns the number of the ith key to put. Defaults to ascending order from 0. */
   readonly numberAt?: (i: number) => number;
 }
 
@@ -29,7 +29,7 @@ export function keyOf(prefix: string, i: number): string {
   return `${prefix}${String(i).padStart(digits, "0")}`;
 }
 
-/** Puts `count` keys of a prefix, many to a transaction, and adds the time of each transaction to `requestsMs`. */
+/** Puts `count` keys with a prefix, many per transaction, and appends each transaction's latency to `requestsMs`. */
 export async function fill({ endpoint }: Member, bulk: Bulk, requestsMs: number[] = []): Promise<void> {
   const Generic = makeGenericClientConstructor({}, "generic");
   const client = new Generic(endpoint, credentials.createInsecure(), {
@@ -38,7 +38,7 @@ export async function fill({ endpoint }: Member, bulk: Bulk, requestsMs: number[
   const fitting = Math.min(keysPerTxnMax, Math.ceil(requestBytesMax / (bulk.valueBytes + 100)));
   const perTxn = bulk.keysPerTxn ?? fitting;
   let next = 0;
-  const lane = async () => {
+  const worker = async () => {
     let template = new Template(bulk, Math.min(perTxn, bulk.count));
     while (next < bulk.count) {
       const first = next;
@@ -51,13 +51,13 @@ export async function fill({ endpoint }: Member, bulk: Bulk, requestsMs: number[
     }
   };
   try {
-    await Promise.all(Array.from({ length: bulk.lanes ?? 4 }, lane));
+    await Promise.all(Array.from({ length: bulk.workers ?? 4 }, worker));
   } finally {
     client.close();
   }
 }
 
-/** Deletes a range. It may take longer than a client is answered, and is over when no key is left. */
+/** Deletes a range. The deletion may outlast the request's timeout, so this polls until no key is left. */
 export async function deleteAll(
   client: TestClient,
   range: { key: string; range_end: string },
@@ -66,17 +66,17 @@ export async function deleteAll(
   for (;;) {
     const outcome = await client.call("Range", { ...range, count_only: true, serializable: true });
     if (outcome.ok && outcome.response["count"] === undefined) return;
-    await delay(betweenLooksMs);
+    await delay(pollIntervalMs);
   }
 }
 
-/** A transaction of puts. */
+/** An encoded transaction of puts whose key digits can be overwritten. */
 class Template {
   readonly count: number;
   readonly #numberAt: (i: number) => number;
   readonly #bytes: Buffer;
-  /** Where the digits of each key begin. */
-  readonly #places: readonly number[];
+  /** The byte offset of each key's digits. */
+  readonly #offsets: readonly number[];
 
   constructor({ prefix, valueBytes, numberAt = (i) => i }: Bulk, count: number) {
     this.#numberAt = numberAt;
@@ -87,14 +87,14 @@ class Template {
     }));
     this.#bytes = encode("TxnRequest", { success });
     let at = 0;
-    this.#places = success.map(({ request_put }) => {
+    this.#offsets = success.map(({ request_put }) => {
       at = this.#bytes.indexOf(request_put.key, at) + prefix.length;
       return at;
     });
   }
 
   from(first: number): Buffer {
-    for (const [i, at] of this.#places.entries())
+    for (const [i, at] of this.#offsets.entries())
       this.#bytes.write(String(this.#numberAt(first + i)).padStart(digits, "0"), at, "latin1");
     return this.#bytes;
   }

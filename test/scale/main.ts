@@ -1,9 +1,11 @@
-// What ten times the work costs, beside a real etcd: every row runs at a tenth of its size and at its size.
+// Measures how costs grow with 10 times the work, next to a real etcd. Every row runs at a tenth of its size and at
+// full size.
 //
 //   npm run test:scale -- [--row NAME,...] [--factor F] [--heap MIB] [--memory MIB] [--kinds etcd,etcdlike]
 //
-// `--factor` multiplies all sizes: 1 is what is run before a release, 0.01 what fits beside every change. It fails when a
-// member of ours ends, answers wrongly or takes more private memory than `--memory`. Times are printed and never fail it.
+// `--factor` multiplies all sizes: use 1 before a release, and 0.01 for every change. The run fails if an etcdlike
+// member exits, responds wrongly or uses more anonymous memory than `--memory`. Times are printed, but never fail the
+// run.
 import { cpus, loadavg } from "node:os";
 import { parseArgs } from "node:util";
 import { endProcess } from "../../node/lib/end-process.ts";
@@ -23,7 +25,7 @@ import { ranges } from "./rows/ranges.ts";
 import { values } from "./rows/values.ts";
 import { versions } from "./rows/versions.ts";
 import { watches } from "./rows/watches.ts";
-import { type Row, Scene } from "./scene.ts";
+import { type Row, RowRun } from "./scene.ts";
 import { type Run, tableOf } from "./table.ts";
 
 const rows: readonly Row[] = [
@@ -69,17 +71,17 @@ for (const row of chosen) {
   for (const kind of kinds.filter((one) => row.kinds?.includes(one) !== false))
     for (const part of [0.1, 1]) {
       const size = Math.max(1, Math.round(row.size * Number(args.factor) * part));
-      const scene = new Scene(kind, size, limits);
+      const rowRun = new RowRun(kind, size, limits);
       try {
-        await scene.play(row);
+        await rowRun.run(row);
       } catch (error) {
-        // What ends an etcd is worth knowing, and no fault of ours.
+        // A failure of etcd is reported, but does not fail the run.
         if (kind === "etcdlike") failures++;
         console.log(
           `${kind === "etcdlike" ? "FAIL " : ""}${row.name}, ${kind}, ${size} ${row.unit}: ${error}`,
         );
       }
-      const figures = new Map(scene.measured.map((one) => [one.what, one.figures]));
+      const figures = new Map(rowRun.measured.map((one) => [one.what, one.figures]));
       runs.push({ kind, size, figures });
     }
   if (runs.length > 0) console.log(`\n${tableOf(row.unit, runs)}`);

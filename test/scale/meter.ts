@@ -1,4 +1,5 @@
-// What work costs a running member: time, processor time, private memory, and how long a small read waited meanwhile.
+// Measures work on a running member: elapsed time, CPU time, anonymous memory, and the delay of a concurrent small
+// read.
 import { Worker } from "node:worker_threads";
 import { cpuSecondsOf } from "../bench/process.ts";
 import { mebibyte, memoryOf } from "../e2e/support/memory.ts";
@@ -7,20 +8,20 @@ import { fields, nowMs, type ProbeOptions } from "./probe.ts";
 
 export interface Figures {
   readonly tookMs: number;
-  /** Of all threads of the member. */
+  /** The total over all threads of the member. */
   readonly cpuSeconds: number;
-  /** Most private memory: heap, buffers and stacks. Pages of mapped files are the kernel's cache. */
+  /** The peak anonymous memory: heap, buffers and stacks. Mapped file pages are page cache, and are not counted. */
   readonly peakMib: number;
-  /** The longest time without an answer to a small read; programs that end by themselves have none. */
+  /** The longest time without a response to a small read. Absent for one-shot commands. */
   readonly gapMs?: number;
-  /** 99 of 100 requests of the work were answered within this time; only where the work measures it. */
+  /** The p99 latency of the work's requests, if the work measures them. */
   readonly p99Ms?: number;
 }
 
 export class Meter {
   readonly #options: ProbeOptions;
   readonly #state: Float64Array;
-  /** Begins with the first measurement. */
+  /** The probe thread, which starts with the first measurement. */
   #thread: Worker | undefined;
 
   constructor({ pid, endpoint }: Member, bytesMax: number) {
@@ -33,22 +34,22 @@ export class Meter {
     const state = this.#state;
     this.#thread ??= new Worker(new URL("./probe.ts", import.meta.url), { workerData: this.#options });
     const pid = String(this.#options.pid);
-    while (state[fields.lastAnswerMs] === 0) await new Promise((resolve) => setTimeout(resolve, 5));
-    // Short work may end before the thread looks again.
+    while (state[fields.lastResponseMs] === 0) await new Promise((resolve) => setTimeout(resolve, 5));
+    // Sample once now, because short work may finish before the thread polls again.
     state[fields.peakBytes] = (await memoryOf(this.#options.pid)).anonymous;
     state[fields.longestGapMs] = 0;
     const [cpuBefore] = await cpuSecondsOf(pid);
     const startedMs = nowMs();
-    state[fields.lastAnswerMs] = startedMs;
+    state[fields.lastResponseMs] = startedMs;
     await work();
     const endedMs = nowMs();
-    // A member that has ended is known by what it was last seen with.
+    // If the member has exited, use the last sampled value.
     const [cpuAfter] = await cpuSecondsOf(pid).catch(() => [state[fields.cpuSeconds] ?? 0]);
     return {
       tookMs: endedMs - startedMs,
       cpuSeconds: cpuAfter - cpuBefore,
       peakMib: (state[fields.peakBytes] ?? 0) / mebibyte,
-      gapMs: Math.max(state[fields.longestGapMs] ?? 0, endedMs - (state[fields.lastAnswerMs] ?? 0)),
+      gapMs: Math.max(state[fields.longestGapMs] ?? 0, endedMs - (state[fields.lastResponseMs] ?? 0)),
     };
   }
 

@@ -1,5 +1,5 @@
-// A thread beside a measured member: it reads one small key over and over and looks at the member's memory, so that the
-// load's own work in the main thread delays neither.
+// A worker thread that repeatedly reads one small key and samples the member's memory. It is a separate thread, so that
+// the load generator on the main thread delays neither.
 import { kill } from "node:process";
 import { setTimeout as delay } from "node:timers/promises";
 import { workerData } from "node:worker_threads";
@@ -7,18 +7,18 @@ import { cpuSecondsOf } from "../bench/process.ts";
 import { TestClient } from "../conformance/client.ts";
 import { memoryOf } from "../e2e/support/memory.ts";
 
-/** What both threads see; times are of the clock that `nowMs` reads. */
-export const fields = { peakBytes: 0, longestGapMs: 1, lastAnswerMs: 2, cpuSeconds: 3, length: 4 } as const;
+/** Indexes into the array that both threads share. Times come from `nowMs`. */
+export const fields = { peakBytes: 0, longestGapMs: 1, lastResponseMs: 2, cpuSeconds: 3, length: 4 } as const;
 
 export interface ProbeOptions {
   readonly pid: number;
   readonly endpoint: string;
-  /** A member that takes more is killed, before the machine suffers. */
+  /** A member that uses more memory is killed, to protect the machine. */
   readonly bytesMax: number;
   readonly shared: SharedArrayBuffer;
 }
 
-/** The same in every thread. */
+/** A clock that is the same in every thread. */
 export function nowMs(): number {
   return performance.timeOrigin + performance.now();
 }
@@ -33,21 +33,21 @@ async function read({ endpoint }: ProbeOptions, state: Float64Array): Promise<ne
     if (outcome.ok) {
       state[fields.longestGapMs] = Math.max(
         state[fields.longestGapMs] ?? 0,
-        now - (state[fields.lastAnswerMs] ?? now),
+        now - (state[fields.lastResponseMs] ?? now),
       );
-      state[fields.lastAnswerMs] = now;
+      state[fields.lastResponseMs] = now;
     }
     await delay(betweenReadsMs);
   }
 }
 
-async function look({ pid, bytesMax }: ProbeOptions, state: Float64Array): Promise<void> {
+async function sample({ pid, bytesMax }: ProbeOptions, state: Float64Array): Promise<void> {
   for (;;) {
     const memory = await memoryOf(pid).catch(() => undefined);
     const cpu = await cpuSecondsOf(String(pid)).catch(() => undefined);
     if (memory === undefined || cpu === undefined) return;
     state[fields.cpuSeconds] = cpu[0];
-    // A process that has ended is listed without memory until its parent has noticed.
+    // A zombie process is listed without memory until its parent reaps it.
     if (memory.anonymous > 0)
       state[fields.peakBytes] = Math.max(state[fields.peakBytes] ?? 0, memory.anonymous);
     if (memory.anonymous > bytesMax) kill(pid, "SIGKILL");
@@ -59,5 +59,5 @@ const options = workerData as ProbeOptions | null;
 if (options !== null) {
   const state = new Float64Array(options.shared);
   void read(options, state);
-  void look(options, state);
+  void sample(options, state);
 }

@@ -1,4 +1,4 @@
-// Where a row runs: one kind of member at one size, with what the row starts, makes and measures there.
+// One run of a row, with one kind of member at one size. It owns the row's processes, directories and measurements.
 import { spawn } from "node:child_process";
 import { mkdtemp, rm } from "node:fs/promises";
 import { tmpdir } from "node:os";
@@ -12,15 +12,15 @@ import { type Member, type MemberKind, type MemberOptions, start } from "../tool
 import { type Figures, Meter } from "./meter.ts";
 
 export interface Row {
-  /** How `--row` calls it. */
+  /** The name for `--row`. */
   readonly name: string;
-  /** What is counted, as in "10,000 keys". */
+  /** The unit of `size`, such as "keys". */
   readonly unit: string;
-  /** How many of them the large one of both runs has; the small one has a tenth. */
+  /** The size of the larger run. The smaller run has a tenth of it. */
   readonly size: number;
-  /** Where it says something else than etcd's. */
+  /** The kinds of member that the row applies to. Defaults to all. */
   readonly kinds?: readonly MemberKind[];
-  run(scene: Scene): Promise<void>;
+  run(rowRun: RowRun): Promise<void>;
 }
 
 export interface Measured {
@@ -29,9 +29,9 @@ export interface Measured {
 }
 
 export interface Limits {
-  /** Of the heap that JavaScript objects live in. */
+  /** The limit of the JavaScript heap. */
   readonly heapMib: number;
-  /** Private memory at which a member of ours is killed, which fails the row. */
+  /** The anonymous memory at which an etcdlike member is killed, which fails the row. */
   readonly memoryMib: number;
 }
 
@@ -39,25 +39,25 @@ export interface Subject {
   readonly member: Member;
   readonly client: TestClient;
   readonly meter: Meter;
-  /** Ends the member, and what looks at it. */
+  /** Stops the member, its client and its meter. */
   stop(): Promise<void>;
 }
 
 const callTimeoutMs = 600_000;
 const readyTimeoutMs = 600_000;
-const betweenLooksMs = 10;
+const pollIntervalMs = 10;
 const outputCharsMax = 2_000;
-/** Room enough for every row, with the transactions and requests that fill it quickly. */
-const roomyFlags = ["--quota-backend-bytes", String(64 * 1024 ** 3), "--max-txn-ops", "100000"];
+/** A quota and a transaction limit that are large enough for every row. */
+const largeLimitFlags = ["--quota-backend-bytes", String(64 * 1024 ** 3), "--max-txn-ops", "100000"];
 
-export class Scene {
+export class RowRun {
   readonly kind: MemberKind;
   readonly size: number;
   readonly measured: Measured[] = [];
   readonly #limits: Limits;
-  /** In the order in which they were made; the last one goes first. */
+  /** Cleanup functions in order of creation. They run in reverse order. */
   readonly #removals: (() => unknown)[] = [];
-  /** Rejects when a member that was not asked to has ended. */
+  /** Rejects when a member exits unexpectedly. */
   readonly #ended: Promise<never>;
   #onEnd: (error: Error) => void = () => {};
 
@@ -71,8 +71,8 @@ export class Scene {
     this.#ended.catch(() => {});
   }
 
-  /** Runs the row to its end, or until a member ends under it, and removes what it made. */
-  async play(row: Row): Promise<void> {
+  /** Runs the row until it finishes or a member exits unexpectedly, and then cleans up. */
+  async run(row: Row): Promise<void> {
     try {
       await Promise.race([row.run(this), this.#ended]);
     } finally {
@@ -84,28 +84,28 @@ export class Scene {
     this.#removals.push(remove);
   }
 
-  async folder(): Promise<string> {
-    const folder = await mkdtemp(join(tmpdir(), "scale-"));
-    this.finally(() => rm(folder, { recursive: true, force: true }));
-    return folder;
+  async dir(): Promise<string> {
+    const dir = await mkdtemp(join(tmpdir(), "scale-"));
+    this.finally(() => rm(dir, { recursive: true, force: true }));
+    return dir;
   }
 
-  /** Starts a member; a row whose member may end says so by `mayEnd`. */
-  async start(options: Partial<MemberOptions> & { readonly mayEnd?: boolean } = {}): Promise<Subject> {
+  /** Starts a member. Set `mayExit` if the member is allowed to exit during the row. */
+  async start(options: Partial<MemberOptions> & { readonly mayExit?: boolean } = {}): Promise<Subject> {
     const kind = options.kind ?? this.kind;
     const member = await start({
       readyTimeoutMs,
       ...options,
       kind,
-      flags: [...roomyFlags, ...(options.flags ?? [])],
+      flags: [...largeLimitFlags, ...(options.flags ?? [])],
       env: { ...this.#environment(), ...options.env },
     });
     const client = new TestClient(member.endpoint, callTimeoutMs);
     const meter = new Meter(member, kind === "etcdlike" ? this.#limits.memoryMib * mebibyte : Infinity);
     let isStopped = false;
-    let isStopping = options.mayEnd === true;
+    let isStopping = options.mayExit === true;
     void member.exited.then((code) => {
-      if (!isStopping) this.#onEnd(new Error(`${kind} ended with ${code ?? "a signal"}`));
+      if (!isStopping) this.#onEnd(new Error(`${kind} exited with ${code ?? "a signal"}`));
     });
     const stop = async () => {
       if (isStopped) return;
@@ -119,7 +119,7 @@ export class Scene {
     return { member, client, meter, stop };
   }
 
-  /** Measures work on a member, and returns what came of it. The work may add how long each of its requests took. */
+  /** Measures work on a member, and returns its result. The work may append its request latencies to `requestsMs`. */
   async measure<T>(what: string, { meter }: Subject, work: (requestsMs: number[]) => Promise<T>): Promise<T> {
     const requestsMs: number[] = [];
     let result: T | undefined;
@@ -131,7 +131,7 @@ export class Scene {
     return result as T;
   }
 
-  /** Measures a program that ends by itself: one of etcd's tools by its path, or a command of ours. */
+  /** Measures a one-shot command: an etcd tool if `program` is given, or else an etcdlike command. */
   async command(what: string, args: readonly string[], program?: string): Promise<void> {
     const [path, all] = program === undefined ? [nodePath, [binPath, ...args]] : [program, [...args]];
     await this.measureProcess(what, async (onSpawned) => {
@@ -140,21 +140,21 @@ export class Scene {
         env: { ...process.env, ...this.#environment() },
       });
       if (child.pid !== undefined) onSpawned(child.pid);
-      let said = "";
+      let output = "";
       child.stderr.on("data", (chunk: Buffer) => {
-        said = (said + chunk.toString()).slice(-outputCharsMax);
+        output = (output + chunk.toString()).slice(-outputCharsMax);
       });
       await new Promise<void>((resolve, reject) => {
         child.on("error", reject);
         child.on("close", (code) => {
           if (code === 0) resolve();
-          else reject(new Error(`${what}: ${args.join(" ")} ended with ${code}: ${said}`));
+          else reject(new Error(`${what}: ${args.join(" ")} exited with ${code}: ${output}`));
         });
       });
     });
   }
 
-  /** Measures a process from its beginning until `work` is done. */
+  /** Measures a process from its start until `work` is done. */
   async measureProcess<T>(what: string, work: (onSpawned: (pid: number) => void) => Promise<T>): Promise<T> {
     const startedMs = performance.now();
     let isDone = false;
@@ -162,12 +162,12 @@ export class Scene {
     let watching = Promise.resolve();
     const watch = async (pid: number) => {
       while (!isDone) {
-        // A process that has just ended is listed without memory, and then no more.
+        // A process that has just exited is listed without memory, and then disappears.
         const memory = await memoryOf(pid).catch(() => undefined);
         peak = Math.max(peak, memory?.anonymous || 0);
         const [cpu] = await cpuSecondsOf(String(pid)).catch(() => [0]);
         cpuSeconds = Math.max(cpuSeconds, cpu);
-        await delay(betweenLooksMs);
+        await delay(pollIntervalMs);
       }
     };
     try {
@@ -187,6 +187,6 @@ export class Scene {
   }
 }
 
-export function hold(isSo: boolean, what: string): void {
-  if (!isSo) throw new Error(`it does not hold that ${what}`);
+export function expect(condition: boolean, what: string): void {
+  if (!condition) throw new Error(`expected that ${what}`);
 }

@@ -1,4 +1,4 @@
-// Snapshots taken the way operators take them.
+// Saves a snapshot with etcdctl, as an administrator does.
 import { etcdctl } from "../tools/etcdctl.ts";
 import type { Member } from "../tools/member.ts";
 

@@ -1,4 +1,4 @@
-// The table of a run: what each work took at both sizes, and what grew faster than its size.
+// The result table: the cost of each step at both sizes, with marks for superlinear growth.
 import type { MemberKind } from "../tools/member.ts";
 import type { Figures } from "./meter.ts";
 
@@ -8,11 +8,11 @@ export interface Run {
   readonly figures: ReadonlyMap<string, Figures>;
 }
 
-/** Shorter times say more of the machine than of the member. */
+/** Shorter times mostly reflect noise on the machine. */
 const noiseSeconds = 0.3;
 const allowed = 2;
 
-/** Lines of Markdown, one a work, kind and size. */
+/** Returns a Markdown table with one line per step, member kind and size. */
 export function tableOf(unit: string, runs: readonly Run[]): string {
   const works = new Set(runs.flatMap(({ figures }) => [...figures.keys()]));
   const lines = [
@@ -35,8 +35,8 @@ export function tableOf(unit: string, runs: readonly Run[]): string {
 }
 
 /**
- * Says where processor time grew more than twice as much as the size. A person reads it: times never fail a run, since
- * they depend on what else the machine does.
+ * Marks a step whose CPU time grew more than twice as fast as the size. The mark is only for the reader: times never
+ * fail a run, because they depend on other load on the machine.
  */
 function markOf(run: Run, smaller: Run | undefined, work: string): string {
   const [before, after] = [smaller?.figures.get(work), run.figures.get(work)];

@@ -1,4 +1,4 @@
-// Watches on one connection that count their events without keeping them, and may stop reading for a while.
+// Watches on one connection. Events are counted but not kept, and reading can be paused.
 import {
   type Client,
   type ClientDuplexStream,
@@ -10,7 +10,7 @@ import { encode, type InputMessage } from "../conformance/messages.ts";
 
 const path = "/etcdserverpb.Watch/Watch";
 const receivedBytesMax = 512 * 1024 * 1024;
-/** Tags of WatchResponse: number and wire type. */
+/** Protobuf tags of WatchResponse, which combine the field number and the wire type. */
 const tags = { created: 0x18, canceled: 0x20, event: 0x5a } as const;
 
 export class WatchLoad {
@@ -34,7 +34,7 @@ export class WatchLoad {
     for (const create_request of watches) this.#call.write(encode("WatchRequest", { create_request }));
   }
 
-  /** Stops reading: what comes fills the windows, and then waits in the member. */
+  /** Stops reading. New events fill the flow control windows, and then queue in the member. */
   pause(): void {
     this.#call.pause();
   }
@@ -43,7 +43,7 @@ export class WatchLoad {
     this.#call.resume();
   }
 
-  /** Resolves when so many events have come. */
+  /** Resolves when this many events have arrived. */
   async received(events: number): Promise<void> {
     await this.#until(() => this.events >= events);
   }
@@ -71,7 +71,7 @@ export class WatchLoad {
     this.#wake();
   }
 
-  /** Reads the tags of a response alone: a full decoding would cost more than what is measured. */
+  /** Reads only the tags of a response, because a full decode would cost more than the work being measured. */
   #count(bytes: Buffer): void {
     let at = 0;
     const varint = () => {

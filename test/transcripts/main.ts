@@ -1,6 +1,6 @@
 // Replays the golden transcripts of etcd-io/raft (Apache-2.0) against our Raft core: `npm run test:transcripts`.
 // They come from the Go module that the pinned etcd 3.7 depends on. Those in ../shared/raft-testdata are replayed too,
-// where that folder exists.
+// if that directory exists.
 import { execFileSync, spawnSync } from "node:child_process";
 import { existsSync, mkdtempSync, rmSync, symlinkSync } from "node:fs";
 import { tmpdir } from "node:os";
@@ -13,14 +13,14 @@ const downloaded = execFileSync("go", ["mod", "download", "-json", "go.etcd.io/r
 });
 const { Dir: raft } = JSON.parse(downloaded) as { Dir: string };
 
-// The name of a folder tells the replay which form its transcripts have.
-const folder = mkdtempSync(join(tmpdir(), "etcdlike-transcripts-"));
-symlinkSync(join(raft, "testdata"), join(folder, "interaction"));
-for (const form of ["quorum", "confchange"]) symlinkSync(join(raft, form, "testdata"), join(folder, form));
+// The directory name tells the replay which format its transcripts have.
+const dir = mkdtempSync(join(tmpdir(), "etcdlike-transcripts-"));
+symlinkSync(join(raft, "testdata"), join(dir, "interaction"));
+for (const form of ["quorum", "confchange"]) symlinkSync(join(raft, form, "testdata"), join(dir, form));
 const shared = join(checkout, "..", "shared", "raft-testdata");
-if (existsSync(shared)) symlinkSync(shared, join(folder, "shared"));
+if (existsSync(shared)) symlinkSync(shared, join(dir, "shared"));
 
 const replay = join(checkout, "node", "core", "raft", "testing", "main.ts");
-const { status } = spawnSync(process.execPath, [replay, folder], { stdio: "inherit" });
-rmSync(folder, { recursive: true });
+const { status } = spawnSync(process.execPath, [replay, dir], { stdio: "inherit" });
+rmSync(dir, { recursive: true });
 process.exitCode = status ?? 1;

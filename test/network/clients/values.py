@@ -1,5 +1,5 @@
-"""Moves large values the way programs with grpcio do, all over one channel. The last part of a key is the SHA-256 of its
-value, so that every reader knows whether a value is whole.
+"""Transfers large values over one channel, as a grpcio program does. Each key ends with the SHA-256 of its
+value, so every reader can check that a value is intact.
 
     values.py ENDPOINT write PREFIX COUNT BYTES
     values.py ENDPOINT read PREFIX COUNT
@@ -15,7 +15,7 @@ import threading
 
 import grpc
 
-PATIENCE = 180
+TIMEOUT = 180
 IDENTITY = dict(request_serializer=lambda b: b, response_deserializer=lambda b: b)
 OPTIONS = [("grpc.max_receive_message_length", -1), ("grpc.max_send_message_length", -1)]
 
@@ -34,7 +34,7 @@ def field(number, content):
 
 
 def fields(message):
-    """Number and content of each field; all are integers or bytes."""
+    """Yields the number and content of each field. All fields are varints or bytes."""
     view, at = memoryview(message), 0
 
     def integer():
@@ -57,7 +57,7 @@ def fields(message):
         yield tag >> 3, content
 
 
-def check_whole(prefix, key_value):
+def check_intact(prefix, key_value):
     content = dict(fields(key_value))
     key, value = bytes(content[1]), content[5]
     assert key == prefix + digest(value), f"{len(value)} bytes of {key} have the digest {digest(value)}"
@@ -70,42 +70,42 @@ def digest(content):
 def puts(channel, prefix, count, size):
     put = channel.unary_unary("/etcdserverpb.KV/Put", **IDENTITY)
     values = [os.urandom(size) for _ in range(count)]
-    calls = [put.future(field(1, prefix + digest(value)) + field(2, value), timeout=PATIENCE) for value in values]
+    calls = [put.future(field(1, prefix + digest(value)) + field(2, value), timeout=TIMEOUT) for value in values]
     for call in calls:
         call.result()
 
 
-def a_range(channel, prefix, count):
+def check_range(channel, prefix, count):
     call = channel.unary_unary("/etcdserverpb.KV/Range", **IDENTITY)
-    answer = call(field(1, prefix) + field(2, prefix + b"~"), timeout=PATIENCE)
-    found = [content for number, content in fields(answer) if number == 2]
+    response = call(field(1, prefix) + field(2, prefix + b"~"), timeout=TIMEOUT)
+    found = [content for number, content in fields(response) if number == 2]
     for key_value in found:
-        check_whole(prefix, key_value)
+        check_intact(prefix, key_value)
     assert len(found) == count, f"{len(found)} of {count} keys"
 
 
-def a_watch(channel, prefix, count):
+def check_watch(channel, prefix, count):
     done = threading.Event()
 
     def outgoing():
         from_first_revision = varint(3 << 3) + varint(1)
         yield field(1, field(1, prefix) + field(2, prefix + b"~") + from_first_revision)
-        done.wait(PATIENCE)
+        done.wait(TIMEOUT)
 
-    stream = channel.stream_stream("/etcdserverpb.Watch/Watch", **IDENTITY)(outgoing(), timeout=PATIENCE)
+    stream = channel.stream_stream("/etcdserverpb.Watch/Watch", **IDENTITY)(outgoing(), timeout=TIMEOUT)
     seen = 0
     while seen < count:
         for event in (content for number, content in fields(next(stream)) if number == 11):
-            check_whole(prefix, dict(fields(event))[2])
+            check_intact(prefix, dict(fields(event))[2])
             seen += 1
     done.set()
     stream.cancel()
     assert seen == count, f"{seen} of {count} events"
 
 
-def a_snapshot(channel):
+def check_snapshot(channel):
     call = channel.unary_stream("/etcdserverpb.Maintenance/Snapshot", **IDENTITY)
-    parts = (dict(fields(part)).get(3, b"") for part in call(b"", timeout=PATIENCE))
+    parts = (dict(fields(part)).get(3, b"") for part in call(b"", timeout=TIMEOUT))
     content = b"".join(parts)
     assert hashlib.sha256(content[:-32]).digest() == content[-32:], f"{len(content)} bytes with a wrong digest"
 
@@ -128,9 +128,9 @@ def main():
             size = int(sys.argv[5])
             report(f"{count} puts of {size} bytes at once", lambda: puts(channel, prefix, count, size))
         else:
-            report("a range", lambda: a_range(channel, prefix, count))
-            report("a watch from the first revision", lambda: a_watch(channel, prefix, count))
-            report("a snapshot", lambda: a_snapshot(channel))
+            report("a range", lambda: check_range(channel, prefix, count))
+            report("a watch from the first revision", lambda: check_watch(channel, prefix, count))
+            report("a snapshot", lambda: check_snapshot(channel))
 
         def connected_once():
             names = [state.name for state in states]

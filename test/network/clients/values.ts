@@ -1,17 +1,17 @@
-// Moves large values the way programs with grpc-js do. The last part of a key is the SHA-256 of its value, so that every
-// reader knows whether a value is whole.
+// Transfers large values as a grpc-js program does. Each key ends with the SHA-256 of its value, so every reader can
+// check that a value is intact.
 //
 //   values.ts ENDPOINT write PREFIX COUNT BYTES
 //   values.ts ENDPOINT read PREFIX COUNT
 //
-// It prints a JSON line for each check. A grpc-js client takes 64 KB a round trip, so each check has a client of its own,
-// and they run together.
+// It prints one JSON line per check. A grpc-js client receives only 64 KB per round trip, so the checks run
+// concurrently, each with its own client.
 import assert from "node:assert/strict";
 import { createHash, randomBytes } from "node:crypto";
 import { Client, connectivityState, credentials, Metadata, type ServiceError } from "@grpc/grpc-js";
 import { services } from "../../../node/wire/services.ts";
 
-const patienceMs = 180_000;
+const timeoutMs = 180_000;
 const { range, put } = services.kv;
 const { watch } = services.watch;
 const { snapshot } = services.maintenance;
@@ -20,7 +20,7 @@ const [endpoint = "", what, prefix = "", count = "", size = ""] = process.argv.s
 const key = Buffer.from(prefix);
 const rangeEnd = Buffer.from(`${prefix}~`);
 const pass = (bytes: Buffer): Buffer => bytes;
-const deadline = () => Date.now() + patienceMs;
+const deadline = () => Date.now() + timeoutMs;
 const digest = (bytes: Uint8Array) => createHash("sha256").update(bytes).digest("hex");
 
 interface KeyValue {
@@ -28,17 +28,17 @@ interface KeyValue {
   readonly value: Uint8Array;
 }
 
-function checkWhole(found: KeyValue | undefined): void {
+function checkIntact(found: KeyValue | undefined): void {
   assert.ok(found);
   assert.equal(prefix + digest(found.value), Buffer.from(found.key).toString());
 }
 
 function call(client: Client, path: string, message: Uint8Array): Promise<Buffer> {
   return new Promise((resolve, reject) => {
-    const onAnswer = (error: ServiceError | null, answer?: Buffer) =>
-      error === null ? resolve(answer as Buffer) : reject(error);
+    const onResponse = (error: ServiceError | null, response?: Buffer) =>
+      error === null ? resolve(response as Buffer) : reject(error);
     const options = { deadline: deadline() };
-    client.makeUnaryRequest(path, pass, pass, Buffer.from(message), new Metadata(), options, onAnswer);
+    client.makeUnaryRequest(path, pass, pass, Buffer.from(message), new Metadata(), options, onResponse);
   });
 }
 
@@ -53,7 +53,7 @@ async function putAll(client: Client): Promise<void> {
 async function readRange(client: Client): Promise<void> {
   const request = range.request.create({ key, rangeEnd });
   const { kvs } = range.response.decode(await call(client, range.path, range.request.encode(request)));
-  for (const found of kvs) checkWhole(found);
+  for (const found of kvs) checkIntact(found);
   assert.equal(kvs.length, Number(count));
 }
 
@@ -66,7 +66,7 @@ async function readWatch(client: Client): Promise<void> {
   let seen = 0;
   for await (const message of stream) {
     const { events } = watch.response.decode(message as Buffer);
-    for (const { kv } of events) checkWhole(kv);
+    for (const { kv } of events) checkIntact(kv);
     seen += events.length;
     if (seen >= Number(count)) break;
   }
@@ -82,7 +82,7 @@ async function readSnapshot(client: Client): Promise<void> {
   assert.equal(digest(bytes.subarray(0, -32)), bytes.subarray(-32).toString("hex"));
 }
 
-/** Runs a check over a client of its own, which must keep its connection. */
+/** Runs a check with a new client, and fails it if that client loses its connection. */
 async function report(name: string, check: (client: Client) => Promise<void>): Promise<void> {
   const client = new Client(endpoint, credentials.createInsecure(), {
     "grpc.max_receive_message_length": -1,

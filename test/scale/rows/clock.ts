@@ -1,25 +1,25 @@
-// A clock that is set back an hour: leases end when their time is over, and not an hour later. A real etcd asks the kernel for
-// the time in a way that cannot be changed for one process, so it takes no part.
+// Sets the clock back one hour. Leases must still expire after their TTL, not an hour later. etcd is excluded, because
+// it reads the time from the kernel in a way that cannot be faked for one process.
 import { writeFile } from "node:fs/promises";
 import { join } from "node:path";
 import { setTimeout as delay } from "node:timers/promises";
 import { succeed } from "../../e2e/support/kv.ts";
 import { debianTool } from "../../tools/debian.ts";
-import { hold, type Row } from "../scene.ts";
+import { expect, type Row } from "../scene.ts";
 
 const shortSeconds = 5;
 const longSeconds = 1_000;
-const betweenLooksMs = 100;
+const pollIntervalMs = 100;
 
 export const clock: Row = {
   name: "clock",
   unit: "leases while the clock goes back an hour",
   size: 10_000,
   kinds: ["etcdlike"],
-  async run(scene) {
-    const offset = join(await scene.folder(), "offset");
+  async run(rowRun) {
+    const offset = join(await rowRun.dir(), "offset");
     await writeFile(offset, "+0");
-    const subject = await scene.start({
+    const subject = await rowRun.start({
       env: {
         LD_PRELOAD: await debianTool("libfaketime"),
         FAKETIME_TIMESTAMP_FILE: offset,
@@ -29,20 +29,20 @@ export const clock: Row = {
     });
     const { client, member } = subject;
     const grant = async (first: number, TTL: number) => {
-      for (let ID = first; ID < first + scene.size / 2; ID++)
+      for (let ID = first; ID < first + rowRun.size / 2; ID++)
         await succeed(client, "LeaseGrant", { ID, TTL });
     };
     await grant(1, longSeconds);
-    await grant(scene.size + 1, shortSeconds);
+    await grant(rowRun.size + 1, shortSeconds);
     const memberTime = async () =>
       Date.parse((await fetch(`${member.clientUrl}/health`)).headers.get("date") ?? "");
     await writeFile(offset, "-3600");
-    await scene.measure("the short ones end", subject, async () => {
-      while ((await countOf(client)) > Math.ceil(scene.size / 2)) await delay(betweenLooksMs);
+    await rowRun.measure("the short leases expire", subject, async () => {
+      while ((await countOf(client)) > Math.ceil(rowRun.size / 2)) await delay(pollIntervalMs);
     });
-    hold((await memberTime()) < Date.now() - 3_000_000, "the member's clock went back");
+    expect((await memberTime()) < Date.now() - 3_000_000, "the member's clock went back");
     const { TTL, grantedTTL } = await succeed(client, "LeaseTimeToLive", { ID: 1 });
-    hold(Number(TTL) > 0 && Number(TTL) <= Number(grantedTTL), `a long lease lives on, with ${TTL} s`);
+    expect(Number(TTL) > 0 && Number(TTL) <= Number(grantedTTL), `a long lease lives on, with ${TTL} s`);
     await succeed(client, "Put", { key: "after", value: "x", lease: 1 });
   },
 };

@@ -1,5 +1,6 @@
-// Three members apply one deletion of very many keys while clients write. Writes may time out meanwhile, since entries are
-// applied in order. But the leader stays, nothing that was acknowledged is lost, and all end with the same history.
+// Three members apply one deletion of very many keys while clients write. Writes may time out meanwhile, because
+// entries are applied in order. But the leader must not change, no acknowledged write may be lost, and all hashes must
+// match.
 import { setTimeout as delay } from "node:timers/promises";
 import { must } from "../../../node/lib/assert.ts";
 import type { TestClient } from "../../conformance/client.ts";
@@ -7,25 +8,25 @@ import type { Message } from "../../conformance/messages.ts";
 import { succeed } from "../../e2e/support/kv.ts";
 import { freePorts } from "../../tools/ports.ts";
 import { deleteAll, fill, keyOf } from "../bulk.ts";
-import { hold, type Row, type Scene, type Subject } from "../scene.ts";
+import { expect, type Row, type RowRun, type Subject } from "../scene.ts";
 
 const betweenPutsMs = 10;
-/** After the deletion a member may still refuse so many writes, each after some seconds. */
-const refusalsMax = 100;
-/** Four processes share the machine, and other suites may, too. */
-const patient = ["--election-timeout", "5000"];
+/** After the deletion, this many writes may still fail on a member, each after a few seconds. */
+const failuresMax = 100;
+/** A long election timeout, because four processes and possibly other suites share the machine. */
+const longTimeoutFlags = ["--election-timeout", "5000"];
 
 export const cluster: Row = {
   name: "cluster",
-  unit: "keys deleted at once on three members",
+  unit: "keys deleted in one request on three members",
   size: 5_000_000,
-  async run(scene) {
-    const subjects = await startThree(scene);
+  async run(rowRun) {
+    const subjects = await startThree(rowRun);
     const first = must(subjects[0], "the cluster has members");
-    await fill(first.member, { prefix: "k", count: scene.size, valueBytes: 8 });
+    await fill(first.member, { prefix: "k", count: rowRun.size, valueBytes: 8 });
     const termOf = async () => (await succeed(first.client, "Status", {}))["raftTerm"];
     const term = await termOf();
-    const written = await scene.measure("delete all under writes", first, async () => {
+    const written = await rowRun.measure("delete all under writes", first, async () => {
       let isDeleted = false;
       const [keys] = await Promise.all([
         Promise.all(subjects.map(({ client }, i) => write(client, `w${i}/`, () => isDeleted))),
@@ -33,38 +34,38 @@ export const cluster: Row = {
       ]);
       return keys.flat();
     });
-    hold((await termOf()) === term, "the leader stays");
+    expect((await termOf()) === term, "the leader stays");
     const { header, kvs } = await succeed(first.client, "Range", { key: "k", range_end: "x" });
     const stored = new Set((kvs as Message[]).map(({ key }) => Buffer.from(key as Uint8Array).toString()));
-    hold(
+    expect(
       written.every((key) => stored.has(key)),
       "every acknowledged key is there",
     );
     const revision = Number((header as Message)["revision"]);
     const hashes = await Promise.all(subjects.map(({ client }) => hashAt(client, revision)));
-    hold(new Set(hashes).size === 1, `the members have one hash, not ${hashes}`);
+    expect(new Set(hashes).size === 1, `the members have one hash, not ${hashes}`);
   },
 };
 
-async function startThree(scene: Scene): Promise<readonly Subject[]> {
+async function startThree(rowRun: RowRun): Promise<readonly Subject[]> {
   const all = [await freePorts(), await freePorts(), await freePorts()];
   const initial = all.map(({ peer }, i) => `m${i}=http://127.0.0.1:${peer}`).join(",");
   return Promise.all(
     all.map((ports, i) =>
-      scene.start({ ports, flags: ["--name", `m${i}`, "--initial-cluster", initial, ...patient] }),
+      rowRun.start({ ports, flags: ["--name", `m${i}`, "--initial-cluster", initial, ...longTimeoutFlags] }),
     ),
   );
 }
 
-/** Puts keys until one is acknowledged after the deletion, and returns those that were acknowledged. */
+/** Puts keys until a put is acknowledged after the deletion, and returns the acknowledged keys. */
 async function write(client: TestClient, prefix: string, isDeleted: () => boolean): Promise<string[]> {
   const keys: string[] = [];
-  for (let i = 0, refusals = 0; ; i++) {
+  for (let i = 0, failures = 0; ; i++) {
     const isLate = isDeleted();
     const { ok } = await client.call("Put", { key: keyOf(prefix, i), value: "x" });
     if (ok) keys.push(keyOf(prefix, i));
     if (ok && isLate) return keys;
-    if (isLate) hold(++refusals < refusalsMax, "every member takes writes again");
+    if (isLate) expect(++failures < failuresMax, "every member accepts writes again");
     await delay(betweenPutsMs);
   }
 }

@@ -1,20 +1,20 @@
-// Connections that do nothing, and half as many again that arrive at once.
+// Many idle connections, followed by a burst of 50 % more.
 import { connect, type Socket } from "node:net";
-import { hold, type Row } from "../scene.ts";
+import { expect, type Row } from "../scene.ts";
 
-/** An HTTP/2 client's first bytes with empty settings; the server answers with its own. */
+/** An HTTP/2 client preface with empty settings. The server responds with its own settings. */
 const preface = Buffer.from("PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n\0\0\0\x04\0\0\0\0\0", "latin1");
-const arrivingTogether = 100;
+const batchSize = 100;
 
 export const connections: Row = {
   name: "connections",
   unit: "idle connections",
   size: 10_000,
-  async run(scene) {
-    const subject = await scene.start();
+  async run(rowRun) {
+    const subject = await rowRun.start();
     const { port } = new URL(subject.member.clientUrl);
     const sockets: Socket[] = [];
-    scene.finally(() => {
+    rowRun.finally(() => {
       for (const socket of sockets) socket.destroy();
     });
     const open = async (count: number) => {
@@ -22,16 +22,15 @@ export const connections: Row = {
       sockets.push(...opened);
       await Promise.all(opened.map(isServed));
     };
-    await scene.measure("open, 100 at a time", subject, async () => {
-      for (let left = scene.size; left > 0; left -= arrivingTogether)
-        await open(Math.min(left, arrivingTogether));
+    await rowRun.measure("open, 100 at a time", subject, async () => {
+      for (let left = rowRun.size; left > 0; left -= batchSize) await open(Math.min(left, batchSize));
     });
-    await scene.measure("half as many more at once", subject, () => open(Math.ceil(scene.size / 2)));
-    hold(
+    await rowRun.measure("half as many more at once", subject, () => open(Math.ceil(rowRun.size / 2)));
+    expect(
       sockets.every((socket) => !socket.destroyed),
       "all connections stay",
     );
-    await scene.measure("all close", subject, async () => {
+    await rowRun.measure("all close", subject, async () => {
       await Promise.all(
         sockets.map((socket) => new Promise((resolve) => socket.on("close", resolve).destroy())),
       );

@@ -1,6 +1,6 @@
-// Keys deleted in one request under a tenth as many watchers, each of its own ten keys, and one of all of them.
+// Deletes many keys in one request, with one watcher for every 10 keys and one more for all keys.
 import { deleteAll, fill, keyOf } from "../bulk.ts";
-import { hold, type Row } from "../scene.ts";
+import { expect, type Row } from "../scene.ts";
 import { WatchLoad } from "../watch-load.ts";
 
 const keysPerWatch = 10;
@@ -9,32 +9,32 @@ const all = { key: "d", range_end: "e" };
 
 export const deletion: Row = {
   name: "deletion",
-  unit: "watched keys deleted at once",
+  unit: "watched keys deleted in one request",
   size: 100_000,
-  async run(scene) {
-    const subject = await scene.start();
+  async run(rowRun) {
+    const subject = await rowRun.start();
     const { client, member } = subject;
-    await fill(member, { prefix: "d", count: scene.size, valueBytes: 256 });
-    const watches = Array.from({ length: Math.ceil(scene.size / keysPerWatch) }, (_, i) => ({
+    await fill(member, { prefix: "d", count: rowRun.size, valueBytes: 256 });
+    const watches = Array.from({ length: Math.ceil(rowRun.size / keysPerWatch) }, (_, i) => ({
       key: keyOf("d", i * keysPerWatch),
       range_end: keyOf("d", (i + 1) * keysPerWatch),
     }));
     const loads = [new WatchLoad(member.endpoint, [all])];
-    const expected = [scene.size];
+    const expected = [rowRun.size];
     for (let i = 0; i < watches.length; i += watchesPerConnection) {
       const some = watches.slice(i, i + watchesPerConnection);
       loads.push(new WatchLoad(member.endpoint, some));
-      expected.push(Math.min(scene.size, (i + some.length) * keysPerWatch) - i * keysPerWatch);
+      expected.push(Math.min(rowRun.size, (i + some.length) * keysPerWatch) - i * keysPerWatch);
       await loads.at(-1)?.allCreated(some.length);
     }
     await loads[0]?.allCreated(1);
-    await scene.measure("delete, and tell all watchers", subject, async () => {
+    await rowRun.measure("delete, and notify all watchers", subject, async () => {
       await deleteAll(client, all);
       await Promise.all(loads.map((load, i) => load.received(expected[i] ?? 0)));
     });
-    hold(
+    expect(
       loads.every((load, i) => load.events === expected[i]),
-      "each watcher is told once of each of its keys",
+      "each watcher gets one event for each of its keys",
     );
     for (const load of loads) load.close();
   },

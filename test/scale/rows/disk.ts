@@ -1,55 +1,58 @@
-// A disk that fills under writes, while the store's flushes run. The member may end; with more room it starts again, and all it
-// acknowledged is there.
+// Fills the disk with writes while the store flushes. The member may exit. With more free space it must restart and
+// have every acknowledged write.
 import { execFileSync } from "node:child_process";
 import { exitCodes } from "../../../node/lib/fatal.ts";
 import type { TestClient } from "../../conformance/client.ts";
 import { succeed } from "../../e2e/support/kv.ts";
 import { keyOf } from "../bulk.ts";
-import { hold, type Row } from "../scene.ts";
+import { expect, type Row } from "../scene.ts";
 
-/** What a member takes without data: etcd makes two log files of 64 MB at once. */
+/** The disk space of an empty member: etcd preallocates two 64 MB WAL files. */
 const emptyMib = 192;
 const valueBytes = 10_000;
 const keysPerTxn = 100;
-const lanes = 4;
+const workers = 4;
 
 export const disk: Row = {
   name: "disk",
   unit: "MB until the disk is full",
   size: 1_000,
-  async run(scene) {
-    const dataDir = await scene.folder();
-    const mib = emptyMib + scene.size;
+  async run(rowRun) {
+    const dataDir = await rowRun.dir();
+    const mib = emptyMib + rowRun.size;
     execFileSync("mount", ["-t", "tmpfs", "-o", `size=${mib}m,mode=0700`, "tmpfs", dataDir]);
-    scene.finally(() => execFileSync("umount", ["--lazy", dataDir]));
-    const subject = await scene.start({ dataDir, mayEnd: true });
-    const acknowledged = await scene.measure("write until it refuses", subject, () =>
-      writeUntilRefused(subject.client),
+    rowRun.finally(() => execFileSync("umount", ["--lazy", dataDir]));
+    const subject = await rowRun.start({ dataDir, mayExit: true });
+    const acknowledged = await rowRun.measure("write until a write fails", subject, () =>
+      writeUntilRejected(subject.client),
     );
-    hold(acknowledged > 0, "some writes are taken");
+    expect(acknowledged > 0, "some writes are accepted");
     await subject.stop();
-    if (scene.kind === "etcdlike") {
+    if (rowRun.kind === "etcdlike") {
       const code = await subject.member.exited;
-      hold(code === 0 || code === exitCodes.DISK_FULL, `it ends as DISK_FULL, or goes on, not with ${code}`);
+      expect(
+        code === 0 || code === exitCodes.DISK_FULL,
+        `the member exits with DISK_FULL or 0, not with ${code}`,
+      );
     }
 
     execFileSync("mount", ["-o", `remount,size=${2 * mib}m`, dataDir]);
-    const again = await scene.measureProcess("start again with more room", (onSpawned) =>
-      scene.start({ dataDir, onSpawned }),
+    const again = await rowRun.measureProcess("restart with more free space", (onSpawned) =>
+      rowRun.start({ dataDir, onSpawned }),
     );
     const { count } = await succeed(again.client, "Range", { key: "f", range_end: "g", count_only: true });
-    hold(Number(count) >= acknowledged, `all ${acknowledged} keys are there, not ${count}`);
+    expect(Number(count) >= acknowledged, `all ${acknowledged} keys are there, not ${count}`);
     await succeed(again.client, "Put", { key: "after", value: "x" });
   },
 };
 
-/** How many keys were acknowledged. */
-async function writeUntilRefused(client: TestClient): Promise<number> {
+/** Returns the number of acknowledged keys. */
+async function writeUntilRejected(client: TestClient): Promise<number> {
   const value = "x".repeat(valueBytes);
   let [next, acknowledged] = [0, 0];
-  let isRefused = false;
-  const lane = async () => {
-    while (!isRefused) {
+  let isRejected = false;
+  const worker = async () => {
+    while (!isRejected) {
       const first = next;
       next += keysPerTxn;
       const success = Array.from({ length: keysPerTxn }, (_, i) => ({
@@ -57,9 +60,9 @@ async function writeUntilRefused(client: TestClient): Promise<number> {
       }));
       const outcome = await client.call("Txn", { success });
       if (outcome.ok) acknowledged += keysPerTxn;
-      else isRefused = true;
+      else isRejected = true;
     }
   };
-  await Promise.all(Array.from({ length: lanes }, lane));
+  await Promise.all(Array.from({ length: workers }, worker));
   return acknowledged;
 }

@@ -1,13 +1,14 @@
-// Huge revisions that a real etcd made: a learner receives a store that holds one, and applies the entries of further ones.
+// Huge revisions created by a real etcd: a learner receives a snapshot that contains one, and then applies more from
+// the log.
 
 import { setTimeout as delay } from "node:timers/promises";
 import type { Message } from "../../conformance/messages.ts";
 import { succeed } from "../../e2e/support/kv.ts";
 import { freePorts } from "../../tools/ports.ts";
 import { deleteAll, fill } from "../bulk.ts";
-import { hold, type Row, type Subject } from "../scene.ts";
+import { expect, type Row, type Subject } from "../scene.ts";
 
-const betweenLooksMs = 20;
+const pollIntervalMs = 20;
 const all = { key: "k", range_end: "l" };
 const large = ["--max-request-bytes", String(256 * 1024 * 1024)];
 
@@ -15,9 +16,9 @@ export const foreign: Row = {
   name: "foreign",
   unit: "changes in one revision of a real etcd",
   size: 1_000_000,
-  async run(scene) {
-    const leader = await scene.start({ kind: "etcd", flags: large });
-    const bulk = { prefix: "k", count: scene.size, valueBytes: 100 };
+  async run(rowRun) {
+    const leader = await rowRun.start({ kind: "etcd", flags: large });
+    const bulk = { prefix: "k", count: rowRun.size, valueBytes: 100 };
     await fill(leader.member, bulk);
     await deleteAll(leader.client, all);
 
@@ -25,8 +26,8 @@ export const foreign: Row = {
     const peerUrl = `http://127.0.0.1:${ports.peer}`;
     await succeed(leader.client, "MemberAdd", { peerURLs: [peerUrl], isLearner: true });
     const initialCluster = `default=${leader.member.peerUrl},learner=${peerUrl}`;
-    const learner = await scene.measureProcess("join and receive the store", async (onSpawned) => {
-      const joined = await scene.start({
+    const learner = await rowRun.measureProcess("join and receive the store", async (onSpawned) => {
+      const joined = await rowRun.start({
         ports,
         onSpawned,
         flags: [
@@ -42,13 +43,13 @@ export const foreign: Row = {
       await caughtUp(joined, leader);
       return joined;
     });
-    await scene.measure("apply a transaction of a tenth as many puts", learner, async () => {
-      await fill(leader.member, { ...bulk, count: scene.size / 10, keysPerTxn: scene.size / 10 });
+    await rowRun.measure("apply a transaction of a tenth as many puts", learner, async () => {
+      await fill(leader.member, { ...bulk, count: rowRun.size / 10, keysPerTxn: rowRun.size / 10 });
       await caughtUp(learner, leader);
     });
     await fill(leader.member, bulk);
     await caughtUp(learner, leader);
-    await scene.measure("apply a deletion of all", learner, async () => {
+    await rowRun.measure("apply a deletion of all", learner, async () => {
       await deleteAll(leader.client, all);
       await caughtUp(learner, leader);
     });
@@ -57,7 +58,7 @@ export const foreign: Row = {
       count_only: true,
       serializable: true,
     });
-    hold(count === undefined, `no key is left, not ${count}`);
+    expect(count === undefined, `no key is left, not ${count}`);
   },
 };
 
@@ -68,5 +69,5 @@ async function revisionOf({ client }: Subject): Promise<number> {
 
 async function caughtUp(learner: Subject, leader: Subject): Promise<void> {
   const revision = await revisionOf(leader);
-  while ((await revisionOf(learner)) < revision) await delay(betweenLooksMs);
+  while ((await revisionOf(learner)) < revision) await delay(pollIntervalMs);
 }

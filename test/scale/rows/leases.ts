@@ -1,47 +1,47 @@
-// Leases that all end within a second, each with a key, beside some that live on.
+// Many leases with one key each that all expire within one second, next to a few long-lived leases.
 import { setTimeout as delay } from "node:timers/promises";
 import type { TestClient } from "../../conformance/client.ts";
 import { succeed } from "../../e2e/support/kv.ts";
-import { hold, type Row } from "../scene.ts";
+import { expect, type Row } from "../scene.ts";
 
-const lanes = 64;
+const workers = 64;
 const others = 256;
 const othersTtlSeconds = 100_000;
 const keysPerTxn = 1_000;
-/** What granting and attaching may take longer than the others let expect. */
-const patience = 3;
+/** How many times longer granting and attaching may take than estimated from the long-lived leases. */
+const slowdownAllowed = 3;
 const secondsMin = 5;
-const betweenLooksMs = 100;
+const pollIntervalMs = 100;
 const all = { key: "l", range_end: "m" };
 
 export const leases: Row = {
   name: "leases",
-  unit: "leases that end at once",
+  unit: "leases that expire together",
   size: 100_000,
-  async run(scene) {
-    const subject = await scene.start();
+  async run(rowRun) {
+    const subject = await rowRun.start();
     const { client } = subject;
     const startedMs = Date.now();
     await grant(client, { first: 1, end: 1 + others }, () => othersTtlSeconds);
-    const [first, end] = [1 + others, 1 + others + scene.size];
-    const tookMs = ((Date.now() - startedMs) / others) * scene.size;
-    const endsMs = Date.now() + secondsMin * 1_000 + patience * tookMs;
-    await scene.measure("grant, with a key each", subject, async () => {
+    const [first, end] = [1 + others, 1 + others + rowRun.size];
+    const tookMs = ((Date.now() - startedMs) / others) * rowRun.size;
+    const endsMs = Date.now() + secondsMin * 1_000 + slowdownAllowed * tookMs;
+    await rowRun.measure("grant, with a key each", subject, async () => {
       await grant(client, { first, end }, () => Math.round((endsMs - Date.now()) / 1_000));
       await attach(client, { first, end });
     });
-    hold((await countOf(client)) === scene.size, "leases live until their time is over");
+    expect((await countOf(client)) === rowRun.size, "leases live until their time is over");
     await delay(Math.max(0, endsMs - Date.now()));
-    await scene.measure("end", subject, async () => {
-      while ((await countOf(client)) > 0) await delay(betweenLooksMs);
+    await rowRun.measure("expire", subject, async () => {
+      while ((await countOf(client)) > 0) await delay(pollIntervalMs);
     });
     const { leases: left = [] } = await succeed(client, "LeaseLeases", {});
     const count = (left as readonly unknown[]).length;
-    hold(count === others, `the ${others} others are left, not ${count}`);
+    expect(count === others, `the ${others} others are left, not ${count}`);
   },
 };
 
-/** Ids `first` to `end`, which is not among them. */
+/** The lease IDs in [first, end). */
 interface Ids {
   readonly first: number;
   readonly end: number;
@@ -49,10 +49,10 @@ interface Ids {
 
 async function grant(client: TestClient, { first, end }: Ids, ttlSeconds: () => number): Promise<void> {
   let next = first;
-  const lane = async () => {
+  const worker = async () => {
     while (next < end) await succeed(client, "LeaseGrant", { ID: next++, TTL: Math.max(1, ttlSeconds()) });
   };
-  await Promise.all(Array.from({ length: lanes }, lane));
+  await Promise.all(Array.from({ length: workers }, worker));
 }
 
 async function attach(client: TestClient, { first, end }: Ids): Promise<void> {

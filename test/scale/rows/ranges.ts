@@ -1,8 +1,8 @@
-// Ranges of 10 MB, all asked for at a time and no two alike: each is answered whole, and what they hold together is bounded.
+// Many concurrent, distinct ranges of 10 MB. Each must return completely, and their total memory must be bounded.
 import { connect } from "node:http2";
 import { encode } from "../../conformance/messages.ts";
 import { fill, keyOf } from "../bulk.ts";
-import { hold, type Row } from "../scene.ts";
+import { expect, type Row } from "../scene.ts";
 
 const valueBytes = 10_000;
 const keysPerRange = 1_000;
@@ -13,32 +13,34 @@ export const ranges: Row = {
   name: "ranges",
   unit: "ranges of 10 MB at a time",
   size: 1_000,
-  async run(scene) {
-    const subject = await scene.start();
+  async run(rowRun) {
+    const subject = await rowRun.start();
     const { member } = subject;
-    // Each begins a key later than the one before it.
-    await fill(member, { prefix: "r", count: keysPerRange + scene.size, valueBytes });
-    const answers = await scene.measure("answer", subject, async () => {
-      const asking: Promise<Answer[]>[] = [];
-      for (let first = 0; first < scene.size; first += rangesPerConnection)
-        asking.push(ask(member.clientUrl, first, Math.min(first + rangesPerConnection, scene.size)));
-      return (await Promise.all(asking)).flat();
+    // Each range starts one key after the previous range.
+    await fill(member, { prefix: "r", count: keysPerRange + rowRun.size, valueBytes });
+    const responses = await rowRun.measure("read", subject, async () => {
+      const pending: Promise<RangeResult[]>[] = [];
+      for (let first = 0; first < rowRun.size; first += rangesPerConnection)
+        pending.push(readRanges(member.clientUrl, first, Math.min(first + rangesPerConnection, rowRun.size)));
+      return (await Promise.all(pending)).flat();
     });
-    const whole = answers.filter(({ bytes, status }) => status === "0" && bytes > keysPerRange * valueBytes);
-    hold(whole.length === scene.size, `${whole.length} of ${scene.size} answers are whole`);
+    const whole = responses.filter(
+      ({ bytes, status }) => status === "0" && bytes > keysPerRange * valueBytes,
+    );
+    expect(whole.length === rowRun.size, `${whole.length} of ${rowRun.size} responses are complete`);
   },
 };
 
-interface Answer {
+interface RangeResult {
   readonly bytes: number;
   readonly status: string;
 }
 
-/** Asks for ranges `first` to `end` on one connection and counts the bytes of their answers without keeping them. */
-async function ask(url: string, first: number, end: number): Promise<Answer[]> {
+/** Requests ranges `first` to `end` on one connection, and counts the response bytes without keeping them. */
+async function readRanges(url: string, first: number, end: number): Promise<RangeResult[]> {
   const session = connect(url, { settings: { initialWindowSize: windowBytes } });
   const one = (i: number) =>
-    new Promise<Answer>((resolve, reject) => {
+    new Promise<RangeResult>((resolve, reject) => {
       const request = { key: keyOf("r", i), range_end: keyOf("r", i + keysPerRange), serializable: true };
       const message = encode("RangeRequest", request);
       const head = Buffer.alloc(5);

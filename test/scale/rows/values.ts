@@ -1,8 +1,8 @@
-// Values of 10 kB: what a member holds of what it stores, and what reading all of it takes.
+// Values of 10 kB: the member's memory use while it stores them, and the cost of reading them all.
 
 import { succeed } from "../../e2e/support/kv.ts";
 import { fill } from "../bulk.ts";
-import { hold, type Row } from "../scene.ts";
+import { expect, type Row } from "../scene.ts";
 
 const valueBytes = 10_000;
 const pageKeys = 100;
@@ -11,11 +11,13 @@ export const values: Row = {
   name: "values",
   unit: "values of 10 kB",
   size: 500_000,
-  async run(scene) {
-    const subject = await scene.start();
+  async run(rowRun) {
+    const subject = await rowRun.start();
     const { client, member } = subject;
-    await scene.measure("load", subject, () => fill(member, { prefix: "v", count: scene.size, valueBytes }));
-    const seen = await scene.measure("read all, 100 a page", subject, async () => {
+    await rowRun.measure("load", subject, () =>
+      fill(member, { prefix: "v", count: rowRun.size, valueBytes }),
+    );
+    const seen = await rowRun.measure("read all, 100 a page", subject, async () => {
       let [count, key] = [0, "v"];
       for (;;) {
         const page = await succeed(client, "Range", { key, range_end: "w", limit: pageKeys });
@@ -26,6 +28,6 @@ export const values: Row = {
         key = `${new TextDecoder().decode(last.key)}\0`;
       }
     });
-    hold(seen === scene.size, `all ${scene.size} values are read, not ${seen}`);
+    expect(seen === rowRun.size, `all ${rowRun.size} values are read, not ${seen}`);
   },
 };

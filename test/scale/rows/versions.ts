@@ -1,8 +1,8 @@
-// One key with many versions: written, read at its first one, watched from there, and compacted.
+// One key with many versions: writing them, reading the first version, watching from there, and compacting.
 import { h2load } from "../../bench/load.ts";
 import type { Message } from "../../conformance/messages.ts";
 import { revisionOf, succeed } from "../../e2e/support/kv.ts";
-import { hold, type Row } from "../scene.ts";
+import { expect, type Row } from "../scene.ts";
 import { WatchLoad } from "../watch-load.ts";
 
 const key = "counter";
@@ -12,8 +12,8 @@ export const versions: Row = {
   name: "versions",
   unit: "versions of one key",
   size: 1_000_000,
-  async run(scene) {
-    const subject = await scene.start();
+  async run(rowRun) {
+    const subject = await rowRun.start();
     const { client, member } = subject;
     const call = {
       path: "/etcdserverpb.KV/Put",
@@ -21,25 +21,25 @@ export const versions: Row = {
       request: { key, value: "v".repeat(100) },
     };
     const first = revisionOf(await succeed(client, "Put", call.request));
-    await scene.measure("write", subject, () =>
-      h2load(member, call, scene.size - 1, { connections: 10, streams: 10 }),
+    await rowRun.measure("write", subject, () =>
+      h2load(member, call, rowRun.size - 1, { connections: 10, streams: 10 }),
     );
     const versionAt = async (revision: number) => {
       const { kvs } = await succeed(client, "Range", { key, revision });
       return Number((kvs as readonly Message[] | undefined)?.[0]?.["version"]);
     };
-    hold((await versionAt(0)) === scene.size, `the key has ${scene.size} versions`);
-    await scene.measure(`read the first one, ${reads} times`, subject, async () => {
-      for (let i = 0; i < reads; i++) hold((await versionAt(first)) === 1, "the first version is read");
+    expect((await versionAt(0)) === rowRun.size, `the key has ${rowRun.size} versions`);
+    await rowRun.measure(`read the first one, ${reads} times`, subject, async () => {
+      for (let i = 0; i < reads; i++) expect((await versionAt(first)) === 1, "the first version is read");
     });
-    await scene.measure("watch all of them", subject, async () => {
+    await rowRun.measure("watch all of them", subject, async () => {
       const watch = new WatchLoad(member.endpoint, [{ key, start_revision: first }]);
-      await watch.received(scene.size);
+      await watch.received(rowRun.size);
       watch.close();
     });
-    await scene.measure("compact all but the last", subject, () =>
-      succeed(client, "Compact", { revision: first + scene.size - 1, physical: true }),
+    await rowRun.measure("compact all but the last", subject, () =>
+      succeed(client, "Compact", { revision: first + rowRun.size - 1, physical: true }),
     );
-    hold((await versionAt(0)) === scene.size, "the last version is left");
+    expect((await versionAt(0)) === rowRun.size, "the last version is left");
   },
 };
