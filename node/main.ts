@@ -6,13 +6,13 @@ import { type Decision, decide, defaultLog } from "./config/command-line.ts";
 import type { LogConfig } from "./config/log-config.ts";
 import type { MemberConfig } from "./config/member-config.ts";
 import type { Environment, Notice } from "./config/sources.ts";
-import { endProcess } from "./lib/end-process.ts";
+import { exitProcess } from "./lib/exit-process.ts";
 import { ignoreSignals } from "./lib/ignore-signals.ts";
 import type { Logger } from "./lib/log.ts";
 import { configureCollector } from "./lib/memory/garbage.ts";
 import { memoryLimit } from "./lib/memory-limit.ts";
 import { humanBytes } from "./lib/text/human-bytes.ts";
-import { systemWords } from "./lib/text/system-errors.ts";
+import { describeSystemError } from "./lib/text/system-errors.ts";
 import { openFailpoints } from "./member/failpoints/open-failpoints.ts";
 import { startMember } from "./member/start-member.ts";
 import { onBusError } from "./observe/bus-error.ts";
@@ -72,7 +72,7 @@ async function runMember({ config, log, fatalExit }: Started, environment: Envir
     notifySystemd("STOPPING=1", environment["NOTIFY_SOCKET"], log);
     Promise.race([starting, delay(startGraceMs)])
       .then((member) => member?.stop())
-      .then(() => endProcess(0), exit);
+      .then(() => exitProcess(0), exit);
   };
   process.on("SIGTERM", stop);
   process.on("SIGINT", stop);
@@ -102,7 +102,7 @@ export function start(
       const log = openLog(decision.log);
       logStart(log, argv, decision.notices);
       log.warn("failed to verify flags", { error: decision.error });
-      return endProcess(1);
+      return exitProcess(1);
     }
     case "run": {
       const { config, notices } = decision;
@@ -123,9 +123,9 @@ function openLog(config: LogConfig): Logger {
   } catch (error) {
     const path = (error as NodeJS.ErrnoException).path ?? config.outputs.join();
     createLogger(defaultLog).warn("failed to verify flags", {
-      error: `--log-outputs: open ${path}: ${systemWords(error)}`,
+      error: `--log-outputs: open ${path}: ${describeSystemError(error)}`,
     });
-    endProcess(1);
+    exitProcess(1);
   }
 }
 
@@ -147,5 +147,5 @@ function logHost(log: Logger): void {
 /** Writes synchronously, so that no output to a pipe is lost at exit. */
 function printToAndExit(descriptor: 1 | 2, text: string, exitCode: number): never {
   writeAll(descriptor, text);
-  endProcess(exitCode);
+  exitProcess(exitCode);
 }

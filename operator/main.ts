@@ -2,7 +2,7 @@
 import { destination, pino } from "pino";
 import { defaultAccess } from "./kube/access.ts";
 import { createTransport } from "./kube/transport.ts";
-import { endProcess } from "./lib/end-process.ts";
+import { exitProcess } from "./lib/exit-process.ts";
 import { describeError, type LogFields, type Logger } from "./lib/log.ts";
 import { plainLine } from "./lib/plain-text.ts";
 import { realClock } from "./lib/real-clock.ts";
@@ -36,7 +36,7 @@ const log: Logger = {
 
 if (process.argv.includes("--help")) {
   process.stdout.write(usage);
-  endProcess(0);
+  exitProcess(0);
 }
 
 const stop = new AbortController();
@@ -46,7 +46,7 @@ for (const signal of ["SIGTERM", "SIGINT"] as const) {
     stop.abort();
     setTimeout(() => {
       log.error("the shutdown did not finish in time", { shutdownMsMax });
-      endProcess(1);
+      exitProcess(1);
     }, shutdownMsMax);
   });
 }
@@ -60,13 +60,13 @@ try {
       onResponse: () => {},
     });
     await removeAll({ client, clock: realClock, log, namespaces }, stop.signal);
-    endProcess(stop.signal.aborted ? 1 : 0);
+    exitProcess(stop.signal.aborted ? 1 : 0);
   }
   const settings = settingsOf(process.argv.slice(2), process.env["KUBERNETES_SERVICE_HOST"]);
   const outcome = await runOperator(settings, await defaultAccess(), log, stop.signal);
   // A process that has lost leadership exits, so that it never acts on stale in-memory state.
-  endProcess(outcome === "stopped" ? 0 : 1);
+  exitProcess(outcome === "stopped" ? 0 : 1);
 } catch (error) {
   log.error("the operator exited with an error", { error: describeError(error) });
-  endProcess(1);
+  exitProcess(1);
 }

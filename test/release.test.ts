@@ -5,7 +5,7 @@ import { join } from "node:path";
 import { test } from "node:test";
 import { parse } from "yaml";
 import { optionsOf } from "../.ci/release/options.ts";
-import { scratchFolder } from "../node/lib/testing/scratch.ts";
+import { scratchDir } from "../node/lib/testing/scratch.ts";
 import { checkout, packageVersion } from "./release/version.ts";
 
 test("the release command accepts registry names that both docker and helm understand, and names invalid options", () => {
@@ -42,7 +42,7 @@ test("a tag with a suffix is published as a prerelease, separately from the fina
   const steps = scripts.filter((script) => /GITHUB_REF_NAME|npm run release/.test(script));
   const script = `npm() { echo "$@"; }; gh() { echo "$@"; }\n${steps.join('\n. "$GITHUB_ENV"\n')}`;
   const published = (GITHUB_REF_NAME: string) => {
-    const GITHUB_ENV = join(scratchFolder(t), "variables");
+    const GITHUB_ENV = join(scratchDir(t), "variables");
     writeFileSync(GITHUB_ENV, "");
     const env = { PATH: process.env["PATH"], GITHUB_REPOSITORY_OWNER: "Team", GITHUB_REF_NAME, GITHUB_ENV };
     const { status, stdout } = spawnSync("bash", ["-ec", script], { cwd: checkout, env, encoding: "utf8" });

@@ -3,7 +3,7 @@ import { execFileSync } from "node:child_process";
 import { mkdirSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { dirname, join } from "node:path";
 import { type TestContext, test } from "node:test";
-import { scratchFolder } from "../node/lib/testing/scratch.ts";
+import { scratchDir } from "../node/lib/testing/scratch.ts";
 import { checkout } from "./release/version.ts";
 import { Checkout } from "./tiers/inputs.ts";
 import { runSuites } from "./tiers/runner.ts";
@@ -78,7 +78,7 @@ test("an edit affects exactly the suites that depend on the file", () => {
 
 /** A repository with the suites `good` and `bad`, each of which appends its name to the file `ran`. */
 function repository(t: TestContext) {
-  const dir = scratchFolder(t);
+  const dir = scratchDir(t);
   const write = (file: string, text: string) => {
     mkdirSync(dirname(join(dir, file)), { recursive: true });
     writeFileSync(join(dir, file), text);

@@ -51,7 +51,7 @@ export interface Delivery {
 export type UnaryHandler<Request, Response> = (request: Request, call: Call) => Response | Promise<Response>;
 
 /** Receives the result of a DirectHandler. Only the first call of `succeed` or `fail` has an effect. */
-export interface Answer<Response> {
+export interface Reply<Response> {
   /**
    * Sends the response. `release` frees the response's memory. It is called at least once, when the response has been
    * sent or the client has stopped waiting.
@@ -65,11 +65,7 @@ export interface Answer<Response> {
  * A handler for a frequent RPC, which avoids creating a promise. It calls `reply`, synchronously or later, and may also
  * fail by throwing.
  */
-export type DirectHandler<Request, Response> = (
-  request: Request,
-  call: Call,
-  reply: Answer<Response>,
-) => void;
+export type DirectHandler<Request, Response> = (request: Request, call: Call, reply: Reply<Response>) => void;
 
 /** A handler for a server-streaming RPC. The transport pulls the next response only when flow control allows it. */
 export type ServerStreamHandler<Request, Response> = (

@@ -174,7 +174,7 @@ export class ClusterService {
     // were already acknowledged to other clients.
     return new Promise((resolve, reject) => {
       this.#api.replica.proposeChange(change, (outcome) => {
-        if (!outcome.ok) reject(apiError(outcome.refusal));
+        if (!outcome.ok) reject(apiError(outcome.rejection));
         else if (outcome.applied.case !== "confChange") {
           reject(new Error(`a membership change was answered as ${outcome.applied.case}`));
         } else resolve(outcome.applied.members.map(memberMessage));

@@ -1,7 +1,7 @@
 // Lowers the version of the cluster by one minor version, so that older members can join. When a client enables a
 // downgrade, the leader lowers the cluster version. When a client cancels it, the version can rise again.
 
-import { nobody } from "../core/auth/requester.ts";
+import { anonymous } from "../core/auth/requester.ts";
 import { formatVersion, isDowngrade, parseVersion, versionOf } from "../core/membership/cluster-version.ts";
 import { DowngradeAction, type DowngradeRequest, type DowngradeResponse } from "../wire/rpc.ts";
 import { ApiError, apiError } from "./errors.ts";
@@ -51,7 +51,7 @@ export class DowngradeService {
   }
 
   async #set(enabled: boolean, ver: string): Promise<void> {
-    await this.#api.propose({ downgradeInfoSet: { enabled, ver } }, "membership", nobody);
+    await this.#api.propose({ downgradeInfoSet: { enabled, ver } }, "membership", anonymous);
   }
 
   #version(): string {

@@ -1,7 +1,7 @@
 // Validates KV requests. The checks run in etcd's order, so a request with two mistakes gets the same error as from
 // etcd.
 
-import { KeyCover } from "../lib/collections/key-cover.ts";
+import { KeyRangeSet } from "../lib/collections/key-range-set.ts";
 import { type SortKey, sortKeyOf } from "../lib/collections/sort-key.ts";
 import {
   type DeleteRangeRequest,
@@ -77,7 +77,7 @@ function checkOp({ request }: RequestOp, opsMax: number): void {
 /** The keys that a list of operations may put and delete. */
 interface Changes {
   readonly puts: Set<SortKey>;
-  readonly deletes: KeyCover;
+  readonly deletes: KeyRangeSet;
 }
 
 /** Rejects operations that change the same key. Most lists have fewer than 2 changes, and return early. */
@@ -96,7 +96,7 @@ function checkChanges(ops: readonly RequestOp[]): void {
  */
 function changesOf(ops: readonly RequestOp[]): Changes {
   let puts = new Set<SortKey>();
-  const deletes = new KeyCover();
+  const deletes = new KeyRangeSet();
   for (const { request } of ops) {
     if (request?.case !== "requestDeleteRange") continue;
     const { key, rangeEnd } = request.value;

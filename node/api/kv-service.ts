@@ -19,7 +19,7 @@ import type {
   SharedRangeResponse,
   TxnRequest,
 } from "../wire/rpc.ts";
-import type { Answer, Call } from "./call.ts";
+import type { Call, Reply } from "./call.ts";
 import { checkDeleteRange, checkPut, checkRange, checkTxn } from "./kv-checks.ts";
 import type { Admission } from "./limits/admission.ts";
 import { checkQuota, putBytes, txnBytes } from "./limits/quota.ts";
@@ -52,7 +52,7 @@ export class KvService {
     this.#reads = new Reads(api, admission, { minorGc, keysUnchecked: this.#keysUnchecked });
   }
 
-  range(request: RangeRequest, call: Call, reply: Answer<OutgoingRangeResponse | SharedRangeResponse>): void {
+  range(request: RangeRequest, call: Call, reply: Reply<OutgoingRangeResponse | SharedRangeResponse>): void {
     checkRange(request);
     this.#reads.range(request, call, reply);
   }
@@ -71,13 +71,13 @@ export class KvService {
     });
   }
 
-  put(request: PutRequest, call: Call, reply: Answer<OutgoingPutResponse>): void {
+  put(request: PutRequest, call: Call, reply: Reply<OutgoingPutResponse>): void {
     checkQuota(this.#api, putBytes(request));
     checkPut(request);
     this.#api.proposeFor({ put: request }, "put", this.#api.callers.userOf(call), reply, putResponse);
   }
 
-  deleteRange(request: DeleteRangeRequest, call: Call, reply: Answer<OutgoingDeleteRangeResponse>): void {
+  deleteRange(request: DeleteRangeRequest, call: Call, reply: Reply<OutgoingDeleteRangeResponse>): void {
     checkDeleteRange(request);
     const who = this.#api.callers.userOf(call);
     const ops = request.rangeEnd.length > 0 ? opsOfDelete(request) : [];
@@ -88,7 +88,7 @@ export class KvService {
     else this.#sizeCheck.run({ request: operation, ops, call, propose, bytesOf: deletedBytes }, reply);
   }
 
-  txn(request: TxnRequest, call: Call, reply: Answer<OutgoingTxnResponse>): void {
+  txn(request: TxnRequest, call: Call, reply: Reply<OutgoingTxnResponse>): void {
     checkQuota(this.#api, txnBytes(request));
     checkTxn(request, this.#api.options.txnOpsMax);
     if (isReadOnly(request)) {
@@ -104,7 +104,7 @@ export class KvService {
     }
   }
 
-  #proposeTxn(request: TxnRequest, who: Requester, call: Call, reply: Answer<OutgoingTxnResponse>): void {
+  #proposeTxn(request: TxnRequest, who: Requester, call: Call, reply: Reply<OutgoingTxnResponse>): void {
     const operation = { txn: withRevisionGuards(request) };
     const respond = operation.txn === request ? txnResponse : txnResponseWithoutGuard(request);
     const propose = (held: typeof reply): void => this.#api.proposeFor(operation, "txn", who, held, respond);

@@ -1,6 +1,6 @@
 // The Lease service. Grants and revocations go through Raft. Keepalives do not, because only the leader tracks expiry.
 
-import { nobody, type Requester } from "../core/auth/requester.ts";
+import { anonymous, type Requester } from "../core/auth/requester.ts";
 import type { ReadOutcome } from "../core/replica/read-barrier.ts";
 import { sortKeyOf } from "../lib/collections/sort-key.ts";
 import { type Failpoints, failpoints } from "../lib/failpoints.ts";
@@ -153,7 +153,7 @@ export class LeaseService {
     check: (keys: readonly Uint8Array[]) => void,
   ): Promise<Uint8Array[]> {
     const { replica } = this.#api;
-    await new Promise<void>((done) => replica.whenWhole(done));
+    await new Promise<void>((done) => replica.betweenEntries(done));
     const all: Uint8Array[] = [];
     let next: Uint8Array | undefined;
     await this.#api.inSlices(() => {
@@ -218,7 +218,7 @@ export class LeaseService {
         // response.
         if (outcome.hasCheckpoint) {
           const checkpoints = [{ ID: id, remainingTTL: 0 }];
-          await this.#api.propose({ leaseCheckpoint: { checkpoints } }, "leaseCheckpoint", nobody);
+          await this.#api.propose({ leaseCheckpoint: { checkpoints } }, "leaseCheckpoint", anonymous);
         }
         return outcome.ttlSeconds;
       }

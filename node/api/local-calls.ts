@@ -17,7 +17,7 @@ export interface LocalCall {
 }
 
 /** An encoded response. */
-export interface LocalAnswer {
+export interface LocalResponse {
   readonly pieces: Pieces;
   /** The caller calls this when the response was sent or is no longer needed. */
   release(): void;
@@ -33,7 +33,7 @@ export interface LocalStream {
 
 export interface LocalCalls {
   /** Runs a unary RPC. Rejects with an ApiError. */
-  unary(call: LocalCall, request: Uint8Array): Promise<LocalAnswer>;
+  unary(call: LocalCall, request: Uint8Array): Promise<LocalResponse>;
   /** Runs a streaming RPC. It starts with the first `next`, and lasts until it finishes or the signal is aborted. */
   stream(call: LocalCall, requests: AsyncIterable<Uint8Array>): LocalStream;
 }

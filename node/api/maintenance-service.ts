@@ -22,7 +22,7 @@ import { alarmText } from "./alarm-text.ts";
 import type { Call } from "./call.ts";
 import { ApiError, apiError, apiErrors, revisionError } from "./errors.ts";
 import { moveLeadership } from "./leadership.ts";
-import { awaitCompaction } from "./limits/hold-turn.ts";
+import { awaitCompaction } from "./limits/await-compaction.ts";
 import { type MemberApi, readSlice } from "./member-api.ts";
 
 export class MaintenanceService {

@@ -1,7 +1,7 @@
 // The parts that all services share: the member, response headers, and the conversion of the replica's callbacks to
 // promises.
 
-import { type Applied, type Outcome, refused } from "../core/apply/outcome.ts";
+import { type Applied, type Outcome, rejected } from "../core/apply/outcome.ts";
 import type { Requester } from "../core/auth/requester.ts";
 import type { ReadOutcome } from "../core/replica/read-barrier.ts";
 import type { Replica } from "../core/replica/replica.ts";
@@ -11,7 +11,7 @@ import type { Metrics } from "../lib/metrics.ts";
 import type { InternalRaftRequest, ResponseHeader } from "../wire/rpc.ts";
 import { Callers } from "./auth/callers.ts";
 import type { Tokens } from "./auth/tokens.ts";
-import type { Answer, Call } from "./call.ts";
+import type { Call, Reply } from "./call.ts";
 import { apiError, responseDropped } from "./errors.ts";
 
 const walPollMs = 5;
@@ -80,11 +80,11 @@ export class MemberApi {
     operation: Partial<Omit<InternalRaftRequest, "header">>,
     expected: C,
     who: Requester,
-    reply: Answer<Response>,
+    reply: Reply<Response>,
     respond: (header: ResponseHeader, applied: AppliedOf<C>) => Response,
   ): void {
     const done = (outcome: Outcome): void => {
-      if (!outcome.ok) reply.fail(apiError(outcome.refusal));
+      if (!outcome.ok) reply.fail(apiError(outcome.rejection));
       else if (outcome.applied.case === "responseDropped") reply.fail(responseDropped());
       else if (outcome.applied.case !== expected) {
         reply.fail(new Error(`a request was answered as ${outcome.applied.case}, expected ${expected}`));
@@ -97,7 +97,7 @@ export class MemberApi {
    * Calls `fn` when a local read includes everything that was committed before this call. If `fn` throws, the request
    * fails with that error.
    */
-  afterBarrier(reply: Answer<never>, fn: () => void): void {
+  afterBarrier(reply: Reply<never>, fn: () => void): void {
     this.replica.readBarrier((outcome: ReadOutcome) => {
       if (!outcome.ok) {
         reply.fail(apiError(outcome.reason));
@@ -119,7 +119,7 @@ export class MemberApi {
   ): Promise<{ readonly revision: number; readonly applied: AppliedOf<C> }> {
     return new Promise((resolve, reject) => {
       const done = (outcome: Outcome): void => {
-        if (!outcome.ok) reject(apiError(outcome.refusal));
+        if (!outcome.ok) reject(apiError(outcome.rejection));
         else if (outcome.applied.case !== expected) {
           reject(new Error(`a request was answered as ${outcome.applied.case}, expected ${expected}`));
         } else resolve({ revision: outcome.revision, applied: outcome.applied as AppliedOf<C> });
@@ -136,7 +136,7 @@ export class MemberApi {
   ): void {
     // The archiver may have to authenticate again while it catches up.
     if (this.isFenced && operation.authenticate === undefined) {
-      done(refused("stopped"));
+      done(rejected("stopped"));
       return;
     }
     const end = this.timeOperation(operation);
@@ -145,7 +145,7 @@ export class MemberApi {
       return;
     }
     const timed = (outcome: Outcome): void => {
-      end(outcome.ok || outcome.refusal !== "notProposed");
+      end(outcome.ok || outcome.rejection !== "notProposed");
       done(outcome);
     };
     this.replica.propose(operation, timed, who);
@@ -159,7 +159,7 @@ export class MemberApi {
   }
 
   /** At cluster version 3.7, wraps the reply so that it also reports the duration of the read. */
-  timedRead<Response>(type: "Range" | "ReadonlyTxn", reply: Answer<Response>): Answer<Response> {
+  timedRead<Response>(type: "Range" | "ReadonlyTxn", reply: Reply<Response>): Reply<Response> {
     if (!this.replica.members.isAt37) return reply;
     const end = this.#timeRequest(type);
     return {
@@ -241,7 +241,7 @@ export class MemberApi {
   async walSynced(): Promise<void> {
     const { clock } = this.options;
     const deadlineMs = clock.nowMs() + this.replica.requestTimeoutMs;
-    for (const isSynced = this.replica.markLog(); !isSynced(); await this.delay(walPollMs)) {
+    for (const isSynced = this.replica.markWal(); !isSynced(); await this.delay(walPollMs)) {
       if (clock.nowMs() >= deadlineMs) throw apiError("timeout");
     }
   }

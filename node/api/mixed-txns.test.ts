@@ -1,9 +1,9 @@
 import assert from "node:assert/strict";
 import { after, before, test } from "node:test";
-import { nobody } from "../core/auth/requester.ts";
+import { anonymous } from "../core/auth/requester.ts";
 import { SimpleTokens } from "../core/auth/simple-tokens.ts";
 import { utf8 } from "../lib/bytes.ts";
-import { SimpleTokenProvider } from "../member/login/simple-login.ts";
+import { SimpleTokenProvider } from "../member/auth/simple-token-provider.ts";
 import { callerParts } from "../member/testing/caller-parts.ts";
 import { type OneMember, startOneMember } from "../member/testing/one-member.ts";
 import { codecs } from "../wire/codecs.ts";
@@ -31,19 +31,19 @@ before(async () => {
   const tokens = new SimpleTokenProvider(simpleTokens);
   member = await startOneMember({ tokens, simpleTokens, usesCertificates: false });
   for (let i = 0; i < 3; i++) await send(txnOf([write]));
-  await member.api.propose({ compaction: { revision: 3, physical: false } }, "compaction", nobody);
+  await member.api.propose({ compaction: { revision: 3, physical: false } }, "compaction", anonymous);
 });
 
 after(() => member.stop());
 
 test("a transaction that reads no explicit revision is proposed immediately and unchanged", () => {
   const txn = txnOf([write], [read(0)]);
-  assert.equal(needsPrecheck(member.api, txn, nobody), false);
+  assert.equal(needsPrecheck(member.api, txn, anonymous), false);
   assert.equal(withRevisionGuards(txn), txn);
 });
 
 test("a transaction whose revisions exist needs no read barrier", () => {
-  assert.equal(needsPrecheck(member.api, txnOf([read(3), read(4), write]), nobody), false);
+  assert.equal(needsPrecheck(member.api, txnOf([read(3), read(4), write]), anonymous), false);
 });
 
 test("a revision guard reads at the lowest and the highest revision of its branch", () => {

@@ -8,7 +8,7 @@
 //
 // Nothing here changes how an entry is applied. test/e2e/mixed/equal-outcomes.test.ts runs it with each etcd release.
 
-import { refusalOfRange } from "../core/apply/txn.ts";
+import { validateRange } from "../core/apply/txn.ts";
 import type { Requester } from "../core/auth/requester.ts";
 import { endOf } from "../core/mvcc/range/range.ts";
 import type { Store } from "../core/mvcc/store.ts";
@@ -30,7 +30,7 @@ export function needsPrecheck({ replica }: MemberApi, txn: TxnRequest, who: Requ
   const { auth, access } = applier;
   if (!auth.isEnabled || !hasOp(txn, needsUncheckedPermission)) return false;
   if (who.authRevision !== auth.revision || !access.prepare({ txn }, who)) return true;
-  return access.refusalOf({ txn }, who) !== undefined;
+  return access.authorize({ txn }, who) !== undefined;
 }
 
 /** Rejects with an ApiError if the transaction fails on the cluster's current state. */
@@ -39,7 +39,7 @@ export async function precheck(api: MemberApi, txn: TxnRequest, who: Requester, 
   if (codecs.TxnRequest.encode(txn).length > api.options.requestBytesMax) throw apiError("requestTooLarge");
   await api.readBarrier();
   await api.inSlices(() => applier.access.prepare({ txn }, who), call);
-  const reason = applier.refusalOfTxn(txn, who);
+  const reason = applier.precheckTxn(txn, who);
   if (reason !== undefined) throw apiError(reason);
 }
 
@@ -95,7 +95,7 @@ function readsAtRevision({ request: op }: RequestOp): boolean {
 }
 
 function isUnreadable({ request: op }: RequestOp, store: Store): boolean {
-  return op?.case === "requestRange" && refusalOfRange(op.value, store) !== undefined;
+  return op?.case === "requestRange" && validateRange(op.value, store) !== undefined;
 }
 
 function needsUncheckedPermission({ request: op }: RequestOp): boolean {

@@ -10,7 +10,7 @@ import { codecs } from "../wire/codecs.ts";
 import type { SnapshotRequest, SnapshotResponse } from "../wire/rpc.ts";
 import type { Call } from "./call.ts";
 import { ApiError, apiError } from "./errors.ts";
-import { awaitCompaction } from "./limits/hold-turn.ts";
+import { awaitCompaction } from "./limits/await-compaction.ts";
 import type { MemberApi } from "./member-api.ts";
 import { openSnapshot } from "./open-snapshot.ts";
 import type { SnapshotFile, SnapshotFiles } from "./snapshot-port.ts";

@@ -61,7 +61,7 @@ export class WatchService {
         if (response !== undefined) {
           // The hub has cancelled the watch, but a cancel response cannot follow half a message.
           if (session.isInMessage && response.canceled) throw interrupted(response);
-          session.isInMessage = response.wholeBytes > 0 && response.fragment;
+          session.isInMessage = response.totalBytes > 0 && response.fragment;
           const startedMs = this.#api.replica.members.isAt37 ? this.#api.options.clock.nowMs() : undefined;
           if (failpoints.active !== undefined) await this.#pause(failpoints.active);
           const eventBytes = watchEventsSize(response.events);
@@ -104,10 +104,10 @@ export class WatchService {
 
   /** Returns the beginning of a message with the events of the response: all fields but `events`, which is the last. */
   #firstPiece(response: WatchResponse): MessagePiece {
-    const isWhole = response.wholeBytes > 0;
+    const isWhole = response.totalBytes > 0;
     const fragment = response.fragment && !isWhole;
     const bytes = codecs.WatchResponse.encode({ ...this.#outgoing(response), fragment, events: [] });
-    const eventBytes = isWhole ? response.wholeBytes : watchEventsSize(response.events);
+    const eventBytes = isWhole ? response.totalBytes : watchEventsSize(response.events);
     return new MessagePiece(bytes, { offset: 0, messageBytes: bytes.length + eventBytes });
   }
 
@@ -130,7 +130,7 @@ export class WatchService {
       switch (requestUnion?.case) {
         case "createRequest": {
           const reason = this.#denialReason(requestUnion.value, call);
-          if (reason !== undefined) stream.refuse(reason);
+          if (reason !== undefined) stream.reject(reason);
           else {
             stream.client = this.#traffic.clientOfStream(call);
             stream.create(requestUnion.value);

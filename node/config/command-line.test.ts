@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { silentLogger } from "../lib/log.ts";
 import { type Decision, decide } from "./command-line.ts";
-import { type MemberConfig, ownMemberProblem } from "./member-config.ts";
+import { checkOwnMember, type MemberConfig } from "./member-config.ts";
 import { SameUrls } from "./same-urls.ts";
 import type { Notice } from "./sources.ts";
 
@@ -59,7 +59,7 @@ test("without flags a member has etcd's defaults", async () => {
   assert.equal(config.grpcKeepaliveIntervalMs, 7_200_000);
   assert.equal(config.autoCompaction, undefined);
   assert.deepEqual(config.log, { level: "info", format: "json", outputs: ["stderr"], rotation: undefined });
-  assert.equal(await ownMemberProblem(config, sameUrls), undefined);
+  assert.equal(await checkOwnMember(config, sameUrls), undefined);
 });
 
 test("accepts a flag as --k=v, --k v or -k v, and a boolean flag without a value", () => {
@@ -364,7 +364,7 @@ test("--auto-compaction-retention accepts hours, a duration or a number of revis
 test("--initial-cluster must list this member with its advertised peer URLs", async () => {
   const named = configOf(["--name=n", "--initial-advertise-peer-urls=http://10.0.0.1:2380"]);
   assert.deepEqual(named.initialCluster, [{ name: "n", url: "http://10.0.0.1:2380" }]);
-  assert.equal(await ownMemberProblem(named, sameUrls), undefined);
+  assert.equal(await checkOwnMember(named, sameUrls), undefined);
   const cases: [string[], RegExp][] = [
     [
       ["--initial-advertise-peer-urls=http://localhost:2381"],
@@ -384,7 +384,7 @@ test("--initial-cluster must list this member with its advertised peer URLs", as
     [["--name=n", "--initial-cluster=m=http://localhost:2380"], /^couldn't find local name "n"/],
   ];
   for (const [argv, expected] of cases) {
-    assert.match((await ownMemberProblem(configOf(argv), sameUrls)) ?? "", expected);
+    assert.match((await checkOwnMember(configOf(argv), sameUrls)) ?? "", expected);
   }
 });
 

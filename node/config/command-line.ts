@@ -1,7 +1,7 @@
 // Decides what the process was asked to do. This is pure: the caller passes arguments, environment and a way to read
 // files, and gets a decision. Printing, logging and exiting are left to the caller.
 
-import { systemWords } from "../lib/text/system-errors.ts";
+import { describeSystemError } from "../lib/text/system-errors.ts";
 import { buildVersion, compatibleVersion, compatibleVersions } from "../lib/version.ts";
 import { readConfigFile } from "./config-file.ts";
 import { environmentName } from "./flags.ts";
@@ -89,7 +89,7 @@ function readBytes(path: string, readFile: CommandLineInput["readFile"]): Uint8A
   try {
     return readFile(path);
   } catch (error) {
-    throw new ConfigError(`open ${path}: ${systemWords(error)}`);
+    throw new ConfigError(`open ${path}: ${describeSystemError(error)}`);
   }
 }
 

@@ -3,7 +3,7 @@
 // order wins.
 
 import { closest } from "../lib/text/closest.ts";
-import { type FileKey, type FileKeys, fileKeys, findKey, placesInSections } from "./file-keys.ts";
+import { type FileKey, type FileKeys, fileKeys, findKey, sectionKeyPaths } from "./file-keys.ts";
 import { fileValue, isNull } from "./file-value.ts";
 import type { FlagSpec } from "./flag-spec.ts";
 import { flagTable } from "./flags.ts";
@@ -101,7 +101,7 @@ function inByteOrder({ entries }: YamlMapping): readonly (readonly [string, Yaml
 
 /** Returns the key for a flag's name within a section. Many files write "peer-client-cert-auth" there, for example. */
 function flagKey(name: string): FileKey | undefined {
-  const spec = placesInSections.has(name) ? flagTable.get(name) : undefined;
+  const spec = sectionKeyPaths.has(name) ? flagTable.get(name) : undefined;
   return spec === undefined ? undefined : { kind: "flag", spec };
 }
 

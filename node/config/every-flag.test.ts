@@ -4,7 +4,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { decide } from "./command-line.ts";
-import { placesInSections } from "./file-keys.ts";
+import { sectionKeyPaths } from "./file-keys.ts";
 import type { FlagSpec } from "./flag-spec.ts";
 import { environmentName, flagTable } from "./flags.ts";
 
@@ -97,7 +97,7 @@ function configOf(given: Given, way: "flags" | "variables" | "file"): string {
 function fileOf(given: Given): string {
   const file: Record<string, unknown> = {};
   for (const [name, value] of Object.entries(given)) {
-    const [section = "", key] = (placesInSections.get(name) ?? name).split(".");
+    const [section = "", key] = (sectionKeyPaths.get(name) ?? name).split(".");
     file[section] = key === undefined ? value : { ...(file[section] as object), [key]: value };
   }
   return JSON.stringify(file);

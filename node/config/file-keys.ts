@@ -142,14 +142,14 @@ const discovery = section([
 ]);
 
 /** The `section.key` path of each flag that appears in the file only inside a section. */
-export const placesInSections: ReadonlyMap<string, string> = new Map([
+export const sectionKeyPaths: ReadonlyMap<string, string> = new Map([
   ...clientSecurity.map(([key, name]) => [name, `${clientSection}.${key}`] as const),
   ...peerSecurity.map(([key, name]) => [name, `${peerSection}.${key}`] as const),
 ]);
 
 export const fileKeys: FileKeys = new Map<string, FileKey>([
   ...[...flagTable.values()]
-    .filter(({ name }) => name !== "config-file" && !placesInSections.has(name))
+    .filter(({ name }) => name !== "config-file" && !sectionKeyPaths.has(name))
     .map((spec) => [spec.name, { kind: "flag", spec }] as const),
   // etcd spells this key differently from the flag.
   ...flags([["experimental-snapshot-catch-up-entries", "experimental-snapshot-catchup-entries"]]),

@@ -299,7 +299,7 @@ export function buildConfig(settings: Settings, { notices, isFile }: ConfigSourc
 }
 
 /** Checks this member's entries in --initial-cluster. Returns an error message, or undefined if they are valid. */
-export async function ownMemberProblem(
+export async function checkOwnMember(
   {
     name,
     initialCluster,

@@ -3,7 +3,7 @@
 // because its author believes that the restriction is in effect.
 
 import { closest } from "../lib/text/closest.ts";
-import { fileKeys, placesInSections } from "./file-keys.ts";
+import { fileKeys, sectionKeyPaths } from "./file-keys.ts";
 import { environmentName, flagTable } from "./flags.ts";
 import type { YamlValue } from "./yaml/document.ts";
 
@@ -23,7 +23,7 @@ export function unknownKeyError(key: string, value: YamlValue): string | undefin
     .replaceAll(/([a-z])([A-Z])/g, "$1-$2")
     .replaceAll(/[_ .]/g, "-")
     .toLowerCase();
-  const path = placesInSections.get(name);
+  const path = sectionKeyPaths.get(name);
   if (path !== undefined) return `use ${path} instead`;
   const meant = closest(name, sensitiveNames);
   if (meant !== undefined) return `did you mean "${meant}"?`;

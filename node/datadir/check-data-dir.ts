@@ -8,17 +8,17 @@
 import { FatalError } from "../lib/fatal.ts";
 import { hexId } from "../lib/ids.ts";
 import { nodeDisk } from "../storage/disk.ts";
-import { findLiveStore } from "../storage/lmdb/store-folder.ts";
+import { findLiveStore } from "../storage/lmdb/store-dir.ts";
 import { snapDirectory, startOfLog, walDirectory } from "../storage/wal/open-log.ts";
 import { readWal, walExists } from "../storage/wal/read.ts";
 import { hex16 } from "../storage/wal/segments.ts";
 import { readSnapFile, snapName } from "../storage/wal/snap-file.ts";
 import { checkTakeover, type EtcdStore, etcdStorePath, readEtcdStore, unreadable } from "./etcd-store.ts";
-import { findMismatch, hasWholeHistory, idsOf, type ReadLog } from "./store-fit.ts";
+import { findMismatch, hasWholeHistory, idsOf, type ReadLog } from "./store-match.ts";
 import { isEmptyStore, type StoreSummary } from "./store-summary.ts";
 import { summaryOfGeneration } from "./stored-state.ts";
 
-export interface Place {
+export interface DataPaths {
   /** The `member` directory. */
   readonly memberDir: string;
   /** The WAL directory, if it is not `member/wal`. */
@@ -48,7 +48,7 @@ const putBack = `Put back the files that belong together. If they are lost, ${st
  * without a WAL, UNKNOWN_ENTRY for data of a newer version, and WAL_DAMAGED or STORE_DAMAGED for the other conflicts.
  */
 export async function checkDataDir(
-  paths: Place,
+  paths: DataPaths,
   readGeneration: ReadGeneration = summaryOfGeneration,
 ): Promise<CheckedDataDir | undefined> {
   const { memberDir } = paths;
@@ -92,7 +92,7 @@ function etcdStoreAt(path: string): EtcdStore | FatalError | undefined {
 
 /** Without a WAL the member would start as a new, empty member. That is safe only if the other files hold no data. */
 async function checkNoData(
-  paths: Place,
+  paths: DataPaths,
   etcdStore: EtcdStore | FatalError | undefined,
   readOwn: (snapshotIndex: number) => Promise<StoreAtPath | undefined>,
 ): Promise<void> {
@@ -136,7 +136,7 @@ function pathsIn(directory: string, pattern: RegExp): readonly string[] {
 }
 
 /** Reads the WAL, and compares the `.snap` files with it. */
-function readLog(paths: Place): ReadLog {
+function readLog(paths: DataPaths): ReadLog {
   const directory = walDirectory(paths);
   const snapDir = snapDirectory(paths.memberDir);
   const reading = readWal(nodeDisk, directory);
@@ -190,7 +190,7 @@ function receivedStore(
 }
 
 /** Without a store, the member applies the WAL from its first entry. */
-function checkReplayable(paths: Place, log: ReadLog): void {
+function checkReplayable(paths: DataPaths, log: ReadLog): void {
   const { memberDir } = paths;
   const { index } = log.snapshot;
   if (index === 0 && hasWholeHistory(log)) return;
@@ -207,7 +207,12 @@ function checkReplayable(paths: Place, log: ReadLog): void {
 }
 
 /** `other` is the store with the lower applied index. The error suggests it if it matches the WAL. */
-function checkMatch(paths: Place, log: ReadLog, store: StoreAtPath, other: StoreAtPath | undefined): void {
+function checkMatch(
+  paths: DataPaths,
+  log: ReadLog,
+  store: StoreAtPath,
+  other: StoreAtPath | undefined,
+): void {
   const mismatch = findMismatch(store, log);
   if (mismatch === undefined) return;
   const isOtherUsable = other !== undefined && !isEmptyStore(other) && findMismatch(other, log) === undefined;

@@ -5,7 +5,7 @@ import type { DurableState } from "../core/replica/durable-state.ts";
 import { emptyBytes, utf8 } from "../lib/bytes.ts";
 import { type NodeId, nodeId } from "../lib/ids.ts";
 import { silentLogger } from "../lib/log.ts";
-import { scratchFolder } from "../lib/testing/scratch.ts";
+import { scratchDir } from "../lib/testing/scratch.ts";
 import { nodeDisk } from "../storage/disk.ts";
 import { createLog, type LogOptions, openLog, saveSnapshot, walOptions } from "../storage/wal/open-log.ts";
 import { Wal } from "../storage/wal/wal.ts";
@@ -34,7 +34,7 @@ function confStateOf(voters: readonly NodeId[], learners: readonly NodeId[] = []
 
 /** Creates a WAL with one entry per membership change, followed by a normal entry. */
 function logWith(t: TestContext, { changes, commit, snapshot }: Given): LogOptions {
-  const memberDir = scratchFolder(t);
+  const memberDir = scratchDir(t);
   const options: LogOptions = { disk: nodeDisk, memberDir };
   const wal = new Wal(walOptions(options), createLog(options, { nodeId: self, clusterId: 9n }).position);
   changes.forEach((change, i) => {

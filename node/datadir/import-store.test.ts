@@ -10,11 +10,11 @@ import { concatBytes, emptyBytes, textOf, utf8 } from "../lib/bytes.ts";
 import { FatalError } from "../lib/fatal.ts";
 import { hexId, leaseId, type NodeId, nodeId } from "../lib/ids.ts";
 import { silentLogger } from "../lib/log.ts";
-import { scratchFolder } from "../lib/testing/scratch.ts";
+import { scratchDir } from "../lib/testing/scratch.ts";
 import { BoltWriter } from "../storage/bbolt/writer.ts";
 import { nodeDisk, withoutSyncs } from "../storage/disk.ts";
 import { LmdbEngine } from "../storage/lmdb/engine.ts";
-import { StoreFolder } from "../storage/lmdb/store-folder.ts";
+import { StoreDir } from "../storage/lmdb/store-dir.ts";
 import { createLog, saveSnapshot, walOptions } from "../storage/wal/open-log.ts";
 import { Wal } from "../storage/wal/wal.ts";
 import { codecs } from "../wire/codecs.ts";
@@ -52,7 +52,7 @@ function memberRecord(id: NodeId, isLearner = false): Records {
 
 /** Creates an etcd member directory whose store has these records. */
 function etcdDirWith(t: TestContext, buckets: Readonly<Record<string, Records>>) {
-  const memberPath = scratchFolder(t);
+  const memberPath = scratchDir(t);
   mkdirSync(`${memberPath}/snap`);
   const pages: Uint8Array[] = [];
   const writer = new BoltWriter((page) => pages.push(page.slice()));
@@ -150,7 +150,7 @@ test("rejects a store that does not match the WAL, and leaves the directory unch
       assert.match(error.message, text);
       return true;
     });
-    assert.equal(new StoreFolder(at.memberPath).livePath, undefined);
+    assert.equal(new StoreDir(at.memberPath).livePath, undefined);
     assert.ok(db.equals(readFileSync(`${at.memberPath}/snap/db`)));
   }
 });

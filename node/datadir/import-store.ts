@@ -19,7 +19,7 @@ import { buildGeneration } from "../storage/lmdb/build-generation.ts";
 import type { ConfState } from "../wire/raft.ts";
 import { type EtcdStore, unreadable } from "./etcd-store.ts";
 import { loadStore } from "./load/load-store.ts";
-import { idsOf, proposedChanges, type ReadLog, termInLog } from "./store-fit.ts";
+import { idsOf, proposedChanges, type ReadLog, termInLog } from "./store-match.ts";
 
 export interface Takeover {
   readonly store: EtcdStore;

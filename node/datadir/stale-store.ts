@@ -7,9 +7,9 @@ import { basename, dirname } from "node:path";
 import { textOf, utf8 } from "../lib/bytes.ts";
 import type { Logger } from "../lib/log.ts";
 import { nodeDisk, readWhole, writeWhole } from "../storage/disk.ts";
-import { findLiveStore } from "../storage/lmdb/store-folder.ts";
+import { findLiveStore } from "../storage/lmdb/store-dir.ts";
 import { etcdStorePath } from "./etcd-store.ts";
-import { readStoreAside } from "./store-facts.ts";
+import { readStoreInChild } from "./store-facts.ts";
 
 export const staleNoteName = "db.STALE.txt";
 export const staleStoreMessage =
@@ -90,7 +90,7 @@ export function stalenessOf(path: string, index: number): "stale" | "current" | 
 function ownIndexIn(memberDir: string): number {
   try {
     const dir = findLiveStore(memberDir, 0);
-    return dir === undefined ? Number.POSITIVE_INFINITY : readStoreAside(dir).summary.index;
+    return dir === undefined ? Number.POSITIVE_INFINITY : readStoreInChild(dir).summary.index;
   } catch (error) {
     if (!(error instanceof Error)) throw error;
     return Number.POSITIVE_INFINITY;

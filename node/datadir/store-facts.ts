@@ -45,7 +45,7 @@ export interface StoreReport {
 }
 
 /** Reads an LMDB store without locking its data directory. Throws an Error that says why it cannot be read. */
-export function readStoreAside(dir: string): StoreReport {
+export function readStoreInChild(dir: string): StoreReport {
   const file = fileURLToPath(siblingModule(import.meta.url, "store-facts-process"));
   const result = spawnSync(process.execPath, [file, dir], { encoding: "utf8", maxBuffer: 1 << 26 });
   if (result.error !== undefined) throw result.error;

@@ -1,7 +1,7 @@
-// Summarizes an LMDB or bbolt store with the few facts that show whether it matches a WAL (store-fit.ts).
+// Summarizes an LMDB or bbolt store with the few facts that show whether it matches a WAL (store-match.ts).
 
 import { isTombstoneKey, mainOf } from "../core/mvcc/revision.ts";
-import { wholeRecords } from "../core/mvcc/unfinished.ts";
+import { completeRecords } from "../core/mvcc/unfinished.ts";
 import { counterOf } from "../core/replica/durable-state.ts";
 import type { BackendReader, Bucket } from "../lib/backend.ts";
 import { emptyBytes, textOf } from "../lib/bytes.ts";
@@ -53,7 +53,7 @@ export function contentsOfBackend(reader: BackendReader): StoreContents {
     cursor.close();
     return records;
   };
-  const last = reader.cursor("key", { ...wholeRecords(reader), reverse: true });
+  const last = reader.cursor("key", { ...completeRecords(reader), reverse: true });
   const lastRecord = last.next() ? { key: last.key, value: last.value } : undefined;
   last.close();
   return { small, lastRecord };

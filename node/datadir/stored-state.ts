@@ -6,13 +6,13 @@ import type { FatalError } from "../lib/fatal.ts";
 import { fatalOfDisk } from "../storage/disk.ts";
 import { LmdbEngine } from "../storage/lmdb/engine.ts";
 import { prepareGeneration } from "../storage/lmdb/generation.ts";
-import { nodeStoreDisk, StoreFolder } from "../storage/lmdb/store-folder.ts";
+import { nodeStoreDisk, StoreDir } from "../storage/lmdb/store-dir.ts";
 import { readFormat } from "../storage/lmdb/store-format.ts";
 import { contentsOfBackend, type StoreSummary, summaryOf } from "./store-summary.ts";
 
 /** Returns undefined when there is no store, or when nothing was applied to it. Rejects with a FatalError. */
 export async function storedState(memberPath: string): Promise<DurableState | undefined> {
-  if (new StoreFolder(memberPath).livePath === undefined) return undefined;
+  if (new StoreDir(memberPath).livePath === undefined) return undefined;
   return withStore({ memberPath }, readDurableState);
 }
 

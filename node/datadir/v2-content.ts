@@ -7,7 +7,7 @@ import type { Logger } from "../lib/log.ts";
 import { codecs } from "../wire/codecs.ts";
 import { WireError } from "../wire/error.ts";
 import type { Request } from "../wire/rpc.ts";
-import type { ReadLog } from "./store-fit.ts";
+import type { ReadLog } from "./store-match.ts";
 
 export interface V2Policy {
   /** `--v2-deprecation=write-only-skip-check`. */

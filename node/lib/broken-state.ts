@@ -6,7 +6,7 @@ import { FatalError } from "./fatal.ts";
 const marked = new WeakSet<object>();
 
 /** Marks an exception that interrupted a state change, and returns it to be rethrown. */
-export function asStateBreaking(thrown: unknown): object {
+export function markFatal(thrown: unknown): object {
   const error = thrown instanceof Object ? thrown : new Error(String(thrown));
   marked.add(error);
   return error;

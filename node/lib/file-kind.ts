@@ -70,6 +70,6 @@ export function fileKindOf(head: Uint8Array): FileKind | undefined {
 }
 
 /** Returns, for example, "compressed with xz, not an etcd snapshot: decompress it first (unxz)". */
-export function insteadOf({ name, advice }: FileKind, expected: string): string {
+export function wrongFormatText({ name, advice }: FileKind, expected: string): string {
   return `${name}, not ${expected}${advice === undefined ? "" : `: ${advice}`}`;
 }

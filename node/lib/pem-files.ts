@@ -5,8 +5,8 @@
 import { createPrivateKey, createPublicKey, type KeyObject, X509Certificate } from "node:crypto";
 import { readFileSync } from "node:fs";
 import { createSecureContext, type SecureContext, type SecureContextOptions } from "node:tls";
-import { fileKindOf, insteadOf } from "./file-kind.ts";
-import { systemWords } from "./text/system-errors.ts";
+import { fileKindOf, wrongFormatText } from "./file-kind.ts";
+import { describeSystemError } from "./text/system-errors.ts";
 
 export interface NamedFile {
   /** The name of the flag without dashes. */
@@ -91,7 +91,7 @@ export function readBytes(path: string, name: string): Buffer {
     return readFileSync(path);
   } catch (error) {
     const reason = reasons.get((error as NodeJS.ErrnoException).code ?? "");
-    throw new Error(`${name} ${reason ?? `cannot be read: ${systemWords(error)}`}`, { cause: error });
+    throw new Error(`${name} ${reason ?? `cannot be read: ${describeSystemError(error)}`}`, { cause: error });
   }
 }
 
@@ -245,7 +245,7 @@ function otherFormat({ bytes }: PemSource, text: string, kind: string): string {
     derFormat(bytes) ?? textFormats.find(([pattern]) => pattern.test(text.trim())) ?? [];
   if (name !== undefined) return `holds ${name}, not a ${kind} in PEM: ${advice}`;
   const other = fileKindOf(bytes);
-  return other === undefined ? `holds no ${kind} in PEM` : `is ${insteadOf(other, `a ${kind} in PEM`)}`;
+  return other === undefined ? `holds no ${kind} in PEM` : `is ${wrongFormatText(other, `a ${kind} in PEM`)}`;
 }
 
 function derFormat(bytes: Uint8Array): readonly [unknown, what: string, advice: string] | undefined {

@@ -16,14 +16,14 @@ import { SimpleTokens } from "../core/auth/simple-tokens.ts";
 import { utf8 } from "../lib/bytes.ts";
 import { leaseId } from "../lib/ids.ts";
 import { silentLogger } from "../lib/log.ts";
-import { refusedToStrangers } from "../network/grpc/access-gate.ts";
+import { withAccessChecks } from "../network/grpc/access-gate.ts";
 import { HealthService } from "../network/grpc/health.ts";
 import { type MemberServices, memberRoutes } from "../network/grpc/member-routes.ts";
 import type { Route } from "../network/grpc/routes.ts";
 import { codecs } from "../wire/codecs.ts";
 import { AlarmAction, type InternalRaftRequest, PermissionType, type RequestOp } from "../wire/rpc.ts";
 import { type Method, services } from "../wire/services.ts";
-import { SimpleTokenProvider } from "./login/simple-login.ts";
+import { SimpleTokenProvider } from "./auth/simple-token-provider.ts";
 import { callerParts } from "./testing/caller-parts.ts";
 import { type OneMember, startOneMember } from "./testing/one-member.ts";
 import { type ServedRoutes, serveRoutes } from "./testing/served-routes.ts";
@@ -75,7 +75,7 @@ before(async () => {
     usage: stubService,
   } as unknown as MemberServices;
   const served = [...memberRoutes(all), ...new HealthService(silentLogger).routes()];
-  routes = new Map(refusedToStrangers(served, api).map((route) => [route.path, route]));
+  routes = new Map(withAccessChecks(served, api).map((route) => [route.path, route]));
   server = await serveRoutes([...routes.values()]);
   await change(
     ...[
@@ -390,7 +390,7 @@ async function undo(method: Method): Promise<void> {
 
 test("a method without an access rule is denied even to root", async () => {
   const route: Route = { ...(routes.get(maintenance.status.path) as Route), path: "/etcdserverpb.KV/New" };
-  const [gated] = refusedToStrangers([route], member.api);
+  const [gated] = withAccessChecks([route], member.api);
   assert.ok(gated?.kind === "unary");
   assert.throws(() => gated.handler({}, certified("root")), /permission denied/);
 });

@@ -9,7 +9,7 @@ import { decide } from "../config/command-line.ts";
 import { gateEntries } from "../config/feature-gates.ts";
 import type { MemberConfig } from "../config/member-config.ts";
 import { silentLogger } from "../lib/log.ts";
-import { scratchFolder } from "../lib/testing/scratch.ts";
+import { scratchDir } from "../lib/testing/scratch.ts";
 import { startMember } from "./start-member.ts";
 
 const root = join(import.meta.dirname, "..");
@@ -57,7 +57,7 @@ function configOf(dataDir: string): MemberConfig {
 }
 
 test("a first start and a restart together read every configuration field", async (t) => {
-  const dir = scratchFolder(t);
+  const dir = scratchDir(t);
   const config = configOf(`${dir}/data`);
   const read = new Set<string>();
   for (let starts = 0; starts < 2; starts++) {

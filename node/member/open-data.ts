@@ -15,8 +15,8 @@ import type { Logger } from "../lib/log.ts";
 import type { Connect } from "../network/peer/dialer.ts";
 import type { DataDir } from "../storage/data-dir.ts";
 import { nodeDisk, withoutSyncs } from "../storage/disk.ts";
-import { refuseWhileEtcdRuns } from "../storage/etcd-lock.ts";
-import { finishInstall } from "../storage/lmdb/store-folder.ts";
+import { rejectIfEtcdRuns } from "../storage/etcd-lock.ts";
+import { finishInstall } from "../storage/lmdb/store-dir.ts";
 import {
   createLog,
   type LogOptions,
@@ -60,7 +60,7 @@ export async function openData(
 ): Promise<MemberData> {
   const location = locationOf(config, dataDir);
   const walPath = walDirectory(location);
-  if (nodeDisk.stat(etcdStorePath(dataDir.member)) !== undefined) refuseWhileEtcdRuns(nodeDisk, walPath);
+  if (nodeDisk.stat(etcdStorePath(dataDir.member)) !== undefined) rejectIfEtcdRuns(nodeDisk, walPath);
   const checked = await checkDataDir(location);
   if (checked === undefined) {
     const found = await findCluster(config, log);

@@ -6,11 +6,11 @@ import { test } from "node:test";
 import { gunzipSync } from "node:zlib";
 import { decide } from "../config/command-line.ts";
 import { silentLogger } from "../lib/log.ts";
-import { freePort, scratchFolder } from "../lib/testing/scratch.ts";
+import { freePort, scratchDir } from "../lib/testing/scratch.ts";
 import { startMember } from "./start-member.ts";
 
 test("serves profiles that go tool pprof can read, and only on the client port", async (t) => {
-  const dir = scratchFolder(t);
+  const dir = scratchDir(t);
   const [client, metrics] = [await freePort(), await freePort()];
   const urlOf = (port: number): string => `http://127.0.0.1:${port}`;
   const decision = decide({

@@ -26,14 +26,12 @@ import { LmdbEngine } from "../storage/lmdb/engine.ts";
 import { StoreFiles } from "../storage/snapshots/store-file.ts";
 import { WorkerLogStore } from "../storage/wal/worker-log-store.ts";
 import type { Entry } from "../wire/raft.ts";
+import { openTokens } from "./auth/open-tokens.ts";
+import { BcryptPasswords } from "./auth/passwords.ts";
 import { openClientServers } from "./clients/client-servers.ts";
 import { ConnectionLimit } from "./clients/connection-limit.ts";
 import { HashMonitor } from "./corruption/hash-monitor.ts";
-import { failpointInterference } from "./failpoints/interference.ts";
-import { defragmentAtStartup } from "./first-defragmentation.ts";
-import { walWriteReporter } from "./log-writes.ts";
-import { openTokens } from "./login/open-login.ts";
-import { BcryptPasswords } from "./login/passwords.ts";
+import { createFailpointHooks } from "./failpoints/replica-hooks.ts";
 import { replicaSizes } from "./memory/memory-budget.ts";
 import { MemoryPolicy } from "./memory/memory-policy.ts";
 import { processMemory } from "./memory/process-memory.ts";
@@ -47,6 +45,8 @@ import { connectToPeers, openPeerTls } from "./peers/peer-tls.ts";
 import { Peers, removedError } from "./peers/peers.ts";
 import { VersionMonitor } from "./peers/version-monitor.ts";
 import { createServices } from "./services.ts";
+import { defragmentAtStartup } from "./startup-defragmentation.ts";
+import { walWriteReporter } from "./wal-writes.ts";
 
 export interface MemberOptions {
   readonly config: MemberConfig;
@@ -260,7 +260,7 @@ function createReplica(
     autoCompaction: config.autoCompaction,
     slowApplyMs: config.warningApplyDurationMs,
     metrics: metrics.core,
-    interference: failpointInterference(),
+    failpoints: createFailpointHooks(),
   });
 }
 

@@ -4,7 +4,7 @@ import { Client, credentials, Metadata } from "@grpc/grpc-js";
 import { decide } from "../config/command-line.ts";
 import { silentLogger } from "../lib/log.ts";
 import { eventually } from "../lib/testing/eventually.ts";
-import { freePort, scratchFolder } from "../lib/testing/scratch.ts";
+import { freePort, scratchDir } from "../lib/testing/scratch.ts";
 import { type Fields, fieldsOf, startCollector } from "../observe/tracing/testing/collector.ts";
 import { codecs } from "../wire/codecs.ts";
 import { startMember } from "./start-member.ts";
@@ -13,7 +13,7 @@ const traceId = "0af7651916cd43dd8448eb211c80319c";
 const spanId = "b7ad6b7169203331";
 
 test("exports spans like etcd's for the requests of sampled traces only", async (t) => {
-  const dir = scratchFolder(t);
+  const dir = scratchDir(t);
   const collector = await startCollector();
   t.after(() => collector.stop());
   const port = await freePort();

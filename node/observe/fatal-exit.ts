@@ -2,7 +2,7 @@
 // supervisor finds the reason, and exits with the code of that reason.
 
 import { existsSync, writeFileSync } from "node:fs";
-import { endProcess } from "../lib/end-process.ts";
+import { exitProcess } from "../lib/exit-process.ts";
 import { exitCodes, FatalError } from "../lib/fatal.ts";
 import { plainText } from "../lib/text/plain-text.ts";
 import { timestamp } from "./logger.ts";
@@ -71,7 +71,7 @@ function exitImmediately(exitCode: number): never {
     process.emit("exit", exitCode);
     exit(exitCode);
   }
-  endProcess(exitCode);
+  exitProcess(exitCode);
 }
 
 /** Returns libc's `_exit`, or undefined if the optional FFI package is not installed. */

@@ -1,14 +1,14 @@
 import assert from "node:assert/strict";
 import { join } from "node:path";
 import { test } from "node:test";
-import { scratchFolder } from "../lib/testing/scratch.ts";
+import { scratchDir } from "../lib/testing/scratch.ts";
 import { JournalOutput } from "./journal.ts";
 import { listenForDatagrams } from "./testing/datagram-listener.ts";
 
 const info = { level: "warn", caller: "raft/raft.ts:7" } as const;
 
 test("sends each log line as one datagram with the same fields as etcd", (t) => {
-  const path = join(scratchFolder(t), "socket");
+  const path = join(scratchDir(t), "socket");
   const journal = listenForDatagrams(path);
   t.after(() => journal.close());
   const fallbackLines: string[] = [];
@@ -30,7 +30,7 @@ test("sends each log line as one datagram with the same fields as etcd", (t) => 
 });
 
 test("falls back to stderr for lines that the journal does not accept", (t) => {
-  const path = join(scratchFolder(t), "socket");
+  const path = join(scratchDir(t), "socket");
   const journal = listenForDatagrams(path);
   const fallbackLines: string[] = [];
   const output = new JournalOutput({ write: (line) => fallbackLines.push(line) }, path);

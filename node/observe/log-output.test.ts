@@ -5,13 +5,13 @@ import { closeSync, constants, existsSync, openSync, readFileSync, readSync } fr
 import { join } from "node:path";
 import { test } from "node:test";
 import { eventually } from "../lib/testing/eventually.ts";
-import { scratchFolder } from "../lib/testing/scratch.ts";
+import { scratchDir } from "../lib/testing/scratch.ts";
 import { type LogOutput, StreamOutput } from "./log-output.ts";
 
 const info = { level: "info", caller: "a/b.ts:1" } as const;
 
 test("buffers lines for a slow reader, and drops and counts lines beyond the limit", async (t) => {
-  const path = join(scratchFolder(t), "pipe");
+  const path = join(scratchDir(t), "pipe");
   execFileSync("mkfifo", [path]);
   const reader = openSync(path, constants.O_RDONLY | constants.O_NONBLOCK);
   const writer = openSync(path, constants.O_WRONLY | constants.O_NONBLOCK);
@@ -47,7 +47,7 @@ test("buffers lines for a slow reader, and drops and counts lines beyond the lim
 });
 
 test("flushes all buffered lines when the process exits", async (t) => {
-  const file = join(scratchFolder(t), "lines");
+  const file = join(scratchDir(t), "lines");
   const module = JSON.stringify(join(import.meta.dirname, "logger.ts"));
   const program = `
     import { createLogger } from ${module};
@@ -61,7 +61,7 @@ test("flushes all buffered lines when the process exits", async (t) => {
 });
 
 test("logging does not block a process whose stdout is not read", async (t) => {
-  const file = join(scratchFolder(t), "done");
+  const file = join(scratchDir(t), "done");
   const module = JSON.stringify(join(import.meta.dirname, "logger.ts"));
   const program = `
     import { writeFileSync } from "node:fs";

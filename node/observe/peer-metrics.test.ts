@@ -33,7 +33,7 @@ test("exports peer metrics under etcd's names and labels", () => {
   metrics.snapshotSendStarted("b2");
   assert.deepEqual(samplesOf("snapshot_send_inflights_total"), [[{ To: "b2" }, 1]]);
   metrics.snapshotSendEnded("b2", 1.5);
-  metrics.snapshotReceiveRefused("b2");
+  metrics.snapshotReceiveRejected("b2");
   assert.deepEqual(samplesOf("snapshot_send_inflights_total"), [[{ To: "b2" }, 0]]);
   assert.deepEqual(samplesOf("snapshot_send_success"), [[{ To: "b2" }, 1]]);
   assert.deepEqual(samplesOf("snapshot_receive_failures"), [[{ From: "b2" }, 1]]);

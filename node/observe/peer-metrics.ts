@@ -113,7 +113,7 @@ export function peerMetrics({ families }: Pick<MetricFactory, "families">, local
       sends.inFlight.of(to).increment(-1);
       end(sends, to, seconds);
     },
-    snapshotReceiveRefused: (from) => receives.failures.of(from).increment(),
+    snapshotReceiveRejected: (from) => receives.failures.of(from).increment(),
     snapshotReceiveStarted: (from) => receives.inFlight.of(from).increment(),
     snapshotReceiveEnded(from, seconds) {
       receives.inFlight.of(from).increment(-1);

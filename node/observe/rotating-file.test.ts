@@ -3,7 +3,7 @@ import { readdirSync, readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { test } from "node:test";
 import { gunzipSync } from "node:zlib";
-import { scratchFolder } from "../lib/testing/scratch.ts";
+import { scratchDir } from "../lib/testing/scratch.ts";
 import { RotatingFile, type Rotation } from "./rotating-file.ts";
 
 const grows: Rotation = {
@@ -31,7 +31,7 @@ async function filesAfter(
 }
 
 test("rotates a full file to a timestamped name, as etcd does", async (t) => {
-  const dir = scratchFolder(t);
+  const dir = scratchDir(t);
   assert.deepEqual(await filesAfter(dir, 5, {}), [
     "member-2026-01-02T03-04-07.678.log",
     "member-2026-01-02T03-04-09.678.log",
@@ -45,7 +45,7 @@ test("rotates a full file to a timestamped name, as etcd does", async (t) => {
 });
 
 test("deletes rotated files by count and age, and keeps unrelated files", async (t) => {
-  const dir = scratchFolder(t);
+  const dir = scratchDir(t);
   const others = ["member-2025.log", "member-2020-01-01T00-00-00.000.txt", "other.log"];
   const ancient = "member-2025-12-24T00-00-00.000.log";
   for (const name of [...others, ancient]) writeFileSync(join(dir, name), "");
@@ -59,13 +59,13 @@ test("deletes rotated files by count and age, and keeps unrelated files", async 
       "member.log",
     ].sort(),
   );
-  const aged = scratchFolder(t);
+  const aged = scratchDir(t);
   writeFileSync(join(aged, ancient), "");
   assert.deepEqual(await filesAfter(aged, 1, { keepDays: 7 }), ["member.log"]);
 });
 
 test("compresses rotated files if configured", async (t) => {
-  const dir = scratchFolder(t);
+  const dir = scratchDir(t);
   assert.deepEqual(await filesAfter(dir, 3, { compresses: true }), [
     "member-2026-01-02T03-04-07.678.log.gz",
     "member.log",

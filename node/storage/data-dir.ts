@@ -1,6 +1,6 @@
 // The data directory: its layout, its permissions, and the lock that keeps a second process out.
 //
-//   member/       CURRENT and store-<n>/ (lmdb/store-folder.ts)
+//   member/       CURRENT and store-<n>/ (lmdb/store-dir.ts)
 //   member/wal/   WAL segments
 //   member/snap/  .snap files
 //   member/origin where the directory comes from (origin.ts)
@@ -15,7 +15,7 @@ import { existsSync, statSync } from "node:fs";
 import type { DatabaseSync } from "node:sqlite";
 import { FatalError, fatalOfSystemError } from "../lib/fatal.ts";
 import type { Logger } from "../lib/log.ts";
-import { makeDirectory, nodeDisk } from "./disk.ts";
+import { ensureDir, nodeDisk } from "./disk.ts";
 import { isBusy, sqlite } from "./sqlite.ts";
 
 export interface DataDirPaths {
@@ -49,7 +49,7 @@ export function openDataDir(dataDir: string, log: Logger): DataDir {
   rejectPartialRestore(dataDir);
   try {
     if (existsSync(dataDir)) warnIfPermissive(dataDir, log);
-    for (const path of [dataDir, paths.member, paths.snap]) makeDirectory(nodeDisk, path);
+    for (const path of [dataDir, paths.member, paths.snap]) ensureDir(nodeDisk, path);
     // SQLite would create the file world-readable. An existing file may belong to another user in the group.
     if (!existsSync(lockFile)) nodeDisk.close(nodeDisk.create(lockFile));
   } catch (error) {

@@ -2,8 +2,8 @@ import assert from "node:assert/strict";
 import { existsSync } from "node:fs";
 import { join } from "node:path";
 import { test } from "node:test";
-import { scratchFolder } from "../lib/testing/scratch.ts";
-import { type Disk, makeDirectory, nodeDisk } from "./disk.ts";
+import { scratchDir } from "../lib/testing/scratch.ts";
+import { type Disk, ensureDir, nodeDisk } from "./disk.ts";
 
 function failingToSync(code: string): Disk {
   return {
@@ -16,14 +16,14 @@ function failingToSync(code: string): Disk {
 
 test("creates a directory even if syncing its parent is not permitted", (t) => {
   for (const code of ["EACCES", "EPERM", "EROFS"]) {
-    const path = join(scratchFolder(t), "a", "b");
-    makeDirectory(failingToSync(code), path);
+    const path = join(scratchDir(t), "a", "b");
+    ensureDir(failingToSync(code), path);
     assert.ok(existsSync(path), code);
   }
 });
 
 test("reports an I/O error from syncing the parent directory", (t) => {
-  assert.throws(() => makeDirectory(failingToSync("EIO"), join(scratchFolder(t), "a")), { code: "EIO" });
+  assert.throws(() => ensureDir(failingToSync("EIO"), join(scratchDir(t), "a")), { code: "EIO" });
 });
 
 test("a file system that cannot sync directories is tolerated", { skip: !existsSync("/proc/self") }, () => {

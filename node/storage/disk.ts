@@ -129,9 +129,9 @@ export function fatalOfDisk(error: unknown, path: string): FatalError {
  * Durably creates a directory and its missing parents. If the directory exists, its entry may not be durable yet,
  * because the process that created it was interrupted. So its parent is synced in any case.
  */
-export function makeDirectory(disk: Disk, path: string): void {
+export function ensureDir(disk: Disk, path: string): void {
   if (disk.stat(path) === undefined) {
-    makeDirectory(disk, dirname(path));
+    ensureDir(disk, dirname(path));
     disk.mkdir(path);
   }
   syncParent(disk, path);

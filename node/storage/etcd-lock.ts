@@ -9,7 +9,7 @@ import { isBusy, sqlite } from "./sqlite.ts";
 import { listSegments, segmentName } from "./wal/segments.ts";
 
 /** Throws FatalError LOCKED while another process has the WAL in this directory open in the way etcd does. */
-export function refuseWhileEtcdRuns(disk: Disk, walDirectory: string): void {
+export function rejectIfEtcdRuns(disk: Disk, walDirectory: string): void {
   const newest = listSegments(disk, walDirectory).at(-1);
   if (newest === undefined) return;
   const file = `${walDirectory}/${segmentName(newest)}`;

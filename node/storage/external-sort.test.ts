@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { readdirSync, readFileSync, writeFileSync } from "node:fs";
 import { test } from "node:test";
 import { SeededRandom } from "../lib/random.ts";
-import { scratchFolder } from "../lib/testing/scratch.ts";
+import { scratchDir } from "../lib/testing/scratch.ts";
 import { nodeDisk } from "./disk.ts";
 import { ExternalSort } from "./external-sort.ts";
 
@@ -33,7 +33,7 @@ function fill(sort: ExternalSort, count: number, random: SeededRandom): string[]
 }
 
 test("returns entries in order, whether sorted in memory, in one merge or in several merges", (t) => {
-  const dir = scratchFolder(t);
+  const dir = scratchDir(t);
   const filesSeen = new Set<number>();
   for (const [seed, count] of [0, 1, 50, 400, 700, 1000, 5000].entries()) {
     const sort = new ExternalSort(nodeDisk, `${dir}/runs`, memoryBytes);
@@ -47,7 +47,7 @@ test("returns entries in order, whether sorted in memory, in one merge or in sev
 });
 
 test("a run that was damaged on disk is detected", (t) => {
-  const path = `${scratchFolder(t)}/runs`;
+  const path = `${scratchDir(t)}/runs`;
   const sort = new ExternalSort(nodeDisk, path, memoryBytes);
   fill(sort, 1000, new SeededRandom(1));
   const bytes = readFileSync(path);

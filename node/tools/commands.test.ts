@@ -7,7 +7,7 @@ import { join } from "node:path";
 import { test } from "node:test";
 import { findCommand } from "../common/cli/program.ts";
 import { silentLogger } from "../lib/log.ts";
-import { scratchFolder } from "../lib/testing/scratch.ts";
+import { scratchDir } from "../lib/testing/scratch.ts";
 import { buildVersion } from "../lib/version.ts";
 import { program, runTool } from "./commands.ts";
 import { releasedFlags } from "./testing/released-flags.ts";
@@ -41,7 +41,7 @@ test("the bash script completes commands, their flags and the member's flags", a
 });
 
 test("a command on the missing member/snap/db of an etcdlike data directory suggests export-datadir", async (t) => {
-  const dir = scratchFolder(t);
+  const dir = scratchDir(t);
   mkdirSync(join(dir, "member"));
   writeFileSync(join(dir, "member", "CURRENT"), "store-1\n");
   const path = join(dir, "member", "snap", "db");
@@ -114,7 +114,7 @@ test("a command's flags may precede its name, and a member's flag values are not
 });
 
 test("a released flag that a command ignores causes a warning, and the command still runs", async (t) => {
-  const path = join(scratchFolder(t), "a.db");
+  const path = join(scratchDir(t), "a.db");
   writeFileSync(path, "");
   const { exitCode, stderr } = await runInProcess(["snapshot", "delete", path, "--bump-revision", "5"]);
   assert.deepEqual([exitCode, stderr], [0, 'Warning: --bump-revision has no effect on "snapshot delete"\n']);
@@ -135,7 +135,7 @@ test("each command accepts every flag that it accepted in release 0.2.0", async 
 });
 
 test("every command that connects to a cluster reads the same flags and variables", async (t) => {
-  const dir = scratchFolder(t);
+  const dir = scratchDir(t);
   const silent = createServer((socket) => t.after(() => socket.destroy())).listen(0, "127.0.0.1");
   await once(silent, "listening");
   t.after(() => silent.close());

@@ -16,11 +16,11 @@ export function message(fields: readonly Field[]): Uint8Array {
 }
 
 export function integer(number: number, value: number | bigint): Field {
-  return BigInt(value) === 0n ? emptyBytes : oneInteger(number, value);
+  return BigInt(value) === 0n ? emptyBytes : oneofInteger(number, value);
 }
 
 /** Like `integer`, but also writes zero, as a oneof field requires. */
-export function oneInteger(number: number, value: number | bigint): Field {
+export function oneofInteger(number: number, value: number | bigint): Field {
   return Uint8Array.from([...varint(number << 3), ...varint(value)]);
 }
 

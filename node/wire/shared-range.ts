@@ -69,7 +69,7 @@ export class SharedRange {
   }
 
   /** True when the response is small enough to be cached. */
-  get isKept(): boolean {
+  get isCacheable(): boolean {
     return this.size <= keptBytesMax;
   }
 

@@ -3,7 +3,7 @@ import { writeFileSync } from "node:fs";
 import type { RequestOptions } from "node:https";
 import { join } from "node:path";
 import { type TestContext, test } from "node:test";
-import { scratchFolder } from "../../node/lib/testing/scratch.ts";
+import { scratchDir } from "../../node/lib/testing/scratch.ts";
 import { ServiceAccount } from "./access.ts";
 
 function setEnvironment(t: TestContext, values: Readonly<Record<string, string>>): void {
@@ -31,7 +31,7 @@ test("finds the API server from KUBERNETES_SERVICE_HOST and KUBERNETES_SERVICE_P
 });
 
 test("picks up a renewed token and CA within a minute", async (t) => {
-  const folder = scratchFolder(t);
+  const folder = scratchDir(t);
   const renew = (number: number): void => {
     writeFileSync(join(folder, "token"), `token ${number}\n`);
     writeFileSync(join(folder, "ca.crt"), `authority ${number}`);

@@ -1,7 +1,7 @@
 // Manages a cluster's users and roles through etcd's Auth service. They are cached, and read again only when the auth revision
 // changes.
 import { create } from "@bufbuild/protobuf";
-import { notEnabled, wrongLogin } from "../../node/common/etcd-client/session.ts";
+import { authFailed, notEnabled } from "../../node/common/etcd-client/session.ts";
 import { Permission_Type, PermissionSchema } from "../../proto/gen/authpb/auth_pb.ts";
 import {
   AuthDisableRequestSchema,
@@ -216,7 +216,7 @@ export class AuthCalls {
       await this.#call(at, methods.authenticate, { name, password }, timeoutMs);
       return;
     } catch (error) {
-      const mustSetPassword = error instanceof MemberError && [wrongLogin, notEnabled].includes(error.text);
+      const mustSetPassword = error instanceof MemberError && [authFailed, notEnabled].includes(error.text);
       if (!mustSetPassword) throw error;
     }
     await this.#call(at, methods.setPassword, { name, password }, timeoutMs);

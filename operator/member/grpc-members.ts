@@ -6,7 +6,7 @@ import { setTimeout as sleep } from "node:timers/promises";
 import type { DescMessage, MessageInitShape, MessageShape } from "@bufbuild/protobuf";
 import { Channel, type Headers } from "../../node/common/etcd-client/channel.ts";
 import { RequestError } from "../../node/common/etcd-client/request-error.ts";
-import { type Login, needsToken, Session, wrongLogin } from "../../node/common/etcd-client/session.ts";
+import { authFailed, type Login, needsToken, Session } from "../../node/common/etcd-client/session.ts";
 import { FenceRequestSchema, FenceResponseSchema } from "../../proto/gen/etcdlikepb/archive_pb.ts";
 import {
   AlarmRequest_AlarmAction,
@@ -136,7 +136,7 @@ export class GrpcMembers implements Members {
       };
     } catch (error) {
       const isLoginRejected =
-        error instanceof MemberError && (error.text === wrongLogin || needsToken(error.text));
+        error instanceof MemberError && (error.text === authFailed || needsToken(error.text));
       const needsVoter = error instanceof MemberError && error.isRejectedByLearner;
       const hints = { ...(isLoginRejected && { isLoginRejected }), ...(needsVoter && { needsVoter }) };
       return { probe: { hasResponded: false, error: reasonOf(error), ...hints } };

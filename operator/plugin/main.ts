@@ -12,7 +12,7 @@ import {
   type Program,
   readArguments,
 } from "../../node/common/cli/program.ts";
-import { endProcess } from "../lib/end-process.ts";
+import { exitProcess } from "../lib/exit-process.ts";
 import { apiServerOf } from "./access/api-server.ts";
 import { Api, explain } from "./api.ts";
 import type { Command } from "./command.ts";
@@ -48,12 +48,12 @@ const requestTimeoutMs = 30_000;
 export async function main(argv: readonly string[], environment: NodeJS.ProcessEnv): Promise<never> {
   // Without these handlers, a signal would skip the exit handlers that remove the credential files.
   for (const signal of ["SIGINT", "SIGTERM", "SIGHUP", "SIGQUIT"] as const)
-    process.on(signal, () => passToChild(signal) || endProcess(128 + constants.signals[signal]));
+    process.on(signal, () => passToChild(signal) || exitProcess(128 + constants.signals[signal]));
   for (const stream of [process.stdout, process.stderr]) {
     stream.on("error", (error: NodeJS.ErrnoException) => {
-      if (error.code === "EPIPE") endProcess(128 + constants.signals.SIGPIPE);
+      if (error.code === "EPIPE") exitProcess(128 + constants.signals.SIGPIPE);
       if (stream === process.stdout) note(`Error: cannot write to standard output: ${error.message}`);
-      endProcess(exitCodes.failed);
+      exitProcess(exitCodes.failed);
     });
   }
   const found = await findCommand(program, argv);
@@ -64,7 +64,7 @@ export async function main(argv: readonly string[], environment: NodeJS.ProcessE
     return exitCodes.wrongUsage;
   });
   for (const stream of [process.stdout, process.stderr]) await new Promise((done) => stream.write("", done));
-  endProcess(exitCode);
+  exitProcess(exitCode);
 }
 
 async function run(

@@ -62,8 +62,8 @@ export interface AgentJob {
 /** The operator finds the agent's termination message by this container name. */
 export const agentContainer = "agent";
 
-const scratchFolder = "/scratch";
-export const scratchArg = `--scratch-dir=${scratchFolder}`;
+const scratchDir = "/scratch";
+export const scratchArg = `--scratch-dir=${scratchDir}`;
 const tlsFolder = "/etc/etcdlike/client-tls";
 const retriesMax = 3;
 /** The operator deletes a successful Job once it has the result. A failed Job is kept this long for its logs. */
@@ -192,7 +192,7 @@ export function agentPodOf({
           ...identityEnvOf(identitySecretRef),
         ],
         volumeMounts: [
-          { name: "scratch", mountPath: scratchFolder },
+          { name: "scratch", mountPath: scratchDir },
           tmpMount,
           ...access.mounts,
           ...(secretName === undefined ? [] : [{ name: "client-tls", mountPath: tlsFolder, readOnly: true }]),

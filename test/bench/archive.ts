@@ -17,13 +17,13 @@ import { parseArgs } from "node:util";
 import { newIdentity } from "../../node/lib/age.ts";
 import { assert, must } from "../../node/lib/assert.ts";
 import { utf8 } from "../../node/lib/bytes.ts";
-import { endProcess } from "../../node/lib/end-process.ts";
+import { exitProcess } from "../../node/lib/exit-process.ts";
 import { configureCollector } from "../../node/lib/memory/garbage.ts";
 import { freePort } from "../../node/lib/testing/scratch.ts";
 import { Archive } from "../../node/tools/archive/archive.ts";
 import { findPoint } from "../../node/tools/archive/points.ts";
 import { withReplay } from "../../node/tools/archive/replay.ts";
-import { openStore, parseFolder } from "../../node/tools/object-store/location.ts";
+import { openStore, parseDir } from "../../node/tools/object-store/location.ts";
 import { codecs } from "../../node/wire/codecs.ts";
 import { Running } from "../e2e/support/command.ts";
 import { inMebibytes, memoryOf } from "../e2e/support/memory.ts";
@@ -178,7 +178,7 @@ async function measureReplay(baseRevision: number): Promise<void> {
   Object.assign(process.env, env);
   configureCollector();
   const archive = new Archive(
-    await openStore(parseFolder(uri, { endpoint: minio?.endpoint, region: "us-east-1", isPathStyle: true })),
+    await openStore(parseDir(uri, { endpoint: minio?.endpoint, region: "us-east-1", isPathStyle: true })),
   );
   const point = await findPoint(archive, { kind: "revision", revision: baseRevision + entryCount });
   const directory = join(dir, "replay");
@@ -209,4 +209,4 @@ try {
   group?.remove();
   rmSync(dir, { recursive: true, force: true });
 }
-endProcess(0);
+exitProcess(0);

@@ -12,7 +12,7 @@
 // client's is half of that.
 import { parseArgs } from "node:util";
 import { must } from "../../node/lib/assert.ts";
-import { endProcess } from "../../node/lib/end-process.ts";
+import { exitProcess } from "../../node/lib/exit-process.ts";
 import { TestClient } from "../conformance/client.ts";
 import { encode, type InputMessage } from "../conformance/messages.ts";
 import { Cluster, type Host } from "../tools/cluster.ts";
@@ -282,4 +282,4 @@ for (const cluster of clusters) {
   await cluster.stop();
   if (!outcome.ok) throw new Error(`${leader.kind} rejects a put at the end: ${outcome.text}`);
 }
-endProcess(0);
+exitProcess(0);

@@ -4,7 +4,7 @@
 //   npm run bench:floor -- [--rounds N] [--kinds etcd,built]
 import { join } from "node:path";
 import { parseArgs } from "node:util";
-import { endProcess } from "../../node/lib/end-process.ts";
+import { exitProcess } from "../../node/lib/exit-process.ts";
 import { start } from "../tools/member.ts";
 import { type Contender, contendersOf } from "./contenders.ts";
 import { warmUpDivisor } from "./load.ts";
@@ -37,4 +37,4 @@ for (let round = 0; round < Number(args.rounds); round++)
     await member.stop();
   }
 table.print();
-endProcess(0);
+exitProcess(0);

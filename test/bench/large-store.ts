@@ -10,7 +10,7 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { parseArgs } from "node:util";
 import { must } from "../../node/lib/assert.ts";
-import { endProcess } from "../../node/lib/end-process.ts";
+import { exitProcess } from "../../node/lib/exit-process.ts";
 import { encode, type Message } from "../conformance/messages.ts";
 import { fill, keyOf } from "../scale/bulk.ts";
 import { Cluster } from "../tools/cluster.ts";
@@ -237,4 +237,4 @@ function checkedHash(found: unknown, expected: unknown): string {
 const [contender] = contendersOf(args.member);
 for (const gigabytes of args.gigabytes.split(","))
   await new Run(must(contender, "a member was named"), Number(gigabytes)).run();
-endProcess(0);
+exitProcess(0);

@@ -11,7 +11,7 @@
 import { execFileSync } from "node:child_process";
 import { cpus, tmpdir } from "node:os";
 import { parseArgs } from "node:util";
-import { endProcess } from "../../node/lib/end-process.ts";
+import { exitProcess } from "../../node/lib/exit-process.ts";
 import { TestClient } from "../conformance/client.ts";
 import { type Member, start } from "../tools/member.ts";
 import { secureListener } from "../tools/secure.ts";
@@ -205,4 +205,4 @@ if (isChosen("crash"))
     if (acknowledged === 0 || lost.length > 0 || revision < acknowledgedRevision)
       fail(`${contender.name} after kill -9: ${text}; first lost: ${lost.slice(0, 5).join(", ")}`);
   }
-endProcess(failures === 0 ? 0 : 1);
+exitProcess(failures === 0 ? 0 : 1);

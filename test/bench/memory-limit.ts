@@ -7,7 +7,7 @@
 import { setTimeout as delay } from "node:timers/promises";
 import { parseArgs } from "node:util";
 import { must } from "../../node/lib/assert.ts";
-import { endProcess } from "../../node/lib/end-process.ts";
+import { exitProcess } from "../../node/lib/exit-process.ts";
 import { TestClient } from "../conformance/client.ts";
 import { encode } from "../conformance/messages.ts";
 import { Cluster } from "../tools/cluster.ts";
@@ -115,4 +115,4 @@ let failures = 0;
 for (const contender of contendersOf(args.members)) {
   if (!(await runSteps(contender)) && contender.kind === "etcdlike") failures++;
 }
-endProcess(failures === 0 ? 0 : 1);
+exitProcess(failures === 0 ? 0 : 1);

@@ -7,7 +7,7 @@ import { must } from "../../node/lib/assert.ts";
 import { eventually } from "../../node/lib/testing/eventually.ts";
 import { memoryOf } from "../e2e/support/memory.ts";
 import { metricsOf, resourcesOf } from "../soak/process.ts";
-import { startOperatorBed } from "./operator-bed.ts";
+import { startOperatorHarness } from "./operator-harness.ts";
 
 const { values: args } = parseArgs({
   options: {
@@ -20,7 +20,7 @@ const seconds = Number(args.seconds);
 const settleMs = 30_000;
 const formMs = 1_800_000;
 
-const harness = await startOperatorBed();
+const harness = await startOperatorHarness();
 const { pid, url } = harness.operator;
 try {
   console.log(`clusters  memory MiB        CPU ms/s  requests/s  reconciles/s  (over ${seconds} s)`);

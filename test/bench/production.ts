@@ -3,7 +3,7 @@
 import { mkdtemp, rm } from "node:fs/promises";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
-import { Authority } from "../../node/network/tls/testing/authority.ts";
+import { TestCa } from "../../node/network/tls/testing/test-ca.ts";
 import { loopback, type Member, type MemberOptions, start } from "../tools/member.ts";
 import { freePorts } from "../tools/ports.ts";
 import { toolPath } from "../tools/toolchain.ts";
@@ -24,7 +24,7 @@ export async function measureProduction(
   const prefix = syncDelayMs === 0 ? [] : [await toolPath("slow-sync"), `${syncDelayMs}ms`];
   const shape = `3 members, mTLS${syncDelayMs === 0 ? "" : `, syncs delayed by ${syncDelayMs} ms`}`;
   const dir = await mkdtemp(join(tmpdir(), "production-test-"));
-  const ca = await Authority.create(dir);
+  const ca = await TestCa.create(dir);
   const { certFile, keyFile } = await ca.issue({ name: "member", hosts: [loopback] });
   const tlsFlags = ["", "peer-"].flatMap((side) => [
     ...[`--${side}cert-file=${certFile}`, `--${side}key-file=${keyFile}`],

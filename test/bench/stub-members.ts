@@ -1,5 +1,5 @@
 // Stubs for the members of many clusters in one process, which respond to an operator that forms, scales and updates
-// clusters. One server distinguishes them by the requested address. operator-bed.ts starts it, and reports new Pods
+// clusters. One server distinguishes them by the requested address. operator-harness.ts starts it, and reports new Pods
 // over IPC.
 import { create, type DescMessage, fromBinary, type MessageInitShape, toBinary } from "@bufbuild/protobuf";
 import { Server, ServerCredentials, type ServerUnaryCall, type sendUnaryData } from "@grpc/grpc-js";

@@ -14,7 +14,7 @@ import { join, resolve } from "node:path";
 import { parseArgs } from "node:util";
 import { MemberClient } from "../../node/common/etcd-client/member-client.ts";
 import { utf8 } from "../../node/lib/bytes.ts";
-import { endProcess } from "../../node/lib/end-process.ts";
+import { exitProcess } from "../../node/lib/exit-process.ts";
 import { codecs } from "../../node/wire/codecs.ts";
 import { ChildrenView } from "../../node/wire/rpc.ts";
 import { services } from "../../node/wire/services.ts";
@@ -176,4 +176,4 @@ try {
 } finally {
   await member.stop();
 }
-endProcess(0);
+exitProcess(0);

@@ -15,8 +15,8 @@ import { join } from "node:path";
 import { setTimeout as delay } from "node:timers/promises";
 import { eventually } from "../../node/lib/testing/eventually.ts";
 import { isFull } from "../../node/lib/testing/mode.ts";
-import type { Place } from "../e2e/support/clusters.ts";
-import type { Harness } from "./bed.ts";
+import type { TestMember } from "../e2e/support/clusters.ts";
+import type { Harness } from "./harness.ts";
 
 export interface Scenario {
   readonly name: string;
@@ -72,17 +72,17 @@ export const scenarios: readonly Scenario[] = [
   {
     name: "kill all",
     run: async (harness) => {
-      await Promise.all(harness.cluster.places.map((member) => member.kill()));
-      await Promise.all(harness.cluster.places.map((member) => harness.awaitFailure(member)));
+      await Promise.all(harness.cluster.members.map((member) => member.kill()));
+      await Promise.all(harness.cluster.members.map((member) => harness.awaitFailure(member)));
       const stopped = await nothingIsAcknowledged(harness);
-      await Promise.all(harness.cluster.places.map((member) => member.start()));
+      await Promise.all(harness.cluster.members.map((member) => member.start()));
       return `all clients saw failures, ${stopped}`;
     },
   },
   {
     name: "stop and start all members, one at a time",
     run: async (harness) => {
-      for (const member of harness.cluster.places) {
+      for (const member of harness.cluster.members) {
         await member.stop();
         await harness.awaitFailure(member);
         await harness.awaitProgress(50);
@@ -117,9 +117,9 @@ export const scenarios: readonly Scenario[] = [
   {
     name: "pause all",
     run: async (harness) => {
-      for (const member of harness.cluster.places) signal(member, "SIGSTOP");
+      for (const member of harness.cluster.members) signal(member, "SIGSTOP");
       const stopped = await nothingIsAcknowledged(harness);
-      for (const member of harness.cluster.places) signal(member, "SIGCONT");
+      for (const member of harness.cluster.members) signal(member, "SIGCONT");
       return stopped;
     },
   },
@@ -165,7 +165,7 @@ export const scenarios: readonly Scenario[] = [
   {
     name: "partition all members from each other",
     run: async (harness) => {
-      for (const member of harness.cluster.places) dropAll(harness, member);
+      for (const member of harness.cluster.members) dropAll(harness, member);
       const stopped = await nothingIsAcknowledged(harness);
       return `${stopped}, ${heal(harness)}`;
     },
@@ -217,7 +217,7 @@ export const scenarios: readonly Scenario[] = [
   {
     name: "drop 10% of all packets",
     run: async (harness) => {
-      for (const member of harness.cluster.places)
+      for (const member of harness.cluster.members)
         harness.linkOf(member).loseFrom(harness.otherLinks(member), 0.1);
       await delay(faultMs);
       return heal(harness);
@@ -310,10 +310,10 @@ export const scenarios: readonly Scenario[] = [
   {
     name: "transfer the leadership repeatedly",
     run: async (harness) => {
-      const before = await harness.termOf(harness.cluster.place(0));
+      const before = await harness.termOf(harness.cluster.member(0));
       for (let move = 0; move < 2; move++)
-        for (const member of harness.cluster.places) await harness.cluster.moveLeader(member);
-      return `term ${before} to ${await harness.termOf(harness.cluster.place(0))}`;
+        for (const member of harness.cluster.members) await harness.cluster.moveLeader(member);
+      return `term ${before} to ${await harness.termOf(harness.cluster.member(0))}`;
     },
   },
   {
@@ -333,18 +333,18 @@ export const scenarios: readonly Scenario[] = [
   },
 ];
 
-function signal({ process: child }: Place, name: NodeJS.Signals): void {
+function signal({ process: child }: TestMember, name: NodeJS.Signals): void {
   process.kill(child.pid, name);
 }
 
-function dropAll(harness: Harness, member: Place): void {
-  for (const other of harness.cluster.places)
+function dropAll(harness: Harness, member: TestMember): void {
+  for (const other of harness.cluster.members)
     if (other !== member) harness.linkOf(member).dropFrom(harness.linkOf(other));
 }
 
 function heal(harness: Harness): string {
   let dropped = 0;
-  for (const member of harness.cluster.places) dropped += harness.linkOf(member).heal();
+  for (const member of harness.cluster.members) dropped += harness.linkOf(member).heal();
   if (dropped === 0) throw new Error("no packet was dropped");
   return `${dropped} packets dropped`;
 }
@@ -363,7 +363,7 @@ async function nothingIsAcknowledged(harness: Harness): Promise<string> {
 /** A leader that reaches a quorum stays: a member that cannot reach it must not disrupt the others or the traffic. */
 async function withoutElections(harness: Harness): Promise<string> {
   const before = harness.traffic.acknowledgedCount;
-  const witness = harness.cluster.place(0);
+  const witness = harness.cluster.member(0);
   const term = await harness.termOf(witness);
   await delay(faultMs);
   const rise = (await harness.termOf(witness)) - term;
@@ -373,7 +373,7 @@ async function withoutElections(harness: Harness): Promise<string> {
   return `${dropped}, ${rise} new terms`;
 }
 
-async function fillDisk(member: Place): Promise<string> {
+async function fillDisk(member: TestMember): Promise<string> {
   const filler = join(member.dataDir, "filler");
   const file = openSync(filler, "w");
   const block = new Uint8Array(64 * 1024);
@@ -404,7 +404,11 @@ function flipByte(path: string, position: number): void {
 }
 
 /** Asserts that the member fails to start with `reason`, then replaces it with a new member. */
-async function replaceAfterFailedStart(harness: Harness, member: Place, reason: string): Promise<string> {
+async function replaceAfterFailedStart(
+  harness: Harness,
+  member: TestMember,
+  reason: string,
+): Promise<string> {
   const startError = await member.start().then(
     () => "it started",
     (error: Error) => error.message,
@@ -419,6 +423,6 @@ async function replaceAfterFailedStart(harness: Harness, member: Place, reason: 
   return `failed to start with ${reason}`;
 }
 
-async function awaitLogLine(member: Place, text: string): Promise<void> {
+async function awaitLogLine(member: TestMember, text: string): Promise<void> {
   await eventually(`${member.name} printed "${text}"`, async () => (await member.log()).includes(text));
 }

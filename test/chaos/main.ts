@@ -5,7 +5,7 @@
 // Runs every scenario whose name contains one of the PARTs (default: all), each on a new cluster, once that serves
 // `--rate` operations per second. It needs root. Its network and mounts are private to the process, and vanish with it.
 import { parseArgs } from "node:util";
-import { endProcess } from "../../node/lib/end-process.ts";
+import { exitProcess } from "../../node/lib/exit-process.ts";
 import { isOutside, runInside } from "../tools/network.ts";
 import { scenarios } from "./faults.ts";
 import { runScenario } from "./run.ts";
@@ -40,7 +40,7 @@ for (let round = 0; round < Number(values.rounds); round++)
     }
   }
 console.log(`${counts.passed} passed, ${counts.failed} failed`);
-endProcess(counts.failed === 0 && counts.passed > 0 ? 0 : 1);
+exitProcess(counts.failed === 0 && counts.passed > 0 ? 0 : 1);
 
 function seconds(startedMs: number): string {
   return `${((performance.now() - startedMs) / 1000).toFixed(1)} s`;

@@ -5,9 +5,9 @@ import { must } from "../../node/lib/assert.ts";
 import { isFull } from "../../node/lib/testing/mode.ts";
 import { readHistory } from "../e2e/kill/history.ts";
 import { expectAgreement } from "../e2e/support/clusters.ts";
-import { Harness } from "./bed.ts";
 import { checkTraffic } from "./checks.ts";
 import type { Scenario } from "./faults.ts";
+import { Harness } from "./harness.ts";
 
 const windowMs = isFull ? 2_000 : 500;
 /** A scenario without traffic would prove nothing; processes that just started may need a while. */
@@ -27,7 +27,7 @@ export async function runScenario(
   const harness = await Harness.open({ seed, flags, diskMib, valueBytes });
   const { cluster, traffic } = harness;
   try {
-    for (const member of cluster.places) traffic.addMember(member);
+    for (const member of cluster.members) traffic.addMember(member);
     const rate = await warmUp(harness, operationsPerSecondMin);
     const effect = await run(harness);
     await cluster.leader();

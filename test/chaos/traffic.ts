@@ -6,7 +6,7 @@ import type { Random } from "../../node/lib/random.ts";
 import { eventually } from "../../node/lib/testing/eventually.ts";
 import { TestClient } from "../conformance/client.ts";
 import type { InputMessage, Message } from "../conformance/messages.ts";
-import type { Place } from "../e2e/support/clusters.ts";
+import type { TestMember } from "../e2e/support/clusters.ts";
 
 export interface KeyValue {
   readonly key: string;
@@ -57,7 +57,7 @@ export class Traffic {
   readonly #valueBytes: number;
   readonly #clientLoops: Promise<void>[] = [];
   readonly #watchLoops: Promise<void>[] = [];
-  readonly #failureCounts = new Map<Place, number>();
+  readonly #failureCounts = new Map<TestMember, number>();
   /** An idle watch would otherwise only notice `stop` when it is renewed. */
   readonly #streams = new Set<{ cancel(): void }>();
   #isSending = true;
@@ -70,7 +70,7 @@ export class Traffic {
   }
 
   /** Starts clients and a watcher on a member. */
-  addMember(member: Place): void {
+  addMember(member: TestMember): void {
     const loops = this.#clientLoops;
     for (let i = 0; i < clientsPerMember; i++) loops.push(this.#runClient(member, loops.length));
     const watched: Watched = { member: member.name, events: [] };
@@ -79,12 +79,12 @@ export class Traffic {
   }
 
   /** Returns the number of operations that failed or timed out on this member. */
-  failuresOf(member: Place): number {
+  failuresOf(member: TestMember): number {
     return this.#failureCounts.get(member) ?? 0;
   }
 
   /** Stops the clients, waits for the watchers of these members to catch up, and then stops the watchers. */
-  async finish(running: readonly Place[]): Promise<void> {
+  async finish(running: readonly TestMember[]): Promise<void> {
     this.#isSending = false;
     await Promise.all(this.#clientLoops);
     const completed = this.operations.map(({ writes, response }) =>
@@ -108,7 +108,7 @@ export class Traffic {
     await Promise.all([...this.#clientLoops, ...this.#watchLoops]);
   }
 
-  async #runClient(member: Place, clientId: number): Promise<void> {
+  async #runClient(member: TestMember, clientId: number): Promise<void> {
     const client = new TestClient(member.endpoint, requestTimeoutMs);
     for (let step = 0; this.#isSending && this.operations.length < operationsMax; step++) {
       const operation = this.#operation(`${clientId}/${step}`.padEnd(this.#valueBytes, "."));
@@ -147,7 +147,7 @@ export class Traffic {
   }
 
   /** Resumes after the last event whenever the stream breaks. */
-  async #watch(member: Place, { events }: Watched): Promise<void> {
+  async #watch(member: TestMember, { events }: Watched): Promise<void> {
     while (this.#isWatching) {
       const client = new TestClient(member.endpoint);
       const stream = client.watch();

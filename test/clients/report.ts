@@ -1,5 +1,5 @@
 // Prints the results of another project's tests: one line a test, the failures once more, and the totals.
-import { endProcess } from "../../node/lib/end-process.ts";
+import { exitProcess } from "../../node/lib/exit-process.ts";
 
 export type Outcome = "passed" | "failed" | "skipped";
 
@@ -29,6 +29,6 @@ export class Report {
   end(): never {
     if (this.#failed.length > 0) console.log(["failed:", ...this.#failed].join("\n"));
     console.log(`${this.#passedCount} passed, ${this.#failed.length} failed`);
-    endProcess(this.#failed.length === 0 && this.#passedCount > 0 ? 0 : 1);
+    exitProcess(this.#failed.length === 0 && this.#passedCount > 0 ? 0 : 1);
   }
 }

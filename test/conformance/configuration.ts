@@ -8,7 +8,7 @@ import { join } from "node:path";
 import { createInterface } from "node:readline";
 import { isDeepStrictEqual } from "node:util";
 import { type ConfigFileCase, configFileCases, type Effect } from "../../node/config/testing/config-files.ts";
-import { makeSelfSigned } from "../../node/network/tls/certificates.ts";
+import { createSelfSigned } from "../../node/network/tls/certificates.ts";
 import { debianTool } from "../tools/debian.ts";
 import { toolPath } from "../tools/toolchain.ts";
 
@@ -101,7 +101,7 @@ async function effectOf(etcd: string, file: string | Uint8Array): Promise<Effect
 /** etcd may log its client TLS settings just before or just after the ready line. */
 const settleMs = 200;
 
-const pair = makeSelfSigned(["localhost"], 1);
+const pair = createSelfSigned(["localhost"], 1);
 
 function tlsOf(text: string): Effect {
   const value = (name: string): string => new RegExp(`(?:^|, )${name} ?= ?([^,]*)`).exec(text)?.[1] ?? "";

@@ -7,7 +7,7 @@
 // certificates, verified by Go), configuration (files that a real etcd reads), clusters (three members). `--group NAME`
 // selects among cases, guards and clusters. `--subject etcd` compares etcd with itself, which validates the test.
 import { parseArgs } from "node:util";
-import { endProcess } from "../../node/lib/end-process.ts";
+import { exitProcess } from "../../node/lib/exit-process.ts";
 import { isFull } from "../../node/lib/testing/mode.ts";
 import { type Member, type MemberKind, start } from "../tools/member.ts";
 import { runCases } from "./cases/run.ts";
@@ -178,4 +178,4 @@ for (const part of parts) {
   console.log(`# ${part} took ${((performance.now() - startedAt) / 1000).toFixed(0)} s`);
 }
 console.log(`${counts.passed} passed, ${counts.failed} failed`);
-endProcess(counts.failed === 0 && counts.passed > 0 ? 0 : 1);
+exitProcess(counts.failed === 0 && counts.passed > 0 ? 0 : 1);

@@ -1,7 +1,7 @@
 // Generates the reference of the member's flags and feature gates, from the tables that the member parses them with.
 
 import { gateEntries, type Support } from "../../node/config/feature-gates.ts";
-import { placesInSections } from "../../node/config/file-keys.ts";
+import { sectionKeyPaths } from "../../node/config/file-keys.ts";
 import type { FlagSpec } from "../../node/config/flag-spec.ts";
 import { environmentName, flagGroups, flagTable } from "../../node/config/flags.ts";
 import { code, prose, table } from "./markdown.ts";
@@ -43,7 +43,7 @@ function isAlias({ aliasOf, gate }: FlagSpec): boolean {
 
 function flagsTable(specs: readonly FlagSpec[]): string {
   const rows = specs.map((spec) => {
-    const key = placesInSections.get(spec.name);
+    const key = sectionKeyPaths.get(spec.name);
     const note = key === undefined ? "" : ` Configuration file key: ${code(key)}.`;
     return [...namesOf(spec), code(spec.default), describe(spec) + note];
   });

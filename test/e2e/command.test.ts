@@ -3,7 +3,7 @@
 import assert from "node:assert/strict";
 import { readFile, stat, writeFile } from "node:fs/promises";
 import { test } from "node:test";
-import { scratchFolder } from "../../node/lib/testing/scratch.ts";
+import { scratchDir } from "../../node/lib/testing/scratch.ts";
 import { TestClient } from "../conformance/client.ts";
 import { freePort } from "../tools/ports.ts";
 import { checkout, logLines, Running, runCommand, startCommand } from "./support/command.ts";
@@ -52,7 +52,7 @@ test("an invalid flag value is rejected with the usage and exit code 2", async (
 });
 
 test("an unimplemented flag is rejected by name with exit code 1, and no data directory is created", async (t) => {
-  const cwd = scratchFolder(t);
+  const cwd = scratchDir(t);
   for (const flag of ["--memory-mlock", "--discovery=x"]) {
     const { code, stderr } = await runCommand([flag], { cwd });
     assert.equal(code, 1, flag);
@@ -74,7 +74,7 @@ test("contradictory settings are rejected with etcd's message and exit code 1", 
 });
 
 test("a member logs with etcd's JSON keys, creates its directory with mode 0700, and exits with 0 on SIGTERM", async (t) => {
-  const cwd = scratchFolder(t);
+  const cwd = scratchDir(t);
   const port = await freePort();
   const member = startCommand(listenFlags(port), { cwd });
   await member.printed(ready);
@@ -108,7 +108,7 @@ test("a member logs with etcd's JSON keys, creates its directory with mode 0700,
 });
 
 test("a member that is waiting for a quorum also exits on SIGTERM", async (t) => {
-  const cwd = scratchFolder(t);
+  const cwd = scratchDir(t);
   const [client, peer, other] = [await freePort(), await freePort(), await freePort()];
   const member = startCommand(
     [
@@ -126,7 +126,7 @@ test("a member that is waiting for a quorum also exits on SIGTERM", async (t) =>
 });
 
 test("environment variables set flags, unknown variables cause a warning, and a flag conflicts with its variable", async (t) => {
-  const cwd = scratchFolder(t);
+  const cwd = scratchDir(t);
   const port = await freePort();
   const url = `http://127.0.0.1:${port}`;
   const env = {
@@ -158,7 +158,7 @@ test("environment variables set flags, unknown variables cause a warning, and a 
 });
 
 test("a configuration file in etcd's YAML format overrides all flags and environment variables", async (t) => {
-  const cwd = scratchFolder(t);
+  const cwd = scratchDir(t);
   const port = await freePort();
   const file = `${cwd}/member.yaml`;
   await writeFile(
@@ -198,7 +198,7 @@ test("a configuration file in etcd's YAML format overrides all flags and environ
 });
 
 test("--log-format=console and --log-outputs set the format and the destinations of the log", async (t) => {
-  const cwd = scratchFolder(t);
+  const cwd = scratchDir(t);
   const flags = [
     ...listenFlags(await freePort()),
     ...["--log-format", "console", "--log-outputs", `${cwd}/log,stdout`],
@@ -213,7 +213,7 @@ test("--log-format=console and --log-outputs set the format and the destinations
 });
 
 test("a port that is in use fails the start with exit code 1, is named in the error, and leaves no lock behind", async (t) => {
-  const cwd = scratchFolder(t);
+  const cwd = scratchDir(t);
   const port = await freePort();
   const first = startCommand([...listenFlags(port), "--data-dir", `${cwd}/one`], { cwd });
   await first.printed(ready);
@@ -233,7 +233,7 @@ test("a port that is in use fails the start with exit code 1, is named in the er
 });
 
 test("npm start forwards flags and signals to the member", async (t) => {
-  const cwd = scratchFolder(t);
+  const cwd = scratchDir(t);
   const flags = ["--name", "x", "--initial-cluster", "x=http://localhost:2380", "--data-dir", `${cwd}/data`];
   const npm = new Running(["npm", "start", "--silent", "--", ...flags, ...listenFlags(await freePort())], {
     cwd: checkout,

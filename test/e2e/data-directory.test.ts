@@ -6,7 +6,7 @@ import { type TestContext, test } from "node:test";
 import { savedSnapshot } from "../../node/core/replica/snapshot/snapshotter.ts";
 import { exitCodes } from "../../node/lib/fatal.ts";
 import { eventually } from "../../node/lib/testing/eventually.ts";
-import { scratchFolder } from "../../node/lib/testing/scratch.ts";
+import { scratchDir } from "../../node/lib/testing/scratch.ts";
 import { TestClient } from "../conformance/client.ts";
 import { type Member, startMember } from "../tools/member.ts";
 import { toolPath } from "../tools/toolchain.ts";
@@ -50,7 +50,7 @@ async function snapshotsSaved({ logFile }: Member): Promise<number> {
 }
 
 test("a second process on the same data directory exits with LOCKED, and the first keeps running", async (t) => {
-  const scratch = scratchFolder(t);
+  const scratch = scratchDir(t);
   const member = await startOn(t, `${scratch}/data`);
   const second = await runOn(`${scratch}/data`, `${scratch}/last-words`);
   assert.equal(second.code, exitCodes.LOCKED);
@@ -70,7 +70,7 @@ test("a second process on the same data directory exits with LOCKED, and the fir
 });
 
 test("a data directory that other users can read causes a warning", async (t) => {
-  const scratch = scratchFolder(t);
+  const scratch = scratchDir(t);
   const first = await startOn(t, `${scratch}/data`);
   await first.stop();
   await chmod(`${scratch}/data`, 0o755);
@@ -82,7 +82,7 @@ test("a data directory that other users can read causes a warning", async (t) =>
 });
 
 test("snapshots are saved, older WAL segments are released, and etcd-dump-logs reads the remaining ones", async (t) => {
-  const scratch = scratchFolder(t);
+  const scratch = scratchDir(t);
   const dataDir = `${scratch}/data`;
   const flags = [
     ...["--snapshot-count", "50", "--snapshot-catchup-entries", "20", "--wal-segment-bytes", "65536"],
@@ -126,7 +126,7 @@ test("snapshots are saved, older WAL segments are released, and etcd-dump-logs r
 });
 
 test("a truncated store is rejected with STORE_DAMAGED, the file and the offset", async (t) => {
-  const scratch = scratchFolder(t);
+  const scratch = scratchDir(t);
   const dataDir = `${scratch}/data`;
   await fill(t, dataDir);
   const file = `${dataDir}/member/store-1/data.mdb`;
@@ -144,7 +144,7 @@ test("a truncated store is rejected with STORE_DAMAGED, the file and the offset"
 });
 
 test("a flipped byte in the middle of the WAL is rejected with WAL_DAMAGED, the file and the offset", async (t) => {
-  const scratch = scratchFolder(t);
+  const scratch = scratchDir(t);
   const dataDir = `${scratch}/data`;
   await fill(t, dataDir);
   const [name = ""] = await walFiles(dataDir);

@@ -7,7 +7,7 @@ import { test } from "node:test";
 import { setTimeout as delay } from "node:timers/promises";
 import { eventually } from "../../node/lib/testing/eventually.ts";
 import { isFull } from "../../node/lib/testing/mode.ts";
-import { scratchFolder } from "../../node/lib/testing/scratch.ts";
+import { scratchDir } from "../../node/lib/testing/scratch.ts";
 import type { TestClient } from "../conformance/client.ts";
 import type { Message } from "../conformance/messages.ts";
 import { type Member, startMember } from "../tools/member.ts";
@@ -82,7 +82,7 @@ test("a member recovers from NOSPACE after a delete, a compaction, a defragmenta
 });
 
 test("kill -9 at any moment of a defragmentation under load loses nothing and applies nothing twice", async (t) => {
-  const dataDir = scratchFolder(t);
+  const dataDir = scratchDir(t);
   let member = await startMember(t, { kind, dataDir });
   let client = clientOf(t, member);
   await fill(client, 10_000, 500);
@@ -120,7 +120,7 @@ test("kill -9 at any moment of a defragmentation under load loses nothing and ap
 });
 
 test("the defrag command defragments a stopped member and rejects a running one", async (t) => {
-  const dataDir = scratchFolder(t);
+  const dataDir = scratchDir(t);
   const member = await startMember(t, { kind, dataDir });
   const client = clientOf(t, member);
   await fill(client, 5000, 1000);
@@ -144,7 +144,7 @@ test("the defrag command defragments a stopped member and rejects a running one"
 });
 
 test("a member defragments at startup if that frees at least --bootstrap-defrag-threshold-megabytes", async (t) => {
-  const dataDir = scratchFolder(t);
+  const dataDir = scratchDir(t);
   const first = await startMember(t, { kind, dataDir });
   const client = clientOf(t, first);
   await fill(client, 5000, 1000);

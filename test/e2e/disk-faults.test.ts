@@ -8,7 +8,7 @@ import { join } from "node:path";
 import { test } from "node:test";
 import { exitCodes, type FatalReason } from "../../node/lib/fatal.ts";
 import { eventually } from "../../node/lib/testing/eventually.ts";
-import { scratchFolder } from "../../node/lib/testing/scratch.ts";
+import { scratchDir } from "../../node/lib/testing/scratch.ts";
 import { TestClient } from "../conformance/client.ts";
 import { type Member, start, startMember } from "../tools/member.ts";
 import { preloadLibrary } from "../tools/preload.ts";
@@ -39,7 +39,7 @@ const faults: readonly Fault[] = [
 
 for (const fault of faults) {
   test(`a member that is denied ${fault.what} exits with ${fault.reason}, and keeps its acknowledged writes`, async (t) => {
-    const scratch = scratchFolder(t);
+    const scratch = scratchDir(t);
     const dataDir = join(scratch, "data");
     const trigger = join(scratch, "trigger");
     const terminationLog = join(scratch, "last-words");
@@ -70,7 +70,7 @@ for (const fault of faults) {
 }
 
 test("a member whose store is truncated while it runs exits, and rejects the store at the next start", async (t) => {
-  const scratch = scratchFolder(t);
+  const scratch = scratchDir(t);
   const dataDir = join(scratch, "data");
   const first = await start({ kind: "etcdlike", dataDir });
   const client = new TestClient(first.endpoint);

@@ -4,7 +4,7 @@
 import assert from "node:assert/strict";
 import { join } from "node:path";
 import { test } from "node:test";
-import { scratchFolder } from "../../node/lib/testing/scratch.ts";
+import { scratchDir } from "../../node/lib/testing/scratch.ts";
 import { methods } from "../conformance/client.ts";
 import { enums, type Field, fieldsOf, type Input, type InputMessage } from "../conformance/messages.ts";
 import { startMember } from "../tools/member.ts";
@@ -43,7 +43,7 @@ function requestsOf(type: string, depth = 0): readonly InputMessage[] {
 test("no extreme field value crashes a member or prevents its restart", async (t) => {
   const options = {
     kind: "etcdlike",
-    dataDir: join(scratchFolder(t), "data"),
+    dataDir: join(scratchDir(t), "data"),
     flags: ["--bcrypt-cost", "4"],
   } as const;
   const member = await startMember(t, options);

@@ -6,7 +6,7 @@ import { writeFile } from "node:fs/promises";
 import { join } from "node:path";
 import { test } from "node:test";
 import { promisify } from "node:util";
-import { scratchFolder } from "../../node/lib/testing/scratch.ts";
+import { scratchDir } from "../../node/lib/testing/scratch.ts";
 import { startMember } from "../tools/member.ts";
 import { toolPath } from "../tools/toolchain.ts";
 import { binPath, nodePath, Running } from "./support/command.ts";
@@ -59,7 +59,7 @@ test("a snapshot streamed as JSON is a valid snapshot file", async (t) => {
   }
   const lines = (await curl(`${member.clientUrl}/v3/maintenance/snapshot`, "-d", "{}")).trim().split("\n");
   const blobs = lines.map((line) => Buffer.from(JSON.parse(line).result.blob ?? "", "base64"));
-  const file = join(scratchFolder(t), "snapshot.db");
+  const file = join(scratchDir(t), "snapshot.db");
   await writeFile(file, Buffer.concat(blobs));
   for (const command of [[await toolPath("etcdutl")], [nodePath, binPath]]) {
     const [program = "", ...args] = [...command, "snapshot", "status", file, "--write-out", "json"];

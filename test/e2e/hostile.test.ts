@@ -118,7 +118,7 @@ async function sendRaw(path: string, body: Uint8Array): Promise<{ code: string; 
     await raw.until(() => raw.isClosed || sent <= 65_535 + granted(raw, 0));
     raw.data(1, framed.subarray(at, sent), sent >= framed.length);
   }
-  const { fields } = await raw.answer(1);
+  const { fields } = await raw.response(1);
   raw.close();
   return { code: fields["grpc-status"] ?? "none", text: fields["grpc-message"] ?? "" };
 }

@@ -3,7 +3,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { eventually } from "../../node/lib/testing/eventually.ts";
-import { scratchFolder } from "../../node/lib/testing/scratch.ts";
+import { scratchDir } from "../../node/lib/testing/scratch.ts";
 import { TestClient } from "../conformance/client.ts";
 import type { Message } from "../conformance/messages.ts";
 import { startMember } from "../tools/member.ts";
@@ -17,7 +17,7 @@ async function keysOf(client: TestClient): Promise<readonly string[]> {
 }
 
 test("Lock and Campaign requests that wait at SIGTERM fail, and their keys are gone after the restart", async (t) => {
-  const dataDir = scratchFolder(t);
+  const dataDir = scratchDir(t);
   const serve = async () => {
     const member = await startMember(t, { kind: "etcdlike", dataDir });
     const client = new TestClient(member.endpoint, 120_000);

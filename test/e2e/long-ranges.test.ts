@@ -105,7 +105,7 @@ test("long ranges stay within their memory budget, and do not block puts", async
       one.frame(FrameType.settings, 0, 0, setting(Setting.initialWindowSize, 0x7fff_ffff));
       one.frame(FrameType.windowUpdate, 0, 0, uint32(0x7000_0000));
       for (let i = 0; i < stalledPerClient; i++) {
-        const { fields, body } = await one.answer(2 * i + 1);
+        const { fields, body } = await one.response(2 * i + 1);
         assert.equal(fields["grpc-status"], "0");
         assert.ok(body.length > stalledLimit * valueBytes);
       }

@@ -13,7 +13,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { isFull } from "../../node/lib/testing/mode.ts";
-import { scratchFolder } from "../../node/lib/testing/scratch.ts";
+import { scratchDir } from "../../node/lib/testing/scratch.ts";
 import { TestClient } from "../conformance/client.ts";
 import { type Member, start } from "../tools/member.ts";
 import { freePort } from "../tools/ports.ts";
@@ -41,7 +41,7 @@ interface Store {
 }
 
 test(`starting with ${manyKeys} keys costs the same as starting with ${fewKeys}`, async (t) => {
-  const scratch = scratchFolder(t);
+  const scratch = scratchDir(t);
   const few: Store = { name: "few", dataDir: `${scratch}/few`, keys: fewKeys };
   const many: Store = { name: "many", dataDir: `${scratch}/many`, keys: manyKeys };
   for (const store of [few, many]) {

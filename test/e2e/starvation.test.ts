@@ -39,7 +39,7 @@ const pausedClients: Record<string, (member: Member) => Promise<() => Promise<vo
     client.data(1, message(encode("RangeRequest", { ...wholeBulk, limit: counts.large })));
     await eventually("the response begins", () => client.frames.some(({ type }) => type === FrameType.data));
     return async () => {
-      assert.equal((await client.answer(1)).resetCode, ErrorCode.enhanceYourCalm);
+      assert.equal((await client.response(1)).resetCode, ErrorCode.enhanceYourCalm);
       client.close();
     };
   },

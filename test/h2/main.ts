@@ -8,7 +8,7 @@
 //   npm run test:h2 -- --fuzz-seconds 600 --merge-corpus fuzz
 
 import { parseArgs } from "node:util";
-import { endProcess } from "../../node/lib/end-process.ts";
+import { exitProcess } from "../../node/lib/exit-process.ts";
 import { isFull } from "../../node/lib/testing/mode.ts";
 import { runClients } from "./clients.ts";
 import { runFuzz } from "./fuzz/run.ts";
@@ -41,10 +41,10 @@ const report: Report = (name, problem) => {
 const unknown = positionals.filter((name) => parts[name] === undefined);
 if (unknown.length > 0) {
   console.error(`unknown part ${unknown.join(", ")}; known: ${Object.keys(parts).join(", ")}`);
-  endProcess(2);
+  exitProcess(2);
 }
 for (const [name, run] of Object.entries(parts)) {
   if (positionals.length === 0 || positionals.includes(name)) await run(report);
 }
 console.log(`${counts.passed} passed, ${counts.failed} failed`);
-endProcess(counts.failed === 0 && counts.passed > 0 ? 0 : 1);
+exitProcess(counts.failed === 0 && counts.passed > 0 ? 0 : 1);

@@ -4,7 +4,7 @@ import assert from "node:assert/strict";
 import { execFileSync } from "node:child_process";
 import { join } from "node:path";
 import { after, before, test } from "node:test";
-import { scratchFolder } from "../../node/lib/testing/scratch.ts";
+import { scratchDir } from "../../node/lib/testing/scratch.ts";
 import { checkout, packageVersion, releases } from "../release/version.ts";
 import { type ControlPlane, startControlPlane } from "./support/control-plane.ts";
 import { type Cli, helmFor, kubectlFor } from "./support/kubectl.ts";
@@ -32,7 +32,7 @@ function operatorImage(): Promise<string> {
 
 for (const { commit, version } of releases) {
   test(`the chart of ${commit} is upgraded to the same objects with and without --reuse-values, and rolled back`, async (t) => {
-    const released = scratchFolder(t);
+    const released = scratchDir(t);
     const archive = execFileSync("git", ["archive", commit, chart], { cwd: checkout, maxBuffer: 1 << 26 });
     execFileSync("tar", ["-x", "-C", released], { input: archive });
     await helm("install", "one", join(released, chart), ...inNamespace, ...values);

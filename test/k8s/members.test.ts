@@ -4,7 +4,7 @@ import { writeFile } from "node:fs/promises";
 import { join } from "node:path";
 import { test } from "node:test";
 import { eventually } from "../../node/lib/testing/eventually.ts";
-import { freePort, scratchFolder } from "../../node/lib/testing/scratch.ts";
+import { freePort, scratchDir } from "../../node/lib/testing/scratch.ts";
 import { buildVersion } from "../../node/lib/version.ts";
 import { GrpcMembers } from "../../operator/member/grpc-members.ts";
 import { firstRelease } from "../../operator/model/releases.ts";
@@ -68,7 +68,7 @@ for (const kind of ["etcd", "etcdlike"] satisfies readonly MemberKind[]) {
 
 for (const kind of ["etcd", "etcdlike"] satisfies readonly MemberKind[]) {
   test(`the operator connects to ${kind} with mutual TLS, and verifies the server name and the CA`, async (t) => {
-    const dir = scratchFolder(t);
+    const dir = scratchDir(t);
     const pki = createPki();
     const validity = { notBeforeMs: Date.now() - 60_000, notAfterMs: Date.now() + 3_600_000 };
     const [ca, other] = [await pki.createCa("one", validity), await pki.createCa("other", validity)];

@@ -6,7 +6,7 @@
 
 import { chown, mkdir, readFile } from "node:fs/promises";
 import { join } from "node:path";
-import { Authority } from "../../node/network/tls/testing/authority.ts";
+import { TestCa } from "../../node/network/tls/testing/test-ca.ts";
 import { helmFor } from "../k8s/support/kubectl.ts";
 import { adminKubeconfig, bedFolder } from "./bed.ts";
 import { make, type Pod } from "./first-cluster.ts";
@@ -138,7 +138,7 @@ export class EtcdChart {
     const { name, namespace } = this.#subject;
     const folder = join(bedFolder, `${namespace}-${name}-tls`);
     await mkdir(folder);
-    const authority = await Authority.create(folder);
+    const authority = await TestCa.create(folder);
     const domains = [`*.${name}-headless`, `*.${name}-peer`, name].map(
       (start) => `${start}.${namespace}.svc`,
     );

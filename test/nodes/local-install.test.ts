@@ -4,14 +4,14 @@ import assert from "node:assert/strict";
 import { copyFile, writeFile } from "node:fs/promises";
 import { dirname, join } from "node:path";
 import { test } from "node:test";
-import { scratchFolder } from "../../node/lib/testing/scratch.ts";
+import { scratchDir } from "../../node/lib/testing/scratch.ts";
 import { checkout } from "../release/version.ts";
 import { kubernetesTool } from "../tools/kubectl-helm.ts";
 import { adminKubeconfig, ctrFlags, nodes } from "./bed.ts";
 import { run } from "./shell.ts";
 
 test("one command gives a Ready cluster, twice, and the commands that it prints work", async (t) => {
-  const bin = scratchFolder(t);
+  const bin = scratchDir(t);
   const archive = join(bin, "image.tar");
   const programs = {
     docker: [

@@ -3,7 +3,7 @@
 // Debian for what apt-get installs. The runner starts each test file with `main.ts file NAME`.
 import { readdirSync } from "node:fs";
 import { dirname } from "node:path";
-import { endProcess } from "../../node/lib/end-process.ts";
+import { exitProcess } from "../../node/lib/exit-process.ts";
 import { kubernetesTool } from "../tools/kubectl-helm.ts";
 import { runSuite } from "../tools/suite.ts";
 import { addressingOf } from "./addresses.ts";
@@ -25,13 +25,13 @@ helm install etcdlike charts/etcdlike --namespace etcdlike --create-namespace \\
   await prepareBed();
 } else if (process.argv[2] === "test") {
   await prepareBed();
-  endProcess(await runStages(process.argv.slice(3)));
+  exitProcess(await runStages(process.argv.slice(3)));
 } else if (process.argv[2] === "file") {
   const file = `${process.argv[3]}.test.ts`;
   const others = readdirSync(import.meta.dirname).filter((name) => !file.includes(name));
   await runSuite(import.meta.dirname, [file], others);
 } else {
   console.error("usage: main.ts up [ipv4|ipv6|dual] | down | prepare | test [PART...]");
-  endProcess(2);
+  exitProcess(2);
 }
-endProcess(0);
+exitProcess(0);

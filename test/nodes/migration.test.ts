@@ -4,7 +4,7 @@ import assert from "node:assert/strict";
 import { join } from "node:path";
 import { before, describe, type TestContext, test } from "node:test";
 import { isFull } from "../../node/lib/testing/mode.ts";
-import { scratchFolder } from "../../node/lib/testing/scratch.ts";
+import { scratchDir } from "../../node/lib/testing/scratch.ts";
 import type { Cluster } from "../../operator/model/objects.ts";
 import { start } from "../tools/member.ts";
 import { toolPath } from "../tools/toolchain.ts";
@@ -204,7 +204,7 @@ describe("migrations", () => {
         /"storageVersion":"3.5.0"/g,
       )?.length === 3;
     await subject.until("the storage version is 3.5", isDowngraded);
-    const [file, dataDir] = ["snapshot.db", "data"].map((name) => join(scratchFolder(t), name)) as [
+    const [file, dataDir] = ["snapshot.db", "data"].map((name) => join(scratchDir(t), name)) as [
       string,
       string,
     ];

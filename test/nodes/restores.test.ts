@@ -2,7 +2,7 @@
 // the revision never goes back, and a rejected login stops no member.
 import assert from "node:assert/strict";
 import { after, before, test } from "node:test";
-import { succeeding } from "../e2e/archive/support.ts";
+import { mustRun } from "../e2e/archive/support.ts";
 import { type Minio, startMinio } from "../tools/minio.ts";
 import { gatewayOf } from "./addresses.ts";
 import {
@@ -74,7 +74,7 @@ async function assertArchivesAll(stop: () => Promise<void>): Promise<number> {
     "--s3-path-style",
   ];
   const env = { AWS_ACCESS_KEY_ID: minio.accessKey, AWS_SECRET_ACCESS_KEY: minio.secretKey };
-  const log = await succeeding(["archive", "log", ...place, `--timeline=${timeline}`], env);
+  const log = await mustRun(["archive", "log", ...place, `--timeline=${timeline}`], env);
   const archived = new Set(log.match(/load\/\d+\/\d+/g));
   assert.deepEqual(
     load.acknowledged.filter(({ key }) => !archived.has(key)),

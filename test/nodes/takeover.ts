@@ -2,7 +2,7 @@
 // and what a test does to them between the page's steps.
 import assert from "node:assert/strict";
 import type { TestContext } from "node:test";
-import { scratchFolder } from "../../node/lib/testing/scratch.ts";
+import { scratchDir } from "../../node/lib/testing/scratch.ts";
 import type { Cluster } from "../../operator/model/objects.ts";
 import { admissionPolicy } from "./admission.ts";
 import { EtcdChart, etcdChart } from "./etcd-chart.ts";
@@ -49,7 +49,7 @@ export class Takeover {
     this.#t = t;
     this.subject = new Subject(namespace, name);
     this.chart = new EtcdChart(this.subject, { version: "3.6", tls: "None", isLogCompacted: false, helm });
-    this.#reader = { folder: scratchFolder(t), helm, signal: t.signal };
+    this.#reader = { folder: scratchDir(t), helm, signal: t.signal };
     this.guide = this.guideTo({ page: "migration.md", heading: "Steps" }, etcdChart);
   }
 

@@ -4,7 +4,7 @@ import assert from "node:assert/strict";
 import { join } from "node:path";
 import { before, type TestContext, test } from "node:test";
 import { isFull } from "../../node/lib/testing/mode.ts";
-import { scratchFolder } from "../../node/lib/testing/scratch.ts";
+import { scratchDir } from "../../node/lib/testing/scratch.ts";
 import { firstRelease, isAtLeast020 } from "../../operator/model/releases.ts";
 import { checkout, packageVersion, releases } from "../release/version.ts";
 import { startMinio } from "../tools/minio.ts";
@@ -89,7 +89,7 @@ for (const released of isFull ? releases : releases.slice(-1)) {
     for (const archive of await releasedImages(released)) {
       for (const node of nodes) await importImage(node, archive);
     }
-    const folder = scratchFolder(t);
+    const folder = scratchDir(t);
     await run("git", "-C", checkout, "archive", "--output", join(folder, "chart.tar"), commit, "charts");
     await run("tar", "-xf", join(folder, "chart.tar"), "-C", folder);
     await helm("install", "one", join(folder, "charts", "etcdlike"), ...values);

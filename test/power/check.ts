@@ -3,7 +3,7 @@
 
 import { readFileSync } from "node:fs";
 import { decide } from "../../node/config/command-line.ts";
-import { endProcess } from "../../node/lib/end-process.ts";
+import { exitProcess } from "../../node/lib/exit-process.ts";
 import { silentLogger } from "../../node/lib/log.ts";
 import { startMember } from "../../node/member/start-member.ts";
 import { TestClient } from "../conformance/client.ts";
@@ -32,7 +32,7 @@ process.on("message", (request: CheckRequest) => {
     (error: unknown) => fail(error),
   );
 });
-process.on("disconnect", () => endProcess(0));
+process.on("disconnect", () => exitProcess(0));
 
 async function check({ dataDir, acknowledgedRevision }: CheckRequest): Promise<CheckResult> {
   const argv = memberFlags(dataDir, ports.client, ports.peer);
@@ -76,5 +76,5 @@ function fail(error: unknown): never {
   const text = error instanceof Error ? error.message : String(error);
   process.send?.({ problem: `${reason}${text}`, revision: 0 } satisfies CheckResult);
   process.disconnect();
-  endProcess(1);
+  exitProcess(1);
 }

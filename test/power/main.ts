@@ -13,7 +13,7 @@ import { dirname, join } from "node:path";
 import { parseArgs } from "node:util";
 import { must } from "../../node/lib/assert.ts";
 import { equalBytes } from "../../node/lib/bytes.ts";
-import { endProcess } from "../../node/lib/end-process.ts";
+import { exitProcess } from "../../node/lib/exit-process.ts";
 import { SeededRandom } from "../../node/lib/random.ts";
 import { isFull } from "../../node/lib/testing/mode.ts";
 import { Checker } from "./checker.ts";
@@ -92,7 +92,7 @@ for (const variant of ["real", ...mutants] as const) {
     rmSync(root, { recursive: true, force: true });
   }
 }
-endProcess(isOk ? 0 : 1);
+exitProcess(isOk ? 0 : 1);
 
 /** Asserts that replaying the whole trace reproduces the real disk, so that no write went unrecorded. */
 function expectComplete({ events, dataDir }: Recording): void {

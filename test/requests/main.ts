@@ -10,11 +10,11 @@
 import assert from "node:assert/strict";
 import { readFile } from "node:fs/promises";
 import { parseArgs } from "node:util";
-import { endProcess } from "../../node/lib/end-process.ts";
+import { exitProcess } from "../../node/lib/exit-process.ts";
 import { eventually } from "../../node/lib/testing/eventually.ts";
 import { isFull } from "../../node/lib/testing/mode.ts";
 import { Cluster, type ClusterOptions } from "../tools/cluster.ts";
-import { crashesEtcd35, deviations, rewrittenForEtcd, toleratedReplies } from "./departures.ts";
+import { crashesEtcd35, deviations, rewrittenForEtcd, toleratedReplies } from "./deviations.ts";
 import { type RunOptions, sendRequests, serverFlags } from "./run.ts";
 import { Subject } from "./subject.ts";
 
@@ -120,4 +120,4 @@ for (const part of parts) {
   }
 }
 console.log(`${parts.length - failedCount} passed, ${failedCount} failed`);
-endProcess(failedCount === 0 ? 0 : 1);
+exitProcess(failedCount === 0 ? 0 : 1);

@@ -5,7 +5,7 @@ import { createHmac } from "node:crypto";
 import { writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { test } from "node:test";
-import { scratchFolder } from "../../node/lib/testing/scratch.ts";
+import { scratchDir } from "../../node/lib/testing/scratch.ts";
 import { Cluster } from "../tools/cluster.ts";
 import { start } from "../tools/member.ts";
 import { sendRequests, serverFlags } from "./run.ts";
@@ -40,7 +40,7 @@ test("a member responds to generated requests for every RPC, and restarts with t
 });
 
 test("extreme values in tokens and headers fail at most their own request", async (t) => {
-  const keyFile = join(scratchFolder(t), "key");
+  const keyFile = join(scratchDir(t), "key");
   writeFileSync(keyFile, "made-up key");
   const flags = [...serverFlags, `--auth-token=jwt,sign-method=HS256,priv-key=${keyFile}`];
   const member = await start({ kind: "etcdlike", flags });

@@ -4,7 +4,7 @@ import { type AddressInfo, createServer } from "node:net";
 import { SeededRandom } from "../../node/lib/random.ts";
 import { type Method, methods, services } from "../../node/wire/services.ts";
 import { type InputMessage, show } from "../conformance/messages.ts";
-import { deviations, equivalentForEtcd, toleratedReplies } from "./departures.ts";
+import { deviations, equivalentForEtcd, toleratedReplies } from "./deviations.ts";
 import { type Fields, recipesOf, type Value } from "./generate.ts";
 import { gatewayPaths, isExtensionMethod, type Reply, type Request, type Transport } from "./send.ts";
 import { type Caller, callers, type Subject } from "./subject.ts";

@@ -17,7 +17,7 @@ import { mkdirSync, mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { dirname, join, resolve } from "node:path";
 import { parseArgs } from "node:util";
-import { endProcess } from "../../node/lib/end-process.ts";
+import { exitProcess } from "../../node/lib/exit-process.ts";
 import { isFull } from "../../node/lib/testing/mode.ts";
 import { buildEtcdSuite, layOutPrograms, patientWithSilence } from "../tools/etcd-tests.ts";
 import { isOutside, runInside } from "../tools/network.ts";
@@ -53,7 +53,7 @@ const wanted = cases.filter(
 );
 if (wanted.length === 0) {
   console.error(`no case matches ${positionals.join(" ")}; there are ${cases.join(", ")}`);
-  endProcess(2);
+  exitProcess(2);
 }
 
 const suite = await buildEtcdSuite("robustness");
@@ -83,7 +83,7 @@ for (let run = 1; run <= Number(values.runs); run++) {
 rmSync(scratch, { recursive: true, force: true });
 if (failures.length > 0) console.log(["failed:", ...failures].join("\n"));
 console.log(`${passed} passed, ${failures.length} failed`);
-endProcess(failures.length === 0 ? 0 : 1);
+exitProcess(failures.length === 0 ? 0 : 1);
 
 interface CaseOutcome {
   /** The one that was drawn. */

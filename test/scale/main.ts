@@ -8,8 +8,9 @@
 // run.
 import { cpus, loadavg } from "node:os";
 import { parseArgs } from "node:util";
-import { endProcess } from "../../node/lib/end-process.ts";
+import { exitProcess } from "../../node/lib/exit-process.ts";
 import type { MemberKind } from "../tools/member.ts";
+import { type Row, RowRun } from "./row-run.ts";
 import { clock } from "./rows/clock.ts";
 import { cluster } from "./rows/cluster.ts";
 import { connections } from "./rows/connections.ts";
@@ -25,7 +26,6 @@ import { ranges } from "./rows/ranges.ts";
 import { values } from "./rows/values.ts";
 import { versions } from "./rows/versions.ts";
 import { watches } from "./rows/watches.ts";
-import { type Row, RowRun } from "./scene.ts";
 import { type Run, tableOf } from "./table.ts";
 
 const rows: readonly Row[] = [
@@ -87,4 +87,4 @@ for (const row of chosen) {
   if (runs.length > 0) console.log(`\n${tableOf(row.unit, runs)}`);
 }
 console.log(failures === 0 ? "\nall rows hold" : `\n${failures} runs failed`);
-endProcess(failures === 0 ? 0 : 1);
+exitProcess(failures === 0 ? 0 : 1);

@@ -7,11 +7,11 @@ import { textOf, utf8 } from "../../node/lib/bytes.ts";
 import { type LeaseId, leaseId } from "../../node/lib/ids.ts";
 import { codecs } from "../../node/wire/codecs.ts";
 import type { InternalRaftRequest, RangeRequest, TxnRequest } from "../../node/wire/rpc.ts";
+import type { Guarantees } from "./guarantees.ts";
+import type { Incarnation, Operation } from "./incarnation.ts";
 import type { LeaseLedger } from "./leases.ts";
-import type { Incarnation, Operation } from "./life.ts";
 import type { Load } from "./load.ts";
 import type { Oracle } from "./oracle.ts";
-import type { Guarantees } from "./promises.ts";
 import type { Scheduler } from "./scheduler.ts";
 import {
   okText,
@@ -120,7 +120,7 @@ export class Clients {
     const sent = this.#seenSoFar();
     incarnation.propose(operation, (outcome) => {
       this.#ports.trace.note("response", textOfOutcome(outcome));
-      if (!outcome.ok && unapplied.has(outcome.refusal)) {
+      if (!outcome.ok && unapplied.has(outcome.rejection)) {
         this.#ports.reach("writes of unknown outcome");
         return;
       }
@@ -166,7 +166,7 @@ export class Clients {
       const outcome = replica.applier.readTxn(request);
       const actual = outcome.ok
         ? okText(replica.store.currentRevision, textOfTxn(outcome.value))
-        : rejectedText(outcome.refusal);
+        : rejectedText(outcome.rejection);
       const guarantee = isSerializable(request) ? "serializableReadsAreConsistent" : "readsAreLinearizable";
       const expected = this.#ports.oracle.model.readTxn(request);
       this.#ports.guarantees.equal(guarantee, actual, expected, () => "a read-only transaction");
@@ -212,7 +212,7 @@ export class Clients {
     }
     const limits = { recordsMax: 1 + load.below(5), bytesMax: 10_000 };
     const slice = (): void => {
-      if (started.job.step(limits)) finish(textOfRange(started.job.answer()));
+      if (started.job.step(limits)) finish(textOfRange(started.job.result()));
       else scheduler.at(load.below(20), { incarnation: incarnation.number, kind: "slice", run: slice });
     };
     slice();
@@ -308,7 +308,7 @@ export class Clients {
       guarantees.equal("leaseResponsesAreCorrect", actual, expected, () => `lease ${id}`);
       this.#readDone(incarnation, actual);
     };
-    this.#afterBarrier(incarnation, () => incarnation.replica.whenWhole(read));
+    this.#afterBarrier(incarnation, () => incarnation.replica.betweenEntries(read));
     return `ttl ${id}`;
   }
 

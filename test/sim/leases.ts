@@ -1,7 +1,7 @@
 // Tracks how long each lease must live from its clients' point of view: one TTL from the grant, or from the last
 // acknowledged keepalive.
 
-import type { Guarantees } from "./promises.ts";
+import type { Guarantees } from "./guarantees.ts";
 
 interface LeaseGrant {
   readonly ttlSeconds: number;

@@ -15,7 +15,7 @@ import {
   UnsyncedCommitLog,
 } from "./defects.ts";
 import type { DiskCall, SimDisk } from "./disk.ts";
-import type { GuaranteeName } from "./promises.ts";
+import type { GuaranteeName } from "./guarantees.ts";
 
 export interface Mutant {
   readonly name: string;

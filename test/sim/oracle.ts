@@ -22,8 +22,8 @@ import { codecs } from "../../node/wire/codecs.ts";
 import type { Entry } from "../../node/wire/raft.ts";
 import { raftCodecs } from "../../node/wire/raft-codec.ts";
 import type { InternalRaftRequest } from "../../node/wire/rpc.ts";
+import type { Guarantees } from "./guarantees.ts";
 import { Model, type Version } from "./model.ts";
-import type { Guarantees } from "./promises.ts";
 
 /** The expected result of applying one entry. */
 export interface Step {
@@ -144,8 +144,8 @@ export class Oracle {
     );
     // The records may differ until a compaction's deletions are complete and flushed, and while the next entry is
     // partly applied.
-    const { compaction, isCutShort } = new Store(new Overlay(engine));
-    if (isCutShort || compaction.finishedRevision < compaction.revision) return;
+    const { compaction, isInterrupted } = new Store(new Overlay(engine));
+    if (isInterrupted || compaction.finishedRevision < compaction.revision) return;
     for (const bucket of comparedBuckets) {
       const expected = dump(replayed.overlay, bucket);
       for (const [i, record] of dump(engine, bucket).entries())

@@ -1,8 +1,8 @@
 // Runs a range of seeds, and reports the faults that fired, the checks that ran, and how to reproduce a failed seed.
 
+import { coveragePoints } from "./coverage.ts";
+import { guaranteeNames } from "./guarantees.ts";
 import type { Mutant } from "./mutants.ts";
-import { coveragePoints } from "./places.ts";
-import { guaranteeNames } from "./promises.ts";
 import { type FaultName, faultNames } from "./settings.ts";
 import { type RunResult, runSeed } from "./simulation.ts";
 

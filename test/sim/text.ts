@@ -64,7 +64,7 @@ export function textOfRange(outcome: RangeOutcome): string {
 }
 
 export function textOfOutcome(outcome: Outcome): string {
-  if (!outcome.ok) return rejectedText(outcome.refusal);
+  if (!outcome.ok) return rejectedText(outcome.rejection);
   return okText(outcome.revision, appliedText(outcome));
 }
 

@@ -7,11 +7,11 @@ import type { WatchCreateRequest, WatchStream } from "../../node/core/watch/watc
 import { must } from "../../node/lib/assert.ts";
 import { textOf } from "../../node/lib/bytes.ts";
 import { codecs } from "../../node/wire/codecs.ts";
+import type { Guarantees } from "./guarantees.ts";
 import type { Load } from "./load.ts";
 import type { Model } from "./model.ts";
-import type { Guarantees } from "./promises.ts";
 import { textOfKeyValue } from "./text.ts";
-import { checkWatch, firstRevision, type SeenEvent, type Watch } from "./watch-promises.ts";
+import { checkWatch, firstRevision, type SeenEvent, type Watch } from "./watch-guarantees.ts";
 
 const watchesMax = 6;
 

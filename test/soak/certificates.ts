@@ -3,7 +3,7 @@ import { cpSync, mkdirSync, readFileSync, renameSync, symlinkSync, writeFileSync
 import { get } from "node:https";
 import { join } from "node:path";
 import { eventually } from "../../node/lib/testing/eventually.ts";
-import { Authority } from "../../node/network/tls/testing/authority.ts";
+import { TestCa } from "../../node/network/tls/testing/test-ca.ts";
 
 /** The common names, with the IP addresses of those that are members. */
 export type Subjects = Readonly<Record<string, readonly string[]>>;
@@ -66,7 +66,7 @@ export class Certificates {
 
   async #issueAll(): Promise<string> {
     this.#generation = this.#newFolder();
-    const authority = await Authority.create(this.#generation, `ca-${this.#folderCount}`);
+    const authority = await TestCa.create(this.#generation, `ca-${this.#folderCount}`);
     for (const [name, hosts] of Object.entries(this.#subjects)) await authority.issue({ name, hosts });
     renameSync(authority.caFile, join(this.#generation, "ca.crt"));
     return this.#generation;

@@ -10,7 +10,7 @@ import { must } from "../../node/lib/assert.ts";
 import { eventually } from "../../node/lib/testing/eventually.ts";
 import { patchTypes } from "../../operator/kube/client.ts";
 import { type KubeObject, kinds, resourcePath } from "../../operator/kube/objects.ts";
-import { namespace, type OperatorBed, startOperatorBed } from "../bench/operator-bed.ts";
+import { namespace, type OperatorHarness, startOperatorHarness } from "../bench/operator-harness.ts";
 import { liveMemory } from "../e2e/support/live-memory.ts";
 import { metricsOf, resourcesOf } from "./process.ts";
 import { runSoak, type Soak } from "./run.ts";
@@ -38,7 +38,7 @@ interface Slot {
   deletedUid: string | undefined;
 }
 
-type Change = (bed: OperatorBed, slot: Slot, step: number) => Promise<unknown>;
+type Change = (bed: OperatorHarness, slot: Slot, step: number) => Promise<unknown>;
 
 /** Each cluster goes through these in order, from a start of its own, so that the mix is always the same. */
 const changes: readonly Change[] = [
@@ -63,7 +63,7 @@ const soak: Soak = {
   tools: ["etcd", "kube-apiserver"],
   async run({ minutes, folder, startRecording, fail, onEnd }) {
     execFileSync("ip", ["link", "set", "lo", "up"]);
-    const bed = await startOperatorBed([`--inspect=127.0.0.1:${inspectorPort}`]);
+    const bed = await startOperatorHarness([`--inspect=127.0.0.1:${inspectorPort}`]);
     onEnd(() => bed.stop());
     onEnd(() => copyFileSync(bed.logFile, join(folder, "operator.log")));
     const slots = Array.from(
@@ -123,7 +123,7 @@ function pathOf(kind: Kind, name: string): string {
   return `${resourcePath(kinds[kind], { namespace })}/${name}`;
 }
 
-async function list(bed: OperatorBed, kind: Kind, slot?: Slot): Promise<readonly KubeObject[]> {
+async function list(bed: OperatorHarness, kind: Kind, slot?: Slot): Promise<readonly KubeObject[]> {
   const query = slot === undefined ? {} : { labelSelector: `etcdlike.io/cluster=${slot.name}` };
   const path = resourcePath(kinds[kind], { namespace });
   return ((await bed.client.request({ method: "GET", path, query })) as { items: KubeObject[] }).items;
@@ -133,7 +133,7 @@ function specOf({ replicas, revision }: Slot): object {
   return { replicas, storage: { reclaimPolicy: "Delete" }, template: { annotations: { revision } } };
 }
 
-function applySpec(bed: OperatorBed, slot: Slot): Promise<unknown> {
+function applySpec(bed: OperatorHarness, slot: Slot): Promise<unknown> {
   const path = pathOf("cluster", slot.name);
   return bed.client.request({
     method: "PATCH",
@@ -143,14 +143,14 @@ function applySpec(bed: OperatorBed, slot: Slot): Promise<unknown> {
   });
 }
 
-async function deleteOne(bed: OperatorBed, slot: Slot, kind: "pod" | "member"): Promise<void> {
+async function deleteOne(bed: OperatorHarness, slot: Slot, kind: "pod" | "member"): Promise<void> {
   const { metadata } = must((await list(bed, "pod", slot))[0], "the cluster has Pods");
   slot.deletedUid = metadata.uid;
   await bed.client.request({ method: "DELETE", path: pathOf(kind, metadata.name) });
 }
 
 /** The PVC of a replaced member stays until its user deletes it. */
-function deleteQuarantined(bed: OperatorBed): Promise<unknown> {
+function deleteQuarantined(bed: OperatorHarness): Promise<unknown> {
   const path = resourcePath(kinds.pvc, { namespace });
   return bed.client.request({ method: "DELETE", path, query: { labelSelector: "etcdlike.io/quarantined" } });
 }
@@ -163,7 +163,7 @@ type Cluster = KubeObject & {
 };
 
 /** Resolves when the cluster is Ready, and its Pods show the last change. */
-async function convergence(bed: OperatorBed, slot: Slot): Promise<void> {
+async function convergence(bed: OperatorHarness, slot: Slot): Promise<void> {
   const hasConverged = async (): Promise<boolean> => {
     const { metadata, status } = (await bed.client.request({
       method: "GET",
@@ -183,7 +183,11 @@ async function convergence(bed: OperatorBed, slot: Slot): Promise<void> {
   );
 }
 
-async function record({ operator }: OperatorBed, recording: Recording, changeCount: number): Promise<void> {
+async function record(
+  { operator }: OperatorHarness,
+  recording: Recording,
+  changeCount: number,
+): Promise<void> {
   const name = "operator";
   recording.addResources(name, must(await resourcesOf(operator.pid), "the operator runs"));
   const text = await (await fetch(`${operator.url}/metrics`)).text();

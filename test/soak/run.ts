@@ -4,7 +4,7 @@ import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { parseArgs } from "node:util";
-import { endProcess } from "../../node/lib/end-process.ts";
+import { exitProcess } from "../../node/lib/exit-process.ts";
 import { isFull } from "../../node/lib/testing/mode.ts";
 import { isOutside, runInside } from "../tools/network.ts";
 import { toolPath } from "../tools/toolchain.ts";
@@ -43,7 +43,7 @@ export async function runSoak(soak: Soak): Promise<never> {
   const minutes = Number(values.minutes ?? soak.minutes[isFull ? "full" : "short"]);
   if (!(minutes >= soak.minutes.short)) {
     console.error(`--minutes is "${values.minutes}"; expected ${soak.minutes.short} or more`);
-    endProcess(2);
+    exitProcess(2);
   }
   for (const tool of soak.tools) await toolPath(tool);
   if (isOutside) await runInside({ namespaces: ["net"] });
@@ -82,5 +82,5 @@ export async function runSoak(soak: Soak): Promise<never> {
   console.log(
     `${hasPassed ? "passed" : "failed"}${isLongEnough ? "" : "; the run was too short to judge drift"}`,
   );
-  return endProcess(hasPassed ? 0 : 1);
+  return exitProcess(hasPassed ? 0 : 1);
 }

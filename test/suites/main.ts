@@ -12,7 +12,7 @@ import { mkdirSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { availableParallelism, tmpdir } from "node:os";
 import { join, resolve } from "node:path";
 import { parseArgs } from "node:util";
-import { endProcess } from "../../node/lib/end-process.ts";
+import { exitProcess } from "../../node/lib/exit-process.ts";
 import { isFull } from "../../node/lib/testing/mode.ts";
 import { debianTool } from "../tools/debian.ts";
 import { type SuiteRelease, suiteReleases } from "../tools/etcd-tests.ts";
@@ -56,7 +56,7 @@ const wanted = suites.flatMap((suite) =>
 );
 if (wanted.length === 0) {
   console.error(`no test has ${parts.join(" or ")} in its name`);
-  endProcess(2);
+  exitProcess(2);
 }
 
 type Counted = "ok" | "skipped" | "known";
@@ -73,7 +73,7 @@ if (failures.length > 0) console.log(["failed:", ...failures].join("\n"));
 console.log(
   `${counts.ok} passed, ${failures.length} failed, ${counts.skipped} skipped, ${counts.known} known to fail`,
 );
-endProcess(failures.length === 0 && counts.ok > 0 ? 0 : 1);
+exitProcess(failures.length === 0 && counts.ok > 0 ? 0 : 1);
 
 /** Runs one test after the other, as long as there are any. */
 async function work(tests: Iterable<Test>): Promise<void> {

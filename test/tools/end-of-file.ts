@@ -5,7 +5,7 @@ import { enableCompileCache } from "node:module";
 import { join } from "node:path";
 import { after } from "node:test";
 import { isMainThread } from "node:worker_threads";
-import { endProcess } from "../../node/lib/end-process.ts";
+import { exitProcess } from "../../node/lib/exit-process.ts";
 
 // Every test file would otherwise strip and compile the same modules again.
 enableCompileCache(join(import.meta.dirname, "..", "..", "node_modules", ".cache", "etcdlike"));
@@ -17,7 +17,7 @@ if (isMainThread && process.argv[1]?.endsWith(".test.ts") === true) {
   after(() => {
     const end = (): never => {
       console.log(`something of ${process.argv[1]} still runs ${graceMs / 1000} s after its last test`);
-      endProcess(1);
+      exitProcess(1);
     };
     setTimeout(end, graceMs).unref();
   });

@@ -17,7 +17,7 @@ import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { setPriority, tmpdir } from "node:os";
 import { join } from "node:path";
 import { must } from "../../node/lib/assert.ts";
-import { endProcess } from "../../node/lib/end-process.ts";
+import { exitProcess } from "../../node/lib/exit-process.ts";
 import type { Host } from "./cluster.ts";
 import { debianTool } from "./debian.ts";
 
@@ -44,7 +44,7 @@ export async function runInside(options: {
   );
   if (error !== undefined)
     console.error(`this suite needs setpriv and unshare of util-linux: ${error.message}`);
-  endProcess(status ?? 1);
+  exitProcess(status ?? 1);
 }
 
 /** What a host's packets go through, in each direction. */

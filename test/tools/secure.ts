@@ -2,7 +2,7 @@
 import { mkdtemp, rm } from "node:fs/promises";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
-import { Authority } from "../../node/network/tls/testing/authority.ts";
+import { TestCa } from "../../node/network/tls/testing/test-ca.ts";
 import type { Member } from "./member.ts";
 import { freePorts } from "./ports.ts";
 
@@ -18,7 +18,7 @@ export interface SecureListener {
 
 export async function secureListener(): Promise<SecureListener> {
   const folder = await mkdtemp(join(tmpdir(), "secure-test-"));
-  const authority = await Authority.create(folder);
+  const authority = await TestCa.create(folder);
   const pair = await authority.issue({ name: "server", hosts: ["127.0.0.1", "localhost"] });
   const ports = await freePorts();
   const { client: port } = await freePorts();

@@ -2,7 +2,7 @@
 import { globSync, readFileSync } from "node:fs";
 import { join } from "node:path";
 import { run } from "node:test";
-import { endProcess } from "../../node/lib/end-process.ts";
+import { exitProcess } from "../../node/lib/exit-process.ts";
 
 /**
  * Every *.test.ts below `folder` whose path contains one of `parts` (all without any) and none of `except`, and
@@ -20,7 +20,7 @@ export async function runSuite(
     .sort();
   if (files.length === 0) {
     console.error(`no test below ${folder} matches ${parts.join(" ")}`);
-    endProcess(2);
+    exitProcess(2);
   }
 
   let passed = 0;
@@ -46,7 +46,7 @@ export async function runSuite(
   await Promise.all(Array.from({ length: laneCount }, runRemaining));
   if (failures.length > 0) console.log(["failed:", ...failures].join("\n"));
   console.log(`${passed} passed, ${failures.length} failed`);
-  endProcess(failures.length === 0 && passed > 0 ? 0 : 1);
+  exitProcess(failures.length === 0 && passed > 0 ? 0 : 1);
 }
 
 /** Resolves to the number of tests that passed, and adds a report of each failed test to `failures`. */

@@ -1,9 +1,9 @@
 import assert from "node:assert/strict";
 import { after, before, test } from "node:test";
-import { nobody } from "../../core/auth/requester.ts";
+import { anonymous } from "../../core/auth/requester.ts";
 import { SimpleTokens } from "../../core/auth/simple-tokens.ts";
 import { textOf, utf8 } from "../../lib/bytes.ts";
-import { SimpleTokenProvider } from "../../member/login/simple-login.ts";
+import { SimpleTokenProvider } from "../../member/auth/simple-token-provider.ts";
 import { type OneMember, startOneMember } from "../../member/testing/one-member.ts";
 import { codecs } from "../../wire/codecs.ts";
 import { PermissionType } from "../../wire/rpc.ts";
@@ -58,7 +58,7 @@ async function addRoleWithDuplicates(name: string, types: readonly number[]): Pr
   await service.roleAdd({ name }, call);
   const first = { permType: READ, key: prefix.key, rangeEnd: utf8("") };
   for (const perm of [first, ...types.map((permType) => ({ permType, ...prefix }))]) {
-    await member.api.propose({ authRoleGrantPermission: { name, perm } }, "authChange", nobody);
+    await member.api.propose({ authRoleGrantPermission: { name, perm } }, "authChange", anonymous);
   }
 }
 
@@ -152,7 +152,7 @@ test("checks the caller's permission before it hashes a password", async () => {
     service.userAdd(codecs.AuthUserAddRequest.create({ name: "eve", password: "a" }), new FakeCall()),
     /user name is empty/,
   );
-  assert.equal(member.api.callers.userOf(new FakeCall()), nobody);
+  assert.equal(member.api.callers.userOf(new FakeCall()), anonymous);
 });
 
 test("a password sent for a no-password user is neither stored nor written to the Raft log", async (t) => {

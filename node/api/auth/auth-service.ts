@@ -2,7 +2,7 @@
 // members only see hashes. The caller's permission for a change is checked when the change is applied.
 
 import type { AuthStore } from "../../core/auth/auth-store.ts";
-import { nobody, type Requester, root } from "../../core/auth/requester.ts";
+import { anonymous, type Requester, root } from "../../core/auth/requester.ts";
 import { emptyBytes } from "../../lib/bytes.ts";
 import { nameBytesMax } from "../../lib/named-records.ts";
 import { bytesOfString } from "../../lib/text/go-string.ts";
@@ -103,7 +103,11 @@ export class AuthService {
     for (let attempt = 0; attempt < loginAttemptsMax; attempt++) {
       const checked = await this.#checkPassword(name, password, call);
       const login = { name, password: "", simpleToken: tokens.newPrefix() };
-      const { revision, applied } = await this.#api.propose({ authenticate: login }, "authenticate", nobody);
+      const { revision, applied } = await this.#api.propose(
+        { authenticate: login },
+        "authenticate",
+        anonymous,
+      );
       if (applied.authRevision !== checked) continue;
       return { header: this.#api.header(revision), token: tokens.issue({ ...applied, username: name }) };
     }
@@ -195,7 +199,7 @@ export class AuthService {
     const { name, perm } = request;
     const who = this.#api.callers.userOf(call);
     const { revision } = await this.#api.propose({ authRoleGrantPermission: request }, "authChange", who);
-    if (perm !== undefined && this.#api.replica.applier.auth.keepsOtherRights(name, perm)) {
+    if (perm !== undefined && this.#api.replica.applier.auth.hasWiderDuplicate(name, perm)) {
       const replace = (): Promise<void> => this.#replacePermission(name, perm, who);
       this.#lastReplacement = this.#lastReplacement.then(replace, replace);
       await this.#lastReplacement;
@@ -218,7 +222,7 @@ export class AuthService {
         if (error.message !== apiErrors.permissionNotGranted.message) throw error;
       });
       await this.#api.propose({ authRoleGrantPermission: { name, perm } }, "authChange", who);
-      if (!this.#api.replica.applier.auth.keepsOtherRights(name, perm)) return;
+      if (!this.#api.replica.applier.auth.hasWiderDuplicate(name, perm)) return;
     }
     throw apiError("authOldRevision");
   }

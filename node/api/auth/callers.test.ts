@@ -1,13 +1,13 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { nobody, root } from "../../core/auth/requester.ts";
+import { anonymous, root } from "../../core/auth/requester.ts";
 import { SimpleTokens } from "../../core/auth/simple-tokens.ts";
 import { utf8 } from "../../lib/bytes.ts";
-import { JwtProvider } from "../../member/login/jwt-login.ts";
+import { JwtProvider } from "../../member/auth/jwt-provider.ts";
 import { callerParts } from "../../member/testing/caller-parts.ts";
 import { startOneMember } from "../../member/testing/one-member.ts";
 import { codecs } from "../../wire/codecs.ts";
-import type { Answer } from "../call.ts";
+import type { Reply } from "../call.ts";
 import { rangeOp } from "../concurrency/key-queue.ts";
 import { FakeCall, responseOf } from "../testing/member.ts";
 
@@ -22,10 +22,10 @@ test("a token whose auth revision is above the store's is rejected for reads and
     { authUserGrantRole: { user: root, role: root } },
     { authEnable: {} },
   ]) {
-    await api.propose(request, "authChange", nobody);
+    await api.propose(request, "authChange", anonymous);
   }
   const { kv } = callerParts(api);
-  const outcomeOf = (ahead: number, send: (call: FakeCall, reply: Answer<unknown>) => void) => {
+  const outcomeOf = (ahead: number, send: (call: FakeCall, reply: Reply<unknown>) => void) => {
     const call = new FakeCall();
     const authRevision = api.replica.applier.auth.revision + ahead;
     call.metadata.set("token", tokens.issue({ username: root, authRevision, token: "" }));

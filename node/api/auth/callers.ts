@@ -5,9 +5,9 @@
 // is checked in the event loop iteration that serves it. member/access.test.ts calls every method as every kind of
 // client.
 
-import type { AuthRefusal, AuthStore } from "../../core/auth/auth-store.ts";
+import type { AuthRejection, AuthStore } from "../../core/auth/auth-store.ts";
 import type { KeyRanges } from "../../core/auth/key-ranges.ts";
-import { nobody, type Requester } from "../../core/auth/requester.ts";
+import { anonymous, type Requester } from "../../core/auth/requester.ts";
 import type { Replica } from "../../core/replica/replica.ts";
 import type { LeaseId } from "../../lib/ids.ts";
 import type { InternalRaftRequest } from "../../wire/rpc.ts";
@@ -52,21 +52,21 @@ export class Callers {
 
   #identify(caller: Caller): Requester | undefined {
     const { isEnabled, revision } = this.#auth;
-    if (!isEnabled) return nobody;
+    if (!isEnabled) return anonymous;
     const token = tokenOf(caller);
     if (token !== undefined) return this.#options.tokens.read(token, revision);
     const { commonName } = caller;
-    if (commonName === undefined || !this.#options.usesCertificates) return nobody;
+    if (commonName === undefined || !this.#options.usesCertificates) return anonymous;
     return { username: commonName, authRevision: revision };
   }
 
   /** Returns the same user at the current auth revision, for cleaning up after a request whose token may have expired. */
   forCleanup({ username }: Requester): Requester {
-    return username === "" ? nobody : { username, authRevision: this.#auth.revision };
+    return username === "" ? anonymous : { username, authRevision: this.#auth.revision };
   }
 
   /** Returns true if this member has not yet applied the Raft entry that created the caller's token. */
-  isAhead(caller: Caller): boolean {
+  hasUnappliedToken(caller: Caller): boolean {
     const token = this.#auth.isEnabled ? tokenOf(caller) : undefined;
     if (token === undefined) return false;
     const { tokens, replica } = this.#options;
@@ -83,7 +83,7 @@ export class Callers {
   /** Throws ApiError unless the caller is root. */
   requireRoot(caller: Caller): Requester {
     const who = this.userOf(caller);
-    throwIf(this.#auth.refusalOfRoot(who));
+    throwIf(this.#auth.authorizeRoot(who));
     return who;
   }
 
@@ -108,16 +108,16 @@ export class Callers {
    * writes: this member may simply lag behind the member that issued the token.
    */
   requirePermission(request: Partial<InternalRaftRequest>, caller: Caller): Requester {
-    if (!this.#auth.isEnabled) return nobody;
+    if (!this.#auth.isEnabled) return anonymous;
     const who = this.userOf(caller);
-    throwIf(this.#options.replica.applier.access.refusalOf(request, who));
+    throwIf(this.#options.replica.applier.access.authorize(request, who));
     return who;
   }
 
   /** Throws ApiError if the caller lacks permission for any key that is attached to the lease. */
   requireLease(id: LeaseId, action: "read" | "write", caller: Caller): Requester {
     const who = this.requireUser(caller);
-    if (this.#auth.isEnabled) throwIf(this.#options.replica.applier.access.refusalOfLease(id, action, who));
+    if (this.#auth.isEnabled) throwIf(this.#options.replica.applier.access.authorizeLease(id, action, who));
     return who;
   }
 
@@ -134,8 +134,8 @@ export class Callers {
 
   /** Throws ApiError if the caller lacks permission for any of these keys. */
   requireKeys(keys: readonly Uint8Array[], action: "read" | "write", who: Requester): void {
-    if (this.#auth.refusalOfRoot(who) === undefined) return;
-    for (const key of keys) throwIf(this.#auth.refusalOf(who, action, key));
+    if (this.#auth.authorizeRoot(who) === undefined) return;
+    for (const key of keys) throwIf(this.#auth.authorize(who, action, key));
   }
 
   /**
@@ -151,7 +151,7 @@ export class Callers {
   }
 }
 
-function throwIf(reason: AuthRefusal | undefined): void {
+function throwIf(reason: AuthRejection | undefined): void {
   if (reason !== undefined) throw apiError(reason);
 }
 

@@ -16,7 +16,7 @@ import type {
   TxnResponse,
 } from "../../wire/rpc.ts";
 import { services } from "../../wire/services.ts";
-import type { Answer, Call } from "../call.ts";
+import type { Call, Reply } from "../call.ts";
 import { ApiError, revisionError } from "../errors.ts";
 import type { KvService } from "../kv-service.ts";
 import type { LeaseService } from "../lease-service.ts";
@@ -99,7 +99,7 @@ export class CallerClient {
       throw error;
     }
     api.callers.requireUnchanged(who);
-    const { revision, kvs } = job.answer();
+    const { revision, kvs } = job.result();
     return { header: api.header(revision), kvs: kvs.map((kv) => codecs.KeyValue.decode(kv.slice())) };
   }
 
@@ -156,7 +156,7 @@ export class CallerClient {
 /** Encodes the response as soon as it arrives, because its buffers may be freed afterwards. */
 function encoded<Response>(
   { encode }: { readonly encode: (response: Response) => Uint8Array },
-  begin: (reply: Answer<Response>) => void,
+  begin: (reply: Reply<Response>) => void,
 ): Promise<Uint8Array> {
   return new Promise((resolve, reject) => {
     begin({

@@ -4,7 +4,7 @@ import { SimpleTokens } from "../../core/auth/simple-tokens.ts";
 import { emptyBytes, textOf, utf8 } from "../../lib/bytes.ts";
 import { leaseId } from "../../lib/ids.ts";
 import { eventually } from "../../lib/testing/eventually.ts";
-import { SimpleTokenProvider } from "../../member/login/simple-login.ts";
+import { SimpleTokenProvider } from "../../member/auth/simple-token-provider.ts";
 import { callerParts } from "../../member/testing/caller-parts.ts";
 import { type OneMember, startOneMember } from "../../member/testing/one-member.ts";
 import type { LeaderKey } from "../../wire/rpc.ts";

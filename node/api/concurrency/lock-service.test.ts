@@ -1,11 +1,11 @@
 import assert from "node:assert/strict";
 import { after, before, test } from "node:test";
-import { nobody, type Requester, root } from "../../core/auth/requester.ts";
+import { anonymous, type Requester, root } from "../../core/auth/requester.ts";
 import { SimpleTokens } from "../../core/auth/simple-tokens.ts";
 import { textOf, utf8 } from "../../lib/bytes.ts";
 import { leaseId } from "../../lib/ids.ts";
 import { eventually } from "../../lib/testing/eventually.ts";
-import { SimpleTokenProvider } from "../../member/login/simple-login.ts";
+import { SimpleTokenProvider } from "../../member/auth/simple-token-provider.ts";
 import { callerParts } from "../../member/testing/caller-parts.ts";
 import { type OneMember, startOneMember } from "../../member/testing/one-member.ts";
 import { codecs } from "../../wire/codecs.ts";
@@ -29,7 +29,7 @@ before(async () => {
 
 after(() => member.stop());
 
-function change(request: Partial<InternalRaftRequest>, who: Requester = nobody): Promise<void> {
+function change(request: Partial<InternalRaftRequest>, who: Requester = anonymous): Promise<void> {
   return new Promise((resolve, reject) => {
     const done = (outcome: { readonly ok: boolean }): void =>
       outcome.ok ? resolve() : reject(new Error(JSON.stringify(outcome)));

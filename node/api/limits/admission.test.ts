@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import type { Answer, ClientConnection } from "../call.ts";
+import type { ClientConnection, Reply } from "../call.ts";
 import { admissionOf } from "../testing/admission.ts";
 import { FakeCall, TurnClock } from "../testing/member.ts";
 import type { BudgetLimits } from "./response-budget.ts";
@@ -45,7 +45,7 @@ function harness(limits: Partial<BudgetLimits> = {}) {
   });
   const send = (mebibytes: number, connection?: ClientConnection, requestBytes = 0): Request => {
     const call = new Request(connection);
-    const attempt = (reply: Answer<void>): void =>
+    const attempt = (reply: Reply<void>): void =>
       reply.succeed(undefined, admission.admitWhole(call, mebibytes * mebibyte));
     admission.run(
       { call, attempt, requestBytes: () => requestBytes },

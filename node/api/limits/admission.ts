@@ -8,7 +8,7 @@
 import { must } from "../../lib/assert.ts";
 import type { Clock } from "../../lib/clock.ts";
 import type { Logger } from "../../lib/log.ts";
-import type { Answer, Call, ClientConnection } from "../call.ts";
+import type { Call, ClientConnection, Reply } from "../call.ts";
 import { apiError } from "../errors.ts";
 import {
   type Access,
@@ -25,7 +25,7 @@ export interface Retryable<Response> {
   /** Returns the encoded size of the request. */
   requestBytes(): number;
   /** Calls `reply`, synchronously or later, or throws. It is called again after an OverBudget error. */
-  attempt(reply: Answer<Response>): void;
+  attempt(reply: Reply<Response>): void;
 }
 
 interface Waiter {
@@ -73,7 +73,7 @@ export class Admission {
   }
 
   /** Attempts the request now, and queues it if it is over the budget. */
-  run<Response>(work: Retryable<Response>, reply: Answer<Response>): void {
+  run<Response>(work: Retryable<Response>, reply: Reply<Response>): void {
     attempt(work, {
       succeed: (response, release) => reply.succeed(response, release),
       fail: (error) => {
@@ -84,14 +84,14 @@ export class Admission {
   }
 
   /** Queues the request until it is next and `fits`. Fails it with "too many requests" if the queue is full. */
-  enqueue<Response>(work: Retryable<Response>, reply: Answer<Response>, fits = always): void {
+  enqueue<Response>(work: Retryable<Response>, reply: Reply<Response>, fits = always): void {
     const { call } = work;
     const lane = this.#lanes.get(clientOf(call)) ?? { waiters: new Set(), bytes: 0 };
     if (this.#queueBytes >= this.#queueBytesMax || lane.bytes >= this.#queueBytesMax / 2) {
       reply.fail(apiError("tooManyRequests"));
       return;
     }
-    const outcome: Answer<Response> = {
+    const outcome: Reply<Response> = {
       succeed: (response, release) => {
         reply.succeed(response, release);
         this.#remove(waiter);
@@ -225,7 +225,7 @@ function clientOf(call: Call): Client {
   return call.connection ?? call;
 }
 
-function attempt<Response>(work: Retryable<Response>, reply: Answer<Response>): void {
+function attempt<Response>(work: Retryable<Response>, reply: Reply<Response>): void {
   try {
     work.attempt(reply);
   } catch (error) {

@@ -78,7 +78,7 @@ export class ResponseSize {
       this.#peakBytes = Math.max(this.#peakBytes, this.#bytes + job.sortedBytes);
       job.takeKvs();
       if (!isDone) return false;
-      records += Math.max(1, job.answer().count);
+      records += Math.max(1, job.result().count);
       this.#job = undefined;
     }
     return this.#job === undefined && this.#next >= this.#ops.length;

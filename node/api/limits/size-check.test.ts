@@ -1,18 +1,18 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { nobody } from "../../core/auth/requester.ts";
+import { anonymous } from "../../core/auth/requester.ts";
 import { SimpleTokens } from "../../core/auth/simple-tokens.ts";
 import { utf8 } from "../../lib/bytes.ts";
-import { SimpleTokenProvider } from "../../member/login/simple-login.ts";
+import { SimpleTokenProvider } from "../../member/auth/simple-token-provider.ts";
 import { callerParts } from "../../member/testing/caller-parts.ts";
 import { startOneMember } from "../../member/testing/one-member.ts";
 import { codecs } from "../../wire/codecs.ts";
 import type { OutgoingDeleteRangeResponse, OutgoingTxnResponse } from "../../wire/rpc.ts";
-import type { Answer } from "../call.ts";
+import type { Reply } from "../call.ts";
 import { FakeCall } from "../testing/member.ts";
 
 /** Resolves with the response, and releases its memory shortly afterwards, as if a client had read it. */
-function responseOf<Response>(send: (reply: Answer<Response>) => void): Promise<Response> {
+function responseOf<Response>(send: (reply: Reply<Response>) => void): Promise<Response> {
   return new Promise((resolve, fail) => {
     const succeed = (response: Response, release = (): void => {}): void => {
       setImmediate(release);
@@ -32,7 +32,7 @@ test("transactions and deletions whose responses do not fit together run sequent
   const ranges = ["a", "b", "c"].map((name) => ({ key: utf8(name), rangeEnd: utf8(`${name}0`) }));
   for (const { key } of ranges) {
     const put = codecs.PutRequest.create({ key, value: new Uint8Array(600_000) });
-    await api.propose({ put }, "put", nobody);
+    await api.propose({ put }, "put", anonymous);
   }
   const revision = api.currentRevision;
 

@@ -3,7 +3,7 @@
 
 import { codecs } from "../../wire/codecs.ts";
 import type { Callers } from "../auth/callers.ts";
-import type { Answer, Call } from "../call.ts";
+import type { Call, Reply } from "../call.ts";
 import { responseDropped } from "../errors.ts";
 import { type MemberApi, readSlice } from "../member-api.ts";
 import type { Admission } from "./admission.ts";
@@ -14,7 +14,7 @@ export interface CheckedWrite<Response> {
   readonly request: Parameters<Callers["require"]>[0];
   readonly ops: readonly SizedOp[];
   readonly call: Call;
-  propose(reply: Answer<Response>): void;
+  propose(reply: Reply<Response>): void;
   /** Returns the memory that the real response takes. */
   bytesOf(response: Response): number;
 }
@@ -32,7 +32,7 @@ export class SizeCheck {
    * Proposes the write once memory is reserved for its response. The reservation lasts until the response is sent.
    * Fails with ResourceExhausted instead if the response would exceed the budget.
    */
-  run<Response>(write: CheckedWrite<Response>, reply: Answer<Response>): void {
+  run<Response>(write: CheckedWrite<Response>, reply: Reply<Response>): void {
     const { call, request } = write;
     const { create, encode } = codecs.InternalRaftRequest;
     const requestBytes = (): number => encode(create(request)).length;
@@ -47,7 +47,7 @@ export class SizeCheck {
 
   async #reserve<Response>(
     { request, ops, call }: CheckedWrite<Response>,
-    reply: Answer<Reservation>,
+    reply: Reply<Reservation>,
   ): Promise<void> {
     const { poolBytes, loneBytesMax } = this.#admission.budgets.objects.limits;
     const view = this.#api.replica.store.openView();
@@ -78,7 +78,7 @@ export class SizeCheck {
   #propose<Response>(
     { call, propose, bytesOf }: CheckedWrite<Response>,
     reservation: Reservation,
-    reply: Answer<Response>,
+    reply: Reply<Response>,
   ): void {
     const fail = (error: unknown): void => {
       reservation.release();

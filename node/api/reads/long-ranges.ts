@@ -75,7 +75,7 @@ export class LongRanges {
       onUsed: () => this.#live.add(range),
       onUnused: () => {
         this.#live.delete(range);
-        if (range.shared?.isKept === true) this.#cache(range);
+        if (range.shared?.isCacheable === true) this.#cache(range);
       },
     });
     return range;
@@ -195,7 +195,7 @@ export class LongRange {
   }
 
   #succeed(): void {
-    const { more, count } = this.#parts.job.answer();
+    const { more, count } = this.#parts.job.result();
     const shared = new SharedRange(this.#kvs, more, count);
     this.#shared = shared;
     for (const subscriber of this.#waiting) subscriber.succeed(shared, subscriber.leave);

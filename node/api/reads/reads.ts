@@ -7,7 +7,7 @@ import { hasLongOps } from "../../core/apply/long-requests.ts";
 import { recordsBytes, returnsFewRecords, txnRecordsBytes } from "../../core/apply/response-records.ts";
 import { isSerializable, rangeResponse } from "../../core/apply/txn.ts";
 import type { Requester } from "../../core/auth/requester.ts";
-import type { RangeAnswer } from "../../core/mvcc/range/range.ts";
+import type { RangeResult } from "../../core/mvcc/range/range.ts";
 import type { ReadOutcome } from "../../core/replica/read-barrier.ts";
 import { must } from "../../lib/assert.ts";
 import { codecs } from "../../wire/codecs.ts";
@@ -18,7 +18,7 @@ import type {
   SharedRangeResponse,
   TxnRequest,
 } from "../../wire/rpc.ts";
-import type { Answer, Call } from "../call.ts";
+import type { Call, Reply } from "../call.ts";
 import { apiError, revisionError } from "../errors.ts";
 import type { Admission, Retryable } from "../limits/admission.ts";
 import { OverBudget } from "../limits/response-budget.ts";
@@ -30,7 +30,7 @@ import { SlowReads } from "./slow-reads.ts";
 interface Read {
   readonly request: RangeRequest;
   readonly call: Call;
-  readonly reply: Answer<OutgoingRangeResponse | SharedRangeResponse>;
+  readonly reply: Reply<OutgoingRangeResponse | SharedRangeResponse>;
   /** The arrival time, so the duration includes the wait for the read barrier. */
   readonly startedMs: number;
 }
@@ -65,7 +65,7 @@ export class Reads {
     this.#slowReads = new SlowReads(api.options);
   }
 
-  range(request: RangeRequest, call: Call, reply: Answer<OutgoingRangeResponse | SharedRangeResponse>): void {
+  range(request: RangeRequest, call: Call, reply: Reply<OutgoingRangeResponse | SharedRangeResponse>): void {
     const startedMs = this.#api.options.clock.nowMs();
     const read = { request, call, reply: this.#api.timedRead("Range", reply), startedMs };
     if (request.serializable) this.#range(read, passed);
@@ -92,14 +92,14 @@ export class Reads {
   }
 
   /** Serves a read-only transaction. */
-  txn(request: TxnRequest, call: Call, reply: Answer<OutgoingTxnResponse>): void {
+  txn(request: TxnRequest, call: Call, reply: Reply<OutgoingTxnResponse>): void {
     const read = this.#timedTxn(request, this.#api.timedRead("ReadonlyTxn", reply));
     if (isSerializable(request)) this.#readTxn(request, call, read);
     else this.#api.afterBarrier(read, () => this.#readTxn(request, call, read));
   }
 
   /** Wraps the reply so that it logs the transaction if it is slow. */
-  #timedTxn(request: TxnRequest, reply: Answer<OutgoingTxnResponse>): Answer<OutgoingTxnResponse> {
+  #timedTxn(request: TxnRequest, reply: Reply<OutgoingTxnResponse>): Reply<OutgoingTxnResponse> {
     const startedMs = this.#api.options.clock.nowMs();
     const slowReads = this.#slowReads;
     return {
@@ -117,7 +117,7 @@ export class Reads {
   async #readLongTxn(
     request: TxnRequest,
     { call, who }: { readonly call: Call; readonly who: Requester },
-    reply: Answer<OutgoingTxnResponse>,
+    reply: Reply<OutgoingTxnResponse>,
   ): Promise<void> {
     const header = this.#api.header(this.#api.currentRevision);
     const view = this.#api.replica.store.openView();
@@ -133,7 +133,7 @@ export class Reads {
     try {
       await this.#api.inSlices(step, call);
       this.#api.callers.requireUnchanged(who);
-      if (outcome?.ok !== true) throw apiError(must(outcome, "the last slice has the outcome").refusal);
+      if (outcome?.ok !== true) throw apiError(must(outcome, "the last slice has the outcome").rejection);
       const { succeeded, responses } = outcome.value;
       const release = this.#admission.track(call, reservation.bytes, reservation.release);
       reply.succeed({ header, succeeded, responses }, release);
@@ -145,9 +145,9 @@ export class Reads {
     }
   }
 
-  #readTxn(request: TxnRequest, call: Call, reply: Answer<OutgoingTxnResponse>): void {
+  #readTxn(request: TxnRequest, call: Call, reply: Reply<OutgoingTxnResponse>): void {
     const isLong = hasLongOps(request) || !returnsFewRecords(request, this.#options.keysUnchecked);
-    const attempt = (attempted: Answer<OutgoingTxnResponse>): void => {
+    const attempt = (attempted: Reply<OutgoingTxnResponse>): void => {
       const who = this.#api.callers.require({ txn: request }, call);
       if (isLong) void this.#readLongTxn(request, { call, who }, attempted);
       else this.#readShortTxn(request, call, attempted);
@@ -156,10 +156,10 @@ export class Reads {
     this.#admission.run({ call, attempt, requestBytes }, reply);
   }
 
-  #readShortTxn(request: TxnRequest, call: Call, reply: Answer<OutgoingTxnResponse>): void {
+  #readShortTxn(request: TxnRequest, call: Call, reply: Reply<OutgoingTxnResponse>): void {
     const header = this.#api.header(this.#api.currentRevision);
     const outcome = this.#api.replica.applier.readTxn(request);
-    if (!outcome.ok) throw apiError(outcome.refusal);
+    if (!outcome.ok) throw apiError(outcome.rejection);
     const { succeeded, responses } = outcome.value;
     const release = this.#admitWhole(call, txnRecordsBytes(outcome.value));
     reply.succeed({ header, succeeded, responses }, release);
@@ -197,7 +197,7 @@ export class Reads {
   }
 
   /** Reads one key synchronously. Throws an ApiError when the revision cannot be read. */
-  #readOne(request: RangeRequest): RangeAnswer {
+  #readOne(request: RangeRequest): RangeResult {
     const startedMs = this.#api.options.clock.nowMs();
     const outcome = this.#api.replica.store.range(request);
     this.#measureRange(startedMs, outcome.ok);
@@ -224,7 +224,7 @@ export class Reads {
     try {
       if (job.step(this.#longRanges.firstSlice)) {
         this.#measureRange(startedMs, true);
-        this.#respond(read, job.answer());
+        this.#respond(read, job.result());
       }
     } catch (error) {
       job.close();
@@ -248,7 +248,7 @@ export class Reads {
   }
 
   /** Throws OverBudget if the response has to wait. */
-  #respond({ request, call, reply, startedMs }: Read, found: RangeAnswer): void {
+  #respond({ request, call, reply, startedMs }: Read, found: RangeResult): void {
     const release = this.#admitWhole(call, recordsBytes(found.kvs));
     const response = rangeResponse(this.#api.header(found.revision), found);
     if (this.#slowReads.isSlow(startedMs)) this.#slowReads.logRange(request, startedMs, { response });

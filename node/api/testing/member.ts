@@ -5,7 +5,7 @@ import type { Clock, Timer } from "../../lib/clock.ts";
 import { silentLogger } from "../../lib/log.ts";
 import { silentMetrics } from "../../lib/silent-metrics.ts";
 import type { Tokens } from "../auth/tokens.ts";
-import type { Answer, Call } from "../call.ts";
+import type { Call, Reply } from "../call.ts";
 import type { ApiError } from "../errors.ts";
 import { MemberApi } from "../member-api.ts";
 
@@ -75,7 +75,7 @@ export class TurnClock extends ManualClock {
 }
 
 /** Runs a direct handler, and immediately releases its response, as a transport does after sending it. */
-export function responseOf<Response>(begin: (reply: Answer<Response>) => void): Promise<Response> {
+export function responseOf<Response>(begin: (reply: Reply<Response>) => void): Promise<Response> {
   return new Promise((resolve, fail) => {
     begin({
       succeed(response, release) {

@@ -112,7 +112,7 @@ export class UsageService {
     try {
       await this.#api.yieldToLoop();
       const { who, readable } = callers.requireReader(call);
-      const isRoot = replica.applier.auth.refusalOfRoot(who) === undefined;
+      const isRoot = replica.applier.auth.authorizeRoot(who) === undefined;
       replica.usage.noteWatchers(replica.hub.streams, this.#api.currentRevision);
       const rows = replica.usage.rows();
       return {

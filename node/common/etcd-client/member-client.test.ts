@@ -12,9 +12,9 @@ import {
   ServerCredentials,
   status,
 } from "@grpc/grpc-js";
-import { freePort, scratchFolder } from "../../lib/testing/scratch.ts";
+import { freePort, scratchDir } from "../../lib/testing/scratch.ts";
 import { RegistryClient } from "../../network/discovery/registry-client.ts";
-import { Authority } from "../../network/tls/testing/authority.ts";
+import { TestCa } from "../../network/tls/testing/test-ca.ts";
 import { codecs } from "../../wire/codecs.ts";
 import type { Headers } from "./channel.ts";
 import { type Login, MemberClient, type MemberTls, RequestError } from "./member-client.ts";
@@ -118,7 +118,7 @@ async function listening(t: TestContext, server: NetServer): Promise<string> {
 }
 
 async function serverCertificate(t: TestContext) {
-  const ca = await Authority.create(scratchFolder(t));
+  const ca = await TestCa.create(scratchDir(t));
   const { certFile, keyFile } = await ca.issue({ name: "server", hosts: ["127.0.0.1"] });
   const options = { cert: readFileSync(certFile), key: readFileSync(keyFile), ALPNProtocols: ["h2"] };
   return { caFile: ca.caFile, options };

@@ -4,7 +4,7 @@ import type { Headers } from "./channel.ts";
 import { RequestError } from "./request-error.ts";
 
 export const notEnabled = "etcdserver: authentication is not enabled";
-export const wrongLogin = "etcdserver: authentication failed, invalid user ID or password";
+export const authFailed = "etcdserver: authentication failed, invalid user ID or password";
 /** A member rejects a request with these errors before the request has any effect. */
 const staleTokenTexts = [
   "etcdserver: user name is empty",
@@ -81,7 +81,7 @@ export class Session {
         this.#user = login.name;
       } catch (error) {
         if (detailsOf(error) === notEnabled) this.#headers = {};
-        else if (detailsOf(error) !== wrongLogin || login === this.#logins.at(-1)) throw error;
+        else if (detailsOf(error) !== authFailed || login === this.#logins.at(-1)) throw error;
       }
     }
     return this.#headers ?? {};

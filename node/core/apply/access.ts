@@ -11,7 +11,7 @@ import type {
   RequestOp,
   TxnRequest,
 } from "../../wire/rpc.ts";
-import type { Action, AuthRefusal, AuthStore } from "../auth/auth-store.ts";
+import type { Action, AuthRejection, AuthStore } from "../auth/auth-store.ts";
 import type { Requester } from "../auth/requester.ts";
 import type { Lessor } from "../lease/lessor.ts";
 import type { Members } from "../membership/members.ts";
@@ -63,50 +63,50 @@ export class Access {
    * Returns the reason to deny the request, or undefined if it is permitted or authentication is disabled. This runs
    * for every request.
    */
-  refusalOf(request: Request, requester: Requester): AuthRefusal | undefined {
+  authorize(request: Request, requester: Requester): AuthRejection | undefined {
     if (!this.#auth.isEnabled) return undefined;
     if (request.put !== undefined) return this.#put(request.put, requester);
     if (request.txn !== undefined) return this.#txn(request.txn, requester);
     if (request.deleteRange !== undefined) return this.#deleteRange(request.deleteRange, requester);
     if (request.range !== undefined) {
-      return this.#auth.refusalOf(requester, "read", request.range.key, request.range.rangeEnd);
+      return this.#auth.authorize(requester, "read", request.range.key, request.range.rangeEnd);
     }
     if (request.leaseRevoke !== undefined) {
-      return this.refusalOfLease(request.leaseRevoke.ID as LeaseId, "write", requester);
+      return this.authorizeLease(request.leaseRevoke.ID as LeaseId, "write", requester);
     }
     if (request.authUserGet !== undefined) {
       return request.authUserGet.name === requester.username
         ? undefined
-        : this.#auth.refusalOfRoot(requester);
+        : this.#auth.authorizeRoot(requester);
     }
     if (request.authRoleGet !== undefined) {
       const { role } = request.authRoleGet;
-      return this.#auth.hasRole(requester.username, role) ? undefined : this.#auth.refusalOfRoot(requester);
+      return this.#auth.hasRole(requester.username, role) ? undefined : this.#auth.authorizeRoot(requester);
     }
     if (request.authStatus !== undefined && this.#members.isAt37) return undefined;
     // The other operations were checked before they were proposed, or come from a member.
     return rootOperations.some((name) => request[name] !== undefined)
-      ? this.#auth.refusalOfRoot(requester)
+      ? this.#auth.authorizeRoot(requester)
       : undefined;
   }
 
   /** Returns the reason to deny reading or revoking a lease. Both need permission on every attached key. */
-  refusalOfLease(id: LeaseId, action: Action, requester: Requester): AuthRefusal | undefined {
+  authorizeLease(id: LeaseId, action: Action, requester: Requester): AuthRejection | undefined {
     for (;;) {
-      const refusal = this.#checkLease(id, action, requester);
-      if (refusal !== "unfinished") return refusal;
+      const rejection = this.#checkLease(id, action, requester);
+      if (rejection !== "unfinished") return rejection;
     }
   }
 
   /**
-   * Does one slice of the work of `refusalOfLease`, which is slow the first time that a user accesses a lease with many
+   * Does one slice of the work of `authorizeLease`, which is slow the first time that a user accesses a lease with many
    * keys. Returns true when the remaining check is cheap.
    */
   prepareLease(id: LeaseId, action: Action, requester: Requester): boolean {
     return !this.#auth.isEnabled || this.#checkLease(id, action, requester) !== "unfinished";
   }
 
-  /** Like `prepareLease`, for all leases that `refusalOf` will check for this request. */
+  /** Like `prepareLease`, for all leases that `authorize` will check for this request. */
   prepare({ put, txn, leaseRevoke }: Request, requester: Requester): boolean {
     if (put !== undefined) return put.lease === noLease || this.prepareLease(put.lease, "write", requester);
     if (leaseRevoke !== undefined) return this.prepareLease(leaseRevoke.ID as LeaseId, "write", requester);
@@ -117,20 +117,20 @@ export class Access {
     return true;
   }
 
-  #checkLease(id: LeaseId, action: Action, requester: Requester): AuthRefusal | "unfinished" | undefined {
-    if (id === noLease || this.#auth.refusalOfRoot(requester) === undefined) return undefined;
+  #checkLease(id: LeaseId, action: Action, requester: Requester): AuthRejection | "unfinished" | undefined {
+    if (id === noLease || this.#auth.authorizeRoot(requester) === undefined) return undefined;
     const name = `${this.#auth.revision} ${action} ${id} ${requester.username}`;
     const checked = this.#checked.get(name);
     if (checked !== undefined) {
       // Checking the first key again verifies that the user's credentials are still current.
       const [first] = this.#lessor.keysFrom(id, undefined, 1).keys;
-      const refusal = first === undefined ? undefined : this.#auth.refusalOf(requester, action, first);
-      if (first === undefined || refusal !== undefined) return refusal;
+      const rejection = first === undefined ? undefined : this.#auth.authorize(requester, action, first);
+      if (first === undefined || rejection !== undefined) return rejection;
     }
     const { keys, next, isLast } = this.#lessor.keysFrom(id, checked, sliceKeysMax);
     for (const key of keys) {
-      const refusal = this.#auth.refusalOf(requester, action, key);
-      if (refusal !== undefined) return refusal;
+      const rejection = this.#auth.authorize(requester, action, key);
+      if (rejection !== undefined) return rejection;
     }
     if (checked !== undefined || keys.length >= cachedKeysMin) this.#cache(name, next);
     return isLast ? undefined : "unfinished";
@@ -146,43 +146,46 @@ export class Access {
     }
   }
 
-  #put({ key, lease, prevKv }: PutRequest, requester: Requester): AuthRefusal | undefined {
+  #put({ key, lease, prevKv }: PutRequest, requester: Requester): AuthRejection | undefined {
     return (
-      this.#auth.refusalOf(requester, "write", key) ??
+      this.#auth.authorize(requester, "write", key) ??
       // Attaching a key to a lease needs the same permissions as revoking that lease.
-      (lease === noLease ? undefined : this.refusalOfLease(lease, "write", requester)) ??
-      (prevKv ? this.#auth.refusalOf(requester, "read", key) : undefined)
+      (lease === noLease ? undefined : this.authorizeLease(lease, "write", requester)) ??
+      (prevKv ? this.#auth.authorize(requester, "read", key) : undefined)
     );
   }
 
-  #deleteRange({ key, rangeEnd, prevKv }: DeleteRangeRequest, requester: Requester): AuthRefusal | undefined {
+  #deleteRange(
+    { key, rangeEnd, prevKv }: DeleteRangeRequest,
+    requester: Requester,
+  ): AuthRejection | undefined {
     return (
-      this.#auth.refusalOf(requester, "write", key, rangeEnd) ??
-      (prevKv ? this.#auth.refusalOf(requester, "read", key, rangeEnd) : undefined)
+      this.#auth.authorize(requester, "write", key, rangeEnd) ??
+      (prevKv ? this.#auth.authorize(requester, "read", key, rangeEnd) : undefined)
     );
   }
 
   /** Checks both branches. If only the chosen branch were checked, a denial would leak the result of the compares. */
-  #txn({ compare, success, failure }: TxnRequest, requester: Requester): AuthRefusal | undefined {
+  #txn({ compare, success, failure }: TxnRequest, requester: Requester): AuthRejection | undefined {
     for (const { key, rangeEnd } of compare) {
-      const refusal = this.#auth.refusalOf(requester, "read", key, rangeEnd);
-      if (refusal !== undefined) return refusal;
+      const rejection = this.#auth.authorize(requester, "read", key, rangeEnd);
+      if (rejection !== undefined) return rejection;
     }
     return this.#ops(success, requester) ?? this.#ops(failure, requester);
   }
 
-  #ops(ops: readonly RequestOp[], requester: Requester): AuthRefusal | undefined {
+  #ops(ops: readonly RequestOp[], requester: Requester): AuthRejection | undefined {
     for (const { request: op } of ops) {
-      const refusal = this.#op(op, requester);
-      if (refusal !== undefined) return refusal;
+      const rejection = this.#op(op, requester);
+      if (rejection !== undefined) return rejection;
     }
     return undefined;
   }
 
-  #op(op: RequestOp["request"], requester: Requester): AuthRefusal | undefined {
+  #op(op: RequestOp["request"], requester: Requester): AuthRejection | undefined {
     switch (op?.case) {
       case "requestRange":
-        return this.#auth.refusalOf(requester, "read", op.value.key, op.value.rangeEnd);
+        return this.#auth.authorize(requester, "read", op.value.key, op.value.rangeEnd);
       case "requestPut":
         return this.#put(op.value, requester);
       case "requestDeleteRange":

@@ -58,7 +58,7 @@ const rangeOp = (key: string, revision = 0): RequestOp => ({
 });
 const compare = (key: string, fields: Partial<Compare>): Compare =>
   codecs.Compare.create({ key: utf8(key), ...fields });
-const rejectionOf = (outcome: Outcome): string => (outcome.ok ? "none" : outcome.refusal);
+const rejectionOf = (outcome: Outcome): string => (outcome.ok ? "none" : outcome.rejection);
 
 test("a put creates one revision and returns it", () => {
   const { apply, read } = setup();

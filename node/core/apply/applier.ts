@@ -45,7 +45,7 @@ import { applyAuthRequest } from "./auth-requests.ts";
 import type { ReadTxnOutcome } from "./long-reads.ts";
 import { hasLongChecks, isLongTxn, LongRequests, type Work } from "./long-requests.ts";
 import { countDeletes, countOps, countPut } from "./op-counts.ts";
-import { type Applied, type Outcome, type Refusal, refused } from "./outcome.ts";
+import { type Applied, type Outcome, type Rejection, rejected } from "./outcome.ts";
 import { TurnBudget, turnRecordsDefault } from "./turn-budget.ts";
 import {
   deleteRange,
@@ -155,17 +155,17 @@ export class Applier {
    */
   begin(request: Operations, index: number, isAwaited: () => boolean): Outcome | Work {
     const alarm = this.alarms.isEmpty ? undefined : this.#checkAlarms(request);
-    if (alarm !== undefined) return refused(alarm);
+    if (alarm !== undefined) return rejected(alarm);
     if (this.auth.isEnabled) {
       const { username = "", authRevision = 0 } = request;
       const requester = { username, authRevision };
       if (!this.access.prepare(request, requester)) return this.#checkThenApply(request, index, isAwaited);
-      const refusal = this.access.refusalOf(request, requester);
-      if (refusal !== undefined) return refused(refusal);
+      const rejection = this.access.authorize(request, requester);
+      if (rejection !== undefined) return rejected(rejection);
     }
     if (request.put !== undefined) return this.#put(request.put);
     if (request.txn !== undefined) {
-      const isLong = this.#parts.store.isCutShort || isLongTxn(request.txn);
+      const isLong = this.#parts.store.isInterrupted || isLongTxn(request.txn);
       return isLong ? this.#long.txn(request.txn, isAwaited) : this.#txn(request.txn);
     }
     if (request.deleteRange !== undefined) {
@@ -183,7 +183,7 @@ export class Applier {
     if (request.clusterMemberAttrSet !== undefined) return this.#publish(request.clusterMemberAttrSet);
     if (request.downgradeInfoSet !== undefined) return this.#setDowngrade(request.downgradeInfoSet);
     const done = applyAuthRequest(request, index, { auth: this.auth, tokens: this.#parts.tokens });
-    return "rejection" in done ? refused(done.rejection) : this.#success(done.applied);
+    return "rejection" in done ? rejected(done.rejection) : this.#success(done.applied);
   }
 
   /** Finishes the permission check, yielding between its slices, and then applies the request. */
@@ -200,8 +200,8 @@ export class Applier {
   /** Runs a read-only transaction on the current state, bypassing the Raft log. */
   readTxn(request: TxnRequest): ReadTxnOutcome {
     const path = pathOf(request, this.#view);
-    const refusal = validateTxn(request, path, this.#view);
-    if (refusal !== undefined) return { ok: false, refusal };
+    const rejection = validateTxn(request, path, this.#view);
+    if (rejection !== undefined) return { ok: false, rejection };
     countOps(this.#parts.metrics, opsTaken(request, path));
     return { ok: true, value: runReadOnlyTxn(request, path, this.#view) };
   }
@@ -210,9 +210,9 @@ export class Applier {
    * Returns why a transaction would be rejected if it were applied now. If its compares are expensive, only alarms and
    * permissions are checked. `access.prepare` must have returned true before.
    */
-  refusalOfTxn(txn: TxnRequest, requester: Requester): Refusal | undefined {
-    const refusal = this.#checkAlarms({ txn }) ?? this.access.refusalOf({ txn }, requester);
-    if (refusal !== undefined || hasLongChecks(txn)) return refusal;
+  precheckTxn(txn: TxnRequest, requester: Requester): Rejection | undefined {
+    const rejection = this.#checkAlarms({ txn }) ?? this.access.authorize({ txn }, requester);
+    if (rejection !== undefined || hasLongChecks(txn)) return rejection;
     return validateTxn(txn, pathOf(txn, this.#view), this.#view);
   }
 
@@ -220,7 +220,7 @@ export class Applier {
    * Rejects requests because of alarms. CORRUPT rejects all writes, so that the damage does not spread. NOSPACE rejects
    * requests that add data.
    */
-  #checkAlarms(request: Operations): Refusal | undefined {
+  #checkAlarms(request: Operations): Rejection | undefined {
     const isWrite =
       request.put !== undefined ||
       request.txn !== undefined ||
@@ -234,9 +234,9 @@ export class Applier {
 
   #put(request: PutRequest): Outcome {
     // As in etcd, a plain put checks its lease first, while a put in a transaction checks its key first.
-    if (request.lease !== noLease && !this.#parts.lessor.has(request.lease)) return refused("leaseNotFound");
-    const refusal = validatePut(request, this.#view);
-    if (refusal !== undefined) return refused(refusal);
+    if (request.lease !== noLease && !this.#parts.lessor.has(request.lease)) return rejected("leaseNotFound");
+    const rejection = validatePut(request, this.#view);
+    if (rejection !== undefined) return rejected(rejection);
     const txn = this.#parts.store.beginWrite();
     const value = put(request, txn);
     countPut(this.#parts.metrics, request);
@@ -252,8 +252,8 @@ export class Applier {
 
   #txn(request: TxnRequest): Outcome {
     const path = pathOf(request, this.#view);
-    const refusal = validateTxn(request, path, this.#view);
-    if (refusal !== undefined) return refused(refusal);
+    const rejection = validateTxn(request, path, this.#view);
+    if (rejection !== undefined) return rejected(rejection);
     const txn = this.#parts.store.beginWrite();
     const value = runTxn(request, path, txn);
     const ops = opsTaken(request, path);
@@ -270,7 +270,7 @@ export class Applier {
     if (isPartial) hub.touch(txn.takeEvents());
     const { revision, events } = txn.end();
     if (revision > before) {
-      if (isPartial) hub.notifyUnheld(revision);
+      if (isPartial) hub.notifyUnbuffered(revision);
       else hub.notify({ revision, events });
     }
     return { ok: true, revision, applied };
@@ -290,11 +290,11 @@ export class Applier {
     }
     switch (outcome.reason) {
       case "no id":
-        return refused("leaseNotFound");
+        return rejected("leaseNotFound");
       case "exists":
-        return refused("leaseExists");
+        return rejected("leaseExists");
       case "ttl too large":
-        return refused("leaseTtlTooLarge");
+        return rejected("leaseTtlTooLarge");
       default:
         return never(outcome.reason);
     }
@@ -313,7 +313,7 @@ export class Applier {
 
   #compact({ revision }: CompactionRequest): Outcome {
     const outcome = this.#parts.store.compact(revision);
-    if (!outcome.ok) return refused(outcome.reason === "compacted" ? "compacted" : "futureRevision");
+    if (!outcome.ok) return rejected(outcome.reason === "compacted" ? "compacted" : "futureRevision");
     this.#parts.hub.compacted();
     return this.#success({ case: "compaction", revision });
   }

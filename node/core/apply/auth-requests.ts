@@ -2,7 +2,7 @@
 // was verified before the request was proposed.
 
 import type { InternalRaftRequest } from "../../wire/rpc.ts";
-import type { AuthRefusal, AuthStore } from "../auth/auth-store.ts";
+import type { AuthRejection, AuthStore } from "../auth/auth-store.ts";
 import type { SimpleTokens } from "../auth/simple-tokens.ts";
 import type { Applied } from "./outcome.ts";
 
@@ -33,7 +33,7 @@ export function applyAuthRequest(
   request: Request,
   index: number,
   { auth, tokens }: AuthRequestsParts,
-): { readonly rejection: AuthRefusal } | { readonly applied: Applied } {
+): { readonly rejection: AuthRejection } | { readonly applied: Applied } {
   if (request.authenticate !== undefined) {
     const { name, simpleToken } = request.authenticate;
     const rejection = auth.checkLogin(name);

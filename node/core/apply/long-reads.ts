@@ -23,7 +23,7 @@ import {
 
 export type ReadTxnOutcome =
   | { readonly ok: true; readonly value: OutgoingTxnResponse }
-  | { readonly ok: false; readonly refusal: TxnRejection };
+  | { readonly ok: false; readonly rejection: TxnRejection };
 
 export interface LongReadParts {
   /** The caller closes it. */
@@ -72,8 +72,8 @@ export function* readLongTxn(
     compared,
   };
   const path = pathOf(request, txnView);
-  const refusal = validateTxn(request, path, txnView);
-  if (refusal !== undefined) return { ok: false, refusal };
+  const rejection = validateTxn(request, path, txnView);
+  if (rejection !== undefined) return { ok: false, rejection };
   const responses: OutgoingResponseOp[] = [];
   let heldBytes = 0;
   const ops = opsTaken(request, path);
@@ -84,12 +84,12 @@ export function* readLongTxn(
     const touched = () => {
       hold(heldBytes + job.heldBytes + job.sortedBytes);
       return job.isDone
-        ? { records: job.answer().kvs.length, bytes: job.heldBytes }
+        ? { records: job.result().kvs.length, bytes: job.heldBytes }
         : { records: 0, bytes: 0 };
     };
     yield* inSlices(job, touched);
     heldBytes += job.heldBytes;
-    responses.push(rangeOp(job.answer()));
+    responses.push(rangeOp(job.result()));
   }
   countOps(metrics, ops);
   return { ok: true, value: txnResponse(request, path, responses) };

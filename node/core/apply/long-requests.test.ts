@@ -22,7 +22,7 @@ import { Overlay } from "../mvcc/overlay/overlay.ts";
 import { unlimited } from "../mvcc/range/range.ts";
 import { mainOf } from "../mvcc/revision.ts";
 import { Store } from "../mvcc/store.ts";
-import { wholeRecords } from "../mvcc/unfinished.ts";
+import { completeRecords } from "../mvcc/unfinished.ts";
 import { WatchHub } from "../watch/watch-hub.ts";
 import { Applier } from "./applier.ts";
 import type { Outcome } from "./outcome.ts";
@@ -109,7 +109,7 @@ class TestMember {
 
 /** Returns the last complete revision, as offline tools read it from a store that no member has recovered. */
 function lastCompleteRevision(engine: MemoryEngine): number {
-  const cursor = engine.cursor("key", { ...wholeRecords(engine), reverse: true });
+  const cursor = engine.cursor("key", { ...completeRecords(engine), reverse: true });
   assert.ok(cursor.next());
   const revision = mainOf(cursor.key);
   cursor.close();
@@ -260,7 +260,7 @@ test("a long request that is rejected or changes nothing leaves the store unchan
       ],
     }),
   });
-  assert.deepEqual(rejectedTxn, { ok: false, refusal: "keyNotFound" });
+  assert.deepEqual(rejectedTxn, { ok: false, rejection: "keyNotFound" });
   assert.deepEqual(member.dump(), before);
 });
 

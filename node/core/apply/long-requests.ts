@@ -30,7 +30,7 @@ import type { Store } from "../mvcc/store.ts";
 import type { WriteTxn } from "../mvcc/write-txn.ts";
 import type { WatchHub } from "../watch/watch-hub.ts";
 import { countDeletes, countOps } from "./op-counts.ts";
-import { type Applied, type Outcome, refused } from "./outcome.ts";
+import { type Applied, type Outcome, rejected } from "./outcome.ts";
 import { opRecordsBytes, returnsFewRecords } from "./response-records.ts";
 import type { TurnBudget } from "./turn-budget.ts";
 import {
@@ -190,8 +190,8 @@ export class LongRequests {
     };
     const path = pathOf(request, comparing);
     const ops = opsTaken(request, path);
-    const refusal = yield* this.#check(ops, comparing);
-    if (refusal !== undefined) return refused(refusal);
+    const rejection = yield* this.#check(ops, comparing);
+    if (rejection !== undefined) return rejected(rejection);
     const txn = this.#begin();
     const meter = new ResponseMeter(isAwaited, this.#parts.responseBytesMax);
     const responses: OutgoingResponseOp[] = [];
@@ -207,7 +207,7 @@ export class LongRequests {
   /** Deletes the keys that are attached to a lease, in key order and as one revision, and then the lease. */
   *leaseRevoke(id: LeaseId): Work {
     const { lessor, metrics, commit } = this.#parts;
-    if (!lessor.has(id)) return refused("leaseNotFound");
+    if (!lessor.has(id)) return rejected("leaseNotFound");
     const txn = this.#begin();
     const deleted = yield* this.#deleteKeysOf(txn, id);
     lessor.revoke(id);
@@ -327,7 +327,7 @@ export class LongRequests {
       // A range keeps counting after its limit, and sorts after its scan. So every slice but the last is charged the
       // whole budget.
       get touched() {
-        return job.isDone ? job.answer().kvs.length : Number.POSITIVE_INFINITY;
+        return job.isDone ? job.result().kvs.length : Number.POSITIVE_INFINITY;
       },
       get readBytes() {
         return job.isDone ? job.heldBytes : 0;
@@ -341,7 +341,7 @@ export class LongRequests {
     job.close();
     if (meter.isDropped) return emptyResponse;
     meter.add(job.heldBytes);
-    return rangeOp(job.answer());
+    return rangeOp(job.result());
   }
 
   *#compare(compare: Compare): Generator<undefined, boolean, undefined> {

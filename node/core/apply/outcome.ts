@@ -8,13 +8,13 @@ import type {
   OutgoingPutResponse,
   OutgoingTxnResponse,
 } from "../../wire/rpc.ts";
-import type { AuthRefusal } from "../auth/auth-store.ts";
+import type { AuthRejection } from "../auth/auth-store.ts";
 import type { ChangeRejection } from "../membership/change.ts";
 import type { Member } from "../membership/member.ts";
 
 /** Why a request was rejected. Each value is the name of the error that the client gets. */
-export type Refusal =
-  | AuthRefusal
+export type Rejection =
+  | AuthRejection
   | ChangeRejection
   | "compacted"
   | "corrupt"
@@ -62,8 +62,8 @@ export type Outcome =
       readonly revision: number;
       readonly applied: Applied;
     }
-  | { readonly ok: false; readonly refusal: Refusal };
+  | { readonly ok: false; readonly rejection: Rejection };
 
-export function refused(refusal: Refusal): Outcome {
-  return { ok: false, refusal };
+export function rejected(rejection: Rejection): Outcome {
+  return { ok: false, rejection };
 }

@@ -4,7 +4,7 @@
 
 import { must, never } from "../../lib/assert.ts";
 import { compareBytes, emptyBytes } from "../../lib/bytes.ts";
-import { KeyCover } from "../../lib/collections/key-cover.ts";
+import { KeyRangeSet } from "../../lib/collections/key-range-set.ts";
 import { sortKeyOf } from "../../lib/collections/sort-key.ts";
 import { type LeaseId, noLease, noNode } from "../../lib/ids.ts";
 import { codecs } from "../../wire/codecs.ts";
@@ -26,7 +26,7 @@ import {
   type TxnRequest,
 } from "../../wire/rpc.ts";
 import type { Version } from "../mvcc/index/version.ts";
-import { endOf, type RangeAnswer, type RangeOutcome, type RangeRequest } from "../mvcc/range/range.ts";
+import { endOf, type RangeOutcome, type RangeRequest, type RangeResult } from "../mvcc/range/range.ts";
 import type { WriteTxn } from "../mvcc/write-txn.ts";
 
 /** The state that is checked before a transaction runs. */
@@ -89,26 +89,26 @@ export function* checkOps(
 ): Generator<undefined, TxnRejection | undefined, undefined> {
   const deletes: DeleteRangeRequest[] = [];
   /** The keys of the deletes so far. It is built only when a put depends on it. */
-  const deleted = new KeyCover();
+  const deleted = new KeyRangeSet();
   let deletesCovered = 0;
   for (const { request: op } of ops) {
-    let refusal: TxnRejection | undefined;
-    if (op?.case === "requestRange") refusal = refusalOfRange(op.value, view);
+    let rejection: TxnRejection | undefined;
+    if (op?.case === "requestRange") rejection = validateRange(op.value, view);
     else if (op?.case === "requestDeleteRange") deletes.push(op.value);
     else if (op?.case === "requestPut") {
       const needsExisting = op.value.ignoreValue || op.value.ignoreLease;
       if (needsExisting) {
         while (deletesCovered < deletes.length) cover(deleted, deletes[deletesCovered++]);
       }
-      refusal = validatePut(op.value, view, needsExisting && deleted.has(sortKeyOf(op.value.key)));
+      rejection = validatePut(op.value, view, needsExisting && deleted.has(sortKeyOf(op.value.key)));
       if (needsExisting) yield;
     }
-    if (refusal !== undefined) return refusal;
+    if (rejection !== undefined) return rejection;
   }
   return undefined;
 }
 
-function cover(deleted: KeyCover, request: DeleteRangeRequest | undefined): void {
+function cover(deleted: KeyRangeSet, request: DeleteRangeRequest | undefined): void {
   if (request === undefined) return;
   const { key, rangeEnd } = request;
   const end = endOf(key, rangeEnd);
@@ -151,7 +151,7 @@ export function putResponse(revision: number, previous: Uint8Array | undefined):
   return { header: innerHeader(revision), prevKv: previous };
 }
 
-export function rangeResponse(header: ResponseHeader, result: RangeAnswer): OutgoingRangeResponse {
+export function rangeResponse(header: ResponseHeader, result: RangeResult): OutgoingRangeResponse {
   return { header, kvs: result.kvs, more: result.more, count: result.count };
 }
 
@@ -240,7 +240,7 @@ function isNested({ request }: RequestOp): boolean {
   return request?.case === "requestTxn";
 }
 
-export function refusalOfRange(
+export function validateRange(
   { revision }: RangeRequest,
   view: Pick<TxnView, "currentRevision" | "compactRevision">,
 ): TxnRejection | undefined {

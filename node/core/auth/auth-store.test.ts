@@ -6,7 +6,7 @@ import { MemoryEngine } from "../../storage/testing/memory-engine.ts";
 import { codecs } from "../../wire/codecs.ts";
 import { type InternalRaftRequest, PermissionType } from "../../wire/rpc.ts";
 import { Overlay } from "../mvcc/overlay/overlay.ts";
-import { type AuthRefusal, AuthStore } from "./auth-store.ts";
+import { type AuthRejection, AuthStore } from "./auth-store.ts";
 
 const addUser = (name: string, fields: object = {}): Partial<InternalRaftRequest> => ({
   authUserAdd: codecs.AuthUserAddRequest.create({ name, hashedPassword: btoa("hash"), ...fields }),
@@ -65,12 +65,12 @@ test("a user has the union of its roles' permissions at the current auth revisio
   const { auth, change } = setup();
   const requester = (username: string, authRevision = auth.revision) => ({ username, authRevision });
   assert.equal(
-    auth.refusalOf({ username: "", authRevision: 0 }, "write", utf8("x")),
+    auth.authorize({ username: "", authRevision: 0 }, "write", utf8("x")),
     undefined,
     "auth is still disabled",
   );
   change(enable);
-  const table: readonly (readonly [string, "read" | "write", string, string, AuthRefusal | undefined])[] = [
+  const table: readonly (readonly [string, "read" | "write", string, string, AuthRejection | undefined])[] = [
     ["ada", "read", "a", "c", undefined],
     ["ada", "read", "a", "d", "permissionDenied"],
     ["ada", "write", "a", "", "permissionDenied"],
@@ -80,18 +80,18 @@ test("a user has the union of its roles' permissions at the current auth revisio
   ];
   for (const [name, action, key, end, expected] of table) {
     assert.equal(
-      auth.refusalOf(requester(name), action, utf8(key), utf8(end)),
+      auth.authorize(requester(name), action, utf8(key), utf8(end)),
       expected,
       `${name} ${action} ${key}`,
     );
   }
-  assert.equal(auth.refusalOf({ username: "", authRevision: 0 }, "read", utf8("a")), "userEmpty");
+  assert.equal(auth.authorize({ username: "", authRevision: 0 }, "read", utf8("a")), "userEmpty");
   const before = requester("ada");
   change({ authRoleRevokePermission: { role: "r", key: utf8("a"), rangeEnd: utf8("c") } });
-  assert.equal(auth.refusalOf(before, "read", utf8("a")), "authOldRevision");
-  assert.equal(auth.refusalOf(requester("ada"), "read", utf8("a")), "permissionDenied");
+  assert.equal(auth.authorize(before, "read", utf8("a")), "authOldRevision");
+  assert.equal(auth.authorize(requester("ada"), "read", utf8("a")), "permissionDenied");
   assert.deepEqual(
-    ["root", "ada", "eve", ""].map((name) => auth.refusalOfRoot(requester(name))),
+    ["root", "ada", "eve", ""].map((name) => auth.authorizeRoot(requester(name))),
     [undefined, "permissionDenied", "userNotFound", "userEmpty"],
   );
 });
@@ -101,7 +101,7 @@ test("deleting a role removes the role and its permissions from its users", () =
   change(enable, { authRoleDelete: { role: "r" } });
   assert.deepEqual(auth.records.user("ada")?.roles, []);
   const requester = { username: "ada", authRevision: auth.revision };
-  assert.equal(auth.refusalOf(requester, "read", utf8("a")), "permissionDenied");
+  assert.equal(auth.authorize(requester, "read", utf8("a")), "permissionDenied");
 });
 
 test("a password change or deletion revokes the user's tokens, and disabling auth revokes all tokens", () => {

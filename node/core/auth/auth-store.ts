@@ -22,7 +22,7 @@ import { AuthRecords } from "./auth-records.ts";
 import { allKeys, KeyRanges } from "./key-ranges.ts";
 import { type Requester, root } from "./requester.ts";
 
-export type AuthRefusal =
+export type AuthRejection =
   | "authFailed"
   | "authNotEnabled"
   | "authOldRevision"
@@ -92,7 +92,7 @@ export class AuthStore {
   }
 
   /** Applies a change. Returns undefined if it succeeded or was a no-op. */
-  change(request: Partial<InternalRaftRequest>): AuthRefusal | undefined {
+  change(request: Partial<InternalRaftRequest>): AuthRejection | undefined {
     if (request.authEnable !== undefined) return this.#enable();
     if (request.authDisable !== undefined) return this.#disable();
     if (request.authUserAdd !== undefined) return this.#addUser(request.authUserAdd);
@@ -120,7 +120,7 @@ export class AuthStore {
   }
 
   /** Returns why this user cannot authenticate with a password. The caller has already verified the password. */
-  checkLogin(name: string): AuthRefusal | undefined {
+  checkLogin(name: string): AuthRejection | undefined {
     if (!this.#isEnabled) return "authNotEnabled";
     const user = this.records.user(name);
     return user === undefined || user.options?.noPassword === true ? "authFailed" : undefined;
@@ -130,12 +130,12 @@ export class AuthStore {
    * Returns the reason to deny reading or writing the range, or undefined if it is permitted or authentication is
    * disabled. This runs for every request.
    */
-  refusalOf(
+  authorize(
     { username, authRevision }: Requester,
     action: Action,
     key: Uint8Array,
     rangeEnd: Uint8Array = emptyBytes,
-  ): AuthRefusal | undefined {
+  ): AuthRejection | undefined {
     if (!this.#isEnabled) return undefined;
     if (authRevision === 0) return "userEmpty";
     if (authRevision < this.#revision) return "authOldRevision";
@@ -148,7 +148,7 @@ export class AuthStore {
    * Returns the reason to deny a root-only operation. As in etcd, the auth revision of the user's token is ignored
    * here.
    */
-  refusalOfRoot({ username }: Requester): AuthRefusal | undefined {
+  authorizeRoot({ username }: Requester): AuthRejection | undefined {
     if (!this.#isEnabled) return undefined;
     if (username === "") return "userEmpty";
     const perms = this.#permissionsOf(username);
@@ -157,7 +157,7 @@ export class AuthStore {
   }
 
   /** Returns the keys that this user may read, or why the user may read none. */
-  readableBy({ username, authRevision }: Requester): KeyRanges | AuthRefusal {
+  readableBy({ username, authRevision }: Requester): KeyRanges | AuthRejection {
     if (!this.#isEnabled) return allKeys;
     if (authRevision === 0) return "userEmpty";
     if (authRevision !== this.#revision) return "authOldRevision";
@@ -171,13 +171,13 @@ export class AuthStore {
   }
 
   /** Says whether the role has duplicate permissions for the granted range that allow more than `granted` does. */
-  keepsOtherRights(role: string, granted: Permission): boolean {
+  hasWiderDuplicate(role: string, granted: Permission): boolean {
     if (granted.permType === PermissionType.READWRITE) return false;
     const same = this.records.role(role)?.keyPermission.filter((one) => isSameRange(one, granted)) ?? [];
     return same.length > 1 && same.some(({ permType }) => permType !== granted.permType);
   }
 
-  #enable(): AuthRefusal | undefined {
+  #enable(): AuthRejection | undefined {
     if (this.#isEnabled) return undefined;
     const user = this.records.user(root);
     if (user === undefined) return "rootUserNotExist";
@@ -195,7 +195,7 @@ export class AuthStore {
     this.#revokeTokens(undefined);
   }
 
-  #addUser({ name, hashedPassword, options }: AuthUserAddRequest): AuthRefusal | undefined {
+  #addUser({ name, hashedPassword, options }: AuthUserAddRequest): AuthRejection | undefined {
     if (name === "") return "userEmpty";
     if (bytesOfString(name).length > nameBytesMax) return "nameTooLong";
     if (this.records.user(name) !== undefined) return "userExists";
@@ -212,7 +212,7 @@ export class AuthStore {
     return undefined;
   }
 
-  #deleteUser(name: string): AuthRefusal | undefined {
+  #deleteUser(name: string): AuthRejection | undefined {
     if (this.#isEnabled && name === root) return "invalidAuthManagement";
     if (this.records.user(name) === undefined) return "userNotFound";
     this.records.deleteUser(name);
@@ -221,7 +221,7 @@ export class AuthStore {
     return undefined;
   }
 
-  #changePassword({ name, hashedPassword }: AuthUserChangePasswordRequest): AuthRefusal | undefined {
+  #changePassword({ name, hashedPassword }: AuthUserChangePasswordRequest): AuthRejection | undefined {
     const user = this.records.user(name);
     if (user === undefined) return "userNotFound";
     const hasPassword = user.options?.noPassword !== true;
@@ -233,7 +233,7 @@ export class AuthStore {
     return undefined;
   }
 
-  #grantRole(name: string, role: string): AuthRefusal | undefined {
+  #grantRole(name: string, role: string): AuthRejection | undefined {
     const user = this.records.user(name);
     if (user === undefined) return "userNotFound";
     if (role !== root && this.records.role(role) === undefined) return "roleNotFound";
@@ -244,7 +244,7 @@ export class AuthStore {
     return undefined;
   }
 
-  #revokeRole(name: string, role: string): AuthRefusal | undefined {
+  #revokeRole(name: string, role: string): AuthRejection | undefined {
     if (this.#isEnabled && name === root && role === root) return "invalidAuthManagement";
     const user = this.records.user(name);
     if (user === undefined) return "userNotFound";
@@ -253,7 +253,7 @@ export class AuthStore {
     return undefined;
   }
 
-  #addRole(name: string): AuthRefusal | undefined {
+  #addRole(name: string): AuthRejection | undefined {
     if (name === "") return "roleEmpty";
     if (bytesOfString(name).length > nameBytesMax) return "nameTooLong";
     if (this.records.role(name) !== undefined) return "roleExists";
@@ -262,7 +262,7 @@ export class AuthStore {
     return undefined;
   }
 
-  #deleteRole(name: string): AuthRefusal | undefined {
+  #deleteRole(name: string): AuthRejection | undefined {
     if (this.#isEnabled && name === root) return "invalidAuthManagement";
     if (this.records.role(name) === undefined) return "roleNotFound";
     this.records.deleteRole(name);
@@ -271,7 +271,7 @@ export class AuthStore {
     return undefined;
   }
 
-  #grantPermission({ name, perm }: AuthRoleGrantPermissionRequest): AuthRefusal | undefined {
+  #grantPermission({ name, perm }: AuthRoleGrantPermissionRequest): AuthRejection | undefined {
     if (perm === undefined) return "permissionNotGiven";
     if (!isPermissionRange(perm)) return "invalidAuthManagement";
     const role = this.records.role(name);
@@ -291,7 +291,7 @@ export class AuthStore {
     return undefined;
   }
 
-  #revokePermission(revoked: AuthRoleRevokePermissionRequest): AuthRefusal | undefined {
+  #revokePermission(revoked: AuthRoleRevokePermissionRequest): AuthRejection | undefined {
     const role = this.records.role(revoked.role);
     if (role === undefined) return "roleNotFound";
     const keyPermission = role.keyPermission.filter((one) => !isSameRange(one, revoked));

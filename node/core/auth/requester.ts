@@ -7,7 +7,7 @@ export interface Requester {
   readonly authRevision: number;
 }
 
-export const nobody: Requester = { username: "", authRevision: 0 };
+export const anonymous: Requester = { username: "", authRevision: 0 };
 
 /** The name of both the superuser and the role that grants all permissions. */
 export const root = "root";

@@ -203,7 +203,11 @@ export class Compaction {
     const hash =
       hashFrom === undefined
         ? undefined
-        : new HashKvJob(this.#backend, { compactRevision: hashFrom, revision: target, isOfCompaction: true });
+        : new HashKvJob(this.#backend, {
+            compactRevision: hashFrom,
+            revision: target,
+            isForCompaction: true,
+          });
     // Tombstones at exactly the revision of the last compaction still exist, so this one starts at that revision.
     const from = Math.max(this.#finished, 0);
     return { target, from, hash, finishedHash: undefined, next: recordKey(from, 0, false), wasHeld: false };

@@ -32,7 +32,7 @@ export interface HashKvSpan {
    * True for the hash that a compaction to `revision` computes. A tombstone at exactly that revision then counts as a
    * kept record.
    */
-  readonly isOfCompaction: boolean;
+  readonly isForCompaction: boolean;
 }
 
 /** The hash of a bucket without records. */
@@ -59,7 +59,7 @@ export class HashKvJob {
     this.#release = release;
     // If the store was never compacted, all records are hashed.
     const needsSearch = span.compactRevision >= 0;
-    if (needsSearch && span.isOfCompaction && this.#hasRecordAt(span.revision)) this.#hasKept = true;
+    if (needsSearch && span.isForCompaction && this.#hasRecordAt(span.revision)) this.#hasKept = true;
     else if (needsSearch) {
       this.#search = new VersionWalk(reader, { start: emptyBytes, end: undefined, revision: span.revision });
     }

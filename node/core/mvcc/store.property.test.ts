@@ -209,7 +209,7 @@ function rangeInSlices(harness: Harness): void {
   ) {
     interfere(harness);
   }
-  assert.deepEqual(started.job.answer(), expected);
+  assert.deepEqual(started.job.result(), expected);
   harness.note("range in slices");
 }
 

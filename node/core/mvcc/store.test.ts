@@ -247,7 +247,7 @@ test("a descending range with a limit neither buffers nor sorts the other keys",
     slices++;
     bytesMax = Math.max(bytesMax, started.job.sortedBytes);
   }
-  const { kvs, count, more } = started.job.answer();
+  const { kvs, count, more } = started.job.result();
   assert.deepEqual(
     kvs.map((kv) => textOf(decodeKeyValue(kv).key)),
     ["k299", "k298"],
@@ -286,7 +286,7 @@ test("each slice of a long job stays within its record limit", () => {
       return !isDone;
     });
   }
-  assert.equal(started.job.answer().kvs.length, 20);
+  assert.equal(started.job.result().kvs.length, 20);
   assert.equal(harness.store.compaction.finishedRevision, 300);
 });
 

@@ -152,7 +152,7 @@ export class Store {
   }
 
   /** True when a crash interrupted a transaction, which the first `beginWrite` continues. */
-  get isCutShort(): boolean {
+  get isInterrupted(): boolean {
     return this.#isInterrupted;
   }
 
@@ -269,7 +269,7 @@ export class Store {
     const span = {
       compactRevision,
       revision: revision === 0 ? this.#currentRevision : revision,
-      isOfCompaction: false,
+      isForCompaction: false,
     };
     return { ok: true, job: new HashKvJob(this.#backend, span, this.#pins.pin(compactRevision)) };
   }
@@ -325,7 +325,7 @@ export class Store {
     if (request.rangeEnd.length === 0) return rangeOne(view, request);
     const job = new RangeJob(view, request);
     while (!job.step(unlimited));
-    return job.answer();
+    return job.result();
   }
 
   readonly #startCount = (range: WalkRange): RangeCount | undefined => {

@@ -26,7 +26,7 @@ export function readUnfinished(reader: BackendReader): Unfinished | undefined {
  * Returns the range of the bucket `key` that holds complete revisions, for tools that read a store offline. The changes
  * of an unfinished revision are left out, because the WAL has the entry that creates them.
  */
-export function wholeRecords(reader: BackendReader): KeyRange {
+export function completeRecords(reader: BackendReader): KeyRange {
   const unfinished = readUnfinished(reader);
   if (unfinished === undefined) return { start: emptyBytes };
   return { start: emptyBytes, end: recordKey(unfinished.revision, 0, false) };

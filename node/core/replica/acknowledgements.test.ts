@@ -6,7 +6,7 @@ import { emptyBytes } from "../../lib/bytes.ts";
 import { nodeId } from "../../lib/ids.ts";
 import { newMessage } from "../../wire/new-message.ts";
 import type { Entry } from "../../wire/raft.ts";
-import { ManualWal, self, startReplica } from "./testing/held-replica.ts";
+import { ManualWal, self, startReplica } from "./testing/manual-wal.ts";
 import { TurnClock } from "./testing/turn-clock.ts";
 
 const leader = nodeId(2n);

@@ -13,7 +13,7 @@ import type { Work } from "../apply/long-requests.ts";
 import type { Outcome } from "../apply/outcome.ts";
 import type { AppliedConfChange } from "./conf-changes.ts";
 import type { DurableState } from "./durable-state.ts";
-import type { Interference } from "./options.ts";
+import type { FailpointHooks } from "./options.ts";
 import { slowApplyFields, slowApplyLine } from "./slow-apply.ts";
 
 export interface ApplyLoopOptions {
@@ -24,7 +24,7 @@ export interface ApplyLoopOptions {
   readonly slowApplyMs: number;
   /** True while the write buffer is full. `run` is called again when a flush finishes. */
   readonly isStoreFull: () => boolean;
-  readonly interference: Interference | undefined;
+  readonly failpoints: FailpointHooks | undefined;
   /** Says whether a caller on this member waits for the request. */
   readonly isAwaited: (idLow: number, idHigh: number) => boolean;
   /** Called when a request was applied, to complete its waiting caller. The ID is passed as two 32-bit halves. */
@@ -94,7 +94,7 @@ export class ApplyLoop {
   }
 
   /** Runs `fn` between two entries: immediately, or when the current long entry has finished. */
-  whenWhole(fn: () => void): void {
+  betweenEntries(fn: () => void): void {
     if (this.#long === undefined) fn();
     else this.#waiters.push(fn);
   }
@@ -163,7 +163,7 @@ export class ApplyLoop {
         this.#runLater();
         return;
       }
-      if (this.#options.interference !== undefined && this.#pauses(entry, this.#options.interference)) return;
+      if (this.#options.failpoints !== undefined && this.#pauses(entry, this.#options.failpoints)) return;
       budget.spend(1);
       this.#offset++;
       this.#apply(entry);
@@ -171,7 +171,7 @@ export class ApplyLoop {
   }
 
   /** Calls the `pauseBefore` failpoint once per entry. Returns true if applying is paused and resumes later. */
-  #pauses({ index, type }: Entry, { pauseBefore }: Interference): boolean {
+  #pauses({ index, type }: Entry, { pauseBefore }: FailpointHooks): boolean {
     if (index === this.#pausedIndex) return false;
     this.#pausedIndex = index;
     const pauseMs = pauseBefore(type);
@@ -263,11 +263,11 @@ export class ApplyLoop {
     this.#index = index;
     this.#term = term;
     // An Authenticate entry changes no visible state, so it skips the failpoints.
-    const interference = request.authenticate === undefined ? this.#options.interference : undefined;
-    interference?.beforeShown();
+    const failpoints = request.authenticate === undefined ? this.#options.failpoints : undefined;
+    failpoints?.beforeVisible();
     onApplied(request.idLow, request.idHigh, outcome);
     afterEntry();
-    interference?.afterShown();
+    failpoints?.afterVisible();
   }
 
   #notifyWaiters(): void {

@@ -6,7 +6,7 @@ import { utf8 } from "../../lib/bytes.ts";
 import { nodeId, noLease } from "../../lib/ids.ts";
 import { newMessage } from "../../wire/new-message.ts";
 import type { Message } from "../../wire/raft.ts";
-import { ManualWal, startSoleLeader } from "./testing/held-replica.ts";
+import { ManualWal, startSoleLeader } from "./testing/manual-wal.ts";
 import { TurnClock } from "./testing/turn-clock.ts";
 
 const mib = 1024 * 1024;

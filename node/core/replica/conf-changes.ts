@@ -6,7 +6,7 @@ import { never } from "../../lib/assert.ts";
 import { hexId, type NodeId, noNode } from "../../lib/ids.ts";
 import type { Logger } from "../../lib/log.ts";
 import type { ConfChange, ConfState } from "../../wire/raft.ts";
-import { type Outcome, refused } from "../apply/outcome.ts";
+import { type Outcome, rejected } from "../apply/outcome.ts";
 import { changeOf, type MembershipChange, validateChange } from "../membership/change.ts";
 import type { Members } from "../membership/members.ts";
 import type { Network } from "./options.ts";
@@ -41,14 +41,14 @@ export class ConfChanges {
   apply(confChange: ConfChange): AppliedConfChange {
     const { members, learnersMax, logger, applyToRaft } = this.#options;
     const change = changeOf(confChange);
-    const refusal = validateChange(members, change, learnersMax);
-    if (refusal !== undefined) {
+    const rejection = validateChange(members, change, learnersMax);
+    if (rejection !== undefined) {
       logger.error("Validation on configuration change failed", {
         "conf-change-type": confChange.type,
         "member-id": hexId(confChange.nodeId),
-        error: refusal,
+        error: rejection,
       });
-      return { confState: applyToRaft({ ...confChange, nodeId: noNode }), outcome: refused(refusal) };
+      return { confState: applyToRaft({ ...confChange, nodeId: noNode }), outcome: rejected(rejection) };
     }
     const confState = applyToRaft(confChange);
     this.#applyChange(change);

@@ -39,7 +39,7 @@ export class Inbox {
    * Handles a message from an unverified sender, which can never make this member exit. It rejects a proposal that no
    * member could apply. A message about entries beyond the log is rejected too, but is not fatal here.
    */
-  receiveUnproven(message: Message): void {
+  receiveUnverified(message: Message): void {
     const { rawNode, logger } = this.#options;
     const { type, from, entries } = message;
     const problem = type === "MsgProp" ? problemOfProposal(entries, rawNode.lastIndex() + 1) : undefined;

@@ -2,7 +2,7 @@
 
 import type { Backend } from "../../lib/backend.ts";
 import { Applier } from "../apply/applier.ts";
-import { refuseForeignState } from "../apply/foreign-state.ts";
+import { checkStoreVersion } from "../apply/store-version.ts";
 import { Lessor } from "../lease/lessor.ts";
 import { Members } from "../membership/members.ts";
 import { Store } from "../mvcc/store.ts";
@@ -29,7 +29,7 @@ export function createMachines(
   onSyncWanted: () => void,
 ): Machines {
   const { turnRecordsMax, leaseCheckpointIntervalMs: checkpointIntervalMs } = options;
-  refuseForeignState(backend);
+  checkStoreVersion(backend);
   const members = new Members(backend);
   const lessor = new Lessor(backend, {
     minTtlSeconds: minLeaseTtlSeconds(options),

@@ -25,15 +25,15 @@ export interface Network {
 }
 
 /** The hooks through which failpoints inject faults into a replica. */
-export interface Interference {
+export interface FailpointHooks {
   /** Called before a batch of messages is sent. The batch may be empty. */
   readonly beforeSend: (isLeader: boolean) => void;
   /** Called before an entry is applied. Returns the number of milliseconds to pause applying first. */
   readonly pauseBefore: (type: EntryType) => number;
   /** Called after a request was applied, before any client can see its changes. */
-  readonly beforeShown: () => void;
+  readonly beforeVisible: () => void;
   /** Called once the changes are visible to clients, before the response is sent. */
-  readonly afterShown: () => void;
+  readonly afterVisible: () => void;
   /** A slice of a compaction is about to run. Time spent here counts as part of the slice. */
   readonly beforeCompactionSlice: () => void;
 }
@@ -98,7 +98,7 @@ export interface ReplicaOptions {
   readonly metrics: Metrics;
   /** The simple tokens of authenticated users; undefined when another token type is configured. */
   readonly tokens?: SimpleTokens | undefined;
-  readonly interference?: Interference | undefined;
+  readonly failpoints?: FailpointHooks | undefined;
 }
 
 /** Returns the highest cluster version that this member supports. The cluster uses the lowest among its members. */

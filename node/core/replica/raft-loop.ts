@@ -3,7 +3,7 @@
 // StoreInstallation. The loop must not know what an entry contains or who waits for it. Tested by the simulator.
 
 import { assert } from "../../lib/assert.ts";
-import { asStateBreaking } from "../../lib/broken-state.ts";
+import { markFatal } from "../../lib/broken-state.ts";
 import { hexId, type NodeId, noNode } from "../../lib/ids.ts";
 import type { HardState, Message } from "../../wire/raft.ts";
 import type { Members } from "../membership/members.ts";
@@ -17,7 +17,7 @@ import { LateHeartbeats } from "./leader/late-heartbeats.ts";
 import { StalledLeader } from "./leader/stalled-leader.ts";
 import { type ReplicaOptions, requestTimeoutMs } from "./options.ts";
 import type { RequestIds } from "./proposals/request-ids.ts";
-import { raftLogger } from "./raft-lines.ts";
+import { raftLogger } from "./raft-logger.ts";
 import { ReadBarrier, type ReadDone } from "./read-barrier.ts";
 import { readReports } from "./read-reports.ts";
 import type { Recovered } from "./recover.ts";
@@ -120,8 +120,8 @@ export class RaftLoop {
     return this.#hardState.commit;
   }
 
-  /** See `Replica.markLog`. */
-  markLog(): () => boolean {
+  /** See `Replica.markWal`. */
+  markWal(): () => boolean {
     return this.#acknowledgements.mark();
   }
 
@@ -173,7 +173,7 @@ export class RaftLoop {
       }
     } catch (error) {
       // The caller may be a request handler, which must not treat this as a failure of that request alone.
-      throw asStateBreaking(error);
+      throw markFatal(error);
     }
     this.#isDriving = false;
     this.#beginReadsSoon();
@@ -270,7 +270,7 @@ export class RaftLoop {
     if (ready.hardState !== undefined) this.#hardState = ready.hardState;
     if (ready.softState !== undefined) this.#onSoftState(ready.softState);
     for (const { context, index } of ready.readStates) this.#barrier.onReadState(context, index);
-    this.#options.interference?.beforeSend(this.isLeader);
+    this.#options.failpoints?.beforeSend(this.isLeader);
     const { messages, votes } = withoutVotes(ready.messages);
     if (messages.length > 0) {
       this.#heartbeats.observe(messages);

@@ -100,7 +100,7 @@ export class ReplicaParts {
       {
         ...{ applier: this.machines.applier, clock, logger, metrics, slowApplyMs },
         isStoreFull: () => this.flusher.isFull,
-        interference: this.#options.interference,
+        failpoints: this.#options.failpoints,
         isAwaited: (idLow, idHigh) => this.proposer.isAwaited(idLow, idHigh),
         onApplied: (idLow, idHigh, outcome) => this.proposer.onApplied(idLow, idHigh, outcome),
         applyConfChange: (change) => {
@@ -253,7 +253,7 @@ export class ReplicaParts {
       },
       isStoreFull: () => this.flusher.isFull,
       sizes: () => engine.size(),
-      beforeCompactionSlice: this.#options.interference?.beforeCompactionSlice,
+      beforeCompactionSlice: this.#options.failpoints?.beforeCompactionSlice,
     });
   }
 

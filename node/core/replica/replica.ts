@@ -13,7 +13,7 @@ import type { NodeId } from "../../lib/ids.ts";
 import { compatibleVersions } from "../../lib/version.ts";
 import type { Message } from "../../wire/raft.ts";
 import type { Applier } from "../apply/applier.ts";
-import { nobody, type Requester } from "../auth/requester.ts";
+import { anonymous, type Requester } from "../auth/requester.ts";
 import type { Lessor } from "../lease/lessor.ts";
 import type { MembershipChange } from "../membership/change.ts";
 import type { Members } from "../membership/members.ts";
@@ -170,13 +170,13 @@ export class Replica {
   }
 
   /** Returns a function that says whether the WAL has synced all appends that were submitted before this call. */
-  markLog(): () => boolean {
-    return this.#parts.loop.markLog();
+  markWal(): () => boolean {
+    return this.#parts.loop.markWal();
   }
 
   /** Runs `fn` while no entry is partly applied, so that unversioned state, such as a lease's keys, is consistent. */
-  whenWhole(fn: () => void): void {
-    this.#parts.applyLoop.whenWhole(fn);
+  betweenEntries(fn: () => void): void {
+    this.#parts.applyLoop.betweenEntries(fn);
   }
 
   /** True while a snapshot from the leader is replacing this member's store. */
@@ -246,7 +246,7 @@ export class Replica {
    * proposed, or timed out (in which case it may still be applied later). The requester's permissions are checked when
    * the request is applied.
    */
-  propose(operation: Operation, done: ProposalDone, requester: Requester = nobody): void {
+  propose(operation: Operation, done: ProposalDone, requester: Requester = anonymous): void {
     this.#parts.proposer.propose(operation, done, requester);
   }
 
@@ -293,8 +293,8 @@ export class Replica {
   }
 
   /** Handles a message from an unverified sender, which can never make this member exit. */
-  receiveUnproven(message: Message): void {
-    this.#parts.inbox.receiveUnproven(message);
+  receiveUnverified(message: Message): void {
+    this.#parts.inbox.receiveUnverified(message);
   }
 
   /** Messages to this peer were lost. */

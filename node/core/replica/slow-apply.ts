@@ -27,7 +27,7 @@ export function slowApplyFields({ data, outcome, tookMs, expectedMs }: SlowApply
     prefix: "",
     request: entryText(data),
     response: outcome.ok ? `size:${responseBytes(outcome)}` : "",
-    ...(outcome.ok ? {} : { error: wordsOf(outcome.refusal) }),
+    ...(outcome.ok ? {} : { error: wordsOf(outcome.rejection) }),
   };
 }
 

@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import type { AutoCompaction } from "./leader/auto-compactor.ts";
-import { ManualWal, startSoleLeader } from "./testing/held-replica.ts";
+import { ManualWal, startSoleLeader } from "./testing/manual-wal.ts";
 import { TurnClock } from "./testing/turn-clock.ts";
 
 const hourMs = 3_600_000;

@@ -37,7 +37,7 @@ function filledHarness(options: Partial<WatchHubOptions> = {}): WatchHarness {
 function deleteInSlices(harness: WatchHarness): void {
   const { revision, events } = harness.history.commit(deletions);
   harness.hub.touch(events);
-  harness.hub.notifyUnheld(revision);
+  harness.hub.notifyUnbuffered(revision);
 }
 
 function readAll(harness: WatchHarness, stream: WatchStream): WatchResponse[] {

@@ -99,7 +99,7 @@ test("without fragments, every part carries the total size of the single message
   const events = parts.flatMap((part) => part.events);
   assert.equal(events.length, keys);
   assert.ok(parts.every((part) => eventsSize(part.events) <= 500));
-  assert.deepEqual(new Set(parts.map(({ wholeBytes }) => wholeBytes)), new Set([eventsSize(events)]));
+  assert.deepEqual(new Set(parts.map(({ totalBytes }) => totalBytes)), new Set([eventsSize(events)]));
   assert.equal(
     parts.findIndex(({ fragment }) => !fragment),
     parts.length - 1,
@@ -111,7 +111,7 @@ test("with fragments, each part is a separate message within the request limit",
     fragment: true,
   });
   assert.equal(parts.flatMap((part) => part.events).length, keys);
-  assert.ok(parts.every((part) => part.wholeBytes === 0 && eventsSize(part.events) < 450));
+  assert.ok(parts.every((part) => part.totalBytes === 0 && eventsSize(part.events) < 450));
 });
 
 test("a revision too large for one message cancels the watch with a reason, before any event is sent", () => {

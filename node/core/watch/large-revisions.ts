@@ -5,7 +5,7 @@
 import type { CompactionHolds } from "./compaction-holds.ts";
 import type { EventChain } from "./event-chain.ts";
 import { type BufferLimits, RevisionPass } from "./revision-pass.ts";
-import { type PartLimits, type ReadFailure, type ReadPart, RevisionReader } from "./revision-reading.ts";
+import { type PartLimits, type ReadFailure, type ReadPart, RevisionReader } from "./revision-reader.ts";
 import type { WatchHistory } from "./watch-event.ts";
 import type { Watcher } from "./watch-stream.ts";
 

@@ -5,7 +5,7 @@
 
 import type { EventChain } from "./event-chain.ts";
 import { wantsType } from "./interest.ts";
-import type { PartLimits } from "./revision-reading.ts";
+import type { PartLimits } from "./revision-reader.ts";
 import { SharedEvent, type WatchHistory } from "./watch-event.ts";
 import { WatchIndex } from "./watch-index.ts";
 import type { Watcher } from "./watch-stream.ts";

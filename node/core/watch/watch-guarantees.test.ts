@@ -98,8 +98,8 @@ function record(client: Client, response: WatchResponse): void {
     watch.batchBytes = (watch.isInFragments ? watch.batchBytes : 0) + eventsSize(response.events);
     if (!watch.request.fragment && (watch.isInFragments || response.fragment)) {
       const fits = response.fragment
-        ? watch.batchBytes < response.wholeBytes
-        : watch.batchBytes === response.wholeBytes;
+        ? watch.batchBytes < response.totalBytes
+        : watch.batchBytes === response.totalBytes;
       assert.ok(fits, "unrequested parts form one message");
     }
     watch.isInFragments = response.fragment;
@@ -303,7 +303,7 @@ function run(seed: number, coverage: Coverage): void {
       if (chance(30)) client.stream.cancel(BigInt(random.below(5)));
       if (chance(30)) harness.hub.syncStep();
     }
-    harness.hub.notifyUnheld(history.commit(changes).revision);
+    harness.hub.notifyUnbuffered(history.commit(changes).revision);
     coverage.unbuffered++;
   };
   const readBias = pick([2, 10, 30]);

@@ -175,7 +175,7 @@ test("a create request that the API rejects gets a created and canceled response
   const stream = open(harness, () => {
     isReadable = true;
   });
-  stream.refuse("rpc error: code = PermissionDenied desc = etcdserver: permission denied");
+  stream.reject("rpc error: code = PermissionDenied desc = etcdserver: permission denied");
   assert.ok(isReadable);
   assert.deepEqual(drain(stream), [
     '-1@1 created canceled "rpc error: code = PermissionDenied desc = etcdserver: permission denied"',
@@ -527,7 +527,7 @@ test("closing a stream removes its watches and ignores later requests", () => {
   harness.commit(["a", "1"]);
   stream.requestProgress();
   assert.equal(stream.create(createRequest("a")).ok, false);
-  stream.refuse("late");
+  stream.reject("late");
   assert.deepEqual(drain(stream), []);
   assert.deepEqual([harness.hub.streams.size, harness.hub.watcherCount, harness.hub.laggingCount], [0, 0, 0]);
 });

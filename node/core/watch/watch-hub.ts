@@ -6,7 +6,7 @@
 //
 // The events of a revision that was written in slices are not kept in memory. Its watchers read it from history in one pass
 // for all (revision-pass.ts). A watcher that needs more than 50,000 events or 16 MiB of it gets it in parts, which are read
-// as the client takes them (revision-reading.ts). With `fragment`, each part is a response. Without it, the parts are pieces
+// as the client takes them (revision-reader.ts). With `fragment`, each part is a response. Without it, the parts are pieces
 // of one gRPC message or JSON line, and the revision is read twice, because a message begins with its length.
 //
 // The hub does not know sockets, permissions or clocks. It is tested by a table of etcd's rules, and by random
@@ -18,7 +18,7 @@ import { CatchUp } from "./catch-up.ts";
 import type { EventChain } from "./event-chain.ts";
 import { joined, wants } from "./interest.ts";
 import { newWatcher } from "./new-watcher.ts";
-import { UnbufferedRevision } from "./unheld-revision.ts";
+import { UnbufferedRevision } from "./unbuffered-revision.ts";
 import { type RevisionEvents, SharedEvent, type WatchEvent, type WatchHistory } from "./watch-event.ts";
 import { defaultWatchHubOptions, type WatchHubOptions } from "./watch-hub-options.ts";
 import { WatchIndex } from "./watch-index.ts";
@@ -75,7 +75,7 @@ export class WatchHub {
     this.#host = {
       pool: { bytes: 0, bytesMax: this.#options.queuedBytesMax },
       create: (stream, request) => this.#create(stream, request),
-      refuse: (stream, reason) => this.#reject(stream, reason),
+      reject: (stream, reason) => this.#reject(stream, reason),
       cancel: (stream, watchId) => this.#cancel(stream, watchId),
       requestProgress: (stream) => this.#requestProgress(stream),
       close: (stream) => this.#close(stream),
@@ -140,7 +140,7 @@ export class WatchHub {
   }
 
   /** Like `notify`, for a revision whose changes were passed to `touch` instead of being buffered. */
-  notifyUnheld(revision: number): void {
+  notifyUnbuffered(revision: number): void {
     assert(revision > this.#revision, "the hub got revisions out of order", {
       revision,
       last: this.#revision,

@@ -18,7 +18,7 @@ export interface WatchResponse {
    * Zero for a response that is a complete message. Otherwise the watcher did not ask for fragments, and the responses
    * up to the first non-fragment must be sent as one message. This is the total size of their `events` fields.
    */
-  readonly wholeBytes: number;
+  readonly totalBytes: number;
   /** Encoded mvccpb.Event messages. Other responses share them, so they must not be changed. */
   readonly events: readonly EventBytes[];
 }
@@ -78,7 +78,7 @@ function response(
     compactRevision: fields.compactRevision ?? 0,
     cancelReason: fields.cancelReason ?? "",
     fragment: false,
-    wholeBytes: 0,
+    totalBytes: 0,
     events: noEvents,
   };
 }
@@ -97,7 +97,7 @@ export function eventsResponse(
     compactRevision: 0,
     cancelReason: "",
     fragment,
-    wholeBytes: 0,
+    totalBytes: 0,
     events,
   };
 }

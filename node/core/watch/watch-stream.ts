@@ -5,7 +5,7 @@
 
 import { assert } from "../../lib/assert.ts";
 import type { EventChain } from "./event-chain.ts";
-import type { RevisionReader } from "./revision-reading.ts";
+import type { RevisionReader } from "./revision-reader.ts";
 import type { WatchRange } from "./watch-index.ts";
 import {
   eventsResponse,
@@ -97,7 +97,7 @@ interface EventPool {
 export interface WatchStreamHost {
   readonly pool: EventPool;
   create(stream: WatchStream, request: WatchCreateRequest): CreateOutcome;
-  refuse(stream: WatchStream, reason: string): void;
+  reject(stream: WatchStream, reason: string): void;
   cancel(stream: WatchStream, watchId: bigint): void;
   requestProgress(stream: WatchStream): void;
   close(stream: WatchStream): void;
@@ -181,8 +181,8 @@ export class WatchStream {
   }
 
   /** Queues the response to a create request that the API rejected, for example for a missing permission. */
-  refuse(reason: string): void {
-    if (!this.#isClosed) this.#host.refuse(this, reason);
+  reject(reason: string): void {
+    if (!this.#isClosed) this.#host.reject(this, reason);
   }
 
   /** Cancels a watch at the client's request. An unknown ID is ignored. */

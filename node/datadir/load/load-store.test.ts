@@ -10,7 +10,7 @@ import { type BackendReader, type Bucket, buckets, smallBucketsByName } from "..
 import { emptyBytes, utf8 } from "../../lib/bytes.ts";
 import { leaseId, noLease } from "../../lib/ids.ts";
 import { SeededRandom } from "../../lib/random.ts";
-import { scratchFolder } from "../../lib/testing/scratch.ts";
+import { scratchDir } from "../../lib/testing/scratch.ts";
 import { buildGeneration } from "../../storage/lmdb/build-generation.ts";
 import { closed, newMemberPath, openEngine, walkAndRemove } from "../../storage/lmdb/testing/test-store.ts";
 import { MemoryEngine } from "../../storage/testing/memory-engine.ts";
@@ -119,7 +119,7 @@ test("a malformed source, or a failed progress check, leaves no store", async (t
   });
   // A KeyValue with a value of 1 MiB.
   const large = Buffer.concat([Buffer.from("2a808040", "hex"), Buffer.alloc(1 << 20)]);
-  const memberPath = scratchFolder(t);
+  const memberPath = scratchDir(t);
   const onProgress = (): Promise<void> => Promise.reject(new Error("the disk is nearly full"));
   for (const [rows, text] of [
     [[at(3), at(2)], /after revision 3 .*: its revision 2\.0 is not above 3\.0/],

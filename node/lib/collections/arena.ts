@@ -9,7 +9,7 @@ import { assert } from "../assert.ts";
 import { type Bucket, buckets, type EngineOperation } from "../backend.ts";
 
 /** The padding after every value. */
-export const roomBytes = 6;
+export const paddingBytes = 6;
 const headerBytes = 8;
 const kindDelete = 0;
 const kindPut = 1;
@@ -51,7 +51,7 @@ export class Arena {
 
   put(key: Uint8Array, value: Uint8Array): number {
     const position = this.#add(kindPut, key, value.length);
-    copyBytes(this.#chunk, this.#used - roomBytes - value.length, value);
+    copyBytes(this.#chunk, this.#used - paddingBytes - value.length, value);
     return position;
   }
 
@@ -149,7 +149,7 @@ export class Arena {
   #add(kind: number, key: Uint8Array, valueBytes: number): number {
     const keyBytes = key.length;
     assert(keyBytes > 0 && keyBytes <= keyBytesMax, "a key has a length that fits its field", { keyBytes });
-    const length = headerBytes + keyBytes + (kind === kindDelete ? 0 : valueBytes + roomBytes);
+    const length = headerBytes + keyBytes + (kind === kindDelete ? 0 : valueBytes + paddingBytes);
     if (this.#used + length > this.#chunk.length || this.#used >= chunkBytes) this.#addChunk(length);
     const chunk = this.#chunk;
     const offset = this.#used;
@@ -192,7 +192,7 @@ export function packArena(operations: Iterable<EngineOperation>): Uint8Array<Arr
   const all = [...operations];
   let length = 0;
   for (const { key, value } of all) {
-    length += headerBytes + key.length + (value === undefined ? 0 : value.length + roomBytes);
+    length += headerBytes + key.length + (value === undefined ? 0 : value.length + paddingBytes);
   }
   const bytes = new Uint8Array(length);
   const view = new DataView(bytes.buffer);
@@ -207,7 +207,7 @@ export function packArena(operations: Iterable<EngineOperation>): Uint8Array<Arr
     offset += headerBytes + key.length;
     if (value === undefined) continue;
     bytes.set(value, offset);
-    offset += value.length + roomBytes;
+    offset += value.length + paddingBytes;
   }
   return bytes;
 }
@@ -237,7 +237,7 @@ export class ArenaReader {
     this.keyStart = offset + headerBytes;
     this.keyEnd = this.keyStart + this.#view.getUint16(offset + 2, true);
     this.valueEnd = this.keyEnd + this.#view.getUint32(offset + 4, true);
-    this.#offset = this.valueEnd + (this.isDelete ? 0 : roomBytes);
+    this.#offset = this.valueEnd + (this.isDelete ? 0 : paddingBytes);
     assert(this.#offset <= this.bytes.length, "a change lies within its arena", { offset });
     return true;
   }
@@ -272,7 +272,7 @@ function valueLengthOf(chunk: Uint8Array, offset: number): number {
 }
 
 function changeBytes(chunk: Uint8Array, offset: number): number {
-  const padding = chunk[offset + 1] === kindDelete ? 0 : roomBytes;
+  const padding = chunk[offset + 1] === kindDelete ? 0 : paddingBytes;
   return headerBytes + keyLengthOf(chunk, offset) + valueLengthOf(chunk, offset) + padding;
 }
 

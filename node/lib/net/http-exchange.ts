@@ -29,7 +29,7 @@ export interface HttpResponse {
 }
 
 /** Returns a response with a complete body and a Content-Length header. */
-export function wholeResponse(
+export function bufferedResponse(
   status: number,
   fields: readonly string[],
   text: string | Uint8Array,

@@ -7,7 +7,7 @@ import { join } from "node:path";
 import type { TestContext } from "node:test";
 
 /** Creates a temporary directory (mode 0700), which is removed after the test. */
-export function scratchFolder(t: TestContext): string {
+export function scratchDir(t: TestContext): string {
   const dir = mkdtempSync(join(tmpdir(), "etcdlike-test-"));
   // A hook that is added by a hook runs last, after the processes that write here have stopped.
   t.after(() => t.after(() => rmSync(dir, { recursive: true, force: true })));

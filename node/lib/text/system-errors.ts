@@ -3,7 +3,7 @@
 import { getSystemErrorMap, getSystemErrorMessage } from "node:util";
 
 /** Returns, for example, "no such file or directory" for ENOENT. For other errors it returns their message. */
-export function systemWords(error: unknown): string {
+export function describeSystemError(error: unknown): string {
   if (!(error instanceof Error)) return String(error);
   const { code } = error as NodeJS.ErrnoException;
   const [number] = [...getSystemErrorMap()].find(([, [name]]) => name === code) ?? [];

@@ -10,14 +10,14 @@ import { freePort } from "../../lib/testing/scratch.ts";
 import type { GrpcServer } from "../../network/grpc/server.ts";
 import type { MemberHttpServer } from "../../network/http/server.ts";
 import { Credentials } from "../../network/tls/credentials.ts";
-import { ask, makeBed, serve } from "../../network/tls/testing/bed.ts";
+import { ask, createHarness, serve } from "../../network/tls/testing/harness.ts";
 import { openListeners } from "./client-listeners.ts";
 
 const silentCount = 500;
 
 test("rejects a revoked certificate on the gRPC, HTTP and metrics listeners", async (t) => {
-  const bed = await makeBed(t);
-  const crlFile = `${bed.folder}/revoked.crl`;
+  const bed = await createHarness(t);
+  const crlFile = `${bed.dir}/revoked.crl`;
   const revoked = await bed.ca.issue({ name: "revoked" });
   const good = await bed.ca.issue({ name: "good" });
   await bed.ca.revoke(crlFile, [revoked.serial]);
@@ -72,7 +72,7 @@ test("rejects a revoked certificate on the gRPC, HTTP and metrics listeners", as
 });
 
 test("one address serves both plaintext and TLS, and requires a client certificate over TLS", async (t) => {
-  const bed = await makeBed(t);
+  const bed = await createHarness(t);
   const port = await freePort();
   const urls = `http://127.0.0.1:${port},https://127.0.0.1:${port}`;
   const decision = decide({
@@ -117,7 +117,7 @@ test("one address serves both plaintext and TLS, and requires a client certifica
 });
 
 test("closes connections that never start a TLS handshake, and serves other clients meanwhile", async (t) => {
-  const bed = await makeBed(t);
+  const bed = await createHarness(t);
   const port = await serve(t, bed, {}, { handshakeTimeoutMs: 1_000 });
   t.mock.timers.enable({ apis: ["setTimeout"] });
   const silent = Array.from({ length: silentCount }, () => connect({ port, host: "127.0.0.1" }));

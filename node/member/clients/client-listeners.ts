@@ -87,7 +87,7 @@ export async function openListeners(
         prepareListener: (server) => connections?.watch(server, "client"),
         onAcceptError: (error) => log.warn("cannot accept a connection", { error }),
         ...(isSecure && tls !== undefined ? secured(tls, traffic === metricsOnly && !isUnix(url), log) : {}),
-        hasClearTextToo: !urls.every(hasTls),
+        allowsPlaintext: !urls.every(hasTls),
       });
       open.push(port);
       const fields = {

@@ -9,9 +9,9 @@ import type { TracingConfig } from "../../config/tracing-config.ts";
 import { noNode } from "../../lib/ids.ts";
 import type { Logger } from "../../lib/log.ts";
 import type { HttpResponse } from "../../lib/net/http-exchange.ts";
-import { refusedToStrangers } from "../../network/grpc/access-gate.ts";
+import { withAccessChecks } from "../../network/grpc/access-gate.ts";
 import { HealthService } from "../../network/grpc/health.ts";
-import { refusedOnLearners } from "../../network/grpc/learner-gate.ts";
+import { withLearnerChecks } from "../../network/grpc/learner-gate.ts";
 import { type MemberServices, memberRoutes } from "../../network/grpc/member-routes.ts";
 import { GrpcServer } from "../../network/grpc/server.ts";
 import { traced } from "../../network/grpc/traced-routes.ts";
@@ -88,8 +88,8 @@ export async function openClientServers(options: ClientServersOptions): Promise<
     warningUnaryRequestDurationMs: config.warningUnaryRequestDurationMs,
     logsEveryCall: config.log.level === "debug",
   };
-  const routes = refusedOnLearners(
-    refusedToStrangers([...memberRoutes(services), ...health.routes()], api),
+  const routes = withLearnerChecks(
+    withAccessChecks([...memberRoutes(services), ...health.routes()], api),
     () => replica.isLearner,
   );
   const tracer = config.tracing === undefined ? undefined : await startTracer(config.tracing, log);

@@ -5,7 +5,7 @@ import { type TestContext, test } from "node:test";
 import { silentLogger } from "../../lib/log.ts";
 import { Credentials } from "../../network/tls/credentials.ts";
 import { createTlsServer } from "../../network/tls/server.ts";
-import { ask, makeBed } from "../../network/tls/testing/bed.ts";
+import { ask, createHarness } from "../../network/tls/testing/harness.ts";
 import { type Caller, ConnectionLimit } from "./connection-limit.ts";
 
 /** Clients may use a quarter of this limit, and clients and peers together half. */
@@ -72,7 +72,7 @@ test("reserves 150 descriptors as etcd does, and accepts any number of connectio
 });
 
 test("a closed TLS connection no longer counts towards the limit", async (t) => {
-  const bed = await makeBed(t);
+  const bed = await createHarness(t);
   const server = createTlsServer({
     credentials: await Credentials.open(bed.settings, "server", silentLogger),
     protocols: ["h2"],

@@ -15,7 +15,7 @@ import {
   open,
   port,
   useGateway,
-} from "../testing/gateway-bed.ts";
+} from "../testing/gateway-harness.ts";
 
 useGateway();
 

@@ -23,7 +23,7 @@ import {
   transports,
   useGateway,
   withShortTimeout,
-} from "../testing/gateway-bed.ts";
+} from "../testing/gateway-harness.ts";
 
 useGateway();
 

@@ -7,7 +7,7 @@ import { after, before, test } from "node:test";
 import { ClientPort } from "../../network/grpc/client-port.ts";
 import { unary } from "../../network/grpc/routes.ts";
 import type { GrpcServer } from "../../network/grpc/server.ts";
-import { sendBody } from "../../network/grpc/testing/hostile-bed.ts";
+import { sendBody } from "../../network/grpc/testing/hostile-harness.ts";
 import { message, RawClient } from "../../network/grpc/testing/raw-client.ts";
 import { startGrpcServer } from "../../network/grpc/testing/server.ts";
 import type { MemberHttpServer } from "../../network/http/server.ts";
@@ -69,7 +69,7 @@ async function overHttp2(fields: Readonly<Record<string, string>>, body?: Uint8A
   const defaults = { ":method": "GET", ":path": "/version", "content-type": "", te: "" };
   client.headers(1, "", { fields: { ...defaults, ...fields }, isEnd: body === undefined });
   if (body !== undefined) client.data(1, body);
-  const response = await client.answer(1);
+  const response = await client.response(1);
   client.close();
   const status = response.fields[":status"];
   return { status: status === undefined ? undefined : Number(status), body: response.body.toString() };
@@ -162,7 +162,7 @@ test("repeated headers and headers with Object.prototype names reach the routes 
   const client = await RawClient.open(port);
   const twice = [":method", "GET", ":scheme", "http", ":path", "/version", "constructor", "a"];
   client.fields(1, [...twice, "__proto__", "b", "constructor", "c", "cookie", "d", "cookie", "e"]);
-  assert.equal((await client.answer(1)).fields[":status"], "200");
+  assert.equal((await client.response(1)).fields[":status"], "200");
   client.close();
   http.inject = serve;
   assert.deepEqual(Object.entries(seen[0] ?? {}), [
@@ -207,16 +207,16 @@ test("over HTTP/2, responds when the request has ended, or earlier if its body i
   const fields = { ":method": "POST", ":path": "/version", "content-type": "text/plain", te: "" };
   client.headers(1, "", { fields });
   client.headers(3, "", { fields: { ...fields, ":method": "GET" }, isEnd: true });
-  assert.equal((await client.answer(3)).fields[":status"], "200");
+  assert.equal((await client.response(3)).fields[":status"], "200");
   assert.equal(
     client.frames.some(({ streamId }) => streamId === 1),
     false,
   );
   client.data(1, Buffer.from("x"));
-  assert.equal((await client.answer(1)).fields[":status"], "405");
+  assert.equal((await client.response(1)).fields[":status"], "405");
   client.headers(5, "", { fields });
   await sendBody(client, 5, Buffer.alloc(3 * 1024 * 1024));
-  assert.equal((await client.answer(5)).fields[":status"], "413");
+  assert.equal((await client.response(5)).fields[":status"], "413");
   client.close();
 });
 

@@ -1,12 +1,12 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { nobody } from "../../core/auth/requester.ts";
+import { anonymous } from "../../core/auth/requester.ts";
 import { SimpleTokens } from "../../core/auth/simple-tokens.ts";
 import { RawNode } from "../../core/raft/raw-node.ts";
 import { AssertionFailure } from "../../lib/assert.ts";
 import { FatalError } from "../../lib/fatal.ts";
 import { silentLogger } from "../../lib/log.ts";
-import { noTokens } from "../login/jwt-login.ts";
+import { noTokens } from "../auth/jwt-provider.ts";
 import { startOneMember } from "../testing/one-member.ts";
 import { reportRequestFailures } from "./request-failures.ts";
 
@@ -39,7 +39,7 @@ test("the member exits on a bug in Raft, even if a handler's proposal triggers i
   });
   // This many proposals in one event loop iteration are passed to Raft synchronously.
   const proposeMany = (): void => {
-    for (let i = 0; i < 1000; i++) api.replica.propose({ authStatus: {} }, () => {}, nobody);
+    for (let i = 0; i < 1000; i++) api.replica.propose({ authStatus: {} }, () => {}, anonymous);
   };
   assert.throws(proposeMany, (error) => effectsOf(error).join() === "exited");
   bug.mock.restore();

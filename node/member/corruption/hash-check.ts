@@ -6,16 +6,16 @@ import type { HashKv } from "../../core/mvcc/hash-kv.ts";
 import { FatalError } from "../../lib/fatal.ts";
 import { hexId, type NodeId, noNode } from "../../lib/ids.ts";
 import type { LogFields, Logger } from "../../lib/log.ts";
-import type { HashKvAnswer } from "../../network/peer/port.ts";
+import type { HashKvResult } from "../../network/peer/port.ts";
 
 export interface PeerHash {
   readonly id: NodeId;
   readonly peerUrls: readonly string[];
   /** Undefined when none of the member's URLs responded. */
-  readonly result: HashKvAnswer | { readonly ok: false; readonly reason: "clusterMismatch" } | undefined;
+  readonly result: HashKvResult | { readonly ok: false; readonly reason: "clusterMismatch" } | undefined;
 }
 
-export type OwnHash = Extract<HashKvAnswer, { readonly ok: true }>;
+export type OwnHash = Extract<HashKvResult, { readonly ok: true }>;
 
 export interface HashCheckPorts {
   readonly memberId: NodeId;

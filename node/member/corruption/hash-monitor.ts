@@ -143,7 +143,7 @@ export class HashMonitor {
     const { api, log } = this.#options;
     const alarm = { action: AlarmAction.ACTIVATE, memberID, alarm: AlarmType.CORRUPT };
     api.replica.propose({ alarm }, (outcome) => {
-      if (!outcome.ok) log.warn("failed to raise the CORRUPT alarm", { error: outcome.refusal });
+      if (!outcome.ok) log.warn("failed to raise the CORRUPT alarm", { error: outcome.rejection });
     });
   }
 }

@@ -2,12 +2,12 @@ import assert from "node:assert/strict";
 import { readFileSync } from "node:fs";
 import { test } from "node:test";
 import { mebibyte } from "../../lib/memory-limit.ts";
-import { scratchFolder } from "../../lib/testing/scratch.ts";
+import { scratchDir } from "../../lib/testing/scratch.ts";
 import { dataFileName, Environment } from "../../storage/lmdb/environment.ts";
 import { MappedPages, residentFileBytes } from "./mapped-pages.ts";
 
 test("drops store pages from the RSS, and reads the same data from them afterwards", async (t) => {
-  const dir = scratchFolder(t);
+  const dir = scratchDir(t);
   const environment = new Environment(dir, { syncs: false });
   const database = environment.database("key");
   const keys = Array.from({ length: 50_000 }, (_, i) => Buffer.from(String(i).padStart(5, "0")));

@@ -5,7 +5,7 @@ import { test } from "node:test";
 import { decide } from "../../config/command-line.ts";
 import { bootstrapClusterId, bootstrapMemberId } from "../../core/membership/identity.ts";
 import { silentLogger } from "../../lib/log.ts";
-import { scratchFolder } from "../../lib/testing/scratch.ts";
+import { scratchDir } from "../../lib/testing/scratch.ts";
 import { nodeDisk } from "../../storage/disk.ts";
 import { createLog, openLog, walOptions } from "../../storage/wal/open-log.ts";
 import { Wal } from "../../storage/wal/wal.ts";
@@ -15,7 +15,7 @@ import { firstEntries } from "./bootstrap.ts";
 const peerUrl = "http://localhost:2380";
 
 test("a member starts from a WAL that has its bootstrap entries but no commit index", async (t) => {
-  const dir = scratchFolder(t);
+  const dir = scratchDir(t);
   const config = configOf(dir);
   const location = { disk: nodeDisk, memberDir: `${dir}/data/member` };
   mkdirSync(location.memberDir, { recursive: true, mode: 0o700 });

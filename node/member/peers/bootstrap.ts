@@ -3,7 +3,7 @@
 // forgotten its vote, and must never rejoin under its old ID.
 
 import type { InitialMember, MemberConfig } from "../../config/member-config.ts";
-import { ownMemberProblem } from "../../config/member-config.ts";
+import { checkOwnMember } from "../../config/member-config.ts";
 import { isSameList, SameUrls } from "../../config/same-urls.ts";
 import { isAboveHighest } from "../../core/membership/cluster-version.ts";
 import { bootstrapClusterId, bootstrapMemberId } from "../../core/membership/identity.ts";
@@ -32,7 +32,7 @@ export interface Bootstrap {
 export async function bootstrap(config: MemberConfig, connect: Connect, log: Logger): Promise<Bootstrap> {
   const sameUrls = new SameUrls(log);
   const isNew = config.initialClusterState === "new";
-  const problem = isNew ? await ownMemberProblem(config, sameUrls) : ownNameProblem(config);
+  const problem = isNew ? await checkOwnMember(config, sameUrls) : ownNameProblem(config);
   if (problem !== undefined) throw new Error(problem);
   checkDuplicateUrls(config.initialCluster);
   const dialer = new Dialer({ connect });

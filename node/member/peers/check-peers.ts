@@ -15,7 +15,7 @@ import type { Logger } from "../../lib/log.ts";
 import { createServer } from "../../lib/net/node-http.ts";
 import { sha1 } from "../../lib/sha1.ts";
 import { call } from "../../network/peer/call.ts";
-import { introduction } from "../../network/peer/compatibility.ts";
+import { identityHeaders } from "../../network/peer/compatibility.ts";
 import { Dialer } from "../../network/peer/dialer.ts";
 import { connectWith } from "../../network/tls/connect.ts";
 import { openTls, type TlsPair } from "../../network/tls/open.ts";
@@ -120,13 +120,13 @@ async function sendPreVote(url: string, advertiseUrl: string, dialer: Dialer, lo
   const message = newMessage({ type: "MsgPreVote", from: nodeId, to: member.id, term: 1 });
   const body = raftCodecs.Message.encode(message);
   const headers = {
-    ...introduction({ nodeId, clusterId, peerUrls: () => [advertiseUrl] }),
+    ...identityHeaders({ nodeId, clusterId, peerUrls: () => [advertiseUrl] }),
     "Content-Type": "application/protobuf",
     "Content-Length": body.length,
   };
   const request = { url: new URL(url), path: "/raft", method: "POST", headers, lane: "request" } as const;
   const timeouts = { dialTimeoutMs: requestMs, idleTimeoutMs: requestMs };
-  const { status } = await call(dialer, { ...request, ...timeouts }, body).answer;
+  const { status } = await call(dialer, { ...request, ...timeouts }, body).response;
   if (status !== 204) throw new Error(`a Raft message was rejected with status ${status}`);
   return member.id;
 }

@@ -6,7 +6,7 @@ import { readSlice } from "../../api/member-api.ts";
 import { SimpleTokens } from "../../core/auth/simple-tokens.ts";
 import { utf8 } from "../../lib/bytes.ts";
 import { codecs } from "../../wire/codecs.ts";
-import { SimpleTokenProvider } from "../login/simple-login.ts";
+import { SimpleTokenProvider } from "../auth/simple-token-provider.ts";
 import { callerParts } from "../testing/caller-parts.ts";
 import { startOneMember } from "../testing/one-member.ts";
 import { peerHandlers } from "./peer-requests.ts";

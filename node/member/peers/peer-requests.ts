@@ -8,7 +8,7 @@ import type { MaintenanceService } from "../../api/maintenance-service.ts";
 import type { MemberApi } from "../../api/member-api.ts";
 import { encodeMembers } from "../../core/membership/member.ts";
 import type { LeaseId } from "../../lib/ids.ts";
-import type { LeaseRefusal, MemberPort, PromoteAnswer } from "../../network/peer/port.ts";
+import type { LeaseErrorReason, MemberPort, PromoteResult } from "../../network/peer/port.ts";
 
 export interface PeerHandlersOptions {
   readonly api: MemberApi;
@@ -85,12 +85,15 @@ export function peerHandlers({ api, cluster, lease, maintenance }: PeerHandlersO
   };
 }
 
-const notPrimary: { readonly ok: false; readonly reason: LeaseRefusal } = { ok: false, reason: "notPrimary" };
-const notFound: { readonly ok: false; readonly reason: LeaseRefusal } = { ok: false, reason: "notFound" };
+const notPrimary: { readonly ok: false; readonly reason: LeaseErrorReason } = {
+  ok: false,
+  reason: "notPrimary",
+};
+const notFound: { readonly ok: false; readonly reason: LeaseErrorReason } = { ok: false, reason: "notFound" };
 
 async function leaseResult<T>(
   run: () => Promise<T>,
-): Promise<T | { readonly ok: false; readonly reason: LeaseRefusal }> {
+): Promise<T | { readonly ok: false; readonly reason: LeaseErrorReason }> {
   try {
     return await run();
   } catch (error) {
@@ -99,7 +102,7 @@ async function leaseResult<T>(
   }
 }
 
-function promoteFailure(error: unknown): PromoteAnswer {
+function promoteFailure(error: unknown): PromoteResult {
   const { message } = asApiError(error);
   if (message.includes("member not found")) return { ok: false, reason: "notFound" };
   if (message.includes("in sync with leader")) return { ok: false, reason: "notReady" };

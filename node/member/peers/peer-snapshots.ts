@@ -130,7 +130,7 @@ export class PeerSnapshots implements SnapshotPort {
       pieceBytes: snapshotPieceBytes,
       async onCaughtUp(keep) {
         for (let attempt = 0; attempt < flushAttemptsMax; attempt++) {
-          await new Promise<void>((done) => replica.whenWhole(() => replica.flush(done)));
+          await new Promise<void>((done) => replica.betweenEntries(() => replica.flush(done)));
           if (!replica.isLeader || replica.term !== first.term)
             throw new Error("this member is no longer the leader");
           const state = replica.flushedState;

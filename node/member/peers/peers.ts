@@ -71,9 +71,9 @@ export class Peers {
       },
       raft: {
         receive: (message) => this.#replica?.receive(message),
-        receiveUnproven: (message) => {
+        receiveUnverified: (message) => {
           if (message.type === "MsgSnap") this.#replica?.receiveSnapshot(message, snapshots.take(message));
-          else this.#replica?.receiveUnproven(message);
+          else this.#replica?.receiveUnverified(message);
         },
         isRemoved: (id) => this.#replica?.members.isRemoved(id) ?? false,
         reportUnreachable: (id) => this.#replica?.reportUnreachable(id),

@@ -35,7 +35,7 @@ export function anonymousCalls(dialer: Dialer, logger: Logger, timeoutMs = fetch
     limits: {
       ...defaultLimits,
       dialTimeoutMs: Math.min(dialTimeoutMs, timeoutMs),
-      requestAnswerMs: timeoutMs,
+      responseTimeoutMs: timeoutMs,
     },
     dialer,
   });

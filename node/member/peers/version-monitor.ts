@@ -61,7 +61,7 @@ export class VersionMonitor {
     const version = formatVersion(decided);
     const outcome = await this.#propose({ clusterVersionSet: { ver: version } });
     if (outcome.ok) log.info("cluster version is updated", { "cluster-version": version });
-    else log.warn("failed to update cluster version", { error: outcome.refusal });
+    else log.warn("failed to update cluster version", { error: outcome.rejection });
   }
 
   async #endDowngrade(): Promise<void> {
@@ -69,7 +69,7 @@ export class VersionMonitor {
     if (!replica.isLeader) return;
     log.info("the cluster has been downgraded", { "cluster-version": replica.members.clusterVersion });
     const outcome = await this.#propose({ downgradeInfoSet: { enabled: false, ver: "" } });
-    if (!outcome.ok) log.warn("failed to cancel downgrade", { error: outcome.refusal });
+    if (!outcome.ok) log.warn("failed to cancel downgrade", { error: outcome.rejection });
   }
 
   #propose(request: Parameters<Replica["propose"]>[0]): Promise<Outcome> {

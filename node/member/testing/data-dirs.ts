@@ -126,7 +126,7 @@ export interface Sources extends Readonly<Record<Exclude<Origin, "missing">, Sou
   readonly hasSnapshots: boolean;
 }
 
-export async function makeSources(dir: string, hasSnapshots: boolean): Promise<Sources> {
+export async function createSources(dir: string, hasSnapshots: boolean): Promise<Sources> {
   const write = async (
     name: string,
     from: string | undefined,

@@ -9,7 +9,7 @@ import { gated } from "./gated-route.ts";
 import type { Route } from "./routes.ts";
 
 /** Returns the same routes with a check before each handler that rejects callers without the required permissions. */
-export function refusedToStrangers(routes: readonly Route[], api: MemberApi): readonly Route[] {
+export function withAccessChecks(routes: readonly Route[], api: MemberApi): readonly Route[] {
   const { callers } = api;
   return routes.map((route) => {
     const checked = gated(route, (request, call) => {
@@ -45,13 +45,16 @@ function awaitTokenApplied(route: Route, api: MemberApi): Route {
     case "unary": {
       const { handler } = route;
       const waiting: typeof handler = (request, call) =>
-        callers.isAhead(call) ? api.readBarrier().then(() => handler(request, call)) : handler(request, call);
+        callers.hasUnappliedToken(call)
+          ? api.readBarrier().then(() => handler(request, call))
+          : handler(request, call);
       return { ...route, handler: waiting };
     }
     case "direct": {
       const { handler } = route;
       const waiting: typeof handler = (request, call, responder) => {
-        if (callers.isAhead(call)) api.afterBarrier(responder, () => handler(request, call, responder));
+        if (callers.hasUnappliedToken(call))
+          api.afterBarrier(responder, () => handler(request, call, responder));
         else handler(request, call, responder);
       };
       return { ...route, handler: waiting };
@@ -59,13 +62,17 @@ function awaitTokenApplied(route: Route, api: MemberApi): Route {
     case "serverStream": {
       const { handler } = route;
       const waiting: typeof handler = (request, call) =>
-        callers.isAhead(call) ? afterBarrier(api, () => handler(request, call)) : handler(request, call);
+        callers.hasUnappliedToken(call)
+          ? afterBarrier(api, () => handler(request, call))
+          : handler(request, call);
       return { ...route, handler: waiting };
     }
     case "bidi": {
       const { handler } = route;
       const waiting: typeof handler = (requests, call) =>
-        callers.isAhead(call) ? afterBarrier(api, () => handler(requests, call)) : handler(requests, call);
+        callers.hasUnappliedToken(call)
+          ? afterBarrier(api, () => handler(requests, call))
+          : handler(requests, call);
       return { ...route, handler: waiting };
     }
     default:

@@ -34,7 +34,7 @@ export interface ClientPortOptions {
     onConnection: (socket: TLSSocket) => void,
   ) => Server;
   /** True to serve plaintext in addition to TLS. */
-  readonly hasClearTextToo?: boolean;
+  readonly allowsPlaintext?: boolean;
   /** Called when accept fails, for example because file descriptors ran out. Later connections may succeed. */
   readonly onAcceptError: (error: Error) => void;
 }
@@ -53,7 +53,7 @@ export class ClientPort {
       ...(http1 === undefined ? [] : ["http/1.1"]),
     ];
     const tlsServer = options.createTlsServer?.(protocols, (socket) => this.#route(socket));
-    if (tlsServer === undefined || options.hasClearTextToo === true) {
+    if (tlsServer === undefined || options.allowsPlaintext === true) {
       this.#server = createServer({ noDelay: true }, (socket) => this.#sniff(socket, tlsServer));
     } else this.#server = tlsServer;
   }

@@ -2,11 +2,11 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { TLSSocket } from "node:tls";
-import { ask, makeBed, serve } from "../tls/testing/bed.ts";
+import { ask, createHarness, serve } from "../tls/testing/harness.ts";
 import { commonNameOf } from "./common-name.ts";
 
 test("a client that disconnects before its first request is handled has no common name", async (t) => {
-  const harness = await makeBed(t);
+  const harness = await createHarness(t);
   const accepted = Promise.withResolvers<TLSSocket>();
   const port = await serve(t, harness, {}, { onConnection: accepted.resolve });
   const closed = ask(harness, port, await harness.ca.issue({ name: "client" }));
@@ -17,7 +17,7 @@ test("a client that disconnects before its first request is handled has no commo
 });
 
 test("a connection that is destroyed during certificate verification does not reach the handler", async (t) => {
-  const harness = await makeBed(t);
+  const harness = await createHarness(t);
   const { getPeerCertificate } = TLSSocket.prototype;
   t.mock.method(TLSSocket.prototype, "getPeerCertificate", function (this: TLSSocket, isDetailed: boolean) {
     // Verification is asynchronous, and can finish between the socket's destruction and its close event.

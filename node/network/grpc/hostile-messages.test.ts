@@ -13,7 +13,7 @@ import {
   startServer,
   stopServer,
   windowOf,
-} from "./testing/hostile-bed.ts";
+} from "./testing/hostile-harness.ts";
 import { frameBytes, message } from "./testing/raw-client.ts";
 
 const { range } = services.kv;
@@ -33,7 +33,7 @@ test("a request may arrive one byte at a time", async () => {
       client.write(Buffer.from([byte]));
       await new Promise((resolve) => setImmediate(resolve));
     }
-    assert.equal((await client.answer(1)).fields["grpc-status"], "0");
+    assert.equal((await client.response(1)).fields["grpc-status"], "0");
   });
 });
 
@@ -44,7 +44,7 @@ test("a message may be split into frames anywhere", async () => {
       client.headers(id, range.path);
       client.data(id, rangeBody.subarray(0, at), false);
       client.data(id, rangeBody.subarray(at));
-      assert.equal((await client.answer(id)).fields["grpc-status"], "0", `split at ${at}`);
+      assert.equal((await client.response(id)).fields["grpc-status"], "0", `split at ${at}`);
     }
   });
 });
@@ -122,7 +122,7 @@ test("malformed requests and decompression bombs (CVE-2024-37168) get the same s
     await hostile(async (client) => {
       client.headers(1, range.path, { fields });
       await sendBody(client, 1, body);
-      const response = await client.answer(1);
+      const response = await client.response(1);
       assert.equal(response.fields["grpc-status"], status, name);
       assert.match(response.fields["grpc-message"] ?? "", text, name);
     });
@@ -162,7 +162,7 @@ test("streams with truncated, malformed or surplus messages get the same errors 
     await hostile(async (client) => {
       client.headers(1, path);
       await sendBody(client, 1, body);
-      const { fields } = await client.answer(1);
+      const { fields } = await client.response(1);
       assert.equal(fields["grpc-status"], "13", name);
       assert.match(fields["grpc-message"] ?? "", text, name);
     });
@@ -202,19 +202,19 @@ test("handles requests without a body, and requests with trailers", async () => 
   await hostile(async (client) => {
     for (const [i, path] of [range.path, services.kv.put.path].entries()) {
       client.headers(2 * i + 1, path, { isEnd: true });
-      const { fields } = await client.answer(2 * i + 1);
+      const { fields } = await client.response(2 * i + 1);
       assert.deepEqual([fields["grpc-status"], fields["grpc-message"]], ["2", "EOF"], path);
     }
     client.headers(5, services.lease.leaseKeepAlive.path, { isEnd: true });
-    assert.equal((await client.answer(5)).fields["grpc-status"], "0");
+    assert.equal((await client.response(5)).fields["grpc-status"], "0");
     client.headers(7, range.path);
     client.data(7, rangeBody, false);
     client.fields(7, ["grpc-status", "13", "x-after", "y"]);
-    assert.equal((await client.answer(7)).fields["grpc-status"], "0");
+    assert.equal((await client.response(7)).fields["grpc-status"], "0");
     client.headers(9, range.path);
     client.data(9, rangeBody, false);
     client.fields(9, [":status", "200"]);
-    assert.equal((await client.answer(9)).resetCode, ErrorCode.protocolError);
+    assert.equal((await client.response(9)).resetCode, ErrorCode.protocolError);
   });
 });
 
@@ -263,7 +263,7 @@ test("reads 100,000 tiny messages on one stream", async () => {
     client.headers(1, services.lease.leaseKeepAlive.path);
     const many = Buffer.concat(Array.from({ length: 2500 }, () => message(empty)));
     await sendBody(client, 1, Buffer.concat(Array.from({ length: 40 }, () => many)));
-    const { body } = await client.answer(1);
+    const { body } = await client.response(1);
     const { TTL } = services.lease.leaseKeepAlive.response.decode(body.subarray(10));
     assert.equal(TTL, 100_000);
   });
@@ -293,7 +293,7 @@ test("many concurrent large requests are buffered within a limit, and all comple
     }
     assert.equal(sent.size, 0);
     for (let i = 0; i < count; i++) {
-      assert.equal((await client.answer(2 * i + 1)).fields["grpc-status"], "0");
+      assert.equal((await client.response(2 * i + 1)).fields["grpc-status"], "0");
     }
   });
 });
@@ -302,7 +302,7 @@ test("non-gRPC requests reach the HTTP routes", async () => {
   await hostile(async (client) => {
     const fields = { ":method": "GET", "content-type": "", te: "" };
     client.headers(1, "/health", { fields, isEnd: true });
-    const response = await client.answer(1);
+    const response = await client.response(1);
     assert.deepEqual(
       [response.fields[":status"], response.fields["x-path"], response.body.toString()],
       ["200", "/health", "GET 0"],
@@ -313,6 +313,6 @@ test("non-gRPC requests reach the HTTP routes", async () => {
     assert.equal(posted.body.toString(), "POST 100");
     client.headers(5, "/v3/kv/put", { fields: { "content-type": "application/json" } });
     await sendBody(client, 5, Buffer.alloc(2 * 1024 * 1024));
-    assert.equal((await client.answer(5)).body.toString(), `POST ${2 * 1024 * 1024}`);
+    assert.equal((await client.response(5)).body.toString(), `POST ${2 * 1024 * 1024}`);
   });
 });

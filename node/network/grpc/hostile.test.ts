@@ -19,7 +19,7 @@ import {
   rangeBody,
   startServer,
   stopServer,
-} from "./testing/hostile-bed.ts";
+} from "./testing/hostile-harness.ts";
 import { frameBytes, isEndOf, message, RawClient, setting, uint32 } from "./testing/raw-client.ts";
 
 const { range, put } = services.kv;
@@ -130,7 +130,7 @@ test("a client may ping each time it receives part of a large response", async (
       for (const id of [0, 1]) client.frame(FrameType.windowUpdate, 0, id, uint32(32_768));
       client.frame(FrameType.ping, 0, 0, Buffer.alloc(8));
     }
-    assert.equal((await client.answer(1)).fields["grpc-status"], "0");
+    assert.equal((await client.response(1)).fields["grpc-status"], "0");
   });
 });
 
@@ -155,7 +155,7 @@ test("an HPACK bomb is rejected without being expanded in memory", async () => {
       Buffer.alloc(11_000, 0xbe),
     ]);
     client.frame(FrameType.headers, Flag.endHeaders | Flag.endStream, 1, block);
-    const { fields } = await client.answer(1);
+    const { fields } = await client.response(1);
     assert.equal(fields["grpc-status"], "8");
     assert.match(fields["grpc-message"] ?? "", /headers larger than max/);
   });
@@ -170,7 +170,7 @@ test("an oversized header list is rejected, and the connection stays usable", as
       const type = at === 0 ? FrameType.headers : FrameType.continuation;
       client.frame(type, flags | (at === 0 ? Flag.endStream : 0), 1, block.subarray(at, at + 16_384));
     }
-    assert.notEqual((await client.answer(1)).fields["grpc-status"], "0");
+    assert.notEqual((await client.response(1)).fields["grpc-status"], "0");
     assert.equal((await client.call(3, range.path, rangeBody)).fields["grpc-status"], "0");
   });
 });
@@ -183,7 +183,7 @@ test("windows cannot overflow (CVE-2026-21714)", async () => {
   await hostile(async (client) => {
     client.headers(1, services.watch.watch.path);
     client.frame(FrameType.windowUpdate, 0, 1, uint32(0x7fff_ffff));
-    assert.equal((await client.answer(1)).resetCode, ErrorCode.flowControlError);
+    assert.equal((await client.response(1)).resetCode, ErrorCode.flowControlError);
     assert.equal((await client.call(3, range.path, rangeBody)).fields["grpc-status"], "0");
   });
   await hostile(async (client) => {
@@ -199,7 +199,7 @@ test("a client cannot exceed its flow-control window", async () => {
     // The window is not replenished while the handler leaves the requests unread.
     client.headers(1, services.watch.watch.path);
     for (let i = 0; i < 20; i++) client.data(1, Buffer.alloc(16_384), false);
-    assert.equal((await client.answer(1)).resetCode, ErrorCode.flowControlError);
+    assert.equal((await client.response(1)).resetCode, ErrorCode.flowControlError);
   });
 });
 
@@ -220,7 +220,7 @@ test("responses buffered for a client with a zero window are limited", async () 
       client.frame(FrameType.settings, 0, 0, setting(Setting.initialWindowSize, 0x7fff_ffff));
       client.frame(FrameType.windowUpdate, 0, 0, uint32(0x7000_0000));
       for (const stream of [1, 2 * count - 1]) {
-        const response = await client.answer(stream);
+        const response = await client.response(stream);
         assert.equal(response.fields["grpc-status"], "0");
         assert.ok(response.body.length > 1024 * 1024);
       }
@@ -271,7 +271,7 @@ test("streams share the connection's window", async () => {
 test("streams beyond the concurrency limit are reset with REFUSED_STREAM", async () => {
   await hostile(async (client) => {
     for (let i = 0; i <= 3000; i++) client.headers(2 * i + 1, services.watch.watch.path);
-    assert.equal((await client.answer(6001)).resetCode, ErrorCode.refusedStream);
+    assert.equal((await client.response(6001)).resetCode, ErrorCode.refusedStream);
     assert.equal(client.frames.filter(({ type }) => type === FrameType.rstStream).length, 1);
   });
 });
@@ -387,7 +387,7 @@ test("frames that violate the protocol close the stream or connection with the e
         assert.equal((await client.goaway())?.code, ends.connection, what);
         return;
       }
-      assert.equal((await client.answer(ends.stream)).resetCode, ends.code, what);
+      assert.equal((await client.response(ends.stream)).resetCode, ends.code, what);
       assert.equal((await client.call(101, range.path, rangeBody)).fields["grpc-status"], "0", what);
     });
   }
@@ -417,7 +417,7 @@ test("empty header fields (CVE-2019-9516) are rejected, and a flood of them clos
     // Each empty field still counts as 32 bytes.
     const unnamed = Buffer.concat([client.block(range.path), Buffer.from("000000".repeat(1000), "hex")]);
     client.frame(FrameType.headers, Flag.endHeaders | Flag.endStream, 1, unnamed);
-    const response = await client.answer(1);
+    const response = await client.response(1);
     assert.ok(response.resetCode === ErrorCode.protocolError || response.fields["grpc-status"] === "8");
     assert.equal((await client.call(3, range.path, rangeBody)).fields["grpc-status"], "0");
     for (let id = 5; id < 10_000; id += 2) {

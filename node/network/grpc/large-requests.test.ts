@@ -3,7 +3,7 @@ import assert from "node:assert/strict";
 import { after, before, test } from "node:test";
 import { services } from "../../wire/services.ts";
 import { Flag, FrameType, frameBytesMax } from "./http2/protocol.ts";
-import { empty, hostile, startServer, stopServer, windowOf } from "./testing/hostile-bed.ts";
+import { empty, hostile, startServer, stopServer, windowOf } from "./testing/hostile-harness.ts";
 import { message } from "./testing/raw-client.ts";
 
 before(startServer);
@@ -20,7 +20,7 @@ test("a high-latency client waits for a window once, and sends its next large re
     };
     const finish = async (streamId: number): Promise<void> => {
       client.data(streamId, empty);
-      assert.equal((await client.answer(streamId)).fields["grpc-status"], "0");
+      assert.equal((await client.response(streamId)).fields["grpc-status"], "0");
     };
     await client.settle();
     client.frame(FrameType.settings, Flag.ack, 0);

@@ -15,7 +15,7 @@ const servedPaths: ReadonlySet<string> = new Set([
 ]);
 
 /** Returns the same routes, wrapped to reject requests while `isLearner` returns true. */
-export function refusedOnLearners(routes: readonly Route[], isLearner: () => boolean): readonly Route[] {
+export function withLearnerChecks(routes: readonly Route[], isLearner: () => boolean): readonly Route[] {
   return routes.map((route) => (servedPaths.has(route.path) ? route : served(route, isLearner)));
 }
 

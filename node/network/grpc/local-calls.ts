@@ -3,7 +3,7 @@
 
 import { type Call, type Delivery, MessagePiece } from "../../api/call.ts";
 import { ApiError, apiError, type ErrorCode } from "../../api/errors.ts";
-import type { LocalAnswer, LocalCall, LocalCalls, LocalStream } from "../../api/local-calls.ts";
+import type { LocalCall, LocalCalls, LocalResponse, LocalStream } from "../../api/local-calls.ts";
 import { onePiece, type Pieces } from "../../wire/codec.ts";
 import { CancelListeners, deadlineExceeded, decodeRequest, secondsSince } from "./call.ts";
 import type { Expirable } from "./deadlines.ts";
@@ -21,7 +21,7 @@ export class LocalCaller implements LocalCalls {
     this.#targets = targets;
   }
 
-  async unary(call: LocalCall, request: Uint8Array): Promise<LocalAnswer> {
+  async unary(call: LocalCall, request: Uint8Array): Promise<LocalResponse> {
     const run = new Run(this.#host, this.#targetOf(call), call);
     try {
       const message = run.decode(request);
@@ -50,7 +50,7 @@ export class LocalCaller implements LocalCalls {
 }
 
 /** Runs the handler of a unary call and encodes its response. */
-async function runUnary(run: Run, message: unknown): Promise<LocalAnswer> {
+async function runUnary(run: Run, message: unknown): Promise<LocalResponse> {
   const { route } = run.target;
   if (route.kind === "unary") {
     const response = await route.handler(message, run);

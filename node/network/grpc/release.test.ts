@@ -75,7 +75,7 @@ async function waitForRelease(): Promise<void> {
 test("a response is released after it is sent", async () => {
   const client = await sendRequest();
   for (const stream of [0, 1]) client.frame(FrameType.windowUpdate, 0, stream, uint32(2 * responseBytesMin));
-  const { fields, body } = await client.answer(1);
+  const { fields, body } = await client.response(1);
   assert.equal(fields["grpc-status"], "0");
   assert.ok(body.length > responseBytesMin);
   assert.equal(released, 1);

@@ -4,7 +4,6 @@
 import { type Call, MessagePiece } from "../../api/call.ts";
 import { ApiError, apiError } from "../../api/errors.ts";
 import { remoteAddressOf } from "../../lib/net/ip-address.ts";
-import { trailersOf, trailersOnly } from "./answers.ts";
 import {
   type CallHost,
   CancelListeners,
@@ -18,6 +17,7 @@ import {
 import { commonNameOf } from "./common-name.ts";
 import { isKnownEncoding, unknownEncoding } from "./compression.ts";
 import type { Expirable } from "./deadlines.ts";
+import { trailersOf, trailersOnly } from "./error-trailers.ts";
 import { encodeFramed, messageHead } from "./frames.ts";
 import type { GrpcHead, Target } from "./head.ts";
 import type { Connection } from "./http2/connection.ts";

@@ -1,7 +1,7 @@
 // Wraps route handlers with a tracer. Routes are wrapped only when tracing is enabled, so it costs nothing otherwise.
 
-import type { Answer, Call } from "../../api/call.ts";
-import type { CallTracer, EndOfCall } from "../../api/call-tracer.ts";
+import type { Call, Reply } from "../../api/call.ts";
+import type { CallTracer, EndSpan } from "../../api/call-tracer.ts";
 import { ApiError } from "../../api/errors.ts";
 import { never } from "../../lib/assert.ts";
 import type { Route } from "./routes.ts";
@@ -16,7 +16,7 @@ export function traced(routes: readonly Route[], tracer: CallTracer): readonly R
 
 function tracedRoute(route: Route, tracer: CallTracer): Route {
   const name = route.path.slice(1);
-  const begin = (call: Call): EndOfCall | undefined => {
+  const begin = (call: Call): EndSpan | undefined => {
     const end = tracer.begin(name, call);
     if (end !== undefined) call.onCancel(() => end(cancelled, ""));
     return end;
@@ -38,7 +38,7 @@ function tracedRoute(route: Route, tracer: CallTracer): Route {
           handler(request, call, responder);
           return;
         }
-        const tracing: Answer<unknown> = {
+        const tracing: Reply<unknown> = {
           succeed(response, release) {
             end(ok, "");
             responder.succeed(response, release);
@@ -72,7 +72,7 @@ function tracedRoute(route: Route, tracer: CallTracer): Route {
   }
 }
 
-async function withSpan<T>(end: EndOfCall, handle: () => Promise<T>): Promise<T> {
+async function withSpan<T>(end: EndSpan, handle: () => Promise<T>): Promise<T> {
   try {
     const response = await handle();
     end(ok, "");
@@ -84,7 +84,7 @@ async function withSpan<T>(end: EndOfCall, handle: () => Promise<T>): Promise<T>
 }
 
 async function* traceStream(
-  end: EndOfCall | undefined,
+  end: EndSpan | undefined,
   responses: AsyncIterable<unknown>,
 ): AsyncIterable<unknown> {
   try {
@@ -97,6 +97,6 @@ async function* traceStream(
 }
 
 /** An error that is not an ApiError is a bug, and makes the process exit. */
-function failed(end: EndOfCall, error: unknown): void {
+function failed(end: EndSpan, error: unknown): void {
   if (error instanceof ApiError) end(statusNumber(error.code), error.message);
 }

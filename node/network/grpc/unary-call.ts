@@ -1,11 +1,10 @@
 // Runs a unary call, which is the path of almost every request. When the handler responds synchronously and the
 // response fits the windows, this object is all that the call needs; a stream is opened only for calls that wait.
 
-import type { Answer, Call, Delivery } from "../../api/call.ts";
+import type { Call, Delivery, Reply } from "../../api/call.ts";
 import { ApiError, apiError } from "../../api/errors.ts";
 import { remoteAddressOf } from "../../lib/net/ip-address.ts";
 import { onePiece } from "../../wire/codec.ts";
-import { trailersOnly } from "./answers.ts";
 import {
   type CallHost,
   CancelListeners,
@@ -20,6 +19,7 @@ import {
 import { commonNameOf } from "./common-name.ts";
 import { isKnownEncoding, unknownEncoding } from "./compression.ts";
 import type { Expirable } from "./deadlines.ts";
+import { trailersOnly } from "./error-trailers.ts";
 import type { GrpcHead, Target } from "./head.ts";
 import type { Connection } from "./http2/connection.ts";
 import { ErrorCode } from "./http2/protocol.ts";
@@ -28,7 +28,7 @@ import type { Stream, StreamOwner } from "./http2/stream.ts";
 import { isWholeMessage, type Message, MessageQueue, messageIn } from "./message-queue.ts";
 import { responseBytesMax, responseTooLarge } from "./status.ts";
 
-export class UnaryCall implements Call, Answer<unknown>, StreamOwner, Expirable {
+export class UnaryCall implements Call, Reply<unknown>, StreamOwner, Expirable {
   readonly #host: CallHost;
   readonly #connection: Connection;
   readonly #streamId: number;
@@ -169,7 +169,7 @@ export class UnaryCall implements Call, Answer<unknown>, StreamOwner, Expirable 
 
   /** Starts the handler when the admission queue allows it. Only the encoded request is queued, to save memory. */
   #enqueue(bytes: Uint8Array): void {
-    const attempt = (started: Answer<void>): void => {
+    const attempt = (started: Reply<void>): void => {
       this.#handle(decodeRequest(this.#target.route, bytes));
       // The queue does not wait for the response, which may take indefinitely, as with a Lock request.
       started.succeed();

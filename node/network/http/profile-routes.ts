@@ -1,8 +1,8 @@
 // etcd's pprof endpoints. Only those Go profiles that a Node process can provide are served.
 
-import { type HttpRequest, type HttpResponse, wholeResponse } from "../../lib/net/http-exchange.ts";
-import { goError, queryOf } from "./answers.ts";
+import { bufferedResponse, type HttpRequest, type HttpResponse } from "../../lib/net/http-exchange.ts";
 import type { ProfilePort } from "./status-port.ts";
+import { goError, queryOf } from "./text-responses.ts";
 
 type Route = (request: HttpRequest) => HttpResponse | Promise<HttpResponse>;
 
@@ -27,8 +27,8 @@ const index = `<html>
 
 export function profileRoutes(profiles: ProfilePort): readonly (readonly [path: string, route: Route])[] {
   return [
-    [prefix.slice(0, -1), () => wholeResponse(307, ["location", prefix], "")],
-    [prefix, () => wholeResponse(200, [...nosniff, "content-type", "text/html; charset=utf-8"], index)],
+    [prefix.slice(0, -1), () => bufferedResponse(307, ["location", prefix], "")],
+    [prefix, () => bufferedResponse(200, [...nosniff, "content-type", "text/html; charset=utf-8"], index)],
     [`${prefix}cmdline`, () => text(["etcdlike", ...process.argv.slice(2)].join("\0"))],
     // pprof queries this path to symbolize addresses, but the profiles have no unsymbolized addresses.
     [`${prefix}symbol`, () => text("num_symbols: 1\n")],
@@ -65,12 +65,12 @@ export function profileRoutes(profiles: ProfilePort): readonly (readonly [path: 
 }
 
 function text(body: string): HttpResponse {
-  return wholeResponse(200, [...nosniff, "content-type", "text/plain; charset=utf-8"], body);
+  return bufferedResponse(200, [...nosniff, "content-type", "text/plain; charset=utf-8"], body);
 }
 
 function file(name: string, profile: Uint8Array): HttpResponse {
   const disposition = ["content-disposition", `attachment; filename="${name}"`];
-  return wholeResponse(
+  return bufferedResponse(
     200,
     [...nosniff, "content-type", "application/octet-stream", ...disposition],
     profile,

@@ -1,13 +1,13 @@
 // etcd's HTTP endpoints other than the JSON gateway: health, version, debug variables and metrics, in etcd's formats.
 
 import type { Logger } from "../../lib/log.ts";
-import { type HttpRequest, type HttpResponse, wholeResponse } from "../../lib/net/http-exchange.ts";
+import { bufferedResponse, type HttpRequest, type HttpResponse } from "../../lib/net/http-exchange.ts";
 import { buildVersion } from "../../lib/version.ts";
-import { goError, queryOf, textResponse } from "./answers.ts";
 import { type CheckType, checkNames, serveChecks, serveHealth } from "./health.ts";
 import { profileRoutes } from "./profile-routes.ts";
 import { decoded, pathOf } from "./redirect.ts";
 import type { HealthMetrics, HttpStatus, ProfilePort } from "./status-port.ts";
+import { goError, queryOf, textResponse } from "./text-responses.ts";
 
 export interface RouteOptions {
   /** "client" adds /version and /debug/vars; "metrics" is for --listen-metrics-urls. */
@@ -31,7 +31,7 @@ export function routesOf(options: RouteOptions): Routes {
   const sinks = { log, metrics: options.metrics };
   const routes = new Map<string, Route>();
   routes.set("/metrics", async () =>
-    wholeResponse(200, ["content-type", options.scrapeContentType], await options.scrape()),
+    bufferedResponse(200, ["content-type", options.scrapeContentType], await options.scrape()),
   );
   const onHealthRejected = (): void => log.warn("/health error", { "status-code": 405 });
   routes.set(
@@ -84,7 +84,7 @@ function versionResponse(member: HttpStatus): HttpResponse {
     storage: member.storageVersion(),
     etcdlike: buildVersion,
   };
-  return wholeResponse(200, ["content-type", "application/json"], JSON.stringify(versions));
+  return bufferedResponse(200, ["content-type", "application/json"], JSON.stringify(versions));
 }
 
 /** Writes variables in the form of Go's expvar, one on each line. */
@@ -93,5 +93,5 @@ function varsResponse(vars: Readonly<Record<string, unknown>>): HttpResponse {
     ([name, value]) => `${JSON.stringify(name)}: ${JSON.stringify(value)}`,
   );
   const type = ["content-type", "application/json; charset=utf-8"];
-  return wholeResponse(200, type, `{\n${lines.join(",\n")}\n}\n`);
+  return bufferedResponse(200, type, `{\n${lines.join(",\n")}\n}\n`);
 }

@@ -11,13 +11,13 @@ import { type Duplex, pipeline, Readable } from "node:stream";
 import type { ForwardedRequest, HttpRequest, HttpResponse } from "../../lib/net/http-exchange.ts";
 import { remoteAddressOf } from "../../lib/net/ip-address.ts";
 import { createServer, METHODS } from "../../lib/net/node-http.ts";
-import { goError, textResponse } from "./answers.ts";
 import type { Gateway } from "./gateway/gateway.ts";
 import { GatewaySockets } from "./gateway/websockets.ts";
 import { type Guard, guardOf, requestInfoOf } from "./guard.ts";
 import type { TextResponse } from "./health.ts";
 import { pathOf, redirectOf } from "./redirect.ts";
 import { type RouteOptions, type Routes, routesOf } from "./routes.ts";
+import { goError, textResponse } from "./text-responses.ts";
 
 /** The headers of a request must arrive within this time. */
 const headMs = 10_000;

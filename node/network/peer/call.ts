@@ -12,7 +12,7 @@ export interface PeerResponse {
 
 export interface Call {
   /** Rejects when no complete response arrives. */
-  readonly answer: Promise<PeerResponse>;
+  readonly response: Promise<PeerResponse>;
   abort(): void;
 }
 
@@ -40,7 +40,7 @@ export function call(
     });
   };
   return {
-    answer: new Promise((resolve) => resolve(attempt(false))),
+    response: new Promise((resolve) => resolve(attempt(false))),
     abort() {
       isAborted = true;
       request?.destroy();

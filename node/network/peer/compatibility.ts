@@ -22,7 +22,7 @@ export function serverVersionOf(local: LocalMember): string {
 }
 
 /** Returns the headers that every request to a peer carries. */
-export function introduction(local: LocalMember): Record<string, string> {
+export function identityHeaders(local: LocalMember): Record<string, string> {
   return {
     "X-Server-From": hexId(local.nodeId),
     "X-Server-Version": serverVersionOf(local),

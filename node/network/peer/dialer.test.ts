@@ -17,7 +17,7 @@ test("requests to unusable peer URLs fail asynchronously instead of throwing", a
   ]) {
     const url = new UrlPicker(urls).get();
     const wanted = { url, path: "/", method: "GET", headers: {}, lane: "stream", ...timeouts } as const;
-    await assert.rejects(call(dialer, wanted).answer, /cannot use the peer URL|only http is set up/);
+    await assert.rejects(call(dialer, wanted).response, /cannot use the peer URL|only http is set up/);
   }
 });
 

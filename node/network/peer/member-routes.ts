@@ -5,11 +5,18 @@ import { hexId, leaseId, nodeId } from "../../lib/ids.ts";
 import { buildVersion } from "../../lib/version.ts";
 import { codecs } from "../../wire/codecs.ts";
 import { WireError } from "../../wire/error.ts";
-import { readBody, rejectsMethod, sendBytes, sendError, sendTooLarge, type TextResponse } from "./answers.ts";
 import { clusterMismatchText, headerOf } from "./compatibility.ts";
+import { errorTexts } from "./error-texts.ts";
+import {
+  readBody,
+  rejectsMethod,
+  sendBytes,
+  sendError,
+  sendTooLarge,
+  type TextResponse,
+} from "./http-helpers.ts";
 import { unwrap, wrap } from "./lease-messages.ts";
-import type { LeaseRefusal, MemberPort } from "./port.ts";
-import { errorTexts } from "./refusals.ts";
+import type { LeaseErrorReason, MemberPort } from "./port.ts";
 import type { PeerSettings } from "./settings.ts";
 
 export const promotePrefix = "/members/promote/";
@@ -32,7 +39,7 @@ const promoteErrors: Readonly<Record<"notFound" | "notLearner" | "notReady", Tex
   notReady: { status: 412, text: errorTexts.notReady },
 };
 
-const leaseErrors: Readonly<Record<LeaseRefusal, TextResponse>> = {
+const leaseErrors: Readonly<Record<LeaseErrorReason, TextResponse>> = {
   notFound: { status: 404, text: errorTexts.leaseNotFound },
   applyTimeout: { status: 408, text: errorTexts.applyTimeout },
   notPrimary: { status: 500, text: errorTexts.notPrimary },

@@ -9,8 +9,15 @@ import { hexId } from "../../lib/ids.ts";
 import { updateCrc32 } from "../../lib/native-crc.ts";
 import { WireError } from "../../wire/error.ts";
 import type { Message } from "../../wire/raft.ts";
-import { readChunks, rejectsMethod, sendBytes, sendError, sendNotFound, sendTooLarge } from "./answers.ts";
 import { headerOf } from "./compatibility.ts";
+import {
+  readChunks,
+  rejectsMethod,
+  sendBytes,
+  sendError,
+  sendNotFound,
+  sendTooLarge,
+} from "./http-helpers.ts";
 import {
   checksumHeader,
   damagedStatus,
@@ -212,7 +219,7 @@ class Transfer {
     this.#isBusy = false;
     if (this.#isFinishing) {
       this.#end(failure ?? undefined);
-      if (failure === undefined) this.#settings.raft.receiveUnproven(this.message);
+      if (failure === undefined) this.#settings.raft.receiveUnverified(this.message);
     } else if (failure !== undefined) this.abort(failure);
     else if (!this.hasEnded) this.#awaitSender();
     return this.#failure;

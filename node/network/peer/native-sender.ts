@@ -6,7 +6,7 @@ import { hexId } from "../../lib/ids.ts";
 import { updateCrc32 } from "../../lib/native-crc.ts";
 import { raftCodecs } from "../../wire/raft-codec.ts";
 import { type Call, call, type PeerResponse } from "./call.ts";
-import { introduction } from "./compatibility.ts";
+import { identityHeaders } from "./compatibility.ts";
 import type { PeerRequest } from "./dialer.ts";
 import {
   checksumHeader,
@@ -113,13 +113,13 @@ export class NativeSender {
       url: this.#url,
       path: nativePath,
       method: wanted.method,
-      headers: { ...wanted.headers, ...introduction(local) },
+      headers: { ...wanted.headers, ...identityHeaders(local) },
       lane: "request",
       dialTimeoutMs: limits.dialTimeoutMs,
       idleTimeoutMs: wanted.idleTimeoutMs ?? limits.snapshotIdleMs,
     };
     this.#call = call(dialer, request, body);
-    return this.#call.answer;
+    return this.#call.response;
   }
 }
 

@@ -6,12 +6,12 @@ import { test } from "node:test";
 import { utf8 } from "../../lib/bytes.ts";
 import { leaseId, nodeId } from "../../lib/ids.ts";
 import { PeerCalls } from "./peer-calls.ts";
-import type { HashKvAnswer, MemberPort, PromoteAnswer, RenewResult, TimeToLiveResult } from "./port.ts";
+import type { HashKvResult, MemberPort, PromoteResult, RenewResult, TimeToLiveResult } from "./port.ts";
 import { clusterId, startMember } from "./testing/members.ts";
 
 test("every result of a peer request reaches the caller unchanged", async (t) => {
-  let hash: HashKvAnswer = { ok: false, reason: "compacted" };
-  let promotion: PromoteAnswer = { ok: false, reason: "notFound" };
+  let hash: HashKvResult = { ok: false, reason: "compacted" };
+  let promotion: PromoteResult = { ok: false, reason: "notFound" };
   let renewal: RenewResult = { ok: false, reason: "notFound" };
   let lookUp: TimeToLiveResult = { ok: false, reason: "notFound" };
   let clusterVersion: string | undefined;
@@ -50,13 +50,13 @@ test("every result of a peer request reaches the caller unchanged", async (t) =>
   assert.deepEqual(await calls.versions(url), { server: "3.6.14", cluster: "3.6.0" });
   assert.equal(await calls.isDowngradeEnabled(url), true);
 
-  const hashes: readonly HashKvAnswer[] = [
+  const hashes: readonly HashKvResult[] = [
     { ok: false, reason: "compacted" },
     { ok: false, reason: "futureRevision" },
     { ok: true, currentRevision: 9, hash: 0xffff_ffff, compactRevision: -1, hashRevision: 0 },
   ];
   for (hash of hashes) assert.deepEqual(await calls.hashKv(url, 5), hash);
-  const promotions: readonly PromoteAnswer[] = [
+  const promotions: readonly PromoteResult[] = [
     { ok: true, membersJson: "[]" },
     { ok: false, reason: "notFound" },
     { ok: false, reason: "notLearner" },
@@ -100,7 +100,7 @@ test("a hash request with isPatient waits beyond the normal response timeout", a
   t.after(() => server.close().closeAllConnections());
   const url = new URL(`http://127.0.0.1:${(server.address() as AddressInfo).port}`);
   const { settings } = (await startMember(t, 1)).transport;
-  const calls = new PeerCalls({ ...settings, limits: { ...settings.limits, requestAnswerMs: 1 } });
+  const calls = new PeerCalls({ ...settings, limits: { ...settings.limits, responseTimeoutMs: 1 } });
   await assert.rejects(calls.hashKv(url, 0), /was silent/);
   responds = true;
   const result = await calls.hashKv(url, 0, { isPatient: true });

@@ -4,10 +4,10 @@ import { textOf, utf8 } from "../../lib/bytes.ts";
 import type { LeaseId, NodeId } from "../../lib/ids.ts";
 import { codecs } from "../../wire/codecs.ts";
 import { call, type PeerResponse } from "./call.ts";
-import { clusterMismatchText, headerOf, introduction, parseHexId } from "./compatibility.ts";
+import { clusterMismatchText, headerOf, identityHeaders, parseHexId } from "./compatibility.ts";
+import { errorTexts } from "./error-texts.ts";
 import { unwrap, wrap } from "./lease-messages.ts";
-import type { HashKvAnswer, LeaseRefusal, PromoteAnswer, RenewResult, TimeToLiveResult } from "./port.ts";
-import { errorTexts } from "./refusals.ts";
+import type { HashKvResult, LeaseErrorReason, PromoteResult, RenewResult, TimeToLiveResult } from "./port.ts";
 import type { PeerSettings } from "./settings.ts";
 
 /** The largest response is a member list. */
@@ -65,10 +65,10 @@ export class PeerCalls {
     url: URL,
     revision: number,
     { isPatient = false } = {},
-  ): Promise<HashKvAnswer | { readonly ok: false; readonly reason: "clusterMismatch" }> {
+  ): Promise<HashKvResult | { readonly ok: false; readonly reason: "clusterMismatch" }> {
     const body = utf8(JSON.stringify(revision === 0 ? {} : { revision }));
-    const { hashResponseMs, requestAnswerMs } = this.#settings.limits;
-    const timeoutMs = isPatient ? hashResponseMs : requestAnswerMs;
+    const { hashResponseMs, responseTimeoutMs } = this.#settings.limits;
+    const timeoutMs = isPatient ? hashResponseMs : responseTimeoutMs;
     const reply = await this.#call(url, { method: "GET", path: "/members/hashkv", body, timeoutMs });
     const text = textOf(reply.body);
     if (reply.status === 412 && text.includes(clusterMismatchText)) {
@@ -92,7 +92,7 @@ export class PeerCalls {
   }
 
   /** Asks the leader to promote a learner. */
-  async promote(url: URL, id: NodeId, authorization: string | undefined): Promise<PromoteAnswer> {
+  async promote(url: URL, id: NodeId, authorization: string | undefined): Promise<PromoteResult> {
     const headers = authorization === undefined ? {} : { Authorization: authorization };
     const path = `/members/promote/${id}`;
     const reply = await this.#call(url, { method: "POST", path, headers });
@@ -127,7 +127,7 @@ export class PeerCalls {
     return { ok: true, ttlSeconds: found.TTL, grantedTtlSeconds: found.grantedTTL, keys: found.keys };
   }
 
-  async #callLease(url: URL, path: string, body: Uint8Array): Promise<PeerResponse | LeaseRefusal> {
+  async #callLease(url: URL, path: string, body: Uint8Array): Promise<PeerResponse | LeaseErrorReason> {
     const headers = { "Content-Type": "application/protobuf" };
     const reply = await this.#call(url, { method: "POST", path, body, headers });
     switch (reply.status) {
@@ -156,12 +156,12 @@ export class PeerCalls {
     },
   ): Promise<PeerResponse> {
     const { dialer, limits, local } = this.#settings;
-    const { method, path, body, timeoutMs = limits.requestAnswerMs } = options;
+    const { method, path, body, timeoutMs = limits.responseTimeoutMs } = options;
     const length = body === undefined ? {} : { "Content-Length": body.length };
-    const headers = { ...introduction(local), ...length, ...options.headers };
+    const headers = { ...identityHeaders(local), ...length, ...options.headers };
     const timeouts = { dialTimeoutMs: limits.dialTimeoutMs, idleTimeoutMs: timeoutMs };
     return call(dialer, { url, path, method, headers, lane: "request", ...timeouts }, body, responseBytesMax)
-      .answer;
+      .response;
   }
 }
 

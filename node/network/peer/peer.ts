@@ -129,7 +129,7 @@ export class Peer {
     if (fault === undefined && message.type !== "MsgSnap") {
       // Followers forward other members' requests to the leader, so the sender may not be this peer.
       if (message.from === this.#peerId) raft.receive(message);
-      else raft.receiveUnproven(message);
+      else raft.receiveUnverified(message);
       return;
     }
     metrics.receivedFailure(hexId(this.#peerId));

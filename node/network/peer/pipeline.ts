@@ -4,7 +4,7 @@ import { hexId, type NodeId } from "../../lib/ids.ts";
 import type { Message } from "../../wire/raft.ts";
 import { raftCodecs } from "../../wire/raft-codec.ts";
 import { type Call, call } from "./call.ts";
-import { introduction } from "./compatibility.ts";
+import { identityHeaders } from "./compatibility.ts";
 import type { PeerStatus } from "./peer-status.ts";
 import { errorOfPost } from "./response.ts";
 import type { PeerSettings } from "./settings.ts";
@@ -52,7 +52,7 @@ export class Pipeline {
     const headers = {
       "Content-Type": "application/protobuf",
       "Content-Length": body.length,
-      ...introduction(local),
+      ...identityHeaders(local),
     };
     const pending = call(
       dialer,
@@ -64,7 +64,7 @@ export class Pipeline {
       body,
     );
     this.#inFlight.add(pending);
-    pending.answer
+    pending.response
       .then((response) => errorOfPost(response, () => settings.raft.onRemoved()))
       .catch((error: Error) => error)
       .then((failure) => {

@@ -23,7 +23,7 @@ export interface RaftPort {
    * Like `receive`, for a message whose sender is unverified, for example because it arrived in a request. Without peer
    * certificates, the sender may be any client that can reach the peer port.
    */
-  receiveUnproven(message: Message): void;
+  receiveUnverified(message: Message): void;
   isRemoved(id: NodeId): boolean;
   /** Called when messages to this peer were lost, but never from within `send`. */
   reportUnreachable(id: NodeId): void;
@@ -86,12 +86,12 @@ export interface SnapshotPort {
   begin(message: Message, format: SnapshotFormat, sizeBytes: number | undefined): Promise<IncomingSnapshot>;
 }
 
-export type PromoteAnswer =
+export type PromoteResult =
   | { readonly ok: true; readonly membersJson: string }
   | { readonly ok: false; readonly reason: "notFound" | "notLearner" | "notReady" }
   | { readonly ok: false; readonly reason: "other"; readonly text: string };
 
-export type HashKvAnswer =
+export type HashKvResult =
   | {
       readonly ok: true;
       readonly currentRevision: number;
@@ -101,11 +101,11 @@ export type HashKvAnswer =
     }
   | { readonly ok: false; readonly reason: "compacted" | "futureRevision" };
 
-export type LeaseRefusal = "notFound" | "applyTimeout" | "notPrimary";
+export type LeaseErrorReason = "notFound" | "applyTimeout" | "notPrimary";
 
 export type RenewResult =
   | { readonly ok: true; readonly ttlSeconds: number }
-  | { readonly ok: false; readonly reason: LeaseRefusal };
+  | { readonly ok: false; readonly reason: LeaseErrorReason };
 
 export type TimeToLiveResult =
   | {
@@ -114,7 +114,7 @@ export type TimeToLiveResult =
       readonly grantedTtlSeconds: number;
       readonly keys: readonly Uint8Array[];
     }
-  | { readonly ok: false; readonly reason: LeaseRefusal };
+  | { readonly ok: false; readonly reason: LeaseErrorReason };
 
 export type DowngradeResult =
   | { readonly ok: true; readonly isEnabled: boolean }
@@ -130,11 +130,11 @@ export interface MemberPort {
   storageVersion(): string;
   /** Returns the list of members in etcd's JSON form. */
   membersJson(): string;
-  promote(id: NodeId, authorization: string | undefined): Promise<PromoteAnswer>;
+  promote(id: NodeId, authorization: string | undefined): Promise<PromoteResult>;
   /** "other" is a transient failure, for example while a snapshot is replacing the store. */
   hashKv(
     revision: number,
-  ): Promise<HashKvAnswer | { readonly ok: false; readonly reason: "other"; readonly text: string }>;
+  ): Promise<HashKvResult | { readonly ok: false; readonly reason: "other"; readonly text: string }>;
   renewLease(id: LeaseId): Promise<RenewResult>;
   leaseTimeToLive(id: LeaseId, withKeys: boolean): Promise<TimeToLiveResult>;
   isDowngradeEnabled(): Promise<DowngradeResult>;
@@ -156,7 +156,7 @@ export interface PeerMetrics {
   /** `seconds` is undefined when the transfer failed. */
   snapshotSendEnded(to: string, seconds: number | undefined): void;
   /** Called when a snapshot was rejected before its transfer began. */
-  snapshotReceiveRefused(from: string): void;
+  snapshotReceiveRejected(from: string): void;
   snapshotReceiveStarted(from: string): void;
   snapshotReceiveEnded(from: string, seconds: number | undefined): void;
 }
@@ -164,7 +164,7 @@ export interface PeerMetrics {
 /** A no-op RaftPort for callers that only send peer requests and take no part in Raft. */
 export const silentRaft: RaftPort = {
   receive() {},
-  receiveUnproven() {},
+  receiveUnverified() {},
   isRemoved: () => false,
   reportUnreachable() {},
   reportGone() {},
@@ -181,7 +181,7 @@ export const silentPeerMetrics: PeerMetrics = {
   roundTripSeconds() {},
   snapshotSendStarted() {},
   snapshotSendEnded() {},
-  snapshotReceiveRefused() {},
+  snapshotReceiveRejected() {},
   snapshotReceiveStarted() {},
   snapshotReceiveEnded() {},
 };

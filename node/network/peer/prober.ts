@@ -46,7 +46,7 @@ export class Prober {
         dialTimeoutMs: limits.dialTimeoutMs,
         idleTimeoutMs: limits.readTimeoutMs,
       });
-      const { status, body } = await this.#inFlight.answer;
+      const { status, body } = await this.#inFlight.response;
       const roundTripMs = clock.nowMs() - startMs;
       const peerNowMs = readHealth(status, textOf(body));
       metrics.roundTripSeconds(remote, roundTripMs / 1000);

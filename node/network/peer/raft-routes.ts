@@ -6,8 +6,8 @@ import { remoteAddressOf } from "../../lib/net/ip-address.ts";
 import { WireError } from "../../wire/error.ts";
 import type { Message } from "../../wire/raft.ts";
 import { raftCodecs } from "../../wire/raft-codec.ts";
-import { readBody, rejectsMethod, sendError, sendTooLarge } from "./answers.ts";
 import { headerOf, incompatibilityOf, parseHexId, serverVersionOf } from "./compatibility.ts";
+import { readBody, rejectsMethod, sendError, sendTooLarge } from "./http-helpers.ts";
 import { counterMax, faultOf, type MessageFault, numbersOf } from "./message-check.ts";
 import { streamKindOf } from "./stream-kind.ts";
 import type { Transport } from "./transport.ts";
@@ -49,7 +49,7 @@ export async function serveMessage(
     sendError(response, { status: 400, text: "wrong raft message type" });
     return;
   }
-  transport.settings.raft.receiveUnproven(message);
+  transport.settings.raft.receiveUnverified(message);
   response.writeHead(204).end();
 }
 

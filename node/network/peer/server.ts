@@ -5,7 +5,7 @@ import type { IncomingMessage, Server, ServerResponse } from "node:http";
 import type { AddressInfo, Socket } from "node:net";
 import type { ListenAddress } from "../../lib/net/ip-address.ts";
 import { createServer } from "../../lib/net/node-http.ts";
-import { sendNotFound } from "./answers.ts";
+import { sendNotFound } from "./http-helpers.ts";
 import { memberRoutes, promotePrefix, servePromote } from "./member-routes.ts";
 import { nativePath } from "./native-protocol.ts";
 import { NativeReceiver } from "./native-receiver.ts";

@@ -45,7 +45,7 @@ export interface PeerLimits {
   /** The body of a request must arrive within this time. Snapshots are an exception. */
   readonly bodyTimeoutMs: number;
   /** The response timeout for non-Raft requests. */
-  readonly requestAnswerMs: number;
+  readonly responseTimeoutMs: number;
   /** How long a peer may take to hash its store. */
   readonly hashResponseMs: number;
 }
@@ -88,7 +88,7 @@ export const defaultLimits: PeerLimits = {
   // The largest message arrives within this time at 9 Mbit/s.
   bodyTimeoutMs: 60_000,
   // The callers of these requests time out earlier.
-  requestAnswerMs: 60_000,
+  responseTimeoutMs: 60_000,
   // Hashing 20 GB takes about a minute.
   hashResponseMs: 30 * 60_000,
 };

@@ -10,9 +10,9 @@ import { humanBytes } from "../../lib/text/human-bytes.ts";
 import { WireError } from "../../wire/error.ts";
 import type { Message } from "../../wire/raft.ts";
 import { raftCodecs } from "../../wire/raft-codec.ts";
-import { rejectsMethod, sendError } from "./answers.ts";
 import { ByteQueue } from "./byte-queue.ts";
 import { headerOf } from "./compatibility.ts";
+import { rejectsMethod, sendError } from "./http-helpers.ts";
 import { sizeHeader } from "./native-protocol.ts";
 import { errorText } from "./peer-status.ts";
 import type { IncomingSnapshot, SnapshotFormat } from "./port.ts";
@@ -39,7 +39,7 @@ export async function serveSnapshot(
   const { settings } = transport;
   const { clock, limits, metrics, raft } = settings;
   if (rejectsMethod(request, response, "POST") || rejectsSender(transport, request, response)) {
-    metrics.snapshotReceiveRefused(unknownSender);
+    metrics.snapshotReceiveRejected(unknownSender);
     return;
   }
   noteSender(transport, request);
@@ -51,13 +51,13 @@ export async function serveSnapshot(
   );
   if (message instanceof Error) {
     metrics.receivedFailure(remoteAddressOf(request.socket) ?? "unknown");
-    metrics.snapshotReceiveRefused(unknownSender);
+    metrics.snapshotReceiveRejected(unknownSender);
     rejectSnapshot(settings, response, 400, `failed to decode raft message (${message.message})`);
     return;
   }
   const from = hexId(message.from);
   if (message.type !== "MsgSnap") {
-    metrics.snapshotReceiveRefused(from);
+    metrics.snapshotReceiveRejected(from);
     rejectSnapshot(settings, response, 400, "wrong raft message type");
     return;
   }
@@ -70,7 +70,7 @@ export async function serveSnapshot(
     rejectSnapshot(settings, response, 500, `failed to save KV snapshot (${errorText(failure)})`);
     return;
   }
-  raft.receiveUnproven(message);
+  raft.receiveUnverified(message);
   metrics.snapshotReceiveEnded(from, (clock.nowMs() - startMs) / 1000);
   response.writeHead(204).end();
 }

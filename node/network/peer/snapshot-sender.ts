@@ -7,7 +7,7 @@ import { hexId, type NodeId } from "../../lib/ids.ts";
 import { humanBytes } from "../../lib/text/human-bytes.ts";
 import type { Message } from "../../wire/raft.ts";
 import { responseOf } from "./call.ts";
-import { introduction } from "./compatibility.ts";
+import { identityHeaders } from "./compatibility.ts";
 import { messageFrame } from "./frames.ts";
 import { sizeHeader } from "./native-protocol.ts";
 import { NativeSender } from "./native-sender.ts";
@@ -95,7 +95,7 @@ function openRequest(
       "Transfer-Encoding": "chunked",
       Trailer: digestTrailer,
       [sizeHeader]: String(fileBytes),
-      ...introduction(local),
+      ...identityHeaders(local),
     },
     lane: "stream",
     dialTimeoutMs: limits.dialTimeoutMs,

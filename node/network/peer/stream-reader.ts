@@ -8,7 +8,7 @@ import { hexId, type NodeId } from "../../lib/ids.ts";
 import { WireError } from "../../wire/error.ts";
 import type { Message } from "../../wire/raft.ts";
 import { readAll } from "./call.ts";
-import { headerOf, introduction, servesStreams } from "./compatibility.ts";
+import { headerOf, identityHeaders, servesStreams } from "./compatibility.ts";
 import { FrameError } from "./frames.ts";
 import { errorText, type PeerStatus } from "./peer-status.ts";
 import type { PeerSettings } from "./settings.ts";
@@ -73,7 +73,7 @@ export class StreamReader {
         url,
         path: streamPath(kind, local.nodeId),
         method: "GET",
-        headers: { ...introduction(local), "X-Raft-To": hexId(peerId) },
+        headers: { ...identityHeaders(local), "X-Raft-To": hexId(peerId) },
         lane: "stream",
         dialTimeoutMs: limits.dialTimeoutMs,
         idleTimeoutMs: limits.readTimeoutMs,

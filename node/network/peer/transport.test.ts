@@ -5,7 +5,7 @@ import { type TestContext, test } from "node:test";
 import { utf8 } from "../../lib/bytes.ts";
 import { type NodeId, nodeId } from "../../lib/ids.ts";
 import { eventually } from "../../lib/testing/eventually.ts";
-import { scratchFolder } from "../../lib/testing/scratch.ts";
+import { scratchDir } from "../../lib/testing/scratch.ts";
 import { compatibleVersion } from "../../lib/version.ts";
 import type { Message } from "../../wire/raft.ts";
 import { connectWith } from "../tls/connect.ts";
@@ -315,7 +315,7 @@ test("supports a custom dialer and listener, as TLS requires", async (t) => {
 });
 
 test("each peer is reached over its own unix socket", async (t) => {
-  const dir = scratchFolder(t);
+  const dir = scratchDir(t);
   const one = await startMember(t, 1, { connect: connectWith(undefined) });
   const calls = new PeerCalls(one.transport.settings);
   for (const id of [2, 3]) {

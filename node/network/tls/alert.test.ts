@@ -6,16 +6,16 @@ import { silentLogger } from "../../lib/log.ts";
 import { eventually } from "../../lib/testing/eventually.ts";
 import { connectWith } from "./connect.ts";
 import { Credentials } from "./credentials.ts";
-import { Authority } from "./testing/authority.ts";
-import { ask, makeBed, serve } from "./testing/bed.ts";
+import { ask, createHarness, serve } from "./testing/harness.ts";
+import { TestCa } from "./testing/test-ca.ts";
 
 /** Clients send immediately. Data that the server leaves unread must not cause the alert to be lost. */
 const talk = (socket: Socket): unknown => socket.write("x".repeat(100_000));
 
 test("a rejected client gets the matching alert with every TLS 1.3 cipher suite", async (t) => {
-  const harness = await makeBed(t);
+  const harness = await createHarness(t);
   const port = await serve(t, harness, { allowedCns: ["good"] });
-  const untrusted = await (await Authority.create(harness.folder, "other")).issue({ name: "good" });
+  const untrusted = await (await TestCa.create(harness.dir, "other")).issue({ name: "good" });
   const cases = [
     [undefined, /ALERT_CERTIFICATE_REQUIRED/],
     [untrusted, /ALERT_UNKNOWN_CA/],
@@ -35,7 +35,7 @@ test("a rejected client gets the matching alert with every TLS 1.3 cipher suite"
 });
 
 test("an alert from another member is reported with Go's error text", async (t) => {
-  const harness = await makeBed(t);
+  const harness = await createHarness(t);
   const port = await serve(t, harness, { allowedCns: ["good"] });
   const credentials = await Credentials.open({ ...harness.settings, allowedCns: [] }, "client", silentLogger);
   const socket = connectWith(credentials)(new URL(`https://127.0.0.1:${port}`));
@@ -45,7 +45,7 @@ test("an alert from another member is reported with Go's error text", async (t) 
 });
 
 test("a client that does not use TLS is logged with Go's error text", async (t) => {
-  const harness = await makeBed(t);
+  const harness = await createHarness(t);
   const port = await serve(t, harness);
   for (const text of ["GET / HTTP/1.1\r\n\r\n", "PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n", "\0".repeat(100)]) {
     const socket = connect({ port, host: "127.0.0.1" });
@@ -59,7 +59,7 @@ test("a client that does not use TLS is logged with Go's error text", async (t) 
 });
 
 test("a server whose certificate is rejected gets a bad certificate alert", async (t) => {
-  const harness = await makeBed(t);
+  const harness = await createHarness(t);
   const port = await serve(t, harness, {}, { onConnection: (socket) => socket.resume() });
   const settings = { ...harness.settings, allowedCns: ["somebody else"] };
   const credentials = await Credentials.open(settings, "client", silentLogger);

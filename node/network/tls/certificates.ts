@@ -9,7 +9,7 @@ export interface SelfSignedPair {
 }
 
 /** Creates a key pair as etcd does for `--auto-tls`: a self-signed ECDSA P-521 CA certificate, valid for these hosts. */
-export async function makeSelfSigned(
+export async function createSelfSigned(
   hosts: readonly string[],
   validityYears: number,
 ): Promise<SelfSignedPair> {

@@ -7,7 +7,7 @@ import { eventually } from "../../lib/testing/eventually.ts";
 import { freePort } from "../../lib/testing/scratch.ts";
 import { connectWith } from "./connect.ts";
 import { Credentials } from "./credentials.ts";
-import { makeBed, serve } from "./testing/bed.ts";
+import { createHarness, serve } from "./testing/harness.ts";
 
 /** Servers listen at the second address only. */
 function resolveToTwoAddresses(t: TestContext): void {
@@ -18,7 +18,7 @@ function resolveToTwoAddresses(t: TestContext): void {
 }
 
 test("a peer is reached at its second address after ECONNREFUSED at the first", async (t) => {
-  const harness = await makeBed(t);
+  const harness = await createHarness(t);
   const port = await serve(t, harness, {}, { onConnection: (socket) => socket.pipe(socket) });
   const credentials = await Credentials.open(harness.settings, "client", silentLogger);
   resolveToTwoAddresses(t);
@@ -29,7 +29,7 @@ test("a peer is reached at its second address after ECONNREFUSED at the first", 
 });
 
 test("the certificate at the second address is verified, and the peer gets an alert on rejection", async (t) => {
-  const harness = await makeBed(t);
+  const harness = await createHarness(t);
   const port = await serve(t, harness, {}, { onConnection: (socket) => socket.resume() });
   const credentials = await Credentials.open(harness.settings, "client", silentLogger);
   resolveToTwoAddresses(t);
@@ -41,7 +41,7 @@ test("the certificate at the second address is verified, and the peer gets an al
 });
 
 test("when every address fails with ECONNREFUSED, the error lists them all", async (t) => {
-  const credentials = await Credentials.open((await makeBed(t)).settings, "client", silentLogger);
+  const credentials = await Credentials.open((await createHarness(t)).settings, "client", silentLogger);
   const port = await freePort();
   resolveToTwoAddresses(t);
   for (const scheme of ["http", "https"]) {

@@ -6,10 +6,10 @@ import { gzipSync } from "node:zlib";
 import { silentLogger } from "../../lib/log.ts";
 import { type PairFiles, readPair } from "../../lib/pem-files.ts";
 import { Credentials } from "./credentials.ts";
-import { makeBed } from "./testing/bed.ts";
+import { createHarness } from "./testing/harness.ts";
 
 test("the error for an unusable certificate or key file names the flag and explains the problem", async (t) => {
-  const { folder, server, ca } = await makeBed(t);
+  const { dir, server, ca } = await createHarness(t);
   const other = await ca.issue({ name: "other" });
   const cert = readFileSync(server.certFile, "utf8");
   const key = readFileSync(server.keyFile, "utf8");
@@ -62,40 +62,40 @@ test("the error for an unusable certificate or key file names the flag and expla
     [{ cert: cert.replace(/\n[^-]+\n/, "\nbm9uZQ==\n") }, /^--cert-file: .* that cannot be read$/],
   ];
   const files: PairFiles = {
-    certificate: { flag: "cert-file", path: `${folder}/cert` },
-    key: { flag: "key-file", path: `${folder}/key` },
+    certificate: { flag: "cert-file", path: `${dir}/cert` },
+    key: { flag: "key-file", path: `${dir}/key` },
   };
   for (const [given, expected] of cases) {
     writeFileSync(files.certificate.path, given.cert ?? cert);
     writeFileSync(files.key.path, given.key ?? key);
     assert.throws(() => readPair(files), { message: expected }, String(expected));
   }
-  mkdirSync(`${folder}/folder`);
+  mkdirSync(`${dir}/folder`);
   const at = (name: string): PairFiles => ({
     ...files,
-    certificate: { flag: "cert-file", path: `${folder}/${name}` },
+    certificate: { flag: "cert-file", path: `${dir}/${name}` },
   });
   assert.throws(() => readPair(at("folder")), /^Error: --cert-file: .*\/folder is a directory$/);
   assert.throws(() => readPair(at("missing")), /^Error: --cert-file: .*\/missing does not exist$/);
 });
 
 test("one file may hold both certificate and key, in any order and with other text between them", async (t) => {
-  const { folder, server } = await makeBed(t);
+  const { dir, server } = await createHarness(t);
   const [cert, key] = [readFileSync(server.certFile, "utf8"), readFileSync(server.keyFile, "utf8")];
   for (const text of [
     `${cert}\n${key}`,
     `${key}\n${cert}`,
     `\r\nBag Attributes\r\n${key}\r\nsubject=x\r\n${cert}`,
   ]) {
-    const path = `${folder}/both`;
+    const path = `${dir}/both`;
     writeFileSync(path, text);
     readPair({ certificate: { flag: "cert-file", path }, key: { flag: "key-file", path } });
   }
 });
 
 test("PEM is accepted in the encodings that editors, shells and templates produce", async (t) => {
-  const { folder, server, ca, settings } = await makeBed(t);
-  await ca.revoke(`${folder}/list`, [server.serial]);
+  const { dir, server, ca, settings } = await createHarness(t);
+  await ca.revoke(`${dir}/list`, [server.serial]);
   const utf16 = (text: string): Buffer => Buffer.from(text.replaceAll("\n", "\r\n"), "utf16le");
   const forms: Readonly<Record<string, (text: string) => string | Buffer>> = {
     bom: (text) => `\ufeff${text}`,
@@ -112,7 +112,7 @@ test("PEM is accepted in the encodings that editors, shells and templates produc
   };
   for (const [name, form] of Object.entries(forms)) {
     const [certFile = "", keyFile = "", trustedCaFile = "", crlFile = ""] = [
-      ...[server.certFile, server.keyFile, ca.caFile, `${folder}/list`],
+      ...[server.certFile, server.keyFile, ca.caFile, `${dir}/list`],
     ].map((path) => {
       writeFileSync(`${path}.form`, form(readFileSync(path, "utf8")));
       return `${path}.form`;
@@ -126,9 +126,9 @@ test("PEM is accepted in the encodings that editors, shells and templates produc
 });
 
 test("a certificate that is commented out or has trust settings is not a trusted CA", async (t) => {
-  const { folder, ca, settings } = await makeBed(t);
+  const { dir, ca, settings } = await createHarness(t);
   const text = readFileSync(ca.caFile, "utf8");
-  const trustedCaFile = `${folder}/cas`;
+  const trustedCaFile = `${dir}/cas`;
   for (const content of [text.replace(/^/gm, "# "), text.replaceAll("CERTIFICATE", "TRUSTED CERTIFICATE")]) {
     writeFileSync(trustedCaFile, content);
     const opening = Credentials.open({ ...settings, trustedCaFile }, "server", silentLogger);

@@ -1,10 +1,10 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { ciphersOf } from "./go-names.ts";
-import { ask, makeBed, serve } from "./testing/bed.ts";
+import { ask, createHarness, serve } from "./testing/harness.ts";
 
 test("cipher suites without forward secrecy are rejected unless --cipher-suites names them", async (t) => {
-  const harness = await makeBed(t);
+  const harness = await createHarness(t);
   // With an ECDSA key, a server could never negotiate RSA key exchange, regardless of its suites.
   const pair = await harness.ca.issue({ name: "rsa", hosts: ["127.0.0.1"], rsaBits: 2048 });
   const client = await harness.ca.issue({ name: "client" });

@@ -17,8 +17,8 @@ import { silentLogger } from "../../lib/log.ts";
 import { connectWith } from "./connect.ts";
 import { Credentials } from "./credentials.ts";
 import { createTlsServer } from "./server.ts";
-import type { IssuedPair } from "./testing/authority.ts";
-import { ask, makeBed, serve, type TlsHarness } from "./testing/bed.ts";
+import { ask, createHarness, serve, type TlsHarness } from "./testing/harness.ts";
+import type { IssuedPair } from "./testing/test-ca.ts";
 
 /** Starts a TLS echo server, and returns its port. */
 async function echo(t: TestContext, harness: TlsHarness): Promise<number> {
@@ -67,7 +67,7 @@ function renegotiated(socket: TLSSocket): Promise<Error | undefined> {
 }
 
 test("client renegotiation is rejected, because it would waste CPU and bypass certificate checks", async (t) => {
-  const harness = await makeBed(t);
+  const harness = await createHarness(t);
   const port = await echo(t, harness);
   const client = await harness.ca.issue({ name: "client" });
   // In the second round, the server has a new certificate and therefore a new secure context.
@@ -82,7 +82,7 @@ test("client renegotiation is rejected, because it would waste CPU and bypass ce
 });
 
 test("a member that dials a peer rejects the peer's renegotiation request", async (t) => {
-  const harness = await makeBed(t);
+  const harness = await createHarness(t);
   const { certFile, keyFile } = harness.server;
   const server = createServer({
     cert: readFileSync(certFile),
@@ -104,7 +104,7 @@ test("a member that dials a peer rejects the peer's renegotiation request", asyn
 });
 
 test("certificates of tens of kilobytes are accepted, and larger ones are rejected", async (t) => {
-  const harness = await makeBed(t);
+  const harness = await createHarness(t);
   const port = await serve(t, harness);
   const named = (count: number): readonly string[] =>
     Array.from({ length: count }, (_, i) => `host-${i}.example.test`);
@@ -117,7 +117,7 @@ test("certificates of tens of kilobytes are accepted, and larger ones are reject
 });
 
 test("rejects a server-only certificate from a client, and a client-only certificate from a server", async (t) => {
-  const harness = await makeBed(t);
+  const harness = await createHarness(t);
   const port = await serve(t, harness);
   const pair = (name: string, ...usages: ("serverAuth" | "clientAuth")[]): Promise<IssuedPair> =>
     harness.ca.issue({ name, hosts: ["127.0.0.1"], usages });
@@ -131,7 +131,7 @@ test("rejects a server-only certificate from a client, and a client-only certifi
 });
 
 test("an invalid handshake closes only its own connection", async (t) => {
-  const harness = await makeBed(t);
+  const harness = await createHarness(t);
   const port = await serve(t, harness);
   const client = await harness.ca.issue({ name: "client" });
   const openings = [
@@ -170,7 +170,7 @@ const slowHandshakes = 50;
 test("slow and unfinished handshakes time out, and other clients are served meanwhile", {
   timeout: 120_000,
 }, async (t) => {
-  const harness = await makeBed(t);
+  const harness = await createHarness(t);
   const port = await serve(t, harness, {}, { handshakeTimeoutMs: 1_000 });
   const client = await harness.ca.issue({ name: "client" });
   const hello = await helloOf(harness);
@@ -197,7 +197,7 @@ test("slow and unfinished handshakes time out, and other clients are served mean
 });
 
 test("a handshake may arrive one byte at a time, within the timeout", async (t) => {
-  const harness = await makeBed(t);
+  const harness = await createHarness(t);
   const port = await serve(t, harness);
   const client = await harness.ca.issue({ name: "client" });
   const splitter = createPlainServer((from) => {

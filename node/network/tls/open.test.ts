@@ -3,13 +3,13 @@ import { join } from "node:path";
 import { test } from "node:test";
 import { decide } from "../../config/command-line.ts";
 import { silentLogger } from "../../lib/log.ts";
-import { scratchFolder } from "../../lib/testing/scratch.ts";
+import { scratchDir } from "../../lib/testing/scratch.ts";
 import { openTls } from "./open.ts";
-import { makeBed } from "./testing/bed.ts";
+import { createHarness } from "./testing/harness.ts";
 
 test("a member with an auto-generated certificate never requests client certificates, as in etcd", async (t) => {
-  const dir = scratchFolder(t);
-  const { server: pair, settings } = await makeBed(t);
+  const dir = scratchDir(t);
+  const { server: pair, settings } = await createHarness(t);
   const asksFor = async (flags: readonly string[]): Promise<boolean | undefined> => {
     const decision = decide({
       argv: ["--auto-tls", "--client-cert-auth", `--trusted-ca-file=${settings.trustedCaFile}`, ...flags],

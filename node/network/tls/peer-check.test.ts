@@ -6,8 +6,8 @@ import { silentLogger } from "../../lib/log.ts";
 import { connectWith } from "./connect.ts";
 import { Credentials } from "./credentials.ts";
 import type { TlsSettings } from "./settings.ts";
-import { Authority } from "./testing/authority.ts";
-import { makeBed, serve, type TlsHarness } from "./testing/bed.ts";
+import { createHarness, serve, type TlsHarness } from "./testing/harness.ts";
+import { TestCa } from "./testing/test-ca.ts";
 
 /** Dials with these settings. Returns everything that the server sent, or the connection's error. */
 async function dial(
@@ -25,7 +25,7 @@ async function dial(
 }
 
 test("a dialed peer must have an allowed common name or host name", async (t) => {
-  const harness = await makeBed(t);
+  const harness = await createHarness(t);
   const port = await serve(t, harness);
   const rejection = "rejected: client certificate authentication failed";
   assert.equal(await dial(harness, port, { allowedCns: ["root", "server"] }), "hello http/1.1");
@@ -35,19 +35,19 @@ test("a dialed peer must have an allowed common name or host name", async (t) =>
 });
 
 test("a dialed peer is rejected if its certificate is for another address or from another CA", async (t) => {
-  const harness = await makeBed(t);
+  const harness = await createHarness(t);
   const elsewhere = await harness.ca.issue({ name: "elsewhere", hosts: ["192.0.2.1"] });
   const port = await serve(t, harness, elsewhere);
   assert.match(
     await dial(harness, port, {}),
     /^rejected: x509: certificate is valid for 192\.0\.2\.1, not 127\.0\.0\.1$/,
   );
-  const other = await Authority.create(harness.folder, "other");
+  const other = await TestCa.create(harness.dir, "other");
   assert.match(await dial(harness, port, { trustedCaFile: other.caFile }), /^turned away/);
 });
 
 test("members found by DNS discovery may have certificates for their common domain", async (t) => {
-  const harness = await makeBed(t);
+  const harness = await createHarness(t);
   const common = await harness.ca.issue({ name: "common", hosts: ["example.test"] });
   const port = await serve(t, harness, common);
   assert.equal(await dial(harness, port, {}, "example.test"), "hello http/1.1");

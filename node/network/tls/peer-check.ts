@@ -7,7 +7,7 @@ import { remoteAddressOf } from "../../lib/net/ip-address.ts";
 import type { Alert } from "./alert.ts";
 import type { Credentials } from "./credentials.ts";
 import type { Certificate } from "./go/certificate.ts";
-import { hostNameRefusal, isGoodFor } from "./go/host-name.ts";
+import { hostNameError, isValidFor } from "./go/host-name.ts";
 import type { HostNames } from "./host-names.ts";
 import { sentChainOf } from "./sent-chain.ts";
 import type { TlsSettings } from "./settings.ts";
@@ -61,7 +61,7 @@ export function serverCertificateError(
   try {
     const chain = sentChainOf(socket, trusted, "serverAuth") ?? "tls: received empty certificates message";
     if (typeof chain === "string") return chain;
-    return chain.trustError ?? hostNameRefusal(chain.sent[0], host) ?? nameError(chain.sent[0], settings);
+    return chain.trustError ?? hostNameError(chain.sent[0], host) ?? nameError(chain.sent[0], settings);
   } catch (error) {
     // The caller is an event listener, where an exception would make the member exit.
     return `tls: failed to verify certificate: ${String(error)}`;
@@ -78,7 +78,7 @@ function nameError(
 ): string | undefined {
   const isRejected =
     (allowedCns.length > 0 && !allowedCns.includes(certificate.commonName)) ||
-    (allowedHostnames.length > 0 && !allowedHostnames.some((host) => isGoodFor(certificate, host)));
+    (allowedHostnames.length > 0 && !allowedHostnames.some((host) => isValidFor(certificate, host)));
   return isRejected ? "client certificate authentication failed" : undefined;
 }
 
@@ -96,8 +96,8 @@ async function addressError(
   const hasAddress = certificate.names.some(({ kind }) => kind === "address");
   if (!hasAddress && names.length === 0) return undefined;
   if (isIP(remote) === 0) return `address ${remote}: missing port in address`;
-  if (isGoodFor(certificate, remote)) return undefined;
-  if (names.length === 0) return hostNameRefusal(certificate, remote);
+  if (isValidFor(certificate, remote)) return undefined;
+  if (names.length === 0) return hostNameError(certificate, remote);
   const found = await hostNames.find(names, remote);
   if (found === "yes") return undefined;
   const late = found === "late" ? " (its names were not looked up in time)" : "";

@@ -2,7 +2,7 @@
 
 import { existsSync, mkdirSync, writeFileSync } from "node:fs";
 import type { Logger } from "../../lib/log.ts";
-import { makeSelfSigned } from "./certificates.ts";
+import { createSelfSigned } from "./certificates.ts";
 
 export interface SelfSignedFiles {
   readonly certFile: string;
@@ -18,7 +18,7 @@ export async function selfSignedFiles(
   const files = { certFile: `${dir}/cert.pem`, keyFile: `${dir}/key.pem` };
   if (existsSync(files.certFile) && existsSync(files.keyFile)) return files;
   mkdirSync(dir, { recursive: true, mode: 0o700 });
-  const { certPem, keyPem } = await makeSelfSigned(hosts, validityYears);
+  const { certPem, keyPem } = await createSelfSigned(hosts, validityYears);
   writeFileSync(files.keyFile, keyPem, { mode: 0o600 });
   writeFileSync(files.certFile, certPem, { mode: 0o600 });
   log.warn("automatically generate certificates", { "cert-file": files.certFile, hosts });

@@ -5,7 +5,7 @@
 
 import type { DetailedPeerCertificate, TLSSocket } from "node:tls";
 import { type Certificate, readCertificate } from "./go/certificate.ts";
-import { chainRefusal, type Usage } from "./go/chain.ts";
+import { chainError, type Usage } from "./go/chain.ts";
 
 export interface SentChain {
   /** The leaf certificate is first. */
@@ -32,7 +32,7 @@ export function sentChainOf(
     }
     const [own, ...intermediates] = sent;
     if (own === undefined) return undefined;
-    const reason = chainRefusal({ sent: [own, ...intermediates], trusted, usage, nowMs: Date.now() });
+    const reason = chainError({ sent: [own, ...intermediates], trusted, usage, nowMs: Date.now() });
     return {
       sent: [own, ...intermediates],
       trustError: reason && `tls: failed to verify certificate: ${reason}`,

@@ -12,11 +12,11 @@ import { Credentials } from "./credentials.ts";
 import { ciphersOf, tlsVersionOf } from "./go-names.ts";
 import { HostNames } from "./host-names.ts";
 import { selfSignedFiles } from "./self-signed.ts";
-import { Authority } from "./testing/authority.ts";
-import { ask, makeBed, serve } from "./testing/bed.ts";
+import { ask, createHarness, serve } from "./testing/harness.ts";
+import { TestCa } from "./testing/test-ca.ts";
 
 test("a client with a certificate from the trusted CA is served with its ALPN protocol", async (t) => {
-  const harness = await makeBed(t);
+  const harness = await createHarness(t);
   const port = await serve(t, harness);
   const client = await harness.ca.issue({ name: "client" });
   assert.equal(await ask(harness, port, client), "hello h2");
@@ -25,9 +25,9 @@ test("a client with a certificate from the trusted CA is served with its ALPN pr
 });
 
 test("rejects a missing, untrusted or expired client certificate", async (t) => {
-  const harness = await makeBed(t);
+  const harness = await createHarness(t);
   const port = await serve(t, harness);
-  const other = await Authority.create(harness.folder, "other");
+  const other = await TestCa.create(harness.dir, "other");
   assert.match(await ask(harness, port), /^refused/);
   assert.match(await ask(harness, port, await other.issue({ name: "stranger" })), /^refused/);
   assert.match(
@@ -38,7 +38,7 @@ test("rejects a missing, untrusted or expired client certificate", async (t) => 
 });
 
 test("accepts only certificates with an allowed common name or host name, if these are configured", async (t) => {
-  const harness = await makeBed(t);
+  const harness = await createHarness(t);
   const root = await harness.ca.issue({ name: "a", commonName: "root", hosts: ["a.example"] });
   const guest = await harness.ca.issue({ name: "b", commonName: "guest", hosts: ["b.example"] });
   const byCn = await serve(t, harness, { allowedCns: ["root", "admin"] });
@@ -51,7 +51,7 @@ test("accepts only certificates with an allowed common name or host name, if the
 });
 
 test("the client's IP address must match its certificate's SANs, if it has any", async (t) => {
-  const harness = await makeBed(t);
+  const harness = await createHarness(t);
   const port = await serve(t, harness, { checksClientAddress: true });
   assert.equal(
     await ask(harness, port, await harness.ca.issue({ name: "here", hosts: ["127.0.0.1"] })),
@@ -69,8 +69,8 @@ test("the client's IP address must match its certificate's SANs, if it has any",
 });
 
 test("a certificate is rejected as soon as it is added to the CRL", async (t) => {
-  const harness = await makeBed(t);
-  const crlFile = `${harness.folder}/revoked.crl`;
+  const harness = await createHarness(t);
+  const crlFile = `${harness.dir}/revoked.crl`;
   await harness.ca.revoke(crlFile, []);
   const port = await serve(t, harness, { crlFile });
   const client = await harness.ca.issue({ name: "client" });
@@ -82,8 +82,8 @@ test("a certificate is rejected as soon as it is added to the CRL", async (t) =>
 });
 
 test("an unreadable CRL rejects every client until it is fixed, as in etcd", async (t) => {
-  const harness = await makeBed(t);
-  const crlFile = `${harness.folder}/revoked.crl`;
+  const harness = await createHarness(t);
+  const crlFile = `${harness.dir}/revoked.crl`;
   await harness.ca.revoke(crlFile, []);
   const port = await serve(t, harness, { crlFile });
   const client = await harness.ca.issue({ name: "client" });
@@ -99,10 +99,10 @@ test("an unreadable CRL rejects every client until it is fixed, as in etcd", asy
 });
 
 test("a certificate is rejected when an intermediate CA in its chain is revoked", async (t) => {
-  const harness = await makeBed(t);
-  const crlFile = `${harness.folder}/revoked.crl`;
+  const harness = await createHarness(t);
+  const crlFile = `${harness.dir}/revoked.crl`;
   await harness.ca.revoke(crlFile, []);
-  const { authority: issuer, serial } = await harness.ca.intermediate("below");
+  const { issuer, serial } = await harness.ca.intermediate("below");
   const client = await issuer.issue({ name: "client" });
   const direct = await harness.ca.issue({ name: "direct" });
   const port = await serve(t, harness, { crlFile });
@@ -114,7 +114,7 @@ test("a certificate is rejected when an intermediate CA in its chain is revoked"
 });
 
 test("sessions are never resumed, because resumption would skip chain verification", async (t) => {
-  const harness = await makeBed(t);
+  const harness = await createHarness(t);
   const port = await serve(t, harness);
   const client = await harness.ca.issue({ name: "client" });
   // After each round, the server gets a new certificate.
@@ -142,7 +142,7 @@ test("sessions are never resumed, because resumption would skip chain verificati
 });
 
 test("an unresponsive DNS resolver delays a client only until the deadline", async (t) => {
-  const harness = await makeBed(t);
+  const harness = await createHarness(t);
   const lookups: string[] = [];
   const never = (what: string): Promise<never> => {
     lookups.push(what);
@@ -157,7 +157,7 @@ test("an unresponsive DNS resolver delays a client only until the deadline", asy
 });
 
 test("connections beyond the limit of concurrent handshakes are closed, and verified connections do not count", async (t) => {
-  const harness = await makeBed(t);
+  const harness = await createHarness(t);
   const port = await serve(t, harness, {}, { handshakesMax: 3 });
   const client = await harness.ca.issue({ name: "client" });
   for (let i = 0; i < 10; i++) assert.equal(await ask(harness, port, client), "hello h2");
@@ -175,7 +175,7 @@ test("connections beyond the limit of concurrent handshakes are closed, and veri
 });
 
 test("new connections use a rotated certificate, and a broken key pair leaves the previous one in use", async (t) => {
-  const harness = await makeBed(t);
+  const harness = await createHarness(t);
   const port = await serve(t, harness);
   const client = await harness.ca.issue({ name: "client" });
   const served = async (): Promise<string> => {
@@ -200,16 +200,16 @@ test("new connections use a rotated certificate, and a broken key pair leaves th
 });
 
 test("an unusable key pair fails startup", async (t) => {
-  const harness = await makeBed(t);
-  const missing = { ...harness.settings, certFile: `${harness.folder}/missing.crt` };
+  const harness = await createHarness(t);
+  const missing = { ...harness.settings, certFile: `${harness.dir}/missing.crt` };
   await assert.rejects(Credentials.open(missing, "server", silentLogger), /missing\.crt/);
   writeFileSync(harness.server.keyFile, "no key at all");
   await assert.rejects(Credentials.open(harness.settings, "server", silentLogger));
 });
 
 test("a trusted CA file without a valid certificate fails startup", async (t) => {
-  const harness = await makeBed(t);
-  const trustedCaFile = `${harness.folder}/trusted.crt`;
+  const harness = await createHarness(t);
+  const trustedCaFile = `${harness.dir}/trusted.crt`;
   const assertRejected = (text: string): Promise<void> => {
     writeFileSync(trustedCaFile, text);
     return assert.rejects(
@@ -223,19 +223,19 @@ test("a trusted CA file without a valid certificate fails startup", async (t) =>
 });
 
 test("a self-signed key pair is generated once, is valid for the member's hosts, and has a private key file", async (t) => {
-  const harness = await makeBed(t);
-  const folder = `${harness.folder}/fixtures/client`;
-  const files = await selfSignedFiles(folder, ["127.0.0.1", "localhost"], 1, silentLogger);
+  const harness = await createHarness(t);
+  const dir = `${harness.dir}/fixtures/client`;
+  const files = await selfSignedFiles(dir, ["127.0.0.1", "localhost"], 1, silentLogger);
   assert.equal(statSync(files.keyFile).mode & 0o777, 0o600);
   const before = readFileSync(files.certFile, "utf8");
   const port = await serve(t, harness, { ...files, trustedCaFile: "", requiresClientCert: false });
   assert.equal(await ask(harness, port, undefined, { ca: before }), "hello h2");
-  await selfSignedFiles(folder, ["127.0.0.1"], 1, silentLogger);
+  await selfSignedFiles(dir, ["127.0.0.1"], 1, silentLogger);
   assert.equal(readFileSync(files.certFile, "utf8"), before);
 });
 
 test("the server negotiates only the configured TLS versions and cipher suites", async (t) => {
-  const harness = await makeBed(t);
+  const harness = await createHarness(t);
   const client = await harness.ca.issue({ name: "client" });
   const port = await serve(t, harness, { minVersion: "TLSv1.3" });
   assert.match(await ask(harness, port, client, { maxVersion: "TLSv1.2" }), /^refused/);

@@ -8,7 +8,7 @@ import {
   fixed64,
   integer,
   message,
-  oneInteger,
+  oneofInteger,
   text,
 } from "../../wire/plain-fields.ts";
 
@@ -81,6 +81,6 @@ function encodeSpan(span: Span): Uint8Array {
 
 /** The value is a oneof, so an empty string and a zero are encoded too. */
 function attribute(number: number, key: string, value: string | number): Field {
-  const any = typeof value === "string" ? bytes(1, utf8(value)) : oneInteger(3, value);
+  const any = typeof value === "string" ? bytes(1, utf8(value)) : oneofInteger(3, value);
   return bytes(number, message([text(1, key), bytes(2, any)]));
 }

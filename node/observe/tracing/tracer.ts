@@ -5,7 +5,7 @@ import { randomBytes } from "node:crypto";
 import { setTimeout as delay } from "node:timers/promises";
 import { Client, credentials } from "@grpc/grpc-js";
 import type { Call } from "../../api/call.ts";
-import type { CallTracer, EndOfCall } from "../../api/call-tracer.ts";
+import type { CallTracer, EndSpan } from "../../api/call-tracer.ts";
 import type { Logger } from "../../lib/log.ts";
 import { encodeSpans, type Resource, type Span } from "./otlp.ts";
 
@@ -48,7 +48,7 @@ export class Tracer implements CallTracer {
     this.#timer = setInterval(() => this.#send(), batchMs).unref();
   }
 
-  begin(method: string, call: Call): EndOfCall | undefined {
+  begin(method: string, call: Call): EndSpan | undefined {
     const parent = parentOf(call.metadata.get("traceparent"));
     const isSampled = parent?.isSampled ?? Math.random() * 1_000_000 < this.#options.samplingRatePerMillion;
     if (!isSampled) return undefined;

@@ -4,7 +4,7 @@
 // read twice in one walk. So a damaged file leads to a BoltError, and never to an endless loop.
 
 import { compareBytes, emptyBytes, textOf } from "../../lib/bytes.ts";
-import { fileKindOf, headBytes, insteadOf } from "../../lib/file-kind.ts";
+import { fileKindOf, headBytes, wrongFormatText } from "../../lib/file-kind.ts";
 import {
   BoltError,
   bucketFlag,
@@ -240,7 +240,7 @@ export function notBoltReason(source: ByteSource): string | undefined {
   if (kind?.packing === undefined && metaPositions.some((at) => hasBoltMagic(read(at, metaBytes))))
     return undefined;
   const expected = "an etcd snapshot";
-  if (kind !== undefined) return insteadOf(kind, expected);
+  if (kind !== undefined) return wrongFormatText(kind, expected);
   if (head.length === 0) return `empty, not ${expected}`;
   if (head.every((byte) => byte === 0)) return `filled with zeros at its start, not ${expected}`;
   const again = "copy it again as binary data, without a terminal or a shell that converts text";

@@ -6,7 +6,7 @@ import { textOf, utf8 } from "../../lib/bytes.ts";
 import { isFull } from "../../lib/testing/mode.ts";
 import { flushed, put } from "../testing/engine-contract.ts";
 import { buildGeneration, withGeneration } from "./build-generation.ts";
-import { nodeStoreDisk, StoreFolder } from "./store-folder.ts";
+import { nodeStoreDisk, StoreDir } from "./store-dir.ts";
 import { Crash, crashingDisk } from "./testing/crashing-disk.ts";
 import { closed, newMemberPath, openEngine } from "./testing/test-store.ts";
 import { walkStore } from "./walk.ts";
@@ -22,7 +22,7 @@ function filling(text: string, disk = nodeStoreDisk): (generation: string) => Pr
 }
 
 async function contentOf(memberPath: string): Promise<string | undefined> {
-  if (new StoreFolder(memberPath).livePath === undefined) return undefined;
+  if (new StoreDir(memberPath).livePath === undefined) return undefined;
   const engine = openEngine(memberPath);
   const value = engine.get("meta", key);
   const other = engine.get("lease", utf8("other"));
@@ -32,7 +32,7 @@ async function contentOf(memberPath: string): Promise<string | undefined> {
 }
 
 async function finish(memberPath: string): Promise<void> {
-  const live = new StoreFolder(memberPath).livePath;
+  const live = new StoreDir(memberPath).livePath;
   if (live !== undefined) await new Promise((done) => walkStore(live, done));
 }
 

@@ -6,7 +6,7 @@ import { dirname } from "node:path";
 import type { Engine } from "../../lib/backend.ts";
 import type { FatalError } from "../../lib/fatal.ts";
 import { LmdbEngine, type LmdbEngineOptions } from "./engine.ts";
-import { nodeStoreDisk, type StoreDisk, StoreFolder } from "./store-folder.ts";
+import { nodeStoreDisk, StoreDir, type StoreDisk } from "./store-dir.ts";
 
 /**
  * Creates a new generation, calls `build` to write the store into its empty directory, and makes it live. This process
@@ -18,7 +18,7 @@ export async function buildGeneration(
   build: (generation: string) => Promise<void>,
   disk: StoreDisk = nodeStoreDisk,
 ): Promise<void> {
-  const dir = new StoreFolder(memberPath, disk);
+  const dir = new StoreDir(memberPath, disk);
   const generation = dir.begin();
   try {
     await build(generation);

@@ -10,7 +10,7 @@ import { flushed, put, recordsOf, testEngineContract } from "../testing/engine-c
 import { LmdbEngine } from "./engine.ts";
 import { Environment, lastKeyOf } from "./environment.ts";
 import { emptyStorePages } from "./size.ts";
-import { nodeStoreDisk } from "./store-folder.ts";
+import { nodeStoreDisk } from "./store-dir.ts";
 import { closed, newMemberPath, openEngine, walkAndRemove } from "./testing/test-store.ts";
 
 testEngineContract("lmdb", async () => {

@@ -19,6 +19,7 @@ import { packArena } from "../../lib/collections/arena.ts";
 import { failpoints } from "../../lib/failpoints.ts";
 import { FatalError } from "../../lib/fatal.ts";
 import { withoutSyncs } from "../disk.ts";
+import { asyncUnlinkDisk } from "./async-unlink-disk.ts";
 import { Defragmentation, type DefragmentationEnd } from "./defragment/defragmentation.ts";
 import { MaintenanceOverhead } from "./defragment/maintenance-overhead.ts";
 import { reserveBytes } from "./defragment/recorded-flushes.ts";
@@ -29,9 +30,8 @@ import { readDataFile } from "./pages/data-file.ts";
 import { OverflowWaste } from "./pages/overflow-waste.ts";
 import { pageBytes } from "./pages/page-size.ts";
 import { type HeldPages, StoreReader } from "./reader.ts";
-import { runningDisk } from "./running-disk.ts";
 import { reportedSize } from "./size.ts";
-import { type StoreDisk, StoreFolder } from "./store-folder.ts";
+import { StoreDir, type StoreDisk } from "./store-dir.ts";
 import { StoreThread } from "./store-thread.ts";
 import type { Prepared, WrittenFlush } from "./store-worker.ts";
 
@@ -98,14 +98,14 @@ export class LmdbEngine implements Engine {
   /** Opens the live generation, or creates the first one. Throws a FatalError when the store is damaged. */
   constructor(options: LmdbEngineOptions) {
     const { memberPath, generation, syncs = true } = options;
-    const disk = options.disk ?? (syncs ? runningDisk : withoutSyncs(runningDisk));
+    const disk = options.disk ?? (syncs ? asyncUnlinkDisk : withoutSyncs(asyncUnlinkDisk));
     this.#onFatal = options.onFatal;
     this.#onPhases = options.onPhases;
     this.#memberPath = memberPath;
     this.#disk = disk;
     this.#syncs = syncs;
     const dir =
-      generation ?? orFatal(memberPath, () => liveGeneration(new StoreFolder(memberPath, disk), disk, syncs));
+      generation ?? orFatal(memberPath, () => liveGeneration(new StoreDir(memberPath, disk), disk, syncs));
     this.#open = this.#openStore(dir);
     this.#overhead = new MaintenanceOverhead(sizeOf(disk, this.#open));
   }

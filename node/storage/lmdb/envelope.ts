@@ -10,13 +10,13 @@
 import { crc32 } from "node:zlib";
 import { type Bucket, buckets } from "../../lib/backend.ts";
 import { utf8 } from "../../lib/bytes.ts";
-import { roomBytes } from "../../lib/collections/arena.ts";
+import { paddingBytes } from "../../lib/collections/arena.ts";
 import { crcTables, updateCrc } from "../../lib/crc-tables.ts";
 import { updateCrc32 } from "../../lib/native-crc.ts";
 import type { Page } from "./pages/page.ts";
 
 /** The write buffer reserves this many bytes after each value, so the trailer can be written in place. */
-export const trailerBytes = roomBytes;
+export const trailerBytes = paddingBytes;
 const format = 1;
 const flags = 0;
 

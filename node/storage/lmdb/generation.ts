@@ -4,9 +4,9 @@ import type { StoreGeneration } from "../../lib/backend.ts";
 import { FatalError } from "../../lib/fatal.ts";
 import { dataFileName, Environment, lockFileName } from "./environment.ts";
 import { extendDataFile, readDataFile } from "./pages/data-file.ts";
-import { faultOfFreeList } from "./pages/free-list.ts";
+import { checkFreeList } from "./pages/free-list.ts";
 import { probeStore } from "./probe.ts";
-import type { StoreDisk, StoreFolder } from "./store-folder.ts";
+import type { StoreDir, StoreDisk } from "./store-dir.ts";
 
 export class LmdbGeneration implements StoreGeneration {
   readonly path: string;
@@ -19,7 +19,7 @@ export class LmdbGeneration implements StoreGeneration {
 }
 
 /** Returns the path of the live generation after checking that it is safe to open. No environment on it may be open. */
-export function liveGeneration(storeDir: StoreFolder, disk: StoreDisk, syncs: boolean): string {
+export function liveGeneration(storeDir: StoreDir, disk: StoreDisk, syncs: boolean): string {
   const live = storeDir.livePath ?? createGeneration(storeDir, syncs);
   prepareGeneration(live, disk);
   return live;
@@ -33,7 +33,7 @@ export function prepareGeneration(dir: string, disk: StoreDisk): void {
   }
   const dataFile = readDataFile(disk, file);
   if (dataFile.isShort) {
-    const problem = faultOfFreeList(disk, file, dataFile) ?? probeStore(dir);
+    const problem = checkFreeList(disk, file, dataFile) ?? probeStore(dir);
     if (problem !== undefined) {
       const text = `${file} ends at byte ${dataFile.fileBytes}, before its last page: ${problem}`;
       throw new FatalError("STORE_DAMAGED", text, { file, offset: dataFile.fileBytes });
@@ -47,7 +47,7 @@ export function prepareGeneration(dir: string, disk: StoreDisk): void {
 }
 
 /** Creates a store with all buckets and without records. */
-function createGeneration(storeDir: StoreFolder, syncs: boolean): string {
+function createGeneration(storeDir: StoreDir, syncs: boolean): string {
   const path = storeDir.begin();
   const environment = new Environment(path, { syncs });
   storeDir.publish(path);

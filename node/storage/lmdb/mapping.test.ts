@@ -4,7 +4,7 @@ import { mkdtempSync, readFileSync, rmSync, statSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { test } from "node:test";
-import { scratchFolder } from "../../lib/testing/scratch.ts";
+import { scratchDir } from "../../lib/testing/scratch.ts";
 import { dataFileName, Environment, lockFileName } from "./environment.ts";
 import { fitMapping } from "./mapping.ts";
 
@@ -25,7 +25,7 @@ test("the data file keeps a single memory mapping while it grows", async () => {
 });
 
 test("the lock file is fully allocated, so writing to it cannot fail on a full disk", async (t) => {
-  const dir = scratchFolder(t);
+  const dir = scratchDir(t);
   const environment = new Environment(dir);
   const { size, blocks } = statSync(join(dir, lockFileName));
   await new Promise<void>((resolve) => environment.close(resolve));

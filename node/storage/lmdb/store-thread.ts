@@ -6,6 +6,7 @@ import { must } from "../../lib/assert.ts";
 import { FatalError } from "../../lib/fatal.ts";
 import { smallYoungGeneration } from "../../lib/memory/garbage.ts";
 import { siblingModule } from "../../lib/sibling-module.ts";
+import { ExitLock } from "./exit-lock.ts";
 import type {
   FromStoreWorker,
   ResultOf,
@@ -13,7 +14,6 @@ import type {
   StoreWorkerData,
   ToStoreWorker,
 } from "./store-worker.ts";
-import { ExitLock } from "./turn.ts";
 
 /** How long process exit waits for a transaction. One takes tens of milliseconds, so a longer wait means a hung disk. */
 const exitWaitMs = 10_000;

@@ -3,12 +3,12 @@ import { once } from "node:events";
 import { writeFileSync } from "node:fs";
 import { test } from "node:test";
 import { Worker } from "node:worker_threads";
-import { scratchFolder } from "../../lib/testing/scratch.ts";
+import { scratchDir } from "../../lib/testing/scratch.ts";
+import { ExitLock } from "./exit-lock.ts";
 import type { StoreWorkerData, ToStoreWorker } from "./store-worker.ts";
-import { ExitLock } from "./turn.ts";
 
 test("a failed worker does not block a process exit that began for another reason", async (t) => {
-  const file = `${scratchFolder(t)}/file`;
+  const file = `${scratchDir(t)}/file`;
   writeFileSync(file, "");
   const lock = new ExitLock();
   const workerData: StoreWorkerData = { memberPath: file, lockMemory: lock.memory, syncs: true };

@@ -5,15 +5,15 @@ import { parentPort, workerData } from "node:worker_threads";
 import { must, never } from "../../lib/assert.ts";
 import type { FatalDetails, FatalReason } from "../../lib/fatal.ts";
 import { nodeDisk, withoutSyncs } from "../disk.ts";
+import { asyncUnlinkDisk } from "./async-unlink-disk.ts";
 import { FlushRecorder } from "./defragment/recorded-flushes.ts";
 import { dataFileName, Environment, lockFileName } from "./environment.ts";
 import { availableBytesAt, fatalOfFailedWrite, fatalOfStoreError } from "./errors.ts";
+import { ExitLock, type ExitLockMemory } from "./exit-lock.ts";
 import { createLockFile } from "./mapping.ts";
-import { runningDisk } from "./running-disk.ts";
+import { StoreDir } from "./store-dir.ts";
 import { type FlushedStore, StoreFlusher } from "./store-flusher.ts";
-import { StoreFolder } from "./store-folder.ts";
 import { formatOf } from "./store-format.ts";
-import { ExitLock, type ExitLockMemory } from "./turn.ts";
 
 export interface StoreWorkerData {
   readonly memberPath: string;
@@ -31,7 +31,7 @@ interface WriteRequest {
   readonly recordPath: string | undefined;
 }
 
-/** `dir` is a generation's directory. The generation requests correspond to the methods of StoreFolder. */
+/** `dir` is a generation's directory. The generation requests correspond to the methods of StoreDir. */
 export type StoreRequest =
   | WriteRequest
   | { readonly kind: "begin" }
@@ -88,7 +88,7 @@ const { memberPath, lockMemory, syncs } = workerData as StoreWorkerData;
 const lock = new ExitLock(lockMemory);
 const recorder = new FlushRecorder(nodeDisk);
 const stores = new Map<string, OpenStore>();
-let storeDir: StoreFolder | undefined;
+let storeDir: StoreDir | undefined;
 
 lock.release();
 
@@ -162,8 +162,8 @@ function close(dir: string, done: () => void): void {
 }
 
 /** The first call precedes the creation of any generation, so it cannot mistake a new generation for a leftover. */
-function generations(): StoreFolder {
-  storeDir ??= new StoreFolder(memberPath, syncs ? runningDisk : withoutSyncs(runningDisk));
+function generations(): StoreDir {
+  storeDir ??= new StoreDir(memberPath, syncs ? asyncUnlinkDisk : withoutSyncs(asyncUnlinkDisk));
   return storeDir;
 }
 

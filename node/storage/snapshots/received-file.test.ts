@@ -1,14 +1,14 @@
 import assert from "node:assert/strict";
 import { readdirSync, readFileSync, statSync } from "node:fs";
 import { test } from "node:test";
-import { scratchFolder } from "../../lib/testing/scratch.ts";
+import { scratchDir } from "../../lib/testing/scratch.ts";
 import { spareBytes } from "../free-space.ts";
 import { ReceivedFile } from "./received-file.ts";
 
 const mebibyte = 1024 * 1024;
 
 test("rejects an announced snapshot before writing if the file and its store would not fit on the disk", async (t) => {
-  const dir = scratchFolder(t);
+  const dir = scratchDir(t);
   const free = async (): Promise<number> => spareBytes + 1999;
   await assert.rejects(ReceivedFile.create(dir, "file", 1000, free), {
     code: "ENOSPC",
@@ -23,7 +23,7 @@ test("rejects an announced snapshot before writing if the file and its store wou
 });
 
 test("stops writing a snapshot of unknown size when only the disk reserve is left", async (t) => {
-  const dir = scratchFolder(t);
+  const dir = scratchDir(t);
   let freeBytes = spareBytes + 40 * mebibyte;
   const file = await ReceivedFile.create(dir, "file", undefined, async () => freeBytes);
   const write = async (): Promise<void> => {
@@ -43,7 +43,7 @@ test("stops writing a snapshot of unknown size when only the disk reserve is lef
 });
 
 test("keeps a complete file until it is removed, and requires free space for its store", async (t) => {
-  const dir = scratchFolder(t);
+  const dir = scratchDir(t);
   let freeBytes = spareBytes + 10;
   const file = await ReceivedFile.create(dir, "file", undefined, async () => freeBytes);
   await file.write(Uint8Array.of(1, 2, 3));
@@ -60,7 +60,7 @@ test("keeps a complete file until it is removed, and requires free space for its
 });
 
 test("buffers small writes, and stores all bytes in order", async (t) => {
-  const file = await ReceivedFile.create(scratchFolder(t), "file", undefined);
+  const file = await ReceivedFile.create(scratchDir(t), "file", undefined);
   const sizes = new Set<number>();
   const pieces: Uint8Array[] = [];
   for (let number = 0; number < 40; number++) {

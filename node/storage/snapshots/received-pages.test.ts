@@ -8,7 +8,7 @@ import { type BackendReader, buckets, type EngineOperation } from "../../lib/bac
 import { concatBytes, emptyBytes } from "../../lib/bytes.ts";
 import type { FatalError } from "../../lib/fatal.ts";
 import { SeededRandom } from "../../lib/random.ts";
-import { scratchFolder } from "../../lib/testing/scratch.ts";
+import { scratchDir } from "../../lib/testing/scratch.ts";
 import { nodeDisk } from "../disk.ts";
 import { LmdbEngine } from "../lmdb/engine.ts";
 import { readStoreFile } from "../lmdb/pages/file-reader.ts";
@@ -171,7 +171,7 @@ test("a copy that holds its final view completes even if the store is defragment
       await flushed(source, changes(random, 100));
     },
   });
-  const pages = await ReceivedPages.create(scratchFolder(t), 0);
+  const pages = await ReceivedPages.create(scratchDir(t), 0);
   for (let piece = await file.next(); piece !== undefined; piece = await file.next())
     await pages.write([piece]);
   file.close();
@@ -202,7 +202,7 @@ test("rejects pages that do not form a complete store", async (t) => {
   await flushed(source, [put("key", "00000001", "v".repeat(20_000))]);
   const whole = await allPages(source);
   const receive = async (bytes: Uint8Array): Promise<void> => {
-    const pages = await ReceivedPages.create(scratchFolder(t), 0);
+    const pages = await ReceivedPages.create(scratchDir(t), 0);
     try {
       await pages.write([bytes]);
       await pages.finish();

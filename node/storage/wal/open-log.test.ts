@@ -2,13 +2,13 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { nodeId } from "../../lib/ids.ts";
 import { mebibyte } from "../../lib/memory-limit.ts";
-import { scratchFolder } from "../../lib/testing/scratch.ts";
+import { scratchDir } from "../../lib/testing/scratch.ts";
 import { nodeDisk, withoutSyncs } from "../disk.ts";
 import { createLog, openLog, walOptions } from "./open-log.ts";
 import { Wal } from "./wal.ts";
 
 test("loads only the entries that the store has not applied when the WAL is long", (t) => {
-  const location = { disk: withoutSyncs(nodeDisk), memberDir: scratchFolder(t), segmentBytes: 8 * mebibyte };
+  const location = { disk: withoutSyncs(nodeDisk), memberDir: scratchDir(t), segmentBytes: 8 * mebibyte };
   const { position } = createLog(location, { nodeId: nodeId(1), clusterId: 7n });
   const wal = new Wal(walOptions(location), position);
   for (let index = 1; index <= 80; index++) {

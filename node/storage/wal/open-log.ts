@@ -9,7 +9,7 @@ import { FatalError } from "../../lib/fatal.ts";
 import { fitToMemory, mebibyte } from "../../lib/memory-limit.ts";
 import type { HardState } from "../../wire/raft.ts";
 import type { WalMetadata } from "../../wire/raft-codec.ts";
-import { type Disk, fatalOfDisk, makeDirectory } from "../disk.ts";
+import { type Disk, ensureDir, fatalOfDisk } from "../disk.ts";
 import { readWal, type WalReading, walExists } from "./read.ts";
 import { repairWal } from "./repair.ts";
 import {
@@ -85,7 +85,7 @@ export function openLog(
 function makeSnapDirectory({ disk, memberDir }: LogOptions): void {
   const directory = snapDirectory(memberDir);
   try {
-    makeDirectory(disk, directory);
+    ensureDir(disk, directory);
   } catch (error) {
     throw fatalOfDisk(error, directory);
   }

@@ -10,7 +10,7 @@
 import { assert, must } from "../../lib/assert.ts";
 import type { Entry, HardState } from "../../wire/raft.ts";
 import { raftCodecs, type WalMetadata, type WalSnapshot } from "../../wire/raft-codec.ts";
-import { type Disk, type DiskFile, fatalOfDisk, makeDirectory } from "../disk.ts";
+import { type Disk, type DiskFile, ensureDir, fatalOfDisk } from "../disk.ts";
 import { emptyHardState } from "./fold.ts";
 import { recordTypes } from "./frame.ts";
 import { FrameBuffer } from "./frame-buffer.ts";
@@ -59,7 +59,7 @@ export function createWal(options: WalOptions, metadata: WalMetadata): WalPositi
   const segment = { sequence: 0, firstIndex: 0 };
   head.addMark(segment.sequence, head.length);
   try {
-    makeDirectory(disk, directory);
+    ensureDir(disk, directory);
     const file = preallocate(disk, directory, options.segmentBytes ?? defaultSegmentBytes);
     activate(disk, directory, segment, file, head.bytes);
     disk.close(file);

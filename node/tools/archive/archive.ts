@@ -133,7 +133,7 @@ export class Archive {
 }
 
 /** Returns the error if it is an ArchiveError, and rethrows it otherwise. */
-export function faultOf(error: unknown): ArchiveError {
+export function asArchiveError(error: unknown): ArchiveError {
   if (error instanceof ArchiveError) return error;
   throw error;
 }

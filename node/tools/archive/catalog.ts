@@ -1,7 +1,7 @@
 // Reads an archive's JSON records. A missing or damaged record affects only its range, and as little of it as possible.
 
 import type { StoredFile } from "../object-store/store.ts";
-import { type Archive, faultOf } from "./archive.ts";
+import { type Archive, asArchiveError } from "./archive.ts";
 import {
   ArchiveError,
   type BaseRecord,
@@ -95,7 +95,7 @@ async function readRange(
     archive
       .read(name)
       .then((bytes) => bytes && decode(bytes, name))
-      .catch(faultOf);
+      .catch(asArchiveError);
   // Read the head record first: retention never deletes the base snapshot that it names, and the listing may be older.
   const anyHead = await read(names.head(number), decodeHead);
   const recorded = new Map<string, BaseRecord | ArchiveError>();

@@ -6,7 +6,7 @@ import { cpSync, readdirSync, readFileSync, renameSync, rmSync, truncateSync, wr
 import { join } from "node:path";
 import { type TestContext, test } from "node:test";
 import { isFull } from "../../lib/testing/mode.ts";
-import { scratchFolder } from "../../lib/testing/scratch.ts";
+import { scratchDir } from "../../lib/testing/scratch.ts";
 import { runInProcess } from "../testing/run.ts";
 import { decodeSegment, encodeSegment, names, type SegmentHeader } from "./format.ts";
 
@@ -20,7 +20,7 @@ async function rehearsed(location: string, ...flags: readonly string[]) {
 }
 
 function copy(t: TestContext): { readonly dir: string; readonly location: string } {
-  const dir = scratchFolder(t);
+  const dir = scratchDir(t);
   cpSync(stored, join(dir, "archive"), { recursive: true });
   return { dir, location: join(dir, "archive") };
 }

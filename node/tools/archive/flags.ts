@@ -3,7 +3,7 @@
 import type { Arguments, Flags } from "../../common/cli/flags.ts";
 import { type Command, type CommandResult, type Context, fail } from "../command.ts";
 import { serverOf, storageFlags, storageHelp } from "../object-store/flags.ts";
-import { openStore, parseFolder } from "../object-store/location.ts";
+import { openStore, parseDir } from "../object-store/location.ts";
 import { uriOf } from "../object-store/store.ts";
 import { Archive } from "./archive.ts";
 import { type Overview, rowsOf, timeText } from "./overview.ts";
@@ -26,7 +26,7 @@ export function onArchive(
     wordCount: [1, 1],
     flags: { ...command.flags, ...storageFlags },
     async run(context) {
-      const location = parseFolder(context.words[0] ?? "", serverOf(context.given));
+      const location = parseDir(context.words[0] ?? "", serverOf(context.given));
       return command.run({
         ...context,
         archive: new Archive(await openStore(location)),

@@ -2,7 +2,7 @@
 
 import { must } from "../../lib/assert.ts";
 import type { TimeMark } from "../../wire/rpc.ts";
-import { type Archive, faultOf } from "./archive.ts";
+import { type Archive, asArchiveError } from "./archive.ts";
 import { ArchiveError, type BaseRecord, marksOf, type RangeRecord, type SegmentHeader } from "./format.ts";
 import type { Row } from "./overview.ts";
 
@@ -43,7 +43,7 @@ export async function timeOfRevision(
   const fault = await bisect(archive, range, { first: base.sequence, last: lastSequence }, (header) => {
     found = marksOf(header).find((mark) => mark.revision >= revision) ?? found;
     return (header.lastMark?.revision ?? 0) < revision;
-  }).catch(faultOf);
+  }).catch(asArchiveError);
   return fault === undefined ? found?.timeMs : undefined;
 }
 

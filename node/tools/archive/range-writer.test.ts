@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { setImmediate, setTimeout as sleep } from "node:timers/promises";
 import { SeededRandom } from "../../lib/random.ts";
-import { scratchFolder } from "../../lib/testing/scratch.ts";
+import { scratchDir } from "../../lib/testing/scratch.ts";
 import { realClock } from "../../observe/real-clock.ts";
 import { packEntries, unpackEntries } from "../../wire/packed-entries.ts";
 import type { Entry } from "../../wire/raft.ts";
@@ -76,7 +76,7 @@ async function storedEntries(archive: Archive): Promise<readonly Entry[]> {
 }
 
 test("concurrent writers with different batches and lost responses store each entry exactly once", async (t) => {
-  const archive = new Archive(new FileStore(`${scratchFolder(t)}/`));
+  const archive = new Archive(new FileStore(`${scratchDir(t)}/`));
   const log = Array.from(
     { length: 200 },
     (_, i): Entry => ({ type: "EntryNormal", term: 1, index: i + 1, data: Uint8Array.of(i) }),
@@ -104,7 +104,7 @@ test("concurrent writers with different batches and lost responses store each en
 });
 
 test("a writer buffers a bounded amount during a storage outage, and loses no entry", async (t) => {
-  const archive = new Archive(new FileStore(`${scratchFolder(t)}/`));
+  const archive = new Archive(new FileStore(`${scratchDir(t)}/`));
   const outage = Promise.withResolvers<void>();
   const writer = writerOn(archive, (request) => outage.promise.then(request));
   const running = writer.run();

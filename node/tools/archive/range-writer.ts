@@ -8,7 +8,7 @@ import { GarbageLimit } from "../../lib/memory/garbage.ts";
 import { fitToMemory, mebibyte } from "../../lib/memory-limit.ts";
 import { packedBytesOf, unpackEntries } from "../../wire/packed-entries.ts";
 import { type Packing, pack, packedBy } from "../snapshot/packing.ts";
-import { type Archive, faultOf, type Tail, tailAfter } from "./archive.ts";
+import { type Archive, asArchiveError, type Tail, tailAfter } from "./archive.ts";
 import {
   ArchiveError,
   encodeRecord,
@@ -210,7 +210,7 @@ export class RangeWriter {
 
   async #read(sequence: number): Promise<Segment | undefined> {
     const { archive, range, retrying } = this.#options;
-    const segment = await retrying(() => archive.segment(range, sequence).catch(faultOf));
+    const segment = await retrying(() => archive.segment(range, sequence).catch(asArchiveError));
     return segment instanceof ArchiveError ? undefined : segment;
   }
 

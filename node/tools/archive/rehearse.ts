@@ -15,7 +15,7 @@ import { ArchiveError } from "./format.ts";
 import { overviewOf } from "./overview.ts";
 import { findPoint } from "./points.ts";
 import type { Workspace } from "./replay.ts";
-import { type Restored, restoreOnTrial } from "./restore.ts";
+import { type Restored, trialRestore } from "./restore.ts";
 
 const waitSecondsMax = 120;
 
@@ -37,7 +37,7 @@ export async function rehearse(
     workspace,
   );
   const point = await findPoint(archive, { kind: "revision", revision, timeline });
-  const restored = await restoreOnTrial(
+  const restored = await trialRestore(
     { archive, point, workspace },
     { compactRevision: live.compactRevision },
   );

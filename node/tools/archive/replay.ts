@@ -7,7 +7,7 @@ import { join } from "node:path";
 import { pipeline } from "node:stream/promises";
 import { Applier } from "../../core/apply/applier.ts";
 import { type ReadEntry, readEntry } from "../../core/apply/entry.ts";
-import { refuseForeignState } from "../../core/apply/foreign-state.ts";
+import { checkStoreVersion } from "../../core/apply/store-version.ts";
 import { Lessor } from "../../core/lease/lessor.ts";
 import { Members } from "../../core/membership/members.ts";
 import { Overlay } from "../../core/mvcc/overlay/overlay.ts";
@@ -140,7 +140,7 @@ export class Replay {
 
   constructor(engine: Engine, minTtlSeconds: number) {
     const backend = new Overlay(engine, { changesMin: 1000, roundBytes: 4 * flushBytes });
-    refuseForeignState(backend);
+    checkStoreVersion(backend);
     const lessor = new Lessor(backend, { minTtlSeconds });
     const store = new Store(backend, { leases: lessor, hashesCompactions: false });
     const hub = new WatchHub({ history: store.history, random: new SeededRandom(0), onSyncWanted() {} });

@@ -19,7 +19,7 @@ import { damageOf, highestRevisionOf, type Overview, overviewOf } from "./overvi
 import { findPoint, type Target } from "./points.ts";
 import { rehearse } from "./rehearse.ts";
 import type { Workspace } from "./replay.ts";
-import { countKeys, type Restored, restoreOnTrial, restoreToSnapshot } from "./restore.ts";
+import { countKeys, type Restored, restoreToSnapshot, trialRestore } from "./restore.ts";
 import { inWorkspace, progressOn, workspaceFlags } from "./workspace.ts";
 
 const pointFlags: Flags = {
@@ -142,7 +142,7 @@ async function runRehearsal(context: ArchiveContext): Promise<Result> {
     if (damage !== undefined) throw new ArchiveError(damage);
     const restored = await inWorkspace(context, async (workspace) =>
       cluster === undefined
-        ? restoreOnTrial(await restoreJobOf({ archive, overview, workspace }, target), { loginCheck })
+        ? trialRestore(await restoreJobOf({ archive, overview, workspace }, target), { loginCheck })
         : rehearse(archive, cluster, workspace),
     );
     const highestRevision = Math.max(restored.revision, highestRevisionOf(overview));

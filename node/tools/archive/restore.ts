@@ -11,7 +11,7 @@ import { nodeDisk, withoutSyncs } from "../../storage/disk.ts";
 import { writeBuckets, writeNew } from "../datadir/export-data-dir.ts";
 import { loginProblemOf } from "../snapshot/login-check.ts";
 import type { Content, VerifyOptions } from "../snapshot/verify.ts";
-import { faultOf } from "./archive.ts";
+import { asArchiveError } from "./archive.ts";
 import type { Point } from "./points.ts";
 import { type Replay, type RestoreJob, withReplay } from "./replay.ts";
 
@@ -45,7 +45,7 @@ export async function restoreToSnapshot(job: RestoreJob): Promise<Restored & { r
  * Replays up to the point and hashes the store. A KV hash depends on the last compaction, so for a comparison with a
  * cluster, `compactRevision` is the cluster's. With `loginCheck`, `loginProblem` says why the store would reject that login.
  */
-export function restoreOnTrial(
+export function trialRestore(
   job: RestoreJob,
   {
     compactRevision = -1,
@@ -74,9 +74,9 @@ export async function countKeys({ archive, point, workspace }: RestoreJob): Prom
     const last = lastSequence < base.sequence ? base : (await archive.segment(range, lastSequence)).header;
     const isLong = base.snapshotBytes + last.totalBytes - base.totalBytes > countedBytesMax;
     if (isLong || lastSequence - base.sequence > countedSegmentsMax) return undefined;
-    return (await restoreOnTrial({ archive, point, workspace: { ...workspace, directory } })).totalKeys;
+    return (await trialRestore({ archive, point, workspace: { ...workspace, directory } })).totalKeys;
   } catch (error) {
-    faultOf(error);
+    asArchiveError(error);
     return undefined;
   } finally {
     await rm(directory, { recursive: true, force: true });

@@ -5,7 +5,7 @@ import { dirname, join } from "node:path";
 import { test } from "node:test";
 import { SeededRandom } from "../../lib/random.ts";
 import { isFull } from "../../lib/testing/mode.ts";
-import { scratchFolder } from "../../lib/testing/scratch.ts";
+import { scratchDir } from "../../lib/testing/scratch.ts";
 import type { TimeMark } from "../../wire/rpc.ts";
 import { FileStore } from "../object-store/file-store.ts";
 import { Archive, emptyTailOf, type Tail, tailAfter } from "./archive.ts";
@@ -91,7 +91,7 @@ async function pruneWith(archive: Archive, windowMs: number): Promise<number> {
 test("after retention, every time in the recovery window is still restorable, and older ranges are deleted", async (t) => {
   let deletedCount = 0;
   for (let seed = 0; seed < (isFull ? 12 : 3); seed++) {
-    const dir = scratchFolder(t);
+    const dir = scratchDir(t);
     const random = new SeededRandom(seed);
     const ranges = writeArchive(dir, random);
     const archive = new Archive(new FileStore(`${dir}/`));
@@ -134,7 +134,7 @@ test("after retention, every time in the recovery window is still restorable, an
 });
 
 test("nothing is deleted while the current range has no base snapshot", async (t) => {
-  const dir = scratchFolder(t);
+  const dir = scratchDir(t);
   writeArchive(dir, new SeededRandom(1));
   for (const name of globSync(`${dir}/bases/00000${rangeCount}-*.db`)) rmSync(name);
   assert.equal(await pruneWith(new Archive(new FileStore(`${dir}/`)), 1), 0);

@@ -1,6 +1,6 @@
 // Finds out which parts of one range can be restored, from a listing of its segments and a few of their headers.
 
-import { type Archive, emptyTailOf, faultOf, type Tail, tailAfter } from "./archive.ts";
+import { type Archive, asArchiveError, emptyTailOf, type Tail, tailAfter } from "./archive.ts";
 import type { Damage, Range } from "./catalog.ts";
 import {
   ArchiveError,
@@ -75,7 +75,7 @@ export async function stateOf(archive: Archive, range: Range, scope: ListScope):
   const tailAt = async (sequence: number): Promise<Tail | undefined> => {
     if (tails.has(sequence) || holes.some(([first, last]) => first <= sequence && sequence <= last))
       return tails.get(sequence);
-    const segment = await archive.segment(record, sequence).catch(faultOf);
+    const segment = await archive.segment(record, sequence).catch(asArchiveError);
     if (segment instanceof ArchiveError) damage.push({ text: segment.message, sequence });
     else tails.set(sequence, tailAfter(segment));
     return tails.set(sequence, tails.get(sequence)).get(sequence);

@@ -1,7 +1,7 @@
 // Reads every file that a restore could need, and checks checksums and the chain of segments. With the private key, it also
 // decrypts them. Files that retention deletes meanwhile are skipped.
 
-import { type Archive, checkFollows, entriesOf, faultOf } from "./archive.ts";
+import { type Archive, asArchiveError, checkFollows, entriesOf } from "./archive.ts";
 import { catalogOf } from "./catalog.ts";
 import { type BaseRecord, names } from "./format.ts";
 import { damageOf, type Overview, overviewOf } from "./overview.ts";
@@ -33,7 +33,7 @@ export async function verifyArchive(
       try {
         return await work();
       } catch (error) {
-        const { message } = faultOf(error);
+        const { message } = asArchiveError(error);
         const stored =
           (await catalogOf(archive)).ranges.find((one) => one.record.id === record.id)?.baseFiles ?? [];
         kept = kept.filter((base) => stored.some(({ name }) => name === names.base(record.number, base)));
@@ -100,7 +100,7 @@ export async function checkKeys(
       try {
         for await (const _ of archive.snapshot(record, base, identities)) break;
       } catch (error) {
-        problems.push(faultOf(error).message);
+        problems.push(asArchiveError(error).message);
       }
     }
   }

@@ -4,7 +4,7 @@ import { mkdirSync, mkdtempSync, rmSync } from "node:fs";
 import { constants, tmpdir } from "node:os";
 import { join } from "node:path";
 import type { Flags } from "../../common/cli/flags.ts";
-import { endProcess } from "../../lib/end-process.ts";
+import { exitProcess } from "../../lib/exit-process.ts";
 import type { Context, Terminal } from "../command.ts";
 import { identitiesOf, identityFlag } from "../snapshot/flags.ts";
 import type { Workspace } from "./replay.ts";
@@ -38,7 +38,7 @@ export async function inWorkspace<T>(
   const remove = () => rmSync(directory, { recursive: true, force: true });
   const interrupt = (signal: NodeJS.Signals) => {
     remove();
-    endProcess(128 + constants.signals[signal]);
+    exitProcess(128 + constants.signals[signal]);
   };
   process.on("SIGINT", interrupt).on("SIGTERM", interrupt);
   try {

@@ -6,7 +6,7 @@ import { readFileSync } from "node:fs";
 import { isIPv6 } from "node:net";
 import type { Arguments } from "../../common/cli/flags.ts";
 import { secureContextOf } from "../../lib/pem-files.ts";
-import { systemWords } from "../../lib/text/system-errors.ts";
+import { describeSystemError } from "../../lib/text/system-errors.ts";
 import { withStoreOf } from "../archive/replay.ts";
 import { inWorkspace, workspaceFlags } from "../archive/workspace.ts";
 import { type Command, type Context, fail, listenAddressOf, printed, type Terminal } from "../command.ts";
@@ -96,7 +96,7 @@ async function serve(sessions: Sessions, listener: Listener, { write }: Terminal
     startConsole({ ...listener, port, sessions }).catch((error: NodeJS.ErrnoException) => {
       if (error.code === "EADDRINUSE" && isAutoPort && port !== 0) return start(0);
       if (error.syscall !== "listen" && error.syscall !== "getaddrinfo") throw error;
-      throw new Error(`cannot listen on ${address}:${port}: ${systemWords(error)}`);
+      throw new Error(`cannot listen on ${address}:${port}: ${describeSystemError(error)}`);
     });
   const port = await start(listener.port);
   const stopped = Promise.race([once(process, "SIGINT"), once(process, "SIGTERM")]);

@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { type TestContext, test } from "node:test";
 import { utf8 } from "../../lib/bytes.ts";
 import { nodeId } from "../../lib/ids.ts";
-import { scratchFolder } from "../../lib/testing/scratch.ts";
+import { scratchDir } from "../../lib/testing/scratch.ts";
 import { nodeDisk } from "../../storage/disk.ts";
 import { createLog, type LogOptions, openLog, walOptions } from "../../storage/wal/open-log.ts";
 import { Wal } from "../../storage/wal/wal.ts";
@@ -11,7 +11,7 @@ import { commitLog } from "./commit-log.ts";
 
 /** Creates a WAL with entries of these types, starting at index 1. */
 function logOf(t: TestContext, commit: number, ...types: readonly Entry["type"][]): LogOptions {
-  const memberDir = scratchFolder(t);
+  const memberDir = scratchDir(t);
   const options: LogOptions = { disk: nodeDisk, memberDir };
   const created = createLog(options, { nodeId: nodeId(1n), clusterId: 9n });
   const wal = new Wal(walOptions(options), created.position);

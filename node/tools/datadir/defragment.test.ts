@@ -4,12 +4,12 @@ import { test } from "node:test";
 import { Overlay } from "../../core/mvcc/overlay/overlay.ts";
 import { textOf, utf8 } from "../../lib/bytes.ts";
 import { silentLogger } from "../../lib/log.ts";
-import { scratchFolder } from "../../lib/testing/scratch.ts";
+import { scratchDir } from "../../lib/testing/scratch.ts";
 import { closed, openEngine } from "../../storage/lmdb/testing/test-store.ts";
 import { defragmentDataDir } from "./defragment.ts";
 
 test("defrag merges a killed member's postponed index changes, so that an earlier release can open the store", async (t) => {
-  const dataDir = scratchFolder(t);
+  const dataDir = scratchDir(t);
   const memberPath = `${dataDir}/member`;
   mkdirSync(memberPath, { mode: 0o700 });
   const format = (): string => {

@@ -4,9 +4,9 @@
 
 import { rmSync } from "node:fs";
 import { dataVersionOf } from "../../core/membership/cluster-version.ts";
-import { wholeRecords } from "../../core/mvcc/unfinished.ts";
+import { completeRecords } from "../../core/mvcc/unfinished.ts";
 import { checkDataDir } from "../../datadir/check-data-dir.ts";
-import { findMismatch } from "../../datadir/store-fit.ts";
+import { findMismatch } from "../../datadir/store-match.ts";
 import { withStore } from "../../datadir/stored-state.ts";
 import { type BackendReader, type Bucket, etcdBucketsByName } from "../../lib/backend.ts";
 import { compareBytes, emptyBytes, textOf, utf8 } from "../../lib/bytes.ts";
@@ -14,8 +14,8 @@ import type { Logger } from "../../lib/log.ts";
 import { etcdRecordsOf } from "../../lib/named-records.ts";
 import { BoltWriter, metaPagesBytes } from "../../storage/bbolt/writer.ts";
 import { dataDirPaths, openDataDir } from "../../storage/data-dir.ts";
-import { type Disk, type DiskFile, makeDirectory, nodeDisk } from "../../storage/disk.ts";
-import { refuseWhileEtcdRuns } from "../../storage/etcd-lock.ts";
+import { type Disk, type DiskFile, ensureDir, nodeDisk } from "../../storage/disk.ts";
+import { rejectIfEtcdRuns } from "../../storage/etcd-lock.ts";
 import type { WalReading } from "../../storage/wal/read.ts";
 import { segmentName } from "../../storage/wal/segments.ts";
 import { snapName } from "../../storage/wal/snap-file.ts";
@@ -47,7 +47,7 @@ export async function exportDataDir({ dataDir, walDir, out, log }: ExportOptions
   try {
     const walDirectory = walDir ?? wal;
     const { reading, generation } = await partsOf(member, walDirectory);
-    for (const dir of ["wal", "snap"]) makeDirectory(nodeDisk, `${building}/${dir}`);
+    for (const dir of ["wal", "snap"]) ensureDir(nodeDisk, `${building}/${dir}`);
     copyWal(reading, walDirectory, `${building}/wal`);
     copySnapFiles(reading, snap, `${building}/snap`);
     await withStore({ memberPath: member, generation }, (reader) =>
@@ -70,7 +70,7 @@ async function partsOf(
   memberDir: string,
   walDir: string,
 ): Promise<{ reading: WalReading; generation: string }> {
-  refuseWhileEtcdRuns(nodeDisk, walDir);
+  rejectIfEtcdRuns(nodeDisk, walDir);
   const checked = await checkDataDir({ memberDir, walDir });
   if (checked?.own === undefined) throw new Error(`there is no write-ahead log in ${walDir}`);
   const { own, takeover, reading } = checked;
@@ -143,7 +143,7 @@ function* recordsOf(reader: BackendReader, bucket: Bucket): Generator<readonly [
   ];
   const storageVersion = dataVersionOf(clusterVersion && textOf(clusterVersion), stored && textOf(stored));
   let isVersionDue = bucket === "meta";
-  const cursor = reader.cursor(bucket, bucket === "key" ? wholeRecords(reader) : { start: emptyBytes });
+  const cursor = reader.cursor(bucket, bucket === "key" ? completeRecords(reader) : { start: emptyBytes });
   while (cursor.next()) {
     const order = compareBytes(cursor.key, versionKey);
     if (isVersionDue && order >= 0) {

@@ -1,14 +1,14 @@
 // `etcdlike inspect` reports the contents of an etcdlike or etcd data directory, and any damage. It takes no lock,
 // changes nothing, and reads each part separately, so that damage in one part does not hide the others.
 
-import { checkDataDir, type Place } from "../../datadir/check-data-dir.ts";
+import { checkDataDir, type DataPaths } from "../../datadir/check-data-dir.ts";
 import { etcdStorePath, withBolt } from "../../datadir/etcd-store.ts";
 import { staleStoreMessage } from "../../datadir/stale-store.ts";
 import {
   type ConfStateFacts,
   confStateFacts,
   factsOf,
-  readStoreAside,
+  readStoreInChild,
   type StoreFacts,
 } from "../../datadir/store-facts.ts";
 import { contentsOfBolt } from "../../datadir/store-summary.ts";
@@ -18,7 +18,7 @@ import { dataDirPaths } from "../../storage/data-dir.ts";
 import { nodeDisk, readWhole } from "../../storage/disk.ts";
 import { dataFileName } from "../../storage/lmdb/environment.ts";
 import { readDataFile } from "../../storage/lmdb/pages/data-file.ts";
-import { faultOfFreeList } from "../../storage/lmdb/pages/free-list.ts";
+import { checkFreeList } from "../../storage/lmdb/pages/free-list.ts";
 import { surveyWal, walExists } from "../../storage/wal/read.ts";
 import { readSnapFile, snapName } from "../../storage/wal/snap-file.ts";
 
@@ -110,9 +110,9 @@ function etcdFacts(path: string): StoreFacts {
 }
 
 /** Runs the consistency checks of a member's startup. `before` holds the etcdlike and etcd stores as just read. */
-async function conflictsIn(place: Place, before: readonly (StoreFacts | null)[]): Promise<Problem[]> {
+async function conflictsIn(place: DataPaths, before: readonly (StoreFacts | null)[]): Promise<Problem[]> {
   try {
-    await checkDataDir(place, async (_memberDir, dir) => readStoreAside(dir).summary);
+    await checkDataDir(place, async (_memberDir, dir) => readStoreInChild(dir).summary);
     return [];
   } catch (error) {
     // Data written by a newer release is not damaged.
@@ -164,7 +164,7 @@ function ownStore(member: string): StoreFacts | null {
   if (nodeDisk.stat(file) === undefined)
     throw new FatalError("STORE_DAMAGED", "the file is missing", { file });
   const dataFile = readDataFile(nodeDisk, file);
-  const fault = dataFile.isShort ? faultOfFreeList(nodeDisk, file, dataFile) : undefined;
+  const fault = dataFile.isShort ? checkFreeList(nodeDisk, file, dataFile) : undefined;
   if (fault !== undefined) {
     throw new FatalError("STORE_DAMAGED", `the file ends before its last page: ${fault}`, {
       file,
@@ -172,7 +172,7 @@ function ownStore(member: string): StoreFacts | null {
     });
   }
   try {
-    return readStoreAside(dir).facts;
+    return readStoreInChild(dir).facts;
   } catch (error) {
     throw new FatalError("STORE_DAMAGED", (error as Error).message, { file }, error);
   }

@@ -9,15 +9,15 @@ import { staleNoteName, stalenessOf } from "../../datadir/stale-store.ts";
 import { contentsOfBolt, summaryOf } from "../../datadir/store-summary.ts";
 import { summaryOfGeneration, withStore } from "../../datadir/stored-state.ts";
 import { decrypted, KeyError } from "../../lib/age.ts";
-import { fileKindOf, headBytes, insteadOf } from "../../lib/file-kind.ts";
+import { fileKindOf, headBytes, wrongFormatText } from "../../lib/file-kind.ts";
 import { silentLogger } from "../../lib/log.ts";
-import { systemWords } from "../../lib/text/system-errors.ts";
+import { describeSystemError } from "../../lib/text/system-errors.ts";
 import { BoltError } from "../../storage/bbolt/format.ts";
 import { BoltReader, hasBoltMagic, notBoltReason } from "../../storage/bbolt/reader.ts";
 import { type FileRange, openRange, StoredSnapshot } from "../../storage/bbolt/snapshot-file.ts";
 import { dataDirPaths, openDataDir } from "../../storage/data-dir.ts";
 import { type DiskFile, nodeDisk } from "../../storage/disk.ts";
-import { findLiveStore } from "../../storage/lmdb/store-folder.ts";
+import { findLiveStore } from "../../storage/lmdb/store-dir.ts";
 import {
   type ArchivedFile,
   blocksOf,
@@ -126,7 +126,7 @@ async function unpack(range: FileRange, label: string, files: OpenFiles, layers:
         "mode: copy it again as binary data",
     );
   }
-  const message = `${label} is ${insteadOf(kind, "an etcd snapshot")}`;
+  const message = `${label} is ${wrongFormatText(kind, "an etcd snapshot")}`;
   if (layers === 0) throw new Error(message);
   if (kind.packing === "age" && !files.canDecrypt) throw new KeyError(`${message}, or pass --age-identity`);
   const { packing } = kind;
@@ -283,7 +283,9 @@ class OpenFiles {
   }
 
   failure(label: string, cause: Error): Error {
-    return new Error(`cannot unpack ${label} in ${this.#scratchDir}: ${systemWords(cause)}`, { cause });
+    return new Error(`cannot unpack ${label} in ${this.#scratchDir}: ${describeSystemError(cause)}`, {
+      cause,
+    });
   }
 
   close(): void {

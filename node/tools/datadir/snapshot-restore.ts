@@ -5,7 +5,7 @@
 
 import { rmSync } from "node:fs";
 import { dirname } from "node:path";
-import { type InitialMember, ownMemberProblem } from "../../config/member-config.ts";
+import { checkOwnMember, type InitialMember } from "../../config/member-config.ts";
 import { SameUrls } from "../../config/same-urls.ts";
 import { dataVersionOf, isAboveHighest } from "../../core/membership/cluster-version.ts";
 import { bootstrapClusterId, bootstrapMemberId } from "../../core/membership/identity.ts";
@@ -25,7 +25,7 @@ import { highestDataVersion } from "../../lib/version.ts";
 import { BoltReader } from "../../storage/bbolt/reader.ts";
 import type { StoredSnapshot } from "../../storage/bbolt/snapshot-file.ts";
 import { restoringPath } from "../../storage/data-dir.ts";
-import { makeDirectory, nodeDisk } from "../../storage/disk.ts";
+import { ensureDir, nodeDisk } from "../../storage/disk.ts";
 import { buildGeneration } from "../../storage/lmdb/build-generation.ts";
 import { writeOrigin } from "../../storage/origin.ts";
 import { createLog, saveSnapshot, walOptions } from "../../storage/wal/open-log.ts";
@@ -100,7 +100,7 @@ export async function checkRestore(options: Omit<RestoreOptions, "path">): Promi
 
 async function newCluster(options: Omit<RestoreOptions, "path">): Promise<NewCluster> {
   const { initialCluster, initialClusterToken } = options;
-  const problem = await ownMemberProblem(options, new SameUrls(options.log));
+  const problem = await checkOwnMember(options, new SameUrls(options.log));
   if (problem !== undefined) throw new Error(problem);
   const names = [...new Set(initialCluster.map(({ name }) => name))];
   const urls = initialCluster.map(({ url }) => url);
@@ -169,7 +169,7 @@ function textAt(reader: BoltReader, bucket: Bucket, name: string): string | unde
 async function build(reader: BoltReader, cluster: NewCluster, options: RestoreOptions): Promise<void> {
   const { dataDir, walDir } = options;
   const building = restoringPath(dataDir);
-  makeDirectory(nodeDisk, building);
+  ensureDir(nodeDisk, building);
   try {
     const revision = await buildStore(reader, building, cluster, options);
     const { index, memberIds: members } = summaryOf(contentsOfBolt(reader));

@@ -3,7 +3,7 @@ import { mkdirSync, readdirSync, rmSync, statSync, utimesSync, writeFileSync } f
 import { dirname, join } from "node:path";
 import { test } from "node:test";
 import { utf8 } from "../../lib/bytes.ts";
-import { scratchFolder } from "../../lib/testing/scratch.ts";
+import { scratchDir } from "../../lib/testing/scratch.ts";
 import { readManifest } from "../snapshot/manifest.ts";
 import { FileStore } from "./file-store.ts";
 import { MissingArtifact } from "./store.ts";
@@ -22,10 +22,10 @@ function create(dir: string, name: string, ageHours = 0): void {
 const namesIn = (dir: string) => readdirSync(dir, { recursive: true }).sort();
 
 test("the file store passes the contract tests for all storage back ends", (t) =>
-  checkStoreContract(t, new FileStore(`${scratchFolder(t)}/`)));
+  checkStoreContract(t, new FileStore(`${scratchDir(t)}/`)));
 
 test("the probe reports exclusive creates and the file system's time, and leaves no file", async (t) => {
-  const dir = scratchFolder(t);
+  const dir = scratchDir(t);
   const beforeMs = statSync(dir).mtimeMs;
   t.mock.timers.enable({ apis: ["Date"], now: 0 });
   const { isExclusive, modifiedMs } = await new FileStore(`${dir}/`).extendedBy("probe").probe();
@@ -35,7 +35,7 @@ test("the probe reports exclusive creates and the file system's time, and leaves
 });
 
 test("partial files in a directory are deleted after a day, measured by the file system's clock", async (t) => {
-  const dir = scratchFolder(t);
+  const dir = scratchDir(t);
   create(dir, `a/old${part}`, 25);
   create(dir, `a/new${part}`, 23);
   create(dir, "a/complete", 25);
@@ -47,7 +47,7 @@ test("partial files in a directory are deleted after a day, measured by the file
 });
 
 test("writing and deleting a file keeps the partial files of other writers", async (t) => {
-  const dir = scratchFolder(t);
+  const dir = scratchDir(t);
   create(dir, `1${part}`);
   const file = new FileStore(`${dir}/`).extendedBy("1");
   await file.write([utf8("a")]);
@@ -58,13 +58,13 @@ test("writing and deleting a file keeps the partial files of other writers", asy
 });
 
 test("a file that is deleted just before it is opened is reported as missing", async (t) => {
-  const store = new FileStore(join(scratchFolder(t), "a"));
+  const store = new FileStore(join(scratchDir(t), "a"));
   t.mock.method(store, "exists", async () => true);
   await assert.rejects(store.read().next(), MissingArtifact);
 });
 
 test("a listing skips a subdirectory that is deleted concurrently, and fails for a missing directory", async (t) => {
-  const dir = scratchFolder(t);
+  const dir = scratchDir(t);
   for (const name of ["a/1", "b/1"]) create(dir, name);
   const listing = new FileStore(`${dir}/`).list();
   assert.equal((await listing.next()).done, false);
@@ -75,5 +75,5 @@ test("a listing skips a subdirectory that is deleted concurrently, and fails for
 
 test("a manifest that is deleted just before it is read counts as absent", async (t) => {
   t.mock.method(FileStore.prototype, "exists", async () => true);
-  assert.equal(await readManifest(new FileStore(join(scratchFolder(t), "a.db"))), undefined);
+  assert.equal(await readManifest(new FileStore(join(scratchDir(t), "a.db"))), undefined);
 });

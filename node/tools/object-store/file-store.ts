@@ -8,9 +8,9 @@ import { nodeDisk, syncParent } from "../../storage/disk.ts";
 import { rejectStaleFile } from "../datadir/open-snapshot.ts";
 import {
   type ArtifactStore,
+  type Chunks,
   isUnlistable,
   MissingArtifact,
-  type Pieces,
   type Probe,
   type StoredFile,
   StoreError,
@@ -39,7 +39,7 @@ export class FileStore implements ArtifactStore {
     return (await statIfExists(this.#path)) !== undefined;
   }
 
-  write(chunks: Pieces): Promise<boolean> {
+  write(chunks: Chunks): Promise<boolean> {
     return this.#writePart(chunks, (part) => this.#publish(part)).catch(failed);
   }
 
@@ -62,7 +62,7 @@ export class FileStore implements ArtifactStore {
     return new FileStore(this.#path + suffix, false);
   }
 
-  async #writePart<T>(chunks: Pieces, publish: (part: string) => Promise<T>): Promise<T> {
+  async #writePart<T>(chunks: Chunks, publish: (part: string) => Promise<T>): Promise<T> {
     const dir = dirname(this.#path);
     await mkdir(dir, { recursive: true });
     if (this.#cleansUp) await this.#removeParts();

@@ -32,18 +32,18 @@ export function parseLocation(text: string, server: S3Server, isDirectory = fals
 }
 
 /** Parses SCHEME://BUCKET[/PREFIX] or a path. A file's name can be appended to the result. Throws an Error. */
-export function parseFolder(text: string, server: S3Server): ArtifactLocation {
+export function parseDir(text: string, server: S3Server): ArtifactLocation {
   return parseLocation(text, server, true);
 }
 
-/** Splits the location of a file into its directory, in the form of `parseFolder`, and its name. */
+/** Splits the location of a file into its directory, in the form of `parseDir`, and its name. */
 export function splitLocation(location: ArtifactLocation): readonly [dir: ArtifactLocation, name: string] {
   const { scheme, key } = location;
   const at = key.lastIndexOf("/") + 1;
   return [{ ...location, key: key.slice(0, at) || (scheme === "file" ? "./" : "") }, key.slice(at)];
 }
 
-/** Returns the location of a file in a directory that `parseFolder` returned. */
+/** Returns the location of a file in a directory that `parseDir` returned. */
 export function locationIn(dir: ArtifactLocation, name: string): ArtifactLocation {
   return { ...dir, key: dir.key + name };
 }

@@ -8,8 +8,8 @@ import { type AddressInfo, connect } from "node:net";
 import { pipeline } from "node:stream";
 import { type TestContext, test } from "node:test";
 import { setDefaultCACertificates } from "node:tls";
-import { scratchFolder } from "../../lib/testing/scratch.ts";
-import { Authority } from "../../network/tls/testing/authority.ts";
+import { scratchDir } from "../../lib/testing/scratch.ts";
+import { TestCa } from "../../network/tls/testing/test-ca.ts";
 import { S3Store } from "./s3-store.ts";
 
 /** For bodies of 2 MiB or more, the SDK opens a separate connection unless it has been given an agent. */
@@ -66,7 +66,7 @@ async function serverBehindProxy(t: TestContext, scheme: "http" | "https") {
 
 /** The client trusts only the intermediate CA, as it may with NODE_EXTRA_CA_CERTS. */
 async function certificate(t: TestContext) {
-  const { authority: ca } = await (await Authority.create(scratchFolder(t))).intermediate("intermediate");
+  const { issuer: ca } = await (await TestCa.create(scratchDir(t))).intermediate("intermediate");
   setDefaultCACertificates([readFileSync(ca.caFile, "utf8")]);
   const { certFile, keyFile } = await ca.issue({ name: "server", hosts: ["127.0.0.1"] });
   return { cert: readFileSync(certFile), key: readFileSync(keyFile) };

@@ -26,8 +26,8 @@ import {
   ArchivedArtifact,
   type ArtifactLocation,
   type ArtifactStore,
+  type Chunks,
   MissingArtifact,
-  type Pieces,
   type Probe,
   type S3Server,
   type StoredFile,
@@ -82,7 +82,7 @@ export class S3Store implements ArtifactStore {
     }
   }
 
-  async write(chunks: Pieces): Promise<boolean> {
+  async write(chunks: Chunks): Promise<boolean> {
     const parts = untilStopped(partsOf(chunks), this.#stop);
     try {
       return await this.#writeParts(parts);
@@ -384,7 +384,7 @@ async function* untilStopped(
 }
 
 /** Regroups chunks into parts of `partBytes`; the last part may be shorter. */
-async function* partsOf(chunks: Pieces): AsyncGenerator<Uint8Array> {
+async function* partsOf(chunks: Chunks): AsyncGenerator<Uint8Array> {
   let held: Uint8Array[] = [];
   let bytes = 0;
   for await (const chunk of chunks) {

@@ -33,7 +33,7 @@ export interface StoredFile {
   readonly modifiedMs: number;
 }
 
-export type Pieces = AsyncIterable<Uint8Array> | Iterable<Uint8Array>;
+export type Chunks = AsyncIterable<Uint8Array> | Iterable<Uint8Array>;
 
 /** Every failure of a store is a StoreError. Callers never look at its cause, which belongs to the back end. */
 export class StoreError extends Error {
@@ -80,7 +80,7 @@ export interface ArtifactStore {
   /** Returns whether the artifact exists. Rejects if that cannot be determined. */
   exists(): Promise<boolean>;
   /** Writes the artifact atomically. Returns false, and changes nothing, if the artifact already exists. */
-  write(chunks: Pieces): Promise<boolean>;
+  write(chunks: Chunks): Promise<boolean>;
   /** Streams the artifact's bytes. Rejects with MissingArtifact if the artifact does not exist. */
   read(): AsyncIterable<Uint8Array>;
   /**

@@ -4,7 +4,7 @@ import { join } from "node:path";
 import { test } from "node:test";
 import { utf8 } from "../../lib/bytes.ts";
 import { SeededRandom } from "../../lib/random.ts";
-import { scratchFolder } from "../../lib/testing/scratch.ts";
+import { scratchDir } from "../../lib/testing/scratch.ts";
 import { humanBytes } from "../../lib/text/human-bytes.ts";
 import { nodeDisk } from "../../storage/disk.ts";
 import { openLog } from "../../storage/wal/open-log.ts";
@@ -33,7 +33,7 @@ test("sizes are formatted as etcd formats them", () => {
 });
 
 test("snapshot status counts live keys, and reports no storage version for an etcd 3.5 file", async (t) => {
-  const dir = scratchFolder(t);
+  const dir = scratchDir(t);
   const path = join(dir, "s.db");
   writeFileSync(path, snapshotFile({ ...small, meta: [] }));
   const { exitCode, stdout } = await snapshot("status", path, "-w", "json");
@@ -47,7 +47,7 @@ test("snapshot status counts live keys, and reports no storage version for an et
 });
 
 test("snapshot status escapes control characters and newlines from the snapshot file", async (t) => {
-  const path = join(scratchFolder(t), "s.db");
+  const path = join(scratchDir(t), "s.db");
   const version = "3\x1b]0;title\x07\x1b[2J\x9b31m\n| 1 | 2 |";
   writeFileSync(path, snapshotFile({ ...small, meta: [[utf8("storageVersion"), utf8(version)]] }));
   for (const [format, lines] of Object.entries({ simple: 1, table: 5, fields: 5 })) {
@@ -59,7 +59,7 @@ test("snapshot status escapes control characters and newlines from the snapshot 
 });
 
 test("invalid arguments fail with etcdutl's messages and exit codes", async (t) => {
-  const dir = scratchFolder(t);
+  const dir = scratchDir(t);
   const file = join(dir, "s.db");
   writeFileSync(file, snapshotFile(small));
   const other = "--initial-cluster=other=http://localhost:2380";
@@ -91,7 +91,7 @@ test("a usage error is printed after the usage line", async () => {
 });
 
 test("a restore writes the WAL of a new cluster, and rejects a directory that is not empty", async (t) => {
-  const dir = scratchFolder(t);
+  const dir = scratchDir(t);
   const path = join(dir, "s.db");
   writeFileSync(path, snapshotFile(small));
   const dataDir = join(dir, "data");
@@ -112,7 +112,7 @@ test("a restore writes the WAL of a new cluster, and rejects a directory that is
 });
 
 test("a failed restore leaves no files, so it can be retried", async (t) => {
-  const dir = scratchFolder(t);
+  const dir = scratchDir(t);
   const path = join(dir, "s.db");
   const dataDir = join(dir, "data");
   mkdirSync(dataDir);
@@ -136,7 +136,7 @@ test("a failed restore leaves no files, so it can be retried", async (t) => {
 });
 
 test("after a bit flip, restore fails the checksum, and status either succeeds or prints a one-line error", async (t) => {
-  const dir = scratchFolder(t);
+  const dir = scratchDir(t);
   const path = join(dir, "s.db");
   const many = Array.from({ length: 300 }, (_, i) => kv(`key${i}`, "v".repeat(50), i + 2));
   writeFileSync(path, snapshotFile({ key: many, meta: [] }));

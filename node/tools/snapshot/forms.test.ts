@@ -7,7 +7,7 @@ import { dirname, join } from "node:path";
 import { type TestContext, test } from "node:test";
 import { deflateRawSync, gzipSync, zstdCompressSync } from "node:zlib";
 import { type Logger, silentLogger } from "../../lib/log.ts";
-import { scratchFolder } from "../../lib/testing/scratch.ts";
+import { scratchDir } from "../../lib/testing/scratch.ts";
 import { put, withMember } from "../../member/testing/data-dirs.ts";
 import type { CommandResult } from "../command.ts";
 import { runInProcess } from "../testing/run.ts";
@@ -17,7 +17,7 @@ const db = Buffer.from(snapshotFile(small));
 type Files = Readonly<Record<string, Uint8Array | string>>;
 
 function tar(t: TestContext, files: Files, ...options: readonly string[]): Buffer {
-  const dir = scratchFolder(t);
+  const dir = scratchDir(t);
   for (const [name, content] of Object.entries(files)) {
     mkdirSync(dirname(join(dir, name)), { recursive: true });
     writeFileSync(join(dir, name), content);
@@ -53,7 +53,7 @@ function agent(...argv: readonly string[]): Promise<CommandResult> {
 }
 
 test("a compressed or archived snapshot gives the same results as the plain file, regardless of its name", async (t) => {
-  const dir = scratchFolder(t);
+  const dir = scratchDir(t);
   const path = join(dir, "backup.db");
   const described = async (bytes: Uint8Array): Promise<readonly CommandResult[]> => {
     writeFileSync(path, bytes);
@@ -90,7 +90,7 @@ test("a compressed or archived snapshot gives the same results as the plain file
 });
 
 test("the error for an unusable file names its actual format or defect", async (t) => {
-  const dir = scratchFolder(t);
+  const dir = scratchDir(t);
   const path = join(dir, "backup.db");
   const starting = (hex: string): Buffer => Buffer.concat([Buffer.from(hex, "hex"), Buffer.alloc(600, 0xaa)]);
   let nested: Uint8Array = db;
@@ -142,7 +142,7 @@ test("the error for an unusable file names its actual format or defect", async (
 });
 
 test("etcd's member/snap/db is recognized as stale after etcdlike takes over the data directory", async (t) => {
-  const dir = scratchFolder(t);
+  const dir = scratchDir(t);
   const dataDir = join(dir, "data");
   const path = join(dataDir, "member/snap/db");
   const target = join(dir, "new");
@@ -163,7 +163,7 @@ test("etcd's member/snap/db is recognized as stale after etcdlike takes over the
     const member = ["--data-dir", target, "--name=a", "--initial-advertise-peer-urls=http://a:2380"];
     for (const { exitCode, stdout, stderr } of [
       await snapshot("restore", file, "--skip-hash-check", "--data-dir", target),
-      await agent("fetch", file, "--out", join(scratchFolder(t), "out")),
+      await agent("fetch", file, "--out", join(scratchDir(t), "out")),
       await agent("verify", file, "--scratch-dir", dir),
       await agent("bootstrap", file, ...member),
     ]) {

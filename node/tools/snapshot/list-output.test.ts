@@ -4,7 +4,7 @@ import assert from "node:assert/strict";
 import { mkdirSync, readdirSync, readFileSync, utimesSync, writeFileSync } from "node:fs";
 import { dirname, join } from "node:path";
 import { type TestContext, test } from "node:test";
-import { scratchFolder } from "../../lib/testing/scratch.ts";
+import { scratchDir } from "../../lib/testing/scratch.ts";
 import { runInProcess } from "../testing/run.ts";
 import { small, snapshotFile } from "./testing/snapshots.ts";
 
@@ -12,7 +12,7 @@ const run = (...argv: readonly string[]) => runInProcess(["snapshot", ...argv]);
 
 /** Returns a directory, and a function that stores a snapshot dated on a given day in March and verifies it. */
 function bucketOf(t: TestContext) {
-  const scratch = scratchFolder(t);
+  const scratch = scratchDir(t);
   const dir = join(scratch, "bucket");
   const record = (name: string, ...flags: readonly string[]) =>
     run("verify", join(dir, name), "--scratch-dir", scratch, "--record", ...flags);

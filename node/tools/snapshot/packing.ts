@@ -3,7 +3,7 @@
 import { pipeline, Readable, type Transform } from "node:stream";
 import { createZstdCompress, createZstdDecompress } from "node:zlib";
 import { decrypted, encrypted } from "../../lib/age.ts";
-import type { Pieces } from "../object-store/store.ts";
+import type { Chunks } from "../object-store/store.ts";
 
 export const compressions = ["none", "zstd"] as const;
 
@@ -26,7 +26,7 @@ export function packedBy({ compression, recipients }: Packing): Packed {
 }
 
 export async function* pack(
-  chunks: Pieces,
+  chunks: Chunks,
   { compression, recipients }: Packing,
 ): AsyncGenerator<Uint8Array> {
   const compressed = compression === "none" ? chunks : through(chunks, createZstdCompress({ chunkSize }));
@@ -35,7 +35,7 @@ export async function* pack(
 
 /** Rejects with an Error if no identity can decrypt the data, or if the data is damaged. */
 export async function* unpack(
-  chunks: Pieces,
+  chunks: Chunks,
   { compression, encryption }: Packed,
   identities: readonly string[],
 ): AsyncGenerator<Uint8Array> {
@@ -47,6 +47,6 @@ export async function* unpack(
 }
 
 /** Errors from both the source and the transform propagate to the consumer. */
-function through(chunks: Pieces, transform: Transform): AsyncIterable<Uint8Array> {
+function through(chunks: Chunks, transform: Transform): AsyncIterable<Uint8Array> {
   return pipeline(Readable.from(chunks, { highWaterMark: 1 }), transform, () => {});
 }

@@ -13,7 +13,7 @@ export function hashOfStore(memberPath: string): Promise<HashKv & { readonly key
   return withStore({ memberPath }, (engine) => {
     const store = new Store(new Overlay(engine));
     const { currentRevision: revision, compactRevision } = store;
-    const span = { revision, compactRevision, isOfCompaction: false };
+    const span = { revision, compactRevision, isForCompaction: false };
     const job = new HashKvJob(new Overlay(engine), span);
     while (!job.step(slice));
     while (store.keyCount === undefined && store.stepCounts());

@@ -11,7 +11,7 @@ import { recordKey } from "../../core/mvcc/revision.ts";
 import { newIdentity } from "../../lib/age.ts";
 import { concatBytes, utf8 } from "../../lib/bytes.ts";
 import { silentLogger } from "../../lib/log.ts";
-import { freePort, scratchFolder } from "../../lib/testing/scratch.ts";
+import { freePort, scratchDir } from "../../lib/testing/scratch.ts";
 import { BoltWriter } from "../../storage/bbolt/writer.ts";
 import { codecs } from "../../wire/codecs.ts";
 import { FileStore } from "../object-store/file-store.ts";
@@ -87,7 +87,7 @@ test("takes a snapshot from an up-to-date follower, and from the leader only if 
 });
 
 test("a file is written atomically and never overwritten, and partial files of interrupted writes are removed", async (t) => {
-  const path = join(scratchFolder(t), "below", "a.db");
+  const path = join(scratchDir(t), "below", "a.db");
   const store = new FileStore(path);
   const chunks = async function* (...texts: readonly string[]) {
     for (const one of texts) {
@@ -109,7 +109,7 @@ test("a file is written atomically and never overwritten, and partial files of i
 });
 
 test("verify reports the revision, key count and checksum of an intact snapshot", async (t) => {
-  const dir = scratchFolder(t);
+  const dir = scratchDir(t);
   const path = join(dir, "a.db");
   const bytes = snapshotFile();
   writeFileSync(path, bytes);
@@ -134,7 +134,7 @@ test("verify reports the revision, key count and checksum of an intact snapshot"
 });
 
 test("verify distinguishes a wrong checksum, unexpected content and an unrestorable file", async (t) => {
-  const dir = scratchFolder(t);
+  const dir = scratchDir(t);
   const path = join(dir, "a.db");
   const bytes = snapshotFile();
   const changed = Uint8Array.from(bytes);
@@ -171,7 +171,7 @@ test("verify distinguishes a wrong checksum, unexpected content and an unrestora
 });
 
 test("bootstrap restores once, and never over existing data or for an existing cluster", async (t) => {
-  const dir = scratchFolder(t);
+  const dir = scratchDir(t);
   const path = join(dir, "a.db");
   const bytes = snapshotFile();
   writeFileSync(path, bytes);
@@ -201,13 +201,13 @@ test("bootstrap restores once, and never over existing data or for an existing c
 });
 
 test("control characters in file names are escaped in the JSON result and in the result file", async (t) => {
-  const resultFile = join(scratchFolder(t), "result");
+  const resultFile = join(scratchDir(t), "result");
   const { stdout } = await runInProcess([
     "snapshot",
     "verify",
     "/nowhere/\x9b2J\u202e.db",
     "--scratch-dir",
-    scratchFolder(t),
+    scratchDir(t),
     "--result-file",
     resultFile,
   ]);
@@ -241,7 +241,7 @@ test("invalid arguments are rejected with a specific error", async () => {
 });
 
 test("each command reads the environment variables that its help lists", async (t) => {
-  const dir = scratchFolder(t);
+  const dir = scratchDir(t);
   const path = join(dir, "a.db");
   writeFileSync(path, snapshotFile());
   const closed = `http://127.0.0.1:${await freePort()}`;
@@ -282,7 +282,7 @@ test("each command reads the environment variables that its help lists", async (
 });
 
 test("upload logs a warning for a mix of classic and post-quantum recipients, and continues", async (t) => {
-  const path = join(scratchFolder(t), "a.db");
+  const path = join(scratchDir(t), "a.db");
   writeFileSync(path, snapshotFile());
   const keys = [await newIdentity(), await newIdentity(["age1pq1"])];
   const argv = ["upload", path, "--endpoints", `http://127.0.0.1:${await freePort()}`];

@@ -12,7 +12,7 @@ import {
   wantsJson,
 } from "../command.ts";
 import { serverOf, storageFlags, storageHelp } from "../object-store/flags.ts";
-import { locationIn, openStore, parseFolder, parseLocation } from "../object-store/location.ts";
+import { locationIn, openStore, parseDir, parseLocation } from "../object-store/location.ts";
 import { type ArtifactStore, uriOf } from "../object-store/store.ts";
 import { latestVerified, listSnapshots } from "./catalog.ts";
 import { bootstrapMember } from "./first-member.ts";
@@ -65,7 +65,7 @@ export const list: Command = {
   ignores: { ...legacyFlags, ...choiceFlags },
   async run({ given, words: [dir = ""] }) {
     const format = wantsJson(given) ? snapshotJson : snapshotTable;
-    return printed(format(await listSnapshots(await openStore(parseFolder(dir, serverOf(given))))));
+    return printed(format(await listSnapshots(await openStore(parseDir(dir, serverOf(given))))));
   },
 };
 
@@ -163,7 +163,7 @@ export async function choose(context: Context): Promise<Chosen> {
     return { store: await openStore(location), sha256, artifact: { uri: uriOf(location) } };
   }
   const choice = { cluster: given.value("cluster"), beforeMs: given.timeMs("before") };
-  const location = parseFolder(text, serverOf(given));
+  const location = parseDir(text, serverOf(given));
   const dir = await openStore(location);
   const { name, manifest } = latestVerified(await listSnapshots(dir), choice);
   const artifact = { uri: uriOf(locationIn(location, name)), name };

@@ -15,7 +15,7 @@ import { inWorkspace, workspaceFlags } from "../archive/workspace.ts";
 import { type Command, type CommandResult, type Context, fail, type Terminal } from "../command.ts";
 import { connectionFlags, connectionOf, withMembers } from "../connection.ts";
 import { serverOf, storageFlags } from "../object-store/flags.ts";
-import { openStore, parseFolder } from "../object-store/location.ts";
+import { openStore, parseDir } from "../object-store/location.ts";
 import { applyUndo, keysInCluster, type Outcome, planUndo, tryReadAt } from "./undo.ts";
 import { type Past, type PastOptions, withPast } from "./undo-past.ts";
 import { UndoPlan } from "./undo-plan.ts";
@@ -69,7 +69,7 @@ async function run(context: Context): Promise<CommandResult> {
   const span = prefix === undefined ? { start: key, end: successor(key) } : spanOfPrefix(keyOfText(prefix));
   const dir = given.text("archive");
   const sources = {
-    archive: dir === undefined ? undefined : new Archive(await openStore(parseFolder(dir, serverOf(given)))),
+    archive: dir === undefined ? undefined : new Archive(await openStore(parseDir(dir, serverOf(given)))),
     snapshotPath: given.text("snapshot"),
     allowsOtherCluster: given.isSet("allow-other-cluster"),
   };

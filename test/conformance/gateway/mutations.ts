@@ -1,7 +1,7 @@
 // Seeded mutations of valid request bodies. Most are rejected, and the error messages must match etcd's.
 
 import type { Random } from "../../../node/lib/random.ts";
-import type { GatewayRequest } from "./ask.ts";
+import type { GatewayRequest } from "./send.ts";
 
 const originals: readonly GatewayRequest[] = [
   {

@@ -3,9 +3,9 @@
 
 import { SeededRandom } from "../../../node/lib/random.ts";
 import { type Member, type MemberKind, start } from "../../tools/member.ts";
-import { type GatewayRequest, sendAsPost, sendRequest } from "./ask.ts";
 import { mutated } from "./mutations.ts";
 import { script } from "./script.ts";
+import { type GatewayRequest, sendAsPost, sendRequest } from "./send.ts";
 
 const mutationCount = 2_000;
 

@@ -1,6 +1,6 @@
 // The requests that are sent to both gateways, in order. Keys and values are base64: Zm9v is foo, YmFy is bar.
 
-import { type GatewayRequest, lastToken } from "./ask.ts";
+import { type GatewayRequest, lastToken } from "./send.ts";
 
 const post = (path: string, body: string, more: Partial<GatewayRequest> = {}): GatewayRequest => ({
   path,

@@ -1,10 +1,6 @@
 // Generates the valid and invalid certificates that callers present.
 import { readFileSync, writeFileSync } from "node:fs";
-import {
-  Authority,
-  type IssuedPair,
-  type IssueOptions,
-} from "../../../node/network/tls/testing/authority.ts";
+import { type IssuedPair, type IssueOptions, TestCa } from "../../../node/network/tls/testing/test-ca.ts";
 
 export interface Caller {
   readonly name: string;
@@ -57,9 +53,9 @@ const kinds: Readonly<Record<string, Partial<IssueOptions>>> = {
 };
 
 export async function createCertificates(dir: string): Promise<Certificates> {
-  const root = await Authority.create(dir, "root");
-  const stranger = await Authority.create(dir, "stranger");
-  const { authority: below, serial: belowSerial } = await root.intermediate("below-root");
+  const root = await TestCa.create(dir, "root");
+  const stranger = await TestCa.create(dir, "stranger");
+  const { issuer: below, serial: belowSerial } = await root.intermediate("below-root");
   const lists = {
     revoked: `${dir}/revoked.crl`,
     revokedBelow: `${dir}/below.crl`,
@@ -82,9 +78,9 @@ export async function createCertificates(dir: string): Promise<Certificates> {
 }
 
 interface Cas {
-  readonly root: Authority;
-  readonly stranger: Authority;
-  readonly below: Authority;
+  readonly root: TestCa;
+  readonly stranger: TestCa;
+  readonly below: TestCa;
 }
 
 async function issueAll(

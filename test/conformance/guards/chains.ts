@@ -3,8 +3,8 @@ import { spawn } from "node:child_process";
 import { text } from "node:stream/consumers";
 import { SeededRandom } from "../../../node/lib/random.ts";
 import type { Certificate } from "../../../node/network/tls/go/certificate.ts";
-import { chainRefusal, type Usage } from "../../../node/network/tls/go/chain.ts";
-import { isGoodFor } from "../../../node/network/tls/go/host-name.ts";
+import { chainError, type Usage } from "../../../node/network/tls/go/chain.ts";
+import { isValidFor } from "../../../node/network/tls/go/host-name.ts";
 import { toolPath } from "../../tools/toolchain.ts";
 import { hostNames, oneIn, pick, randomCertificates } from "./random-certificates.ts";
 
@@ -66,8 +66,8 @@ function verify(certificates: readonly Certificate[], verification: Verification
   const { usage, timeMs: nowMs, host } = verification;
   const trusted = verification.trusted.map(at);
   return {
-    chain: chainRefusal({ sent: [own, ...cas], trusted, usage, nowMs }) ?? "",
-    host: isGoodFor(own, host) ? "" : "not good for it",
+    chain: chainError({ sent: [own, ...cas], trusted, usage, nowMs }) ?? "",
+    host: isValidFor(own, host) ? "" : "not good for it",
   };
 }
 

@@ -2,8 +2,8 @@
 // that Go rejects, and may reject one that Go accepts only in the topics that give a reason.
 import { SeededRandom } from "../../../node/lib/random.ts";
 import { type Certificate, readCertificate } from "../../../node/network/tls/go/certificate.ts";
-import { chainRefusal } from "../../../node/network/tls/go/chain.ts";
-import { hostNameRefusal } from "../../../node/network/tls/go/host-name.ts";
+import { chainError } from "../../../node/network/tls/go/chain.ts";
+import { hostNameError } from "../../../node/network/tls/go/host-name.ts";
 import { type Draft, draftChain, draftsNowMs, signed } from "../../../node/network/tls/testing/drafts.ts";
 import { type ChainSetup, type Topic, topics } from "./chain-topics.ts";
 import { type Verification, type VerifyResult, verifyWithGo } from "./chains.ts";
@@ -153,8 +153,8 @@ function verify(certificates: readonly Buffer[], verification: Verification): Ve
     const trusted = read(verification.trusted);
     isRead = true;
     return {
-      chain: chainRefusal({ sent, trusted, usage: verification.usage, nowMs: verification.timeMs }) ?? "",
-      host: hostNameRefusal(sent[0], verification.host) ?? "",
+      chain: chainError({ sent, trusted, usage: verification.usage, nowMs: verification.timeMs }) ?? "",
+      host: hostNameError(sent[0], verification.host) ?? "",
     };
   } catch (error) {
     return isRead ? Object.assign(new Error(), { threw: String(error) }) : { chain: String(error), host: "" };

@@ -6,8 +6,8 @@ import type { AddressInfo } from "node:net";
 import { setTimeout as delay } from "node:timers/promises";
 import { loopback, type MemberKind, start } from "../../tools/member.ts";
 import { freePorts } from "../../tools/ports.ts";
-import type { Verdict } from "./ask.ts";
 import type { Caller, Certificates } from "./callers.ts";
+import type { Verdict } from "./probes.ts";
 import type { Flags } from "./settings.ts";
 
 export interface OutgoingSetting {

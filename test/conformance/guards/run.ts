@@ -5,10 +5,10 @@ import { tmpdir } from "node:os";
 import { dirname, join } from "node:path";
 import { loopback, type Member, type MemberKind, start } from "../../tools/member.ts";
 import { freePorts } from "../../tools/ports.ts";
-import { type Address, type Listener, type ProbeName, probes, type Verdict } from "./ask.ts";
 import { type Caller, type Certificates, createCertificates } from "./callers.ts";
 import { reasonFor } from "./differences.ts";
 import { trustedPeers } from "./outgoing.ts";
+import { type Address, type Listener, type ProbeName, probes, type Verdict } from "./probes.ts";
 import { clientSettings, outgoingSettings, type ProbeCase, peerSettings, type Setting } from "./settings.ts";
 
 const readyTimeoutMs = 60_000;

@@ -1,8 +1,8 @@
 // Settings that restrict access, for clients and for peers. One member tests one setting of each side.
 import type { ConnectionOptions } from "node:tls";
-import type { ProbeName } from "./ask.ts";
 import type { Certificates } from "./callers.ts";
 import type { OutgoingSetting } from "./outgoing.ts";
+import type { ProbeName } from "./probes.ts";
 
 /** Flag values by name, without the member's name and addresses. */
 export type Flags = Readonly<Record<string, string>>;

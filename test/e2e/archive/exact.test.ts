@@ -12,7 +12,7 @@ import { utf8 } from "../../../node/lib/bytes.ts";
 import { type LeaseId, leaseId } from "../../../node/lib/ids.ts";
 import { SeededRandom } from "../../../node/lib/random.ts";
 import { isFull } from "../../../node/lib/testing/mode.ts";
-import { scratchFolder } from "../../../node/lib/testing/scratch.ts";
+import { scratchDir } from "../../../node/lib/testing/scratch.ts";
 import { Archive } from "../../../node/tools/archive/archive.ts";
 import { findPoint } from "../../../node/tools/archive/points.ts";
 import { restoreToSnapshot } from "../../../node/tools/archive/restore.ts";
@@ -29,11 +29,11 @@ import { runCommand } from "../support/command.ts";
 import {
   bucketsOf,
   connect,
+  mustRun,
   put,
   startArchiver,
   statusWhen,
   stopArchiver,
-  succeeding,
   untilArchived,
   valuesOf,
 } from "./support.ts";
@@ -89,21 +89,21 @@ function workload(seed: number): (client: MemberClient) => Promise<unknown> {
 
 test("restores at random revisions match the cluster's keys, leases, users and KV hash despite failures", async (t) => {
   const sampleCount = isFull ? 100 : 10;
-  const dir = scratchFolder(t);
+  const dir = scratchDir(t);
   const location = join(dir, "archive");
   const cluster = await TestCluster.start(t, {
     kinds: ["etcdlike", "etcdlike", "etcdlike"],
     flags: ["--bcrypt-cost=4"],
   });
-  await etcdctlLines(cluster.place(0), ["user add root:secret", "user grant-role root root", "auth enable"]);
-  const endpoints = `--endpoints=${cluster.places.map(({ endpoint }) => endpoint).join()}`;
+  await etcdctlLines(cluster.member(0), ["user add root:secret", "user grant-role root root", "auth enable"]);
+  const endpoints = `--endpoints=${cluster.members.map(({ endpoint }) => endpoint).join()}`;
   const args = [location, endpoints, "--user=root:secret", "--base-interval=5s"];
   const archivers = [startArchiver(t, args), startArchiver(t, args)];
   await untilArchived([location], 1);
 
   const leaderOf = async () => {
     for (let attempt = 0; attempt < 100; attempt++, await sleep(200)) {
-      for (const member of cluster.places) {
+      for (const member of cluster.members) {
         const status = await connect(t, member.process.clientUrl, { login })
           .status()
           .catch(() => undefined);
@@ -137,14 +137,14 @@ test("restores at random revisions match the cluster's keys, leases, users and K
   const { ranges } = await untilArchived([location], samples.at(-1)?.revision ?? 0);
   assert.equal(ranges.length, 1, "there is no gap");
   const rehearsal = JSON.parse(
-    await succeeding(["archive", "rehearse", location, endpoints, "--user=root:secret"]),
+    await mustRun(["archive", "rehearse", location, endpoints, "--user=root:secret"]),
   );
   assert.deepEqual(
     [rehearsal.verification.isSound, rehearsal.verification.hash],
     [true, samples.at(-1)?.hash],
   );
   await Promise.all(archivers.map(stopArchiver));
-  assert.match(await succeeding(["archive", "verify", location]), /the archive is intact/);
+  assert.match(await mustRun(["archive", "verify", location]), /the archive is intact/);
 
   const archive = new Archive(new FileStore(`${location}/`));
   for (const { revision, buckets, hash } of samples) {
@@ -170,7 +170,7 @@ test("restores at random revisions match the cluster's keys, leases, users and K
   const stored = Buffer.concat(globSync(`${location}/**/*.{seg,db,json}`).map((path) => readFileSync(path)));
   assert.ok(stored.includes("leased"), "the archive is not compressed, so a token would be found");
   for (const token of tokens) assert.ok(!stored.includes(token.split(".")[0] as string), "a token is stored");
-  const log = await succeeding(["archive", "log", location, "--prefix=sample", "-w", "json"]);
+  const log = await mustRun(["archive", "log", location, "--prefix=sample", "-w", "json"]);
   assert.deepEqual(
     log
       .trim()
@@ -181,7 +181,7 @@ test("restores at random revisions match the cluster's keys, leases, users and K
 });
 
 test("a gap starts a new range, and a restore with the same cluster ID a new timeline", async (t) => {
-  const dir = scratchFolder(t);
+  const dir = scratchDir(t);
   const location = join(dir, "archive");
   const flags = ["--snapshot-count=20", "--snapshot-catchup-entries=5", "--wal-segment-bytes=65536"];
   const member = await startMember(t, { kind: "etcdlike", flags });
@@ -230,7 +230,7 @@ test("a gap starts a new range, and a restore with the same cluster ID a new tim
   const dataDir = join(dir, "restored");
   const peerUrl = `http://127.0.0.1:${member.ports.peer}`;
   const identity = [`--initial-cluster=default=${peerUrl}`, `--initial-advertise-peer-urls=${peerUrl}`];
-  await succeeding([
+  await mustRun([
     "archive",
     "restore",
     location,

@@ -7,7 +7,7 @@ import { join } from "node:path";
 import { test } from "node:test";
 import { setTimeout as sleep } from "node:timers/promises";
 import { eventually } from "../../../node/lib/testing/eventually.ts";
-import { scratchFolder } from "../../../node/lib/testing/scratch.ts";
+import { scratchDir } from "../../../node/lib/testing/scratch.ts";
 import { debianTool } from "../../tools/debian.ts";
 import { etcdctl } from "../../tools/etcdctl.ts";
 import { startMember } from "../../tools/member.ts";
@@ -16,21 +16,21 @@ import { releasedProgram } from "../../tools/released.ts";
 import { nodePath, Running, runCommand } from "../support/command.ts";
 import {
   connect,
+  mustRun,
   put,
   startArchiver,
   statusWhen,
   stopArchiver,
-  succeeding,
   untilArchived,
   valuesOf,
 } from "./support.ts";
 
 async function verdictOf(location: string, ...target: readonly string[]) {
-  return JSON.parse(await succeeding(["archive", "rehearse", location, ...target])).verification;
+  return JSON.parse(await mustRun(["archive", "rehearse", location, ...target])).verification;
 }
 
 test("a cluster that restarts empty is archived only with --adopt-cluster, and never replaces a timeline with data", async (t) => {
-  const location = join(scratchFolder(t), "archive");
+  const location = join(scratchDir(t), "archive");
   const member = await startMember(t, { kind: "etcdlike" });
   const client = connect(t, member.clientUrl);
   const { clusterId } = await client.status();
@@ -56,18 +56,18 @@ test("a cluster that restarts empty is archived only with --adopt-cluster, and n
     ),
   );
   assert.equal((await verdictOf(location, "--timeline=1")).totalKeys, 5);
-  assert.match(await succeeding(["archive", "status", location]), /Timeline 1 is not known to be replaced/);
+  assert.match(await mustRun(["archive", "status", location]), /Timeline 1 is not known to be replaced/);
 
   const deletion = ["archive", "delete", location, "--timeline=1"];
   assert.equal((await runCommand(deletion)).code, 1);
   assert.equal((await verdictOf(location, "--timeline=1")).totalKeys, 5);
-  await succeeding([...deletion, "--yes"]);
+  await mustRun([...deletion, "--yes"]);
   assert.deepEqual(globSync(`${location}/*/000001*`), []);
   assert.equal((await verdictOf(location)).totalKeys, 1);
 });
 
 test("restored clusters with new IDs are archived without --adopt-cluster, and their ancestor timelines expire", async (t) => {
-  const dir = scratchFolder(t);
+  const dir = scratchDir(t);
   const location = join(dir, "archive");
   let member = await startMember(t, { kind: "etcdlike" });
   const { ports, clientUrl } = member;
@@ -125,7 +125,7 @@ test("restored clusters with new IDs are archived without --adopt-cluster, and t
 });
 
 test("after a member's clock was wrong, a restore or undo by time yields the correct state or is rejected", async (t) => {
-  const dir = scratchFolder(t);
+  const dir = scratchDir(t);
   const [location, offset] = [join(dir, "archive"), join(dir, "offset")];
   writeFileSync(offset, "+0");
   const env = {
@@ -161,14 +161,14 @@ test("after a member's clock was wrong, a restore or undo by time yields the cor
   const undo = ["undo", "--key=a", before, "--yes", ...endpoints];
   assert.match((await runCommand(undo)).stderr, /no member knows its revision/);
   assert.match(
-    await succeeding([...undo, "--archive", location]),
+    await mustRun([...undo, "--archive", location]),
     /^Revision 2 was written at or before \S+Z\.$/m,
   );
   assert.deepEqual(await valuesOf(client), { a: "before", b: "after" });
 });
 
 test("the archiver reports and repairs lost files, survives `auth enable`, and stores the last write on shutdown", async (t) => {
-  const location = join(scratchFolder(t), "archive");
+  const location = join(scratchDir(t), "archive");
   const member = await startMember(t, { kind: "etcdlike", flags: ["--bcrypt-cost=4"] });
   await etcdctl(member, "user", "add", "root:secret");
   await etcdctl(member, "user", "grant-role", "root", "root");
@@ -211,7 +211,7 @@ test("the archiver reports and repairs lost files, survives `auth enable`, and s
 });
 
 test("an archive written by 0.2.0, with a restore and a lost range record, is continued without a gap", async (t) => {
-  const dir = scratchFolder(t);
+  const dir = scratchDir(t);
   const location = join(dir, "archive");
   const member = await startMember(t, { kind: "etcdlike" });
   const args = [location, "--endpoints", member.clientUrl];
@@ -226,7 +226,7 @@ test("an archive written by 0.2.0, with a restore and a lost range record, is co
   await member.kill();
   const [dataDir, peerUrl] = [join(dir, "data"), `http://127.0.0.1:${member.ports.peer}`];
   const identity = [`--initial-cluster=default=${peerUrl}`, `--initial-advertise-peer-urls=${peerUrl}`];
-  await succeeding(["archive", "restore", location, "--to-revision=7", "--data-dir", dataDir, ...identity]);
+  await mustRun(["archive", "restore", location, "--to-revision=7", "--data-dir", dataDir, ...identity]);
   await startMember(t, { kind: "etcdlike", dataDir, ports: member.ports });
   await statusWhen([location], ({ ranges }) => ranges.length === 2);
   await stopArchiver(released);

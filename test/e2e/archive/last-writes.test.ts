@@ -5,7 +5,7 @@ import { join } from "node:path";
 import { test } from "node:test";
 import type { MemberClient } from "../../../node/common/etcd-client/member-client.ts";
 import { eventually } from "../../../node/lib/testing/eventually.ts";
-import { scratchFolder } from "../../../node/lib/testing/scratch.ts";
+import { scratchDir } from "../../../node/lib/testing/scratch.ts";
 import { services } from "../../../node/wire/services.ts";
 import { GrpcMembers } from "../../../operator/member/grpc-members.ts";
 import { etcdctlLines } from "../../tools/etcdctl.ts";
@@ -30,7 +30,7 @@ async function writeUntilRejected(
 }
 
 test("a fenced member acknowledges no later write, and serves logins and reads until the fence expires", async (t) => {
-  const member = await startMember(t, { kind: "etcdlike", dataDir: join(scratchFolder(t), "data") });
+  const member = await startMember(t, { kind: "etcdlike", dataDir: join(scratchDir(t), "data") });
   await etcdctlLines(member, ["user add root:secret", "user grant-role root root", "auth enable"]);
   const login = { name: "root", password: "secret" };
   const members = new GrpcMembers();
@@ -58,7 +58,7 @@ test("a fenced member acknowledges no later write, and serves logins and reads u
 });
 
 test("a member that shuts down sends the archiver every write that it has acknowledged", async (t) => {
-  const member = await startMember(t, { kind: "etcdlike", dataDir: join(scratchFolder(t), "data") });
+  const member = await startMember(t, { kind: "etcdlike", dataDir: join(scratchDir(t), "data") });
   const responses = connect(t, member.clientUrl).stream(
     services.archive.entries,
     { startIndex: 0 },

@@ -6,29 +6,21 @@ import { mkdtempSync, rmSync } from "node:fs";
 import { join } from "node:path";
 import { test } from "node:test";
 import { setTimeout as sleep } from "node:timers/promises";
-import { scratchFolder } from "../../../node/lib/testing/scratch.ts";
+import { scratchDir } from "../../../node/lib/testing/scratch.ts";
 import { Archive } from "../../../node/tools/archive/archive.ts";
 import { findPoint } from "../../../node/tools/archive/points.ts";
-import { restoreOnTrial } from "../../../node/tools/archive/restore.ts";
-import { openStore, parseFolder } from "../../../node/tools/object-store/location.ts";
+import { trialRestore } from "../../../node/tools/archive/restore.ts";
+import { openStore, parseDir } from "../../../node/tools/object-store/location.ts";
 import { startMember } from "../../tools/member.ts";
 import { startMinio } from "../../tools/minio.ts";
-import {
-  connect,
-  put,
-  startArchiver,
-  statusWhen,
-  stopArchiver,
-  succeeding,
-  untilArchived,
-} from "./support.ts";
+import { connect, mustRun, put, startArchiver, statusWhen, stopArchiver, untilArchived } from "./support.ts";
 
 const [windowMs, baseIntervalMs] = [15_000, 5_000];
 /** Longer than the window plus one base interval, and shorter than the age of the oldest files after the outage. */
 const expiryMs = 30_000;
 
 test("every second that `archive status` lists can be restored, with exactly the writes up to that second", async (t) => {
-  const dir = scratchFolder(t);
+  const dir = scratchDir(t);
   const minio = await startMinio();
   t.after(() => minio.stop());
   const bucket = await minio.createBucket("locked", { lockDays: 1 });
@@ -60,7 +52,7 @@ test("every second that `archive status` lists can be restored, with exactly the
   const checkEverySecond = async () => {
     const { ranges } = await statusWhen(locationArgs, () => true);
     const server = { endpoint: minio.endpoint, region: "us-east-1", isPathStyle: true };
-    const archive = new Archive(await openStore(parseFolder("s3://locked/archive", server)));
+    const archive = new Archive(await openStore(parseDir("s3://locked/archive", server)));
     let count = 0;
     for (const { first, last } of ranges) {
       for (
@@ -70,7 +62,7 @@ test("every second that `archive status` lists can be restored, with exactly the
       ) {
         const directory = mkdtempSync(join(dir, "work-"));
         const point = await findPoint(archive, { kind: "time", timeMs });
-        const { revision } = await restoreOnTrial({
+        const { revision } = await trialRestore({
           archive,
           point,
           workspace: { directory, identities: [], onProgress() {} },
@@ -96,7 +88,7 @@ test("every second that `archive status` lists can be restored, with exactly the
   const [dataDir, peerUrl] = [join(dir, "restored"), `http://127.0.0.1:${member.ports.peer}`];
   const identity = [`--initial-cluster=default=${peerUrl}`, `--initial-advertise-peer-urls=${peerUrl}`];
   const bump = ["--bump-revision=1000", "--mark-compacted"];
-  await succeeding(["archive", "restore", ...locationArgs, "--data-dir", dataDir, ...identity, ...bump]);
+  await mustRun(["archive", "restore", ...locationArgs, "--data-dir", dataDir, ...identity, ...bump]);
   const restoredAt = (writes.at(-1)?.revision ?? 0) + 1000;
   await live(windowMs / 3, false);
   const restartMs = Date.now();
@@ -127,5 +119,5 @@ test("every second that `archive status` lists can be restored, with exactly the
   await checkEverySecond();
   assert.ok(expired.length > 0, "the expiry has removed files before the retention did");
   assert.ok((await bucket.versions("archive/segments/")).some(({ isDeleteMarker }) => isDeleteMarker));
-  assert.match(await succeeding(["archive", "verify", ...locationArgs]), /intact/);
+  assert.match(await mustRun(["archive", "verify", ...locationArgs]), /intact/);
 });

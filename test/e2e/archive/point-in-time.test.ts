@@ -5,13 +5,13 @@ import { globSync } from "node:fs";
 import { join } from "node:path";
 import { test } from "node:test";
 import { setTimeout as sleep } from "node:timers/promises";
-import { scratchFolder } from "../../../node/lib/testing/scratch.ts";
+import { scratchDir } from "../../../node/lib/testing/scratch.ts";
 import { etcdctl, tool } from "../../tools/etcdctl.ts";
 import { startMember } from "../../tools/member.ts";
-import { connect, put, startArchiver, stopArchiver, succeeding, untilArchived } from "./support.ts";
+import { connect, mustRun, put, startArchiver, stopArchiver, untilArchived } from "./support.ts";
 
 test("a point-in-time restore has exactly the writes up to that time, including writes while no archiver ran", async (t) => {
-  const dir = scratchFolder(t);
+  const dir = scratchDir(t);
   const location = join(dir, "archive");
   const member = await startMember(t, { kind: "etcdlike" });
   const client = connect(t, member.clientUrl);
@@ -39,7 +39,7 @@ test("a point-in-time restore has exactly the writes up to that time, including 
 
   for (const timeMs of [secondMs, secondMs + 1000]) {
     const out = join(dir, `${timeMs}.db`);
-    await succeeding([
+    await mustRun([
       "archive",
       "restore",
       location,
@@ -59,7 +59,7 @@ test("a point-in-time restore has exactly the writes up to that time, including 
   assert.equal(files(), before, "an idle cluster adds no files");
   await stopArchiver(second);
 
-  await succeeding(["archive", "restore", location, "--out", join(dir, "latest.db")]);
+  await mustRun(["archive", "restore", location, "--out", join(dir, "latest.db")]);
   await tool("etcdutl", "snapshot", "restore", join(dir, "latest.db"), "--data-dir", join(dir, "etcd"));
   const etcd = await startMember(t, { kind: "etcd", dataDir: join(dir, "etcd") });
   assert.equal(await etcdctl(etcd, "get", "n", "--print-value-only"), "last\n");

@@ -6,7 +6,7 @@ import { existsSync, globSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { test } from "node:test";
 import { setTimeout as sleep } from "node:timers/promises";
-import { scratchFolder } from "../../../node/lib/testing/scratch.ts";
+import { scratchDir } from "../../../node/lib/testing/scratch.ts";
 import { debianTool } from "../../tools/debian.ts";
 import { tool } from "../../tools/etcdctl.ts";
 import { startMember } from "../../tools/member.ts";
@@ -15,11 +15,11 @@ import { freePort } from "../../tools/ports.ts";
 import { runCommand } from "../support/command.ts";
 import {
   connect,
+  mustRun,
   put,
   startArchiver,
   statusWhen,
   stopArchiver,
-  succeeding,
   untilArchived,
   valuesOf,
 } from "./support.ts";
@@ -42,7 +42,7 @@ async function revisionByPublicTools(input: Uint8Array, identity: string): Promi
 }
 
 test("an encrypted archive in a bucket survives an outage, and can only be read with the right key", async (t) => {
-  const dir = scratchFolder(t);
+  const dir = scratchDir(t);
   const minio = await startMinio();
   t.after(() => minio.stop());
   const env = { AWS_ACCESS_KEY_ID: minio.accessKey, AWS_SECRET_ACCESS_KEY: minio.secretKey };
@@ -92,8 +92,8 @@ test("an encrypted archive in a bucket survives an outage, and can only be read 
   assert.ok(
     !Buffer.from(await minio.get("archive/segments/000001/0000000/0000000001.seg")).includes("secret"),
   );
-  assert.match(await succeeding(["archive", "verify", ...locationArgs], env), /intact/);
-  await succeeding(["archive", "status", ...locationArgs, "--age-identity", second], env);
+  assert.match(await mustRun(["archive", "verify", ...locationArgs], env), /intact/);
+  await mustRun(["archive", "status", ...locationArgs, "--age-identity", second], env);
   const wrongKey = await runCommand(["archive", "status", ...locationArgs, "--age-identity", wrong], { env });
   assert.deepEqual([wrongKey.code, /cannot be read: wrong key/.test(wrongKey.stderr)], [1, true]);
   const dataDir = join(dir, "data");
@@ -114,7 +114,7 @@ test("an encrypted archive in a bucket survives an outage, and can only be read 
 
   const snapshot = [`s3://${minio.bucket}/one.db.zst.age`, ...s3, "--scratch-dir", join(dir, "scratch")];
   const uploaded = JSON.parse(
-    await succeeding(["snapshot", "upload", ...snapshot, ...endpoints, ...packing], env),
+    await mustRun(["snapshot", "upload", ...snapshot, ...endpoints, ...packing], env),
   );
   assert.equal(uploaded.verification.isSound, true, "the upload is verified without the private key");
   const bytes = await minio.get("one.db.zst.age");
@@ -126,7 +126,7 @@ test("an encrypted archive in a bucket survives an outage, and can only be read 
   assert.match(JSON.parse(unverified.stdout).error, /wrong key/);
   assert.match(Buffer.from(await minio.get("one.db.zst.age.manifest.json")).toString(), /"verified": true/);
   writeFileSync(join(dir, "one"), bytes);
-  await succeeding([
+  await mustRun([
     "snapshot",
     "restore",
     join(dir, "one"),
@@ -138,7 +138,7 @@ test("an encrypted archive in a bucket survives an outage, and can only be read 
 });
 
 test("old bases and segments are deleted, and the start of the window can still be restored", async (t) => {
-  const location = join(scratchFolder(t), "archive");
+  const location = join(scratchDir(t), "archive");
   const member = await startMember(t, { kind: "etcdlike" });
   const client = connect(t, member.clientUrl);
   const archiver = startArchiver(t, [
@@ -157,7 +157,7 @@ test("old bases and segments are deleted, and the start of the window can still 
   await stopArchiver(archiver);
   const [range] = (await statusWhen([location], () => true)).ranges;
   assert.ok(range !== undefined && range.first.revision > 1);
-  assert.match(await succeeding(["archive", "verify", location]), /intact/);
+  assert.match(await mustRun(["archive", "verify", location]), /intact/);
   const start = new Date(Date.parse(range.last.time) - 3_000).toISOString();
-  assert.match(await succeeding(["archive", "rehearse", location, "--to-time", start]), /"isSound":true/);
+  assert.match(await mustRun(["archive", "rehearse", location, "--to-time", start]), /"isSound":true/);
 });

@@ -66,7 +66,7 @@ export async function stopArchiver(archiver: Running): Promise<void> {
 }
 
 /** Runs a command that must succeed, and returns its standard output. */
-export async function succeeding(args: readonly string[], env: CommandOptions["env"] = {}): Promise<string> {
+export async function mustRun(args: readonly string[], env: CommandOptions["env"] = {}): Promise<string> {
   const { code, stdout, stderr } = await runCommand(args, { env, timeoutMs });
   assert.equal(code, 0, `${args.join(" ")}: ${stdout}${stderr}`);
   return stdout;

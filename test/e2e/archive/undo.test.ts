@@ -6,14 +6,14 @@ import { test } from "node:test";
 import { setTimeout as sleep } from "node:timers/promises";
 import { utf8 } from "../../../node/lib/bytes.ts";
 import { leaseId } from "../../../node/lib/ids.ts";
-import { scratchFolder } from "../../../node/lib/testing/scratch.ts";
-import { Authority } from "../../../node/network/tls/testing/authority.ts";
+import { scratchDir } from "../../../node/lib/testing/scratch.ts";
+import { TestCa } from "../../../node/network/tls/testing/test-ca.ts";
 import { services } from "../../../node/wire/services.ts";
 import { etcdctl, etcdctlLines } from "../../tools/etcdctl.ts";
 import { startMember } from "../../tools/member.ts";
 import { freePorts } from "../../tools/ports.ts";
 import { runCommand, startCommand } from "../support/command.ts";
-import { connect, put, startArchiver, succeeding, untilArchived, valuesOf } from "./support.ts";
+import { connect, mustRun, put, startArchiver, untilArchived, valuesOf } from "./support.ts";
 
 for (const kind of ["etcdlike", "etcd"] as const) {
   test(`${kind}: undo reverts only the prefix after confirmation, and skips keys that changed or lost their lease`, async (t) => {
@@ -58,15 +58,15 @@ for (const kind of ["etcdlike", "etcd"] as const) {
     assert.deepEqual(await valuesOf(client), { ...wanted, "app/2": "meanwhile", other: "new" });
     assert.match(await etcdctl(member, "lease", "timetolive", "--keys", "1"), /app\/alive/);
     assert.match(
-      await succeeding([...args, "--dry-run"]),
+      await mustRun([...args, "--dry-run"]),
       /^0 to create, 1 to change, 0 to delete, 2 to skip\.$/m,
     );
   });
 }
 
 test("a tenant with TLS and a password undoes by time, and from an archive or a snapshot after a compaction", async (t) => {
-  const dir = scratchFolder(t);
-  const ca = await Authority.create(dir);
+  const dir = scratchDir(t);
+  const ca = await TestCa.create(dir);
   const pair = await ca.issue({ name: "server", hosts: ["127.0.0.1"] });
   const [ports, { client: port }] = [await freePorts(), await freePorts()];
   const urls = `--listen-client-urls=http://127.0.0.1:${ports.client},https://127.0.0.1:${port}`;
@@ -96,14 +96,14 @@ test("a tenant with TLS and a password undoes by time, and from an archive or a 
   const undo = ["undo", "--prefix=app/", "--yes"];
   const undone = async (source: RegExp, ...more: string[]) => {
     await put(root, "app/a", "bad");
-    assert.match(await succeeding([...undo, ...more], env), source);
+    assert.match(await mustRun([...undo, ...more], env), source);
     assert.deepEqual(await valuesOf(root), { "app/a": "good" });
   };
   await undone(/from the cluster's history/, time);
   await undone(/from the cluster's history/, time, "--cert", pair.certFile, "--key", pair.keyFile);
   const oneKey = ["undo", "--key=app/a", time, "--cert", pair.certFile];
   assert.match((await runCommand(oneKey, { env })).stderr, /the private key is --key-file/);
-  assert.match(await succeeding([...oneKey, "--key-file", pair.keyFile], env), /0 to create, 0 to change/);
+  assert.match(await mustRun([...oneKey, "--key-file", pair.keyFile], env), /0 to create, 0 to change/);
   const last = await put(root, "app/a", "good");
   await root.call(services.kv.compact, { revision: last, physical: true });
   await untilArchived([location], last);
@@ -151,13 +151,10 @@ test("undo reverts a single key or an escaped binary prefix, and skips a key tha
     member.endpoint,
   ];
   assert.match(
-    await succeeding([...undo, "--key=app/a"]),
+    await mustRun([...undo, "--key=app/a"]),
     /^Revision \d+ was written at or before \S+Z\.\ncreate {2}app\/a\n1 to create/m,
   );
-  assert.match(
-    await succeeding([...undo, "--prefix=app/\\xff"]),
-    /^create {2}app\/\\xff\\u0001\n1 to create/m,
-  );
+  assert.match(await mustRun([...undo, "--prefix=app/\\xff"]), /^create {2}app\/\\xff\\u0001\n1 to create/m);
   const { code, stdout } = await runCommand([...undo, "--prefix=app/"]);
   assert.equal(code, 3);
   assert.match(
@@ -168,7 +165,7 @@ test("undo reverts a single key or an escaped binary prefix, and skips a key tha
 });
 
 test("the archive and the snapshot of another cluster are rejected, even if it has the same IDs", async (t) => {
-  const dir = scratchFolder(t);
+  const dir = scratchDir(t);
   const [location, snapshot] = [join(dir, "archive"), join(dir, "s.db")];
   const theirs = await startMember(t, { kind: "etcdlike" });
   await put(connect(t, theirs.clientUrl), "app/a", "theirs");
@@ -187,7 +184,7 @@ test("the archive and the snapshot of another cluster are rejected, even if it h
       assert.deepEqual([code, /Nothing was changed.* --allow-other-cluster/.test(stderr)], [1, true], stderr);
     }
     assert.deepEqual(await valuesOf(client), { "app/b": "ours", other: "" });
-    await succeeding([...undo, `--archive=${location}`, "--allow-other-cluster"]);
+    await mustRun([...undo, `--archive=${location}`, "--allow-other-cluster"]);
     assert.deepEqual(await valuesOf(client), { "app/a": "theirs", other: "" });
   }
 });

@@ -8,7 +8,7 @@ import { readdir, readFile, writeFile } from "node:fs/promises";
 import { join } from "node:path";
 import { after, before, test } from "node:test";
 import { promisify } from "node:util";
-import { scratchFolder } from "../../../node/lib/testing/scratch.ts";
+import { scratchDir } from "../../../node/lib/testing/scratch.ts";
 import { Cluster } from "../../tools/cluster.ts";
 import { etcdctl, etcdctlLines, tool } from "../../tools/etcdctl.ts";
 import { startMember } from "../../tools/member.ts";
@@ -52,7 +52,7 @@ async function agent(...args: readonly string[]): Promise<Result & { readonly co
 }
 
 test("a follower's snapshot is uploaded, verified, and read by etcdutl", async (t) => {
-  const dir = scratchFolder(t);
+  const dir = scratchDir(t);
   const cluster = await Cluster.start({ kinds: ["etcdlike", "etcdlike", "etcdlike"] });
   t.after(() => cluster.stop());
   const members = cluster.members.flatMap(({ process }) => (process === undefined ? [] : [process]));
@@ -100,7 +100,7 @@ test("a follower's snapshot is uploaded, verified, and read by etcdutl", async (
 });
 
 test("verify detects one changed byte in object storage, and bootstrap rejects the snapshot", async (t) => {
-  const dir = scratchFolder(t);
+  const dir = scratchDir(t);
   const member = await startMember(t, { kind: "etcdlike" });
   await writeHistory(member);
   const scratchFlags = ["--scratch-dir", join(dir, "scratch")];
@@ -126,7 +126,7 @@ test("verify detects one changed byte in object storage, and bootstrap rejects t
 });
 
 test("a snapshot in a multipart upload arrives intact", async (t) => {
-  const dir = scratchFolder(t);
+  const dir = scratchDir(t);
   const member = await startMember(t, { kind: "etcdlike" });
   await tool(
     "benchmark",
@@ -140,7 +140,7 @@ test("a snapshot in a multipart upload arrives intact", async (t) => {
 });
 
 test("a new member bootstraps from the snapshot of a real etcd", async (t) => {
-  const dir = scratchFolder(t);
+  const dir = scratchDir(t);
   const etcd = await startMember(t, { kind: "etcd" });
   await writeHistory(etcd);
   const expected = [await hashKv(etcd), await allKeys(etcd)];
@@ -167,7 +167,7 @@ test("a new member bootstraps from the snapshot of a real etcd", async (t) => {
 });
 
 test("the latest snapshot in a bucket is restored offline with a new root password, and other users keep their passwords", async (t) => {
-  const dir = scratchFolder(t);
+  const dir = scratchDir(t);
   const etcd = await startMember(t, { kind: "etcd" });
   await etcdctlLines(etcd, [
     "user add root:lost",
@@ -195,7 +195,7 @@ test("the latest snapshot in a bucket is restored offline with a new root passwo
 });
 
 test("salvage recovers the acknowledged writes from one member's data directory without modifying it", async (t) => {
-  const dir = scratchFolder(t);
+  const dir = scratchDir(t);
   const cluster = await Cluster.start({ kinds: ["etcdlike", "etcdlike", "etcdlike"] });
   t.after(() => cluster.stop());
   const [first, second, third] = cluster.members;

@@ -6,7 +6,7 @@ import { execFile } from "node:child_process";
 import { join } from "node:path";
 import { test } from "node:test";
 import { promisify } from "node:util";
-import { scratchFolder } from "../../../node/lib/testing/scratch.ts";
+import { scratchDir } from "../../../node/lib/testing/scratch.ts";
 import { etcdctl, etcdctlLines } from "../../tools/etcdctl.ts";
 import { startMember } from "../../tools/member.ts";
 import { binPath, nodePath } from "../support/command.ts";
@@ -20,7 +20,7 @@ async function agent(env: Readonly<Record<string, string>>, ...args: readonly st
 }
 
 test("a surviving member with authentication enabled is salvaged without valid credentials", async (t) => {
-  const dir = scratchFolder(t);
+  const dir = scratchDir(t);
   const [from, dataDir] = [join(dir, "old"), join(dir, "new", "data")];
   const survivor = await startMember(t, { kind: "etcdlike", dataDir: from });
   await etcdctlLines(survivor, [...enabling, "--user=root:right put last write"]);
@@ -36,7 +36,7 @@ test("a surviving member with authentication enabled is salvaged without valid c
 });
 
 test("a trial restore reports why the restored cluster would reject the credentials", async (t) => {
-  const dir = scratchFolder(t);
+  const dir = scratchDir(t);
   const member = await startMember(t, { kind: "etcdlike", dataDir: join(dir, "data") });
   const [open, locked] = [join(dir, "open.db"), join(dir, "locked.db")];
   await etcdctl(member, "snapshot", "save", open);

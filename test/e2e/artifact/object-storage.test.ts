@@ -13,8 +13,8 @@ import {
 import { newIdentity } from "../../../node/lib/age.ts";
 import { utf8 } from "../../../node/lib/bytes.ts";
 import { silentLogger as log } from "../../../node/lib/log.ts";
-import { scratchFolder } from "../../../node/lib/testing/scratch.ts";
-import { openStore, parseFolder } from "../../../node/tools/object-store/location.ts";
+import { scratchDir } from "../../../node/lib/testing/scratch.ts";
+import { openStore, parseDir } from "../../../node/tools/object-store/location.ts";
 import type { S3Server } from "../../../node/tools/object-store/store.ts";
 import {
   type ArtifactStore,
@@ -37,7 +37,7 @@ after(() => minio.stop());
 
 function dirIn(bucket: string, more: Partial<S3Server> = {}): Promise<ArtifactStore> {
   const server = { endpoint: minio.endpoint, region: "us-east-1", isPathStyle: true, ...more };
-  return openStore(parseFolder(`s3://${bucket}/folder`, server));
+  return openStore(parseDir(`s3://${bucket}/folder`, server));
 }
 
 async function textOf(store: ArtifactStore): Promise<string> {
@@ -194,7 +194,7 @@ test("an upload to a post-quantum recipient is verified without adding a classic
   const member = await startMember(t, { kind: "etcdlike" });
   const { identity, recipient } = await newIdentity(["age1pq1"]);
   const s3 = ["--s3-endpoint", minio.endpoint, "--s3-path-style"];
-  const file = [`s3://${minio.bucket}/pq.db`, ...s3, "--scratch-dir", scratchFolder(t)];
+  const file = [`s3://${minio.bucket}/pq.db`, ...s3, "--scratch-dir", scratchDir(t)];
   const upload = ["upload", ...file, "--endpoints", member.clientUrl, "--age-recipient", recipient];
   assert.match(
     (await runInProcess(["snapshot", ...upload], { log, environment: {} })).stdout,

@@ -6,7 +6,7 @@ import { execFile } from "node:child_process";
 import { join } from "node:path";
 import { test } from "node:test";
 import { promisify } from "node:util";
-import { scratchFolder } from "../../../node/lib/testing/scratch.ts";
+import { scratchDir } from "../../../node/lib/testing/scratch.ts";
 import { GrpcMembers } from "../../../operator/member/grpc-members.ts";
 import { chooseSurvivor } from "../../../operator/model/survivor.ts";
 import { TestClient } from "../../conformance/client.ts";
@@ -25,7 +25,7 @@ function isLeader({ leaderId, memberId }: { readonly leaderId: string; readonly 
 }
 
 test("the most up-to-date surviving member has every acknowledged write", async (t) => {
-  const dir = scratchFolder(t);
+  const dir = scratchDir(t);
   const cluster = await Cluster.start({ kinds: Array.from({ length: 5 }, () => "etcdlike" as const) });
   t.after(() => cluster.stop());
   const members = new GrpcMembers();

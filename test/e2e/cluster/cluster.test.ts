@@ -16,21 +16,21 @@ test("three members form a cluster, and each member serves the writes of the oth
   timeout,
 }, async (t) => {
   const cluster = await TestCluster.start(t, { kinds: three });
-  for (const member of cluster.places) {
+  for (const member of cluster.members) {
     await put(member.client, `from ${member.name}`, member.name);
-    for (const other of cluster.places)
+    for (const other of cluster.members)
       assert.equal(
         await keyValue(other.client, `from ${member.name}`),
         member.name,
         "reads are linearizable",
       );
   }
-  const members = await membersOf(cluster.place(0).client);
+  const members = await membersOf(cluster.member(0).client);
   assert.deepEqual(
     members.map(({ name }) => name).sort(),
-    cluster.places.map(({ name }) => name),
+    cluster.members.map(({ name }) => name),
   );
-  for (const member of cluster.places) {
+  for (const member of cluster.members) {
     const listed = members.find(({ name }) => name === member.name);
     assert.deepEqual(listed?.peerUrls, [member.peerUrl]);
     assert.deepEqual(listed?.clientUrls, [`http://${member.endpoint}`]);
@@ -88,10 +88,10 @@ test("a cluster without a quorum serves no linearizable requests, and recovers w
 
 test("no write is lost when all members are killed at the same time", { timeout }, async (t) => {
   const cluster = await TestCluster.start(t, { kinds: three });
-  const member = cluster.place(0);
+  const member = cluster.member(0);
   for (let i = 0; i < 50; i++) await put(member.client, `key ${i}`, String(i));
-  await Promise.all(cluster.places.map((one) => one.kill()));
-  await Promise.all(cluster.places.map((one) => one.start()));
+  await Promise.all(cluster.members.map((one) => one.kill()));
+  await Promise.all(cluster.members.map((one) => one.start()));
   for (let i = 0; i < 50; i++) assert.equal(await keyValue(member.client, `key ${i}`), String(i));
   await expectAgreement(cluster);
 });
@@ -113,7 +113,7 @@ test("a learner is added, promoted, made leader and removed while the cluster se
   timeout,
 }, async (t) => {
   const cluster = await TestCluster.start(t, { kinds: three });
-  const first = cluster.place(0);
+  const first = cluster.member(0);
   for (let i = 0; i < 100; i++) await put(first.client, `key ${i}`, "value");
   const learner = await cluster.join("etcdlike", first, { isLearner: true });
   const rejected = await learner.client.call("Range", { key: "key 1" });

@@ -5,7 +5,7 @@ import { test } from "node:test";
 import { setTimeout as delay } from "node:timers/promises";
 import { isFull } from "../../../node/lib/testing/mode.ts";
 import { ClusterLoad } from "../support/cluster-load.ts";
-import { expectAgreement, type Place, TestCluster } from "../support/clusters.ts";
+import { expectAgreement, TestCluster, type TestMember } from "../support/clusters.ts";
 import { subject } from "../support/mode.ts";
 
 const kills = isFull ? 50 : 2;
@@ -24,7 +24,7 @@ test(`killing the leader ${kills} times under load loses no acknowledged write`,
   for (let round = 0; round < kills; round++) {
     await load.waitForWrites(writesBetween);
     const leader = await cluster.leader();
-    const survivors = cluster.places.filter((member) => member !== leader);
+    const survivors = cluster.members.filter((member) => member !== leader);
     const killedAt = performance.now();
     await leader.kill();
     tookMs.push((await firstWrite(survivors, round)) - killedAt);
@@ -41,7 +41,7 @@ test(`killing the leader ${kills} times under load loses no acknowledged write`,
 });
 
 /** Keeps sending writes to both survivors, and returns the time of the first acknowledgement. */
-async function firstWrite(survivors: readonly Place[], round: number): Promise<number> {
+async function firstWrite(survivors: readonly TestMember[], round: number): Promise<number> {
   let acknowledgedAt: number | undefined;
   const end = performance.now() + probeTimeoutMs;
   for (let i = 0; acknowledgedAt === undefined; i++) {

@@ -113,7 +113,7 @@ test("a managed member changes the membership only with the override", { timeout
 
 test("a managed leader accepts membership changes that an etcd member forwards", { timeout }, async (t) => {
   const cluster = await TestCluster.start(t, { kinds: ["etcd", "etcdlike"] });
-  const [etcd, ours] = [cluster.place(0), cluster.place(1)];
+  const [etcd, ours] = [cluster.member(0), cluster.member(1)];
   await ours.stop();
   await ours.start("existing", { flags: [`--membership-manager=${manager}`] });
   await cluster.moveLeader(ours);

@@ -3,7 +3,7 @@
 import assert from "node:assert/strict";
 import { cp, rm } from "node:fs/promises";
 import { test } from "node:test";
-import { scratchFolder } from "../../../node/lib/testing/scratch.ts";
+import { scratchDir } from "../../../node/lib/testing/scratch.ts";
 import type { MemberKind } from "../../tools/member.ts";
 import { TestCluster } from "../support/clusters.ts";
 import { keyValue, put } from "../support/kv.ts";
@@ -15,12 +15,12 @@ for (const leaderKind of ["etcdlike", "etcd"] as const satisfies readonly Member
     timeout,
   }, async (t) => {
     const cluster = await TestCluster.start(t, { kinds: [leaderKind, leaderKind, "etcdlike"] });
-    const voter = cluster.place(2);
-    if ((await cluster.leader()) === voter) await cluster.moveLeader(cluster.place(0));
+    const voter = cluster.member(2);
+    if ((await cluster.leader()) === voter) await cluster.moveLeader(cluster.member(0));
     const leader = await cluster.leader();
     await put(leader.client, "before", "1");
     await voter.stop();
-    const copy = `${scratchFolder(t)}/copy`;
+    const copy = `${scratchDir(t)}/copy`;
     await cp(voter.dataDir, copy, { recursive: true });
     await voter.start();
     for (let i = 0; i < 20; i++) await put(voter.client, `after/${i}`, "1");

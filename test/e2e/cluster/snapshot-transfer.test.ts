@@ -8,7 +8,7 @@ import { eventually } from "../../../node/lib/testing/eventually.ts";
 import { loopback } from "../../tools/member.ts";
 import { freePorts } from "../../tools/ports.ts";
 import { ClusterLoad } from "../support/cluster-load.ts";
-import { expectAgreement, type Place, TestCluster } from "../support/clusters.ts";
+import { expectAgreement, TestCluster, type TestMember } from "../support/clusters.ts";
 import { put, succeed } from "../support/kv.ts";
 
 const timeout = 300_000;
@@ -21,7 +21,7 @@ const storeBytes = valueCount * valueBytes;
  * Starts a member behind a proxy at its peer URL. After half of the snapshot, the proxy closes all connections and
  * accepts no new ones until `onHalf` has finished. Resolves at that point.
  */
-async function startInterrupted(t: TestContext, member: Place, onHalf: () => Promise<unknown>) {
+async function startInterrupted(t: TestContext, member: TestMember, onHalf: () => Promise<unknown>) {
   const { peer } = await freePorts();
   const sockets = new Set<Socket>();
   const half = Promise.withResolvers<void>();
@@ -55,7 +55,7 @@ async function startInterrupted(t: TestContext, member: Place, onHalf: () => Pro
   return proxy;
 }
 
-function hasApplied(follower: Place): Promise<unknown> {
+function hasApplied(follower: TestMember): Promise<unknown> {
   return eventually(
     "the snapshot is applied",
     async () => (await follower.log()).includes('"applied snapshot"'),
@@ -66,7 +66,7 @@ function hasApplied(follower: Place): Promise<unknown> {
 /** Starts a cluster in which one stopped follower has missed so many writes that it needs a snapshot. */
 async function withLaggingFollower(t: TestContext) {
   const cluster = await TestCluster.start(t, { kinds: ["etcdlike", "etcdlike", "etcdlike"], flags });
-  const [leader, follower] = [cluster.place(0), cluster.place(1)];
+  const [leader, follower] = [cluster.member(0), cluster.member(1)];
   await cluster.moveLeader(leader);
   await follower.kill();
   await succeed(leader.client, "LeaseGrant", { ID: 77, TTL: 10_000 });
@@ -76,7 +76,7 @@ async function withLaggingFollower(t: TestContext) {
   return { cluster, leader, follower };
 }
 
-async function expectCaughtUp(cluster: TestCluster, follower: Place): Promise<void> {
+async function expectCaughtUp(cluster: TestCluster, follower: TestMember): Promise<void> {
   await expectAgreement(cluster);
   await cluster.moveLeader(follower);
   const lease = await succeed(follower.client, "LeaseTimeToLive", { ID: 77, keys: true });
@@ -132,7 +132,7 @@ test("a follower receives a store with postponed index changes while it is compa
   timeout,
 }, async (t) => {
   const { cluster, leader, follower } = await withLaggingFollower(t);
-  const format = (member: Place): string => {
+  const format = (member: TestMember): string => {
     const memberDir = `${member.dataDir}/member`;
     return readFileSync(`${memberDir}/${readFileSync(`${memberDir}/CURRENT`, "utf8").trim()}/FORMAT`, "utf8");
   };
@@ -163,7 +163,7 @@ test("a follower receives a store with postponed index changes while it is compa
     await writers;
   }
   await expectCaughtUp(cluster, follower);
-  const count = async ({ client }: Place): Promise<unknown> =>
+  const count = async ({ client }: TestMember): Promise<unknown> =>
     (await succeed(client, "Range", { key: "0", range_end: "a", count_only: true }))["count"];
   assert.equal(await count(follower), await count(leader));
 });

@@ -6,10 +6,10 @@ import { join } from "node:path";
 import { type TestContext, test } from "node:test";
 import { must } from "../../../node/lib/assert.ts";
 import { eventually } from "../../../node/lib/testing/eventually.ts";
-import { scratchFolder } from "../../../node/lib/testing/scratch.ts";
+import { scratchDir } from "../../../node/lib/testing/scratch.ts";
 import { loopback } from "../../tools/member.ts";
 import { preloadLibrary } from "../../tools/preload.ts";
-import { expectAgreement, type Place, TestCluster } from "../support/clusters.ts";
+import { expectAgreement, TestCluster, type TestMember } from "../support/clusters.ts";
 import { keyValue, put, succeed } from "../support/kv.ts";
 
 const timeout = 300_000;
@@ -17,7 +17,7 @@ const responseTimeoutMs = 60_000;
 const lease = { ID: 7n, TTL: 600n };
 
 async function startCluster(t: TestContext, flags: readonly string[] = []) {
-  const dir = scratchFolder(t);
+  const dir = scratchDir(t);
   const library = preloadLibrary(join(import.meta.dirname, "..", "support", "hung-disk.c"));
   const prefix = ["env", `LD_PRELOAD=${library}`, `HUNG_DISK_FOLDER=${dir}`, "UV_USE_IO_URING=0"];
   const host = { address: loopback, prefix };
@@ -32,7 +32,7 @@ async function startCluster(t: TestContext, flags: readonly string[] = []) {
     cluster,
     mainThreadCalls: (): string => readFileSync(report, "utf8"),
     /** Returns the function that ends the stall. */
-    hang({ process }: Place): () => void {
+    hang({ process }: TestMember): () => void {
       const trigger = join(dir, `hang-${process.pid}`);
       writeFileSync(trigger, "");
       return () => rmSync(trigger);
@@ -40,7 +40,7 @@ async function startCluster(t: TestContext, flags: readonly string[] = []) {
   };
 }
 
-async function renew({ client }: Place): Promise<void> {
+async function renew({ client }: TestMember): Promise<void> {
   const stream = client.keepAlive();
   stream.send({ ID: lease.ID });
   const isRenewed = await stream.until((received) => received[0]?.["TTL"] === lease.TTL, responseTimeoutMs);
@@ -55,18 +55,18 @@ test("leases are renewed through every member while the disk of a follower or of
   await succeed((await cluster.leader()).client, "LeaseGrant", lease);
   for (const role of ["follower", "leader"]) {
     await expectAgreement(cluster);
-    const [one, other] = (await cluster.followers()) as [Place, Place];
+    const [one, other] = (await cluster.followers()) as [TestMember, TestMember];
     const stalled = role === "leader" ? await cluster.leader() : one;
     const resume = hang(stalled);
     await put(other.client, "key", role);
-    for (const member of cluster.places) await renew(member);
+    for (const member of cluster.members) await renew(member);
     assert.equal((await fetch(`${stalled.process.clientUrl}/metrics`)).status, 200);
     await eventually(
       "another member leads",
       async () => (await cluster.leader()) !== stalled,
       responseTimeoutMs,
     );
-    for (const member of cluster.places) await renew(member);
+    for (const member of cluster.members) await renew(member);
     resume();
     assert.equal(await keyValue(stalled.client, "key"), role);
   }
@@ -94,7 +94,7 @@ test("no member writes or syncs on its main thread, also for snapshots and defra
     async () => /applied snapshot/.test(await follower.log()),
     responseTimeoutMs,
   );
-  for (const member of cluster.places) {
+  for (const member of cluster.members) {
     await succeed(member.client, "Defragment", {});
     await put(member.client, "key", member.name);
   }
@@ -107,7 +107,7 @@ test("the WAL thread and the store thread are running before a member serves req
   timeout,
 }, async (t) => {
   const cluster = await TestCluster.start(t, { kinds: ["etcdlike"] });
-  const tasks = `/proc/${cluster.place(0).process.pid}/task`;
+  const tasks = `/proc/${cluster.member(0).process.pid}/task`;
   const names = readdirSync(tasks).map((id) => readFileSync(`${tasks}/${id}/comm`, "utf8").trim());
   assert.ok(names.includes("log") && names.includes("store"), names.join());
 });

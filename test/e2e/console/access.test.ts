@@ -5,8 +5,8 @@ import assert from "node:assert/strict";
 import { request } from "node:http";
 import { type TestContext, test } from "node:test";
 import { leaseId } from "../../../node/lib/ids.ts";
-import { scratchFolder } from "../../../node/lib/testing/scratch.ts";
-import { Authority } from "../../../node/network/tls/testing/authority.ts";
+import { scratchDir } from "../../../node/lib/testing/scratch.ts";
+import { TestCa } from "../../../node/network/tls/testing/test-ca.ts";
 import { Cluster } from "../../tools/cluster.ts";
 import { etcdctl, etcdctlLines } from "../../tools/etcdctl.ts";
 import { type Member, type MemberKind, startMember } from "../../tools/member.ts";
@@ -111,7 +111,7 @@ test("invalid flags are rejected with a specific error", async (t) => {
 
 /** Three members with mutual TLS and authentication. The user "ada" may read and write /shop/ only. */
 async function securedCluster(t: TestContext, kind: MemberKind) {
-  const ca = await Authority.create(scratchFolder(t));
+  const ca = await TestCa.create(scratchDir(t));
   const server = await ca.issue({ name: "server", hosts: ["127.0.0.1"] });
   const ada = await ca.issue({ name: "ada" });
   const cluster = await Cluster.start({ kinds: [kind, kind, kind], isVerified: false });

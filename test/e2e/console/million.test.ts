@@ -6,7 +6,7 @@ import { join } from "node:path";
 import { test } from "node:test";
 import type { Page } from "playwright-core";
 import { isFull } from "../../../node/lib/testing/mode.ts";
-import { scratchFolder } from "../../../node/lib/testing/scratch.ts";
+import { scratchDir } from "../../../node/lib/testing/scratch.ts";
 import { etcdctl } from "../../tools/etcdctl.ts";
 import { startMember } from "../../tools/member.ts";
 import { connect, put } from "../archive/support.ts";
@@ -22,7 +22,7 @@ const hog = "/registry/configmaps/ns-0042/build-cache";
 
 for (const kind of ["etcdlike", "etcd"] as const) {
   test(`${kind}: the tree, search and Usage page work with ${countText(keyCount)} keys`, async (t) => {
-    const dataDir = join(scratchFolder(t), "data");
+    const dataDir = join(scratchDir(t), "data");
     const loaded = await startMember(t, { kind, dataDir });
     const client = connect(t, loaded.clientUrl);
     await putRegistryKeys(client, { count: keyCount, valueBytes: 64, isSorted: true });

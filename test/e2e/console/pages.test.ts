@@ -8,7 +8,7 @@ import { setTimeout as sleep } from "node:timers/promises";
 import type { MemberClient } from "../../../node/common/etcd-client/member-client.ts";
 import { utf8 } from "../../../node/lib/bytes.ts";
 import { leaseId } from "../../../node/lib/ids.ts";
-import { scratchFolder } from "../../../node/lib/testing/scratch.ts";
+import { scratchDir } from "../../../node/lib/testing/scratch.ts";
 import { codecs } from "../../../node/wire/codecs.ts";
 import { services } from "../../../node/wire/services.ts";
 import { Cluster } from "../../tools/cluster.ts";
@@ -73,7 +73,7 @@ for (const kind of ["etcdlike", "etcd"] as const) {
     const member = cluster.member(0).process as Member;
     const client = connect(t, member.clientUrl);
     const { before, holder } = await fill(t, member, client);
-    const snapshot = join(scratchFolder(t), "backup.db");
+    const snapshot = join(scratchDir(t), "backup.db");
     await etcdctl(member, "snapshot", "save", snapshot);
     const served = await startConsole(t, ["--cluster", "--allow-writes"], {
       ETCDCTL_ENDPOINTS: member.endpoint,
@@ -371,7 +371,7 @@ for (const kind of ["etcdlike", "etcd"] as const) {
     });
 
     await step("a snapshot is shown read-only, and leaves no temporary files", async (t) => {
-      const scratch = scratchFolder(t);
+      const scratch = scratchDir(t);
       const { url, running } = await startConsole(t, ["--snapshot", snapshot, "--scratch-dir", scratch]);
       const page = await openPage(t, url);
       await shows(

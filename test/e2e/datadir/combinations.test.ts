@@ -5,13 +5,13 @@ import { join } from "node:path";
 import { test } from "node:test";
 import { SeededRandom } from "../../../node/lib/random.ts";
 import { isFull } from "../../../node/lib/testing/mode.ts";
-import { scratchFolder } from "../../../node/lib/testing/scratch.ts";
+import { scratchDir } from "../../../node/lib/testing/scratch.ts";
 import {
   allCombinations,
   base64,
   type Call,
+  createSources,
   expectRightOrRejected,
-  makeSources,
   put,
   rejectionOf,
   withMember,
@@ -24,7 +24,7 @@ for (const hasSnapshots of [true, false]) {
   for (const other of ["otherHistory", "otherCluster"] as const) {
     const log = hasSnapshots ? "starts from a snapshot" : "has all entries";
     test(`any mix of files, also of ${other}, serves the right data or is rejected, when the WAL ${log}`, async (t) => {
-      const sources = await makeSources(scratchFolder(t), hasSnapshots);
+      const sources = await createSources(scratchDir(t), hasSnapshots);
       const all = allCombinations(["present", "missing", "older", other], hasSnapshots);
       for (const combination of all.filter((_, i) => i % stride === 0)) {
         await expectRightOrRejected(sources, combination);
@@ -34,7 +34,7 @@ for (const hasSnapshots of [true, false]) {
 }
 
 test("a member's own store always matches its WAL, whatever the last requests were", async (t) => {
-  const dataDir = join(scratchFolder(t), "data");
+  const dataDir = join(scratchDir(t), "data");
   const random = new SeededRandom(23);
   const key = (): string => base64(`key${random.below(3)}`);
   const value = (): string => base64(`value${random.below(1000)}`);

@@ -8,13 +8,13 @@ import { test } from "node:test";
 import { staleStoreMessage } from "../../../node/datadir/stale-store.ts";
 import { concatBytes } from "../../../node/lib/bytes.ts";
 import { type Logger, silentLogger } from "../../../node/lib/log.ts";
-import { scratchFolder } from "../../../node/lib/testing/scratch.ts";
+import { scratchDir } from "../../../node/lib/testing/scratch.ts";
 import {
   allKeys,
   type Combination,
   combine,
+  createSources,
   expectRightOrRejected,
-  makeSources,
   peerUrl,
   rejectionOf,
   withMember,
@@ -37,8 +37,8 @@ function restore(from: string, dataDir: string): ReturnType<typeof runInProcess>
 }
 
 test("a member checks all files of a data directory against each other", async (t) => {
-  const dir = scratchFolder(t);
-  const sources = await makeSources(dir, true);
+  const dir = scratchDir(t);
+  const sources = await createSources(dir, true);
 
   await t.test("a member starts on the files left by a crash or by a takeover from etcd", async () => {
     for (const combination of [etcdFiles, { ...ours, db: "older", current: "missing" }] as const) {
@@ -144,7 +144,7 @@ test("the files left by an interrupted first start of etcd count as a new member
   const writer = new BoltWriter((page) => pages.push(page.slice()));
   for (const bucket of ["key", "meta"]) writer.beginBucket(bucket);
   for (const db of [new Uint8Array(0), concatBytes([writer.finish(), ...pages])]) {
-    const dataDir = scratchFolder(t);
+    const dataDir = scratchDir(t);
     for (const name of ["snap", "wal.tmp"]) mkdirSync(`${dataDir}/member/${name}`, { recursive: true });
     writeFileSync(`${dataDir}/member/snap/db`, db);
     assert.equal(await rejectionOf(dataDir), undefined);

@@ -17,7 +17,7 @@ for (const kind of ["etcdlike", "etcd"] as const satisfies readonly MemberKind[]
   }, async (t) => {
     const flags = ["--snapshot-count", "10"];
     const cluster = await TestCluster.start(t, { kinds: [kind, kind, kind], flags });
-    const survivor = cluster.place(0);
+    const survivor = cluster.member(0);
     const learner = await cluster.join(kind, survivor, { isLearner: true });
     const before = await membersOf(survivor.client);
     assert.equal(before.length, 4);
@@ -27,7 +27,7 @@ for (const kind of ["etcdlike", "etcd"] as const satisfies readonly MemberKind[]
     const revision = await put(survivor.client, "last", "acknowledged");
     const hash = await hashKv(survivor.client, revision);
 
-    for (const member of [cluster.place(1), cluster.place(2), learner]) await member.kill();
+    for (const member of [cluster.member(1), cluster.member(2), learner]) await member.kill();
     // The survivor remains leader until it notices the loss, so it appends a change that no other member will receive.
     const add = ["member", "add", "never", "--peer-urls", `http://127.0.0.1:${await freePort()}`];
     await assert.rejects(etcdctl(survivor, ...add, "--command-timeout=3s"));
@@ -55,8 +55,8 @@ for (const kind of ["etcdlike", "etcd"] as const satisfies readonly MemberKind[]
       assert.equal(await keyValue(survivor.client, "after"), "1");
       if (again.length === 0) await survivor.kill();
     }
-    for (const member of cluster.places.slice(1)) member.forget();
-    cluster.places.length = 1;
+    for (const member of cluster.members.slice(1)) member.forget();
+    cluster.members.length = 1;
     const joined = await cluster.join("etcdlike", survivor);
     await eventually(
       "the new member has caught up",
@@ -68,7 +68,7 @@ test("--force-new-cluster turns a surviving learner into the voter of the new cl
   timeout,
 }, async (t) => {
   const cluster = await TestCluster.start(t, { kinds: ["etcdlike"] });
-  const voter = cluster.place(0);
+  const voter = cluster.member(0);
   const learner = await cluster.join("etcdlike", voter, { isLearner: true });
   await put(voter.client, "key", "value");
   await eventually("the learner has the key", async () => {

@@ -3,7 +3,7 @@
 import assert from "node:assert/strict";
 import { join } from "node:path";
 import { test } from "node:test";
-import { scratchFolder } from "../../../node/lib/testing/scratch.ts";
+import { scratchDir } from "../../../node/lib/testing/scratch.ts";
 import { etcdctl, tool } from "../../tools/etcdctl.ts";
 import { startMember } from "../../tools/member.ts";
 import { freePort } from "../../tools/ports.ts";
@@ -22,7 +22,7 @@ test("three etcd members are swapped to etcdlike one by one under load, and back
   // Small enough that snapshots are saved and WAL segments are released during the test.
   const flags = ["--snapshot-count", "500", "--experimental-snapshot-catchup-entries", "100"];
   const cluster = await TestCluster.start(t, { kinds: ["etcd", "etcd", "etcd"], flags });
-  const first = cluster.place(0);
+  const first = cluster.member(0);
   await succeed(first.client, "LeaseGrant", { ID: 77n, TTL: 3000n });
   await succeed(first.client, "Put", { key: "leased", value: "1", lease: 77n });
   for (let i = 0; i < 30; i++) await put(first.client, "history", `${i}`);
@@ -35,15 +35,15 @@ test("three etcd members are swapped to etcdlike one by one under load, and back
   load.start();
   await load.waitForWrites();
   for (const kind of ["etcdlike", "etcd"] as const) {
-    for (const member of cluster.places) {
+    for (const member of cluster.members) {
       await member.stop();
       await load.waitForWrites();
       if (kind === "etcd") await exportInPlace(member);
       await member.start("new", { kind });
       await load.waitForWrites(300);
     }
-    for (const member of cluster.places) assert.equal(member.kind, kind);
-    await cluster.moveLeader(cluster.place(1));
+    for (const member of cluster.members) assert.equal(member.kind, kind);
+    await cluster.moveLeader(cluster.member(1));
     await load.waitForWrites();
   }
   await load.stop();
@@ -64,7 +64,7 @@ test("three etcd members are swapped to etcdlike one by one under load, and back
 test("etcdlike and etcd members each restore the same snapshot and form one cluster", {
   timeout,
 }, async (t) => {
-  const dir = scratchFolder(t);
+  const dir = scratchDir(t);
   const source = await startMember(t, { kind: "etcd", dataDir: join(dir, "source") });
   await writeHistory(source);
   const file = join(dir, "snapshot.db");

@@ -4,7 +4,7 @@ import assert from "node:assert/strict";
 import { open, readdir, readFile, rm, truncate } from "node:fs/promises";
 import { join } from "node:path";
 import { type TestContext, test } from "node:test";
-import { scratchFolder } from "../../../node/lib/testing/scratch.ts";
+import { scratchDir } from "../../../node/lib/testing/scratch.ts";
 import type { Inspection } from "../../../node/tools/datadir/inspect.ts";
 import { etcdctl, tool } from "../../tools/etcdctl.ts";
 import { startMember } from "../../tools/member.ts";
@@ -22,7 +22,7 @@ async function inspect(
 
 /** Creates the data directory of a stopped member with a snapshot and a compacted Raft log. */
 async function filled(t: TestContext): Promise<string> {
-  const dataDir = join(scratchFolder(t), "data");
+  const dataDir = join(scratchDir(t), "data");
   const flags = ["--snapshot-count", "20", "--snapshot-catchup-entries", "5"];
   const member = await startMember(t, { kind: "etcdlike", dataDir, flags });
   await putEach(member, 40, (i) => ({ key: `key${i}`, value: "value of a key" }));
@@ -118,7 +118,7 @@ test("inspect reports a truncated or corrupted store, and still reports the WAL"
 });
 
 test("inspect rejects a path that is not a data directory, and checks its arguments", async (t) => {
-  const dir = scratchFolder(t);
+  const dir = scratchDir(t);
   const none = await etcdlike("inspect", dir);
   assert.equal(none.code, 1);
   assert.match(none.stderr, /^Error: \S+ is not a data directory: it has no folder \S+\/member\n$/);
@@ -128,7 +128,7 @@ test("inspect rejects a path that is not a data directory, and checks its argume
 });
 
 test("export-datadir rejects a running member, a non-empty target and an etcd data directory", async (t) => {
-  const dir = scratchFolder(t);
+  const dir = scratchDir(t);
   const dataDir = join(dir, "data");
   const out = join(dir, "out");
   const exportTo = (from: string, to: string) => etcdlike("export-datadir", "--data-dir", from, "--out", to);

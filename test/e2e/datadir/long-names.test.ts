@@ -3,7 +3,7 @@
 import assert from "node:assert/strict";
 import { join } from "node:path";
 import { type TestContext, test } from "node:test";
-import { scratchFolder } from "../../../node/lib/testing/scratch.ts";
+import { scratchDir } from "../../../node/lib/testing/scratch.ts";
 import { etcdctl, tool } from "../../tools/etcdctl.ts";
 import { type Member, startMember } from "../../tools/member.ts";
 import { etcdlike } from "../support/command.ts";
@@ -21,7 +21,7 @@ async function expectAllNames(t: TestContext, member: Member): Promise<void> {
 }
 
 test("users and roles with long names move from etcd to etcdlike and back, by data directory and by snapshot", async (t) => {
-  const dir = scratchFolder(t);
+  const dir = scratchDir(t);
   const dataDir = join(dir, "data");
   const add = async (member: Member, some: readonly string[]) => {
     const client = clientOf(t, member);
@@ -51,7 +51,7 @@ test("users and roles with long names move from etcd to etcdlike and back, by da
 });
 
 test("no user or role name crashes a member, even in an Authenticate request for an unknown user", async (t) => {
-  const member = await startMember(t, { kind: "etcdlike", dataDir: join(scratchFolder(t), "data"), flags });
+  const member = await startMember(t, { kind: "etcdlike", dataDir: join(scratchDir(t), "data"), flags });
   const client = clientOf(t, member);
   const tooLong = "n".repeat(32_769);
   for (const method of ["UserAdd", "RoleAdd"]) {

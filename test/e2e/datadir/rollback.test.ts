@@ -6,7 +6,7 @@ import { readFileSync } from "node:fs";
 import { test } from "node:test";
 import { staleStoreMessage } from "../../../node/datadir/stale-store.ts";
 import { eventually } from "../../../node/lib/testing/eventually.ts";
-import { scratchFolder } from "../../../node/lib/testing/scratch.ts";
+import { scratchDir } from "../../../node/lib/testing/scratch.ts";
 import { etcdctl } from "../../tools/etcdctl.ts";
 import { type Member, type MemberKind, startMember } from "../../tools/member.ts";
 import { freePorts } from "../../tools/ports.ts";
@@ -18,7 +18,7 @@ function logged({ logFile }: Member, message: string) {
 }
 
 test("after a takeover, the log field etcd-can-start-on-it says whether etcd starts on the directory", async (t) => {
-  const location = { dataDir: scratchFolder(t), ports: await freePorts() };
+  const location = { dataDir: scratchDir(t), ports: await freePorts() };
   const serve = (kind: MemberKind, ...flags: string[]) => startMember(t, { kind, flags, ...location });
   const expectField = async (expected: boolean): Promise<void> => {
     const member = await serve("etcdlike");

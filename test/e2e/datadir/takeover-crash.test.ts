@@ -7,7 +7,7 @@ import { join } from "node:path";
 import { test } from "node:test";
 import { setTimeout as delay } from "node:timers/promises";
 import { isFull } from "../../../node/lib/testing/mode.ts";
-import { scratchFolder } from "../../../node/lib/testing/scratch.ts";
+import { scratchDir } from "../../../node/lib/testing/scratch.ts";
 import { tool } from "../../tools/etcdctl.ts";
 import { startMember } from "../../tools/member.ts";
 import { hashKv } from "../snapshot/support.ts";
@@ -18,7 +18,7 @@ const timeout = 300_000;
 test("a member killed while taking over a large etcd database repeats the takeover, and never modifies the original", {
   timeout,
 }, async (t) => {
-  const dir = scratchFolder(t);
+  const dir = scratchDir(t);
   const dataDir = join(dir, "data");
   const etcd = await startMember(t, { kind: "etcd", dataDir });
   const load = [

@@ -7,7 +7,7 @@ import { test } from "node:test";
 import { exitCodes } from "../../../node/lib/fatal.ts";
 import { eventually } from "../../../node/lib/testing/eventually.ts";
 import { isFull } from "../../../node/lib/testing/mode.ts";
-import { scratchFolder } from "../../../node/lib/testing/scratch.ts";
+import { scratchDir } from "../../../node/lib/testing/scratch.ts";
 import { TestClient } from "../../conformance/client.ts";
 import { etcdctl, tool } from "../../tools/etcdctl.ts";
 import { type Member, startMember } from "../../tools/member.ts";
@@ -27,7 +27,7 @@ for (const ending of ["stop", "kill"] as const) {
   ] as const) {
     if (!isFull && (ending === "kill") !== (version === "3.6")) continue;
     test(`a member takes over from etcd ${version} after a ${ending}, with the same state as etcd ${next}`, async (t) => {
-      const dir = scratchFolder(t);
+      const dir = scratchDir(t);
       const dataDir = join(dir, "data");
       const flags = ["--snapshot-count", "20"];
       const before = await startMember(t, { kind: "etcd", tool: name, dataDir, flags });
@@ -78,7 +78,7 @@ for (const [version, name] of [
 ] as const) {
   if (!isFull && version !== "3.5") continue;
   test(`a member catches up from the WAL when the database of etcd ${version} is far behind it, as etcd 3.6 does`, async (t) => {
-    const dir = scratchFolder(t);
+    const dir = scratchDir(t);
     const dataDir = join(dir, "data");
     // etcd commits nothing to its backend before it is killed, so members, versions and keys are only in the WAL.
     const flags = ["--backend-batch-interval", "1h", "--backend-batch-limit", "1000000"];
@@ -108,7 +108,7 @@ for (const [version, name] of [
 }
 
 test("a 3.7 member that was downgraded to 3.6 is taken over at 3.6", async (t) => {
-  const dir = scratchFolder(t);
+  const dir = scratchDir(t);
   const dataDir = join(dir, "data");
   const etcd = await startMember(t, { kind: "etcd", tool: "etcd-3.7", dataDir });
   const { ports } = etcd;
@@ -147,7 +147,7 @@ async function downgradeIsOver({ endpoint }: Member): Promise<void> {
 }
 
 test("users survive a takeover from etcd and an export back to etcd", async (t) => {
-  const dir = scratchFolder(t);
+  const dir = scratchDir(t);
   const dataDir = join(dir, "data");
   const etcd = await startMember(t, { kind: "etcd", dataDir });
   const { ports } = etcd;
@@ -170,7 +170,7 @@ test("users survive a takeover from etcd and an export back to etcd", async (t) 
 });
 
 test("a cluster that etcdutl restored with other members is taken over, before and after etcd ran on it", async (t) => {
-  const dir = scratchFolder(t);
+  const dir = scratchDir(t);
   const source = await startMember(t, { kind: "etcd", dataDir: join(dir, "source") });
   await etcdctl(source, "put", "a", "1");
   await etcdctl(source, "snapshot", "save", join(dir, "s.db"));
@@ -191,7 +191,7 @@ test("a cluster that etcdutl restored with other members is taken over, before a
 });
 
 test("v2 keys of etcd 3.5 are rejected in the WAL and in a snapshot, and the advice of each error works", async (t) => {
-  const dir = scratchFolder(t);
+  const dir = scratchDir(t);
   const dataDir = join(dir, "data");
   const old = { kind: "etcd", tool: "etcd-3.5", dataDir } as const;
   const skip = "--v2-deprecation=write-only-skip-check";
@@ -223,7 +223,7 @@ test("v2 keys of etcd 3.5 are rejected in the WAL and in a snapshot, and the adv
 });
 
 test("a snapshot with v2 keys from a 3.5 leader is installed only when the flag drops them", async (t) => {
-  const dir = scratchFolder(t);
+  const dir = scratchDir(t);
   const flags = ["--enable-v2", "--snapshot-count=1"];
   const leader = await startMember(t, {
     kind: "etcd",
@@ -250,7 +250,7 @@ test("a snapshot with v2 keys from a 3.5 leader is installed only when the flag 
 });
 
 test("a data directory that a running etcd uses is rejected with LOCKED", async (t) => {
-  const dir = scratchFolder(t);
+  const dir = scratchDir(t);
   const dataDir = join(dir, "data");
   const etcd = await startMember(t, { kind: "etcd", dataDir });
   const rejected = await runOn(dataDir);
@@ -260,7 +260,7 @@ test("a data directory that a running etcd uses is rejected with LOCKED", async 
 });
 
 test("writes that etcd acknowledged between two runs of etcdlike are kept", async (t) => {
-  const dir = scratchFolder(t);
+  const dir = scratchDir(t);
   const dataDir = join(dir, "data");
   const first = await startMember(t, { kind: "etcd", dataDir });
   const { ports } = first;
@@ -290,7 +290,7 @@ test("writes that etcd acknowledged between two runs of etcdlike are kept", asyn
 });
 
 test("an etcd database that is older than the WAL's latest snapshot, or truncated, is rejected", async (t) => {
-  const dir = scratchFolder(t);
+  const dir = scratchDir(t);
   const dataDir = join(dir, "data");
   const db = join(dataDir, "member/snap/db");
   const etcd = await startMember(t, { kind: "etcd", dataDir, flags: ["--snapshot-count", "20"] });
@@ -326,7 +326,7 @@ test("an etcd database that is older than the WAL's latest snapshot, or truncate
 });
 
 test("a takeover uses a snapshot that etcd received but had not installed yet", async (t) => {
-  const dir = scratchFolder(t);
+  const dir = scratchDir(t);
   const dataDir = join(dir, "data");
   const flags = ["--snapshot-count", "20"];
   const etcd = await startMember(t, { kind: "etcd", dataDir, flags });
@@ -351,7 +351,7 @@ test("a takeover uses a snapshot that etcd received but had not installed yet", 
 });
 
 test("a real etcd opens the WAL and the snapshot files of a member that has released segments", async (t) => {
-  const dir = scratchFolder(t);
+  const dir = scratchDir(t);
   const dataDir = join(dir, "data");
   const flags = [
     "--snapshot-count",

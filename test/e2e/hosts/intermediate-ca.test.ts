@@ -8,9 +8,9 @@ import { createServer } from "node:https";
 import type { AddressInfo } from "node:net";
 import { test } from "node:test";
 import { MemberClient } from "../../../node/common/etcd-client/member-client.ts";
-import { scratchFolder } from "../../../node/lib/testing/scratch.ts";
+import { scratchDir } from "../../../node/lib/testing/scratch.ts";
 import { RegistryClient } from "../../../node/network/discovery/registry-client.ts";
-import { Authority } from "../../../node/network/tls/testing/authority.ts";
+import { TestCa } from "../../../node/network/tls/testing/test-ca.ts";
 import { createTransport } from "../../../operator/kube/transport.ts";
 import { GrpcMembers } from "../../../operator/member/grpc-members.ts";
 import { startMember } from "../../tools/member.ts";
@@ -20,9 +20,9 @@ import { runCommand } from "../support/command.ts";
 const read = (path: string): string => readFileSync(path, "utf8");
 
 test("an intermediate CA is a trust anchor", async (t) => {
-  const root = await Authority.create(scratchFolder(t));
-  const { authority: ca } = await root.intermediate("issuing");
-  const { authority: sibling } = await root.intermediate("sibling");
+  const root = await TestCa.create(scratchDir(t));
+  const { issuer: ca } = await root.intermediate("issuing");
+  const { issuer: sibling } = await root.intermediate("sibling");
   const { certFile, keyFile } = await ca.issue({ name: "tls", hosts: ["127.0.0.1", "m.test"] });
 
   const ports = await freePorts();

@@ -16,7 +16,7 @@ import { join } from "node:path";
 import { type TestContext, test } from "node:test";
 import { exitCodes } from "../../../node/lib/fatal.ts";
 import { isFull } from "../../../node/lib/testing/mode.ts";
-import { scratchFolder } from "../../../node/lib/testing/scratch.ts";
+import { scratchDir } from "../../../node/lib/testing/scratch.ts";
 import { Environment } from "../../../node/storage/lmdb/environment.ts";
 import { sourceProgram } from "../../tools/bundle.ts";
 import { type MemberOptions, start, startMember } from "../../tools/member.ts";
@@ -42,7 +42,7 @@ for (const [gibibytes, form] of (isFull ? [6, 16, 32] : [6]).flatMap((size) => [
     const { member, client } = await serve(t, { program, prefix: withAddressSpace(gibibytes * 1024) });
     for (let round = 0; round < 2; round++) {
       await put(client, "a", "v".repeat(mebibyte));
-      const file = join(scratchFolder(t), "snapshot.db");
+      const file = join(scratchDir(t), "snapshot.db");
       const saving = runCommand(["snapshot", "upload", file, "--endpoints", member.clientUrl], {
         timeoutMs: 120_000,
       });
@@ -59,7 +59,7 @@ test("a member with too little address space for a store exits with ADDRESS_SPAC
 });
 
 test("a member whose store outgrows the address space exits with ADDRESS_SPACE_FULL, and loses nothing", async (t) => {
-  const dataDir = join(scratchFolder(t), "data");
+  const dataDir = join(scratchDir(t), "data");
   const { member, client } = await serve(t, { dataDir, prefix: withAddressSpace(3600) });
   const value = "v".repeat(mebibyte);
   let count = 0;

@@ -5,7 +5,7 @@ import { execFileSync } from "node:child_process";
 import { chmodSync, mkdirSync } from "node:fs";
 import { join } from "node:path";
 import { test } from "node:test";
-import { scratchFolder } from "../../../node/lib/testing/scratch.ts";
+import { scratchDir } from "../../../node/lib/testing/scratch.ts";
 import { TestClient } from "../../conformance/client.ts";
 import { start, startMember } from "../../tools/member.ts";
 import { binPath, nodePath, Running } from "../support/command.ts";
@@ -15,7 +15,7 @@ const group = 41000;
 const asUser = (uid: number) => ["setpriv", `--reuid=${uid}`, `--regid=${group}`, "--clear-groups"] as const;
 
 test("another user of the group serves and defragments the data, as with fsGroup", async (t) => {
-  const volume = scratchFolder(t);
+  const volume = scratchDir(t);
   const dataDir = join(volume, "data");
   const first = await start({ kind: "etcdlike", dataDir });
   const writer = new TestClient(first.endpoint);
@@ -37,7 +37,7 @@ test("another user of the group serves and defragments the data, as with fsGroup
 
 test("a snapshot is saved and restored below a directory that can be written but not read", async (t) => {
   const member = await startMember(t, { kind: "etcdlike" });
-  const scratch = scratchFolder(t);
+  const scratch = scratchDir(t);
   const drop = join(scratch, "drop");
   mkdirSync(drop);
   for (const dir of [scratch, drop]) chmodSync(dir, 0o733);

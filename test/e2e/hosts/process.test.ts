@@ -7,7 +7,7 @@ import { createServer } from "node:http";
 import { type AddressInfo, connect } from "node:net";
 import { join } from "node:path";
 import { type TestContext, test } from "node:test";
-import { scratchFolder } from "../../../node/lib/testing/scratch.ts";
+import { scratchDir } from "../../../node/lib/testing/scratch.ts";
 import { bundledProgram, sourceProgram } from "../../tools/bundle.ts";
 import { startMember } from "../../tools/member.ts";
 import { freePort } from "../../tools/ports.ts";
@@ -47,14 +47,14 @@ for (const kind of ["etcd", "etcdlike"] as const) {
 test("the members of a new cluster do not warn that the others are not up yet", async (t) => {
   const cluster = await TestCluster.start(t, { kinds: ["etcdlike", "etcdlike", "etcdlike"] });
   for (const i of [0, 1, 2])
-    assert.doesNotMatch(await cluster.place(i).log(), /failed to get cluster response/);
+    assert.doesNotMatch(await cluster.member(i).log(), /failed to get cluster response/);
 });
 
 test("the operator ignores user signals, and exits at SIGTERM while its API server hangs", async (t) => {
   const server = createServer(() => {});
   await once(server.listen(0, "127.0.0.1"), "listening");
   t.after(() => server.close().closeAllConnections());
-  const kubeconfig = join(scratchFolder(t), "kubeconfig");
+  const kubeconfig = join(scratchDir(t), "kubeconfig");
   const cluster = {
     server: `http://127.0.0.1:${(server.address() as AddressInfo).port}`,
     "insecure-skip-tls-verify": true,
@@ -82,7 +82,7 @@ test("the operator ignores user signals, and exits at SIGTERM while its API serv
 
 /** Returns the environment in which Node runs this script first. */
 function preloading(t: TestContext, script: string): Record<string, string> {
-  const file = join(scratchFolder(t), "platform.cjs");
+  const file = join(scratchDir(t), "platform.cjs");
   writeFileSync(file, script);
   return { NODE_OPTIONS: `--require=${file}` };
 }

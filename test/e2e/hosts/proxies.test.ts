@@ -4,7 +4,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { eventually } from "../../../node/lib/testing/eventually.ts";
-import { scratchFolder } from "../../../node/lib/testing/scratch.ts";
+import { scratchDir } from "../../../node/lib/testing/scratch.ts";
 import { etcdctl, etcdctlCommand } from "../../tools/etcdctl.ts";
 import { freePort } from "../../tools/ports.ts";
 import { toolPath } from "../../tools/toolchain.ts";
@@ -20,13 +20,13 @@ for (const word of ["gateway", "grpc-proxy"]) {
     assert.ok(stderr.includes(`"etcd ${word} start"`), stderr);
 
     const cluster = await TestCluster.start(t, { kinds: ["etcdlike", "etcdlike", "etcdlike"] });
-    const endpoints = [0, 1, 2].map((i) => cluster.place(i).endpoint).join();
+    const endpoints = [0, 1, 2].map((i) => cluster.member(i).endpoint).join();
     const address = `127.0.0.1:${await freePort()}`;
     const flags = [`--endpoints=${endpoints}`, `--listen-addr=${address}`];
     // grpc-proxy connects to this address for its health check, and exits if that fails for five seconds.
     if (word === "grpc-proxy") flags.push(`--advertise-client-url=${address}`);
     const proxy = new Running([await toolPath("etcd"), word, "start", ...flags], {
-      cwd: scratchFolder(t),
+      cwd: scratchDir(t),
       timeoutMs,
     });
     t.after(() => proxy.child.kill("SIGKILL"));

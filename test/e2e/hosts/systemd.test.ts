@@ -4,12 +4,12 @@ import assert from "node:assert/strict";
 import { join } from "node:path";
 import { test } from "node:test";
 import { eventually } from "../../../node/lib/testing/eventually.ts";
-import { scratchFolder } from "../../../node/lib/testing/scratch.ts";
+import { scratchDir } from "../../../node/lib/testing/scratch.ts";
 import { listenForDatagrams } from "../../../node/observe/testing/datagram-listener.ts";
 import { startMember } from "../../tools/member.ts";
 
 test("a member reports to systemd that it is ready, and that it stops", async (t) => {
-  const socket = join(scratchFolder(t), "notify");
+  const socket = join(scratchDir(t), "notify");
   const systemd = listenForDatagrams(socket);
   t.after(() => systemd.close());
   const nextState = () => systemd.received().toString();

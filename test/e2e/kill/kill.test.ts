@@ -9,7 +9,7 @@ import { type TestContext, test } from "node:test";
 import { must } from "../../../node/lib/assert.ts";
 import { SeededRandom } from "../../../node/lib/random.ts";
 import { isFull } from "../../../node/lib/testing/mode.ts";
-import { scratchFolder } from "../../../node/lib/testing/scratch.ts";
+import { scratchDir } from "../../../node/lib/testing/scratch.ts";
 import { TestClient } from "../../conformance/client.ts";
 import { type Member, startMember } from "../../tools/member.ts";
 import { hashKv, revisionOf, succeed } from "../support/kv.ts";
@@ -30,7 +30,7 @@ const flags = [
 test(`${rounds} rounds of kill -9 under load lose no acknowledged write`, async (t) => {
   const seed = Number(process.env["SEED"] ?? Math.floor(Math.random() * 2 ** 31));
   t.diagnostic(`SEED=${seed}`);
-  const dataDir = `${scratchFolder(t)}/data`;
+  const dataDir = `${scratchDir(t)}/data`;
   const random = new SeededRandom(seed);
   const history: History = new Map();
   const totals = { acknowledged: 0, indeterminate: 0, happenedAnyway: 0, watched: 0 };

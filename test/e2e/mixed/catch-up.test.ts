@@ -4,7 +4,7 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import type { MemberKind } from "../../tools/member.ts";
 import { ClusterLoad } from "../support/cluster-load.ts";
-import { expectAgreement, expectNoPanic, type Place, TestCluster } from "../support/clusters.ts";
+import { expectAgreement, expectNoPanic, TestCluster, type TestMember } from "../support/clusters.ts";
 import { keyValue, put, succeed } from "../support/kv.ts";
 
 const timeout = 300_000;
@@ -26,7 +26,7 @@ const snapshotDurations = [
 ] as const;
 
 /** Returns the observation count of each histogram of a member. */
-async function countsOf({ endpoint }: Place): Promise<ReadonlyMap<string, number>> {
+async function countsOf({ endpoint }: TestMember): Promise<ReadonlyMap<string, number>> {
   const text = await (await fetch(`http://${endpoint}/metrics`)).text();
   const counts = text.matchAll(/^(\w+)_count(?:\{\})? (\d+)$/gm);
   return new Map([...counts].map(([, name = "", count]) => [name, Number(count)]));
@@ -42,7 +42,7 @@ for (const { leading, lagging } of [
   }, async (t) => {
     const third = leading === "etcdlike" && lagging === "etcdlike" ? "etcdlike" : "etcd";
     const cluster = await TestCluster.start(t, { kinds: [leading, lagging, third], flags });
-    const [leader, follower] = [cluster.place(0), cluster.place(1)];
+    const [leader, follower] = [cluster.member(0), cluster.member(1)];
     await cluster.moveLeader(leader);
     await succeed(leader.client, "LeaseGrant", { ID: 77, TTL: 10_000 });
     await succeed(leader.client, "Put", { key: "leased", value: "1", lease: 77 });

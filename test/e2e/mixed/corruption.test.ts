@@ -8,7 +8,7 @@ import type { Message } from "../../conformance/messages.ts";
 import { damageStore } from "../../tools/damage.ts";
 import { etcdctl } from "../../tools/etcdctl.ts";
 import type { MemberKind } from "../../tools/member.ts";
-import { expectAgreement, type Place, TestCluster } from "../support/clusters.ts";
+import { expectAgreement, TestCluster, type TestMember } from "../support/clusters.ts";
 import { keyValue, put, revisionOf, succeed } from "../support/kv.ts";
 
 const timeout = 400_000;
@@ -22,7 +22,7 @@ interface Check {
   /** The message that the leader logs after each check. */
   readonly done: string;
   /** Creates the work that the check needs, such as a compaction. */
-  readonly begin?: (leader: Place) => Promise<unknown>;
+  readonly begin?: (leader: TestMember) => Promise<unknown>;
 }
 
 const compactionCheck: Check = {
@@ -59,8 +59,8 @@ for (const { check, kinds, leaderIndex, corruptIndex } of scenarios) {
   const name = `${check.name} of an ${kinds[leaderIndex]} leader detects a corrupted ${kinds[corruptIndex]} member, and replacing the member fixes it`;
   test(name, { timeout }, async (t) => {
     const cluster = await TestCluster.start(t, { kinds, flags: check.flags });
-    const leader = cluster.place(leaderIndex);
-    const victim = cluster.place(corruptIndex);
+    const leader = cluster.member(leaderIndex);
+    const victim = cluster.member(corruptIndex);
     await cluster.moveLeader(leader);
     await put(leader.client, "a", sound);
     await expectAgreement(cluster);
@@ -117,18 +117,18 @@ function gatesOf({ flags }: Check): string {
   return flags.includes("--feature-gates=CompactHashCheck=true") ? "CompactHashCheck=true," : "";
 }
 
-async function alarmsOf({ client }: Place): Promise<readonly string[]> {
+async function alarmsOf({ client }: TestMember): Promise<readonly string[]> {
   const { alarms } = await succeed(client, "Alarm", {});
   return ((alarms ?? []) as readonly Message[]).map(
     ({ memberID, alarm }) => `${(memberID as bigint).toString(16)} ${alarm}`,
   );
 }
 
-async function countOf(member: Place, line: string): Promise<number> {
+async function countOf(member: TestMember, line: string): Promise<number> {
   return (await member.log()).split(line).length - 1;
 }
 
-async function get({ process }: Place, path: string): Promise<string> {
+async function get({ process }: TestMember, path: string): Promise<string> {
   const response = await fetch(`${process.clientUrl}/${path}`);
   return `${response.status} ${await response.text()}`;
 }

@@ -6,7 +6,7 @@ import { type TestContext, test } from "node:test";
 import { isFull } from "../../../node/lib/testing/mode.ts";
 import type { InputMessage, Message } from "../../conformance/messages.ts";
 import { etcdctl, etcdctlLines } from "../../tools/etcdctl.ts";
-import { expectAgreement, expectNoPanic, type Place, TestCluster } from "../support/clusters.ts";
+import { expectAgreement, expectNoPanic, TestCluster, type TestMember } from "../support/clusters.ts";
 import { keyValue, put, succeed } from "../support/kv.ts";
 
 const compacted = "etcdserver: mvcc: required revision has been compacted";
@@ -69,7 +69,7 @@ const permissionRows: readonly Row[] = [
 
 type Metadata = Readonly<Record<string, string>>;
 
-async function login({ client }: Place, name: string): Promise<Metadata> {
+async function login({ client }: TestMember, name: string): Promise<Metadata> {
   return { token: String((await succeed(client, "Authenticate", { name, password: "pw" }))["token"]) };
 }
 
@@ -77,9 +77,9 @@ async function runRows(t: TestContext, cluster: TestCluster, rows: readonly Row[
   for (const [name, error, txnOf] of rows) {
     await t.test(`all members agree on a transaction with ${name}`, async () => {
       const key = `app/${name}`;
-      const outcome = await cluster.place(0).client.call("Txn", txnOf(write(key)), metadata);
+      const outcome = await cluster.member(0).client.call("Txn", txnOf(write(key)), metadata);
       assert.equal(outcome.ok ? undefined : outcome.text, error);
-      for (const { client, kind } of cluster.places) {
+      for (const { client, kind } of cluster.members) {
         const found = await client.call("Range", { key }, metadata);
         assert.ok(found.ok);
         assert.equal(found.response["kvs"] !== undefined, outcome.ok, `the key on the ${kind} member`);
@@ -95,7 +95,7 @@ for (const tool of isFull ? ["etcd-3.5", "etcd", "etcd-3.7"] : ["etcd"]) {
       tool,
       flags: ["--bcrypt-cost=4"],
     });
-    const [ours, etcd] = [cluster.place(0), cluster.place(1)];
+    const [ours, etcd] = [cluster.member(0), cluster.member(1)];
     for (const value of ["1", "2", "3"]) await put(ours.client, "k", value);
     await succeed(ours.client, "Compact", { revision: 3 });
     await runRows(t, cluster, revisionRows);
@@ -105,7 +105,7 @@ for (const tool of isFull ? ["etcd-3.5", "etcd", "etcd-3.7"] : ["etcd"]) {
       async () => {
         const revision = await put(etcd.client, "k", "new");
         const success = [read("k", revision), { request_delete_range: { key: "none" } }, read("k", 3)];
-        const responses = async ({ client }: Place) =>
+        const responses = async ({ client }: TestMember) =>
           (await succeed(client, "Txn", { success }))["responses"];
         assert.deepEqual(await responses(ours), await responses(etcd));
       },
@@ -149,7 +149,7 @@ for (const tool of isFull ? ["etcd-3.5", "etcd", "etcd-3.7"] : ["etcd"]) {
       assert.ok((await etcd.client.call("RoleGrantPermission", { name: "web", perm }, root)).ok);
       assert.ok((await ours.client.call("Put", { key: "app/x" }, await login(ours, "web"))).ok);
       assert.ok((await ours.client.call("RoleGrantPermission", { name: "web", perm }, root)).ok);
-      for (const member of cluster.places) {
+      for (const member of cluster.members) {
         const metadata = await login(member, "web");
         const outcome = await member.client.call("Put", { key: "app/x" }, metadata);
         assert.deepEqual(outcome, { ok: false, code: 7, text: denied });
@@ -167,7 +167,7 @@ for (const tool of isFull ? ["etcd-3.5", "etcd", "etcd-3.7"] : ["etcd"]) {
 
 test("a follower that lags does not reject a revision that exists", { timeout: 300_000 }, async (t) => {
   const cluster = await TestCluster.start(t, { kinds: ["etcdlike", "etcd", "etcd"] });
-  const [ours, etcd] = [cluster.place(0), cluster.place(1)];
+  const [ours, etcd] = [cluster.member(0), cluster.member(1)];
   await cluster.moveLeader(etcd);
   for (let i = 0; i < raceRounds; i++) {
     process.kill(ours.process.pid, "SIGSTOP");

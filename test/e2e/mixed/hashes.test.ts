@@ -8,12 +8,12 @@ import { GrpcMembers } from "../../../operator/member/grpc-members.ts";
 import type { HashResult } from "../../../operator/model/observation.ts";
 import { freePort } from "../../tools/ports.ts";
 import { ClusterLoad } from "../support/cluster-load.ts";
-import { type Place, TestCluster } from "../support/clusters.ts";
+import { TestCluster, type TestMember } from "../support/clusters.ts";
 import { put, succeed } from "../support/kv.ts";
 
 const timeout = 300_000;
 
-async function hashesOf(testMembers: readonly Place[]): Promise<readonly HashResult[]> {
+async function hashesOf(testMembers: readonly TestMember[]): Promise<readonly HashResult[]> {
   const members = new GrpcMembers();
   const endpoints = new Map(testMembers.map(({ endpoint }) => [endpoint, { address: endpoint }]));
   let found: ReadonlyMap<string, HashResult> | undefined;
@@ -28,7 +28,7 @@ async function hashesOf(testMembers: readonly Place[]): Promise<readonly HashRes
   return [...(found?.values() ?? [])];
 }
 
-async function expectSame(testMembers: readonly Place[]): Promise<void> {
+async function expectSame(testMembers: readonly TestMember[]): Promise<void> {
   const found = await hashesOf(testMembers);
   assert.match(found[0]?.hash ?? "", /^\d+\/\d+$/);
   assert.deepEqual(found, Array(testMembers.length).fill(found[0]));
@@ -39,7 +39,7 @@ for (const tool of isFull ? ["etcd-3.5", "etcd", "etcd-3.7"] : ["etcd-3.5"]) {
     timeout,
   }, async (t) => {
     const cluster = await TestCluster.start(t, { kinds: ["etcd", "etcd"], tool });
-    const via = cluster.place(0);
+    const via = cluster.member(0);
     const load = new ClusterLoad(cluster);
     load.start();
     const learner = await cluster.join("etcdlike", via, { isLearner: true });
@@ -53,8 +53,8 @@ for (const tool of isFull ? ["etcd-3.5", "etcd", "etcd-3.7"] : ["etcd-3.5"]) {
 }
 
 test("the hash comparison detects different values and a missing last revision", { timeout }, async (t) => {
-  const one = (await TestCluster.start(t, { kinds: ["etcd"] })).place(0);
-  const other = (await TestCluster.start(t, { kinds: ["etcdlike"] })).place(0);
+  const one = (await TestCluster.start(t, { kinds: ["etcd"] })).member(0);
+  const other = (await TestCluster.start(t, { kinds: ["etcdlike"] })).member(0);
   await put(one.client, "key", "one");
   assert.deepEqual((await hashesOf([one, other]))[1], {
     error: "it lacks revisions that another member has",
@@ -70,7 +70,7 @@ test("the operator changes the membership of a member that rejects such changes 
     kinds: ["etcdlike"],
     flags: ["--membership-manager=the operator"],
   });
-  const { client, endpoint } = cluster.place(0);
+  const { client, endpoint } = cluster.member(0);
   const members = new GrpcMembers();
   t.after(() => members.close());
   const at = { address: endpoint };

@@ -41,7 +41,7 @@ test("an etcdlike learner joins two etcd members, is promoted, and becomes leade
   timeout,
 }, async (t) => {
   const cluster = await TestCluster.start(t, { kinds: ["etcd", "etcd"] });
-  const via = cluster.place(0);
+  const via = cluster.member(0);
   for (let i = 0; i < 200; i++) await put(via.client, `before ${i}`, "value");
   const ours = await cluster.join("etcdlike", via, { isLearner: true });
   await cluster.promote(ours, via);
@@ -53,7 +53,7 @@ test("one etcd member joins two etcdlike members as a voter, and another joins a
   timeout,
 }, async (t) => {
   const cluster = await TestCluster.start(t, { kinds: ["etcdlike", "etcdlike"] });
-  const via = cluster.place(0);
+  const via = cluster.member(0);
   for (let i = 0; i < 200; i++) await put(via.client, `before ${i}`, "value");
   const voter = await cluster.join("etcd", via);
   assert.equal(await keyValue(voter.client, "before 199"), "value");

@@ -9,7 +9,7 @@ import type { InputMessage, Message } from "../../conformance/messages.ts";
 import { etcdctl } from "../../tools/etcdctl.ts";
 import { clusterVersionIs, exportInPlace } from "../datadir/support.ts";
 import { ClusterLoad } from "../support/cluster-load.ts";
-import { expectAgreement, expectNoPanic, type Place, TestCluster } from "../support/clusters.ts";
+import { expectAgreement, expectNoPanic, TestCluster, type TestMember } from "../support/clusters.ts";
 import { keyValue, put, succeed } from "../support/kv.ts";
 
 const timeout = 600_000;
@@ -54,7 +54,7 @@ async function downgrade(cluster: TestCluster, from: string, to: string): Promis
 /** The leader ends a downgrade a few seconds after the last member has reached its version. */
 async function noDowngradeIsLeft(cluster: TestCluster): Promise<void> {
   const isOver = async () => {
-    const { downgradeInfo } = await succeed(cluster.place(0).client, "Status", {});
+    const { downgradeInfo } = await succeed(cluster.member(0).client, "Status", {});
     return (downgradeInfo as Message | undefined)?.["enabled"] !== true;
   };
   await eventually("the downgrade is over", isOver, 60_000);
@@ -66,15 +66,15 @@ for (const { version, tool } of releasesToTest("3.5")) {
   }, async (t) => {
     const flags = ["--snapshot-count=200"];
     const cluster = await TestCluster.start(t, { kinds: ["etcd", "etcd", "etcd"], tool, flags });
-    await succeed(cluster.place(0).client, "LeaseGrant", { ID: 77n, TTL: 3000n });
-    await succeed(cluster.place(0).client, "Put", { key: "leased", value: "1", lease: 77n });
+    await succeed(cluster.member(0).client, "LeaseGrant", { ID: 77n, TTL: 3000n });
+    await succeed(cluster.member(0).client, "Put", { key: "leased", value: "1", lease: 77n });
     await versionIs(cluster, version);
     const load = new ClusterLoad(cluster);
     load.start();
     for (const kind of ["etcdlike", "etcd"] as const) {
       if (kind === "etcd") await noDowngradeIsLeft(cluster);
       if (kind === "etcd" && version === "3.5") await downgrade(cluster, "3.6", "3.5");
-      for (const member of cluster.places) {
+      for (const member of cluster.members) {
         await member.stop();
         if (kind === "etcd") await exportInPlace(member);
         await member.start("new", { kind });
@@ -87,7 +87,7 @@ for (const { version, tool } of releasesToTest("3.5")) {
     await load.stop();
     await load.expectNoLostWrites();
     await expectHealthyPeers(cluster);
-    assert.equal(await keyValue(cluster.place(0).client, "leased"), "1");
+    assert.equal(await keyValue(cluster.member(0).client, "leased"), "1");
   });
 }
 
@@ -97,7 +97,7 @@ for (const { version, tool } of releasesToTest("3.7")) {
   }, async (t) => {
     const flags = ["--snapshot-count=200"];
     const cluster = await TestCluster.start(t, { kinds: ["etcd", "etcd"], tool, flags });
-    const first = cluster.place(0);
+    const first = cluster.member(0);
     await versionIs(cluster, version);
     for (const kind of ["etcdlike", "etcd"] as const) {
       // A leader keeps 5,000 entries before its last snapshot, and 3.5 has no flag for that.
@@ -124,7 +124,7 @@ for (const { version, tool } of releasesToTest("3.6")) {
   }, async (t) => {
     const flags = ["--bcrypt-cost=4"];
     const cluster = await TestCluster.start(t, { kinds: ["etcd", "etcdlike", "etcdlike"], tool, flags });
-    const [real, ours] = [cluster.place(0), cluster.place(1)];
+    const [real, ours] = [cluster.member(0), cluster.member(1)];
     const asRoot = ["--user", "root:secret"];
     await cluster.moveLeader(real);
     await etcdctl(real, "user", "add", "root:secret");
@@ -145,7 +145,7 @@ for (const { version, tool } of releasesToTest("3.6")) {
       const token = String(
         (await succeed(leader.client, "Authenticate", { name, password: "password" }))["token"],
       );
-      const call = async (member: Place, method: string, request: InputMessage) => {
+      const call = async (member: TestMember, method: string, request: InputMessage) => {
         const outcome = await member.client.call(method, request, { token });
         return outcome.ok ? outcome.response : { error: outcome.text };
       };
@@ -180,7 +180,7 @@ test("v2 requests to an etcd 3.5 member do not crash etcdlike members, which log
   timeout,
 }, async (t) => {
   const cluster = await TestCluster.start(t, { kinds: ["etcd", "etcdlike", "etcdlike"], tool: "etcd-3.5" });
-  const [real, ours] = [cluster.place(0), cluster.place(1)];
+  const [real, ours] = [cluster.member(0), cluster.member(1)];
   await real.stop();
   await real.start("new", { flags: ["--enable-v2"] });
   await cluster.leader();

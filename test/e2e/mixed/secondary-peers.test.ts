@@ -4,8 +4,8 @@
 import assert from "node:assert/strict";
 import { type TestContext, test } from "node:test";
 import { eventually } from "../../../node/lib/testing/eventually.ts";
-import { scratchFolder } from "../../../node/lib/testing/scratch.ts";
-import { Authority } from "../../../node/network/tls/testing/authority.ts";
+import { scratchDir } from "../../../node/lib/testing/scratch.ts";
+import { TestCa } from "../../../node/network/tls/testing/test-ca.ts";
 import { etcdctl } from "../../tools/etcdctl.ts";
 import { type Member, type MemberOptions, startMember } from "../../tools/member.ts";
 import { freePorts } from "../../tools/ports.ts";
@@ -13,7 +13,7 @@ import { runCommand } from "../support/command.ts";
 
 /** Creates a CA and a certificate, and returns their flags without a prefix. */
 async function ownCa(t: TestContext): Promise<readonly string[]> {
-  const ca = await Authority.create(scratchFolder(t));
+  const ca = await TestCa.create(scratchDir(t));
   const { certFile, keyFile } = await ca.issue({ name: "peer", hosts: ["127.0.0.1"] });
   return [`cert-file=${certFile}`, `key-file=${keyFile}`, `trusted-ca-file=${ca.caFile}`];
 }

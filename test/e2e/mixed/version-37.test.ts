@@ -6,7 +6,7 @@ import { join } from "node:path";
 import { test } from "node:test";
 import { setTimeout as delay } from "node:timers/promises";
 import { eventually } from "../../../node/lib/testing/eventually.ts";
-import { scratchFolder } from "../../../node/lib/testing/scratch.ts";
+import { scratchDir } from "../../../node/lib/testing/scratch.ts";
 import type { Message } from "../../conformance/messages.ts";
 import { etcdctl, tool } from "../../tools/etcdctl.ts";
 import { startMember } from "../../tools/member.ts";
@@ -14,7 +14,7 @@ import { releasedProgram } from "../../tools/released.ts";
 import { clusterVersionIs, exportInPlace, fill } from "../datadir/support.ts";
 import { scrape } from "../observe/exposition.ts";
 import { hashKv } from "../snapshot/support.ts";
-import { expectAgreement, type Place, TestCluster } from "../support/clusters.ts";
+import { expectAgreement, TestCluster, type TestMember } from "../support/clusters.ts";
 import { etcdlike } from "../support/command.ts";
 import { put, succeed } from "../support/kv.ts";
 
@@ -23,7 +23,7 @@ const timeout = 600_000;
 const twoDecisionsMs = 9_000;
 const optInto37 = ["--compatible-version=3.7"];
 
-async function versionsOf({ client }: Place): Promise<string> {
+async function versionsOf({ client }: TestMember): Promise<string> {
   const { version, storageVersion, downgradeInfo } = await succeed(client, "Status", {});
   const isDowngrading = (downgradeInfo as Message | undefined)?.["enabled"] === true;
   return `${version} with data of ${storageVersion}${isDowngrading ? ", downgrading" : ""}`;
@@ -35,7 +35,7 @@ async function allReport({ running }: TestCluster, expected: string): Promise<vo
   await eventually(`all report ${expected}`, isReported, 60_000);
 }
 
-async function restart(member: Place, flags: readonly string[]): Promise<void> {
+async function restart(member: TestMember, flags: readonly string[]): Promise<void> {
   await member.stop();
   await member.start("new", { flags });
 }
@@ -44,7 +44,7 @@ test("a cluster moves to 3.7 when all members opt in, stays there without the fl
   timeout,
 }, async (t) => {
   const cluster = await TestCluster.start(t, { kinds: ["etcdlike", "etcdlike", "etcdlike"] });
-  const [first, second, third] = [cluster.place(0), cluster.place(1), cluster.place(2)];
+  const [first, second, third] = [cluster.member(0), cluster.member(1), cluster.member(2)];
   await put(first.client, "a", "1");
   await allReport(cluster, "3.6.17 with data of 3.6.0");
   for (const member of [first, second]) await restart(member, optInto37);
@@ -68,7 +68,7 @@ test("a cluster moves to 3.7 when all members opt in, stays there without the fl
   await cluster.promote(joined, first);
   await expectAgreement(cluster);
 
-  const dir = scratchFolder(t);
+  const dir = scratchDir(t);
   const [file, dataDir] = [join(dir, "snapshot.db"), join(dir, "data")];
   await etcdctl(first.process, "snapshot", "save", file);
   await tool("etcdutl", "snapshot", "restore", file, "--data-dir", dataDir);
@@ -78,7 +78,7 @@ test("a cluster moves to 3.7 when all members opt in, stays there without the fl
 test("after a downgrade, etcdlike 0.1.0 starts on the data, and etcd 3.6 on an export", {
   timeout,
 }, async (t) => {
-  const dataDir = join(scratchFolder(t), "data");
+  const dataDir = join(scratchDir(t), "data");
   const program = await releasedProgram("2a818f9");
   const raised = await startMember(t, { kind: "etcdlike", dataDir, flags: optInto37 });
   const { ports } = raised;
@@ -105,7 +105,7 @@ test("after a downgrade, etcdlike 0.1.0 starts on the data, and etcd 3.6 on an e
 test("a snapshot of etcd 3.7 is restored at 3.7, and etcdlike's snapshot of it restores on both implementations", {
   timeout,
 }, async (t) => {
-  const dir = scratchFolder(t);
+  const dir = scratchDir(t);
   let member = await startMember(t, { kind: "etcd", tool: "etcd-3.7", dataDir: join(dir, "etcd") });
   await fill(member);
   await clusterVersionIs(member, "3.7.0");
@@ -150,7 +150,7 @@ for (const [version, name, flags] of [
 }
 
 async function behaviourOf(cluster: TestCluster, version: string) {
-  const member = cluster.place(0);
+  const member = cluster.member(0);
   const { client, process } = member;
   await clusterVersionIs(process, `${version}.0`);
   await put(client, "a", "1");

@@ -7,11 +7,11 @@ import { join } from "node:path";
 import { test } from "node:test";
 import { setTimeout as delay } from "node:timers/promises";
 import { eventually } from "../../../node/lib/testing/eventually.ts";
-import { scratchFolder } from "../../../node/lib/testing/scratch.ts";
+import { scratchDir } from "../../../node/lib/testing/scratch.ts";
 import type { InputMessage } from "../../conformance/messages.ts";
 import { type MemberKind, startMember } from "../../tools/member.ts";
 import { preloadLibrary } from "../../tools/preload.ts";
-import { type Place, TestCluster } from "../support/clusters.ts";
+import { TestCluster, type TestMember } from "../support/clusters.ts";
 import { logLines } from "../support/command.ts";
 import { clientOf, put, succeed } from "../support/kv.ts";
 
@@ -20,12 +20,12 @@ type Line = Readonly<Record<string, unknown>>;
 const timeout = 300_000;
 const lineTimeoutMs = 60_000;
 
-async function linesOf(member: Place, message: string): Promise<readonly Line[]> {
+async function linesOf(member: TestMember, message: string): Promise<readonly Line[]> {
   return logLines(await member.log()).filter(({ msg }) => String(msg).includes(message));
 }
 
 /** Waits for a line, and returns the names of its fields. */
-async function fieldsOf(member: Place, message: string): Promise<string> {
+async function fieldsOf(member: TestMember, message: string): Promise<string> {
   let found: Line | undefined;
   const isThere = async (): Promise<boolean> => {
     found = (await linesOf(member, message))[0];
@@ -64,7 +64,7 @@ async function slowLines(kind: MemberKind): Promise<readonly string[]> {
   const flags = ["--warning-apply-duration=1ns", "--warning-unary-request-duration=1ns"];
   const cluster = await TestCluster.open({ kinds: [kind], flags });
   try {
-    const member = cluster.place(0);
+    const member = cluster.member(0);
     const before = (await member.log()).length;
     for (const [method, request] of requests) await member.client.call(method, request);
     await eventually("the last request is logged", async () => (await member.log()).includes("MemberList"));
@@ -108,7 +108,7 @@ test("a leader logs etcd's messages for snapshots, compactions, late heartbeats,
     kinds: ["etcdlike"],
     flags: [...flags, "--compact-hash-check-time=1s"],
   });
-  const leader = cluster.place(0);
+  const leader = cluster.member(0);
   for (let i = 0; i < 20; i++) await put(leader.client, "key", "value");
   assert.equal(await fieldsOf(leader, "elected leader"), "level");
   const follower = await cluster.join("etcdlike", leader, { isLearner: true });
@@ -156,7 +156,7 @@ test("a leader logs etcd's messages for snapshots, compactions, late heartbeats,
 });
 
 test("a slow fdatasync is logged", { timeout }, async (t) => {
-  const trigger = join(scratchFolder(t), "trigger");
+  const trigger = join(scratchDir(t), "trigger");
   const member = await startMember(t, {
     kind: "etcdlike",
     readyTimeoutMs: 90_000,

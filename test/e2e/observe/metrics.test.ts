@@ -55,7 +55,7 @@ interface Observed {
 async function observe(kind: MemberKind): Promise<Observed> {
   const cluster = await TestCluster.open({ kinds: [kind], flags: workFlags });
   try {
-    const member = cluster.place(0);
+    const member = cluster.member(0);
     const url = `http://${member.endpoint}`;
     const before = await scrape(url);
     await runSingleMemberWorkload(member);

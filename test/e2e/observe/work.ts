@@ -4,7 +4,7 @@ import { setTimeout as delay } from "node:timers/promises";
 import { eventually } from "../../../node/lib/testing/eventually.ts";
 import type { InputMessage } from "../../conformance/messages.ts";
 import { etcdctl } from "../../tools/etcdctl.ts";
-import type { Place, TestCluster } from "../support/clusters.ts";
+import type { TestCluster, TestMember } from "../support/clusters.ts";
 import { put, revisionOf, succeed } from "../support/kv.ts";
 
 export const workFlags = [
@@ -17,7 +17,7 @@ export const workFlags = [
 const streamTimeoutMs = 30_000;
 
 /** Sends every kind of request that a single member serves. Leaves one watch open. */
-export async function runSingleMemberWorkload(member: Place): Promise<void> {
+export async function runSingleMemberWorkload(member: TestMember): Promise<void> {
   const { client } = member;
   const call = (method: string, request: InputMessage) => succeed(client, method, request);
   for (let i = 0; i < 40; i++) await put(client, `key ${i % 20}`, "value");
@@ -64,7 +64,7 @@ export async function runSingleMemberWorkload(member: Place): Promise<void> {
 }
 
 /** Adds a learner, which receives a snapshot and is promoted. Then pauses the leader briefly and raises an alarm. */
-export async function runClusterWorkload(cluster: TestCluster, leader: Place): Promise<void> {
+export async function runClusterWorkload(cluster: TestCluster, leader: TestMember): Promise<void> {
   const follower = await cluster.join(leader.kind, leader, { isLearner: true });
   await cluster.promote(follower, leader);
   await put(follower.client, "key 1", "of the follower");

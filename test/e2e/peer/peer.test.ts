@@ -13,7 +13,7 @@ import { etcdctl } from "../../tools/etcdctl.ts";
 import { type Member, startMember } from "../../tools/member.ts";
 import { freePort } from "../../tools/ports.ts";
 import { clientOf, hashKv, keyValue, put, succeed } from "../support/kv.ts";
-import { type ClusterMember, memberId, StubMember } from "./posing-member.ts";
+import { type ClusterMember, memberId, StubMember } from "./stub-member.ts";
 
 interface Cluster {
   readonly etcd: Member;

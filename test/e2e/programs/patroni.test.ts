@@ -1,5 +1,5 @@
 // Patroni manages a PostgreSQL cluster through a member with authentication enabled. Its user has only the permissions
-// that docs/operations/authentication.md lists.
+// that docs/guides/patroni.md lists.
 import assert from "node:assert/strict";
 import { chmod, mkdtemp, readFile, rm, writeFile } from "node:fs/promises";
 import { tmpdir } from "node:os";

@@ -5,19 +5,19 @@ import { execFileSync } from "node:child_process";
 import { rmSync } from "node:fs";
 import { join } from "node:path";
 import { test } from "node:test";
-import { scratchFolder } from "../../../node/lib/testing/scratch.ts";
-import { succeeding } from "../archive/support.ts";
+import { scratchDir } from "../../../node/lib/testing/scratch.ts";
+import { mustRun } from "../archive/support.ts";
 
 const hashes = { 10: 3052844561, 33: 3690269774, 60: 78070721 };
 
 for (const name of ["plain", "packed"]) {
   test(`the ${name} archive of 1b8264f restores to the expected hashes, even without its range record`, async (t) => {
-    const dir = scratchFolder(t);
+    const dir = scratchDir(t);
     execFileSync("tar", ["-xzf", join(import.meta.dirname, "1b8264f-backups.tar.gz"), "-C", dir]);
     const locationArgs = [join(dir, name), "--age-identity", join(dir, "test-key.txt")];
     const hashAt = async (...target: string[]) =>
-      JSON.parse(await succeeding(["archive", "rehearse", ...locationArgs, ...target])).verification.hash;
-    assert.match(await succeeding(["archive", "verify", ...locationArgs]), /intact/);
+      JSON.parse(await mustRun(["archive", "rehearse", ...locationArgs, ...target])).verification.hash;
+    assert.match(await mustRun(["archive", "verify", ...locationArgs]), /intact/);
     for (const [revision, hash] of Object.entries(hashes))
       assert.equal(await hashAt("--to-revision", revision), hash);
     const latest = await hashAt();

@@ -22,7 +22,7 @@ for (const { commit } of isFull ? releases : releases.slice(0, 1)) {
     load.start();
     await load.waitForWrites();
     for (const program of [undefined, released]) {
-      for (const member of cluster.places) {
+      for (const member of cluster.members) {
         // An upgrade must work after a crash. A rollback requires a clean shutdown.
         await (program === undefined ? member.kill() : member.stop());
         member.program = program;

@@ -18,7 +18,7 @@ for (const { commit } of isFull ? releases : releases.slice(-1)) {
       program: await releasedProgram(commit),
       flags: ["--snapshot-count=50", "--snapshot-catchup-entries=10"],
     });
-    const [released, current] = [cluster.place(0), cluster.place(1)];
+    const [released, current] = [cluster.member(0), cluster.member(1)];
     current.program = undefined;
     for (const [leader, follower] of [
       [released, current],

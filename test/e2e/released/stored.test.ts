@@ -5,7 +5,7 @@ import assert from "node:assert/strict";
 import { execFileSync } from "node:child_process";
 import { join } from "node:path";
 import { test } from "node:test";
-import { scratchFolder } from "../../../node/lib/testing/scratch.ts";
+import { scratchDir } from "../../../node/lib/testing/scratch.ts";
 import { etcdctl } from "../../tools/etcdctl.ts";
 import { startMember } from "../../tools/member.ts";
 
@@ -23,7 +23,7 @@ const directories = [
 
 for (const { name, hash, revision, lease, user } of directories) {
   test(`the data directory ${name} has the expected hash and lease, accepts a write, and restarts`, async (t) => {
-    const dataDir = scratchFolder(t);
+    const dataDir = scratchDir(t);
     execFileSync("tar", ["-xJf", join(import.meta.dirname, `${name}.tar.xz`), "-C", dataDir]);
     const login = user === undefined ? [] : ["--user", user];
     for (const before of ["", "first\n"]) {

@@ -3,13 +3,13 @@
 import assert from "node:assert/strict";
 import { join } from "node:path";
 import { test } from "node:test";
-import { scratchFolder } from "../../../node/lib/testing/scratch.ts";
+import { scratchDir } from "../../../node/lib/testing/scratch.ts";
 import { etcdctl, tool } from "../../tools/etcdctl.ts";
 import { startMember } from "../../tools/member.ts";
 import { etcdlike } from "../support/command.ts";
 
 test("with the output format before the command, snapshot status prints what etcdutl prints", async (t) => {
-  const file = join(scratchFolder(t), "snapshot.db");
+  const file = join(scratchDir(t), "snapshot.db");
   await etcdctl(await startMember(t, { kind: "etcd" }), "snapshot", "save", file);
   for (const flags of [["--write-out=table"], ["-w", "json"]]) {
     const args = [...flags, "snapshot", "status", file];

@@ -4,7 +4,7 @@ import assert from "node:assert/strict";
 import { copyFile, readdir, readFile, writeFile } from "node:fs/promises";
 import { join } from "node:path";
 import { test } from "node:test";
-import { scratchFolder } from "../../../node/lib/testing/scratch.ts";
+import { scratchDir } from "../../../node/lib/testing/scratch.ts";
 import { etcdctl, tool } from "../../tools/etcdctl.ts";
 import { startMember } from "../../tools/member.ts";
 import { etcdlike } from "../support/command.ts";
@@ -14,7 +14,7 @@ import { allKeys, etcdlikeSnapshot, hashKv, leaseText, writeHistory } from "./su
 const formats = ["simple", "table", "json", "fields"];
 
 test("etcd's tools read our snapshot, and a real etcd restored from it has the same data", async (t) => {
-  const dir = scratchFolder(t);
+  const dir = scratchDir(t);
   const ours = await startMember(t, { kind: "etcdlike", dataDir: join(dir, "ours") });
   const { lease } = await writeHistory(ours);
   const expected = [await hashKv(ours), await allKeys(ours), await leaseText(ours, lease)];
@@ -55,7 +55,7 @@ test("etcd's tools read our snapshot, and a real etcd restored from it has the s
 });
 
 test("etcdlike restores a snapshot of a real etcd and serves the same data", async (t) => {
-  const dir = scratchFolder(t);
+  const dir = scratchDir(t);
   const etcd = await startMember(t, { kind: "etcd" });
   const { lease } = await writeHistory(etcd);
   const expected = [await hashKv(etcd), await allKeys(etcd), await leaseText(etcd, lease)];
@@ -97,7 +97,7 @@ test("etcdlike restores a snapshot of a real etcd and serves the same data", asy
 });
 
 test("a restore with --bump-revision gives the same result as etcdutl's", async (t) => {
-  const dir = scratchFolder(t);
+  const dir = scratchDir(t);
   const etcd = await startMember(t, { kind: "etcd" });
   await writeHistory(etcd);
   const file = join(dir, "snapshot.db");
@@ -119,7 +119,7 @@ test("a restore with --bump-revision gives the same result as etcdutl's", async 
 });
 
 test("a snapshot taken during concurrent writes is consistent at one revision", async (t) => {
-  const dir = scratchFolder(t);
+  const dir = scratchDir(t);
   const ours = await startMember(t, { kind: "etcdlike" });
   await putEach(ours, 10, (i) => ({ key: `large${i}`, value: "x".repeat(100_000) }));
   const benchmark = tool(
@@ -148,7 +148,7 @@ test("a snapshot taken during concurrent writes is consistent at one revision", 
 });
 
 test("etcdlike and etcdutl both reject a snapshot with one flipped byte, and no data directory is left", async (t) => {
-  const dir = scratchFolder(t);
+  const dir = scratchDir(t);
   const ours = await startMember(t, { kind: "etcdlike" });
   await etcdctl(ours, "put", "key", "value");
   const file = join(dir, "snapshot.db");
@@ -170,7 +170,7 @@ test("etcdlike and etcdutl both reject a snapshot with one flipped byte, and no 
 });
 
 test("a snapshot without a hash is accepted with --skip-hash-check, and a restore keeps the users", async (t) => {
-  const dir = scratchFolder(t);
+  const dir = scratchDir(t);
   const etcd = await startMember(t, { kind: "etcd" });
   await etcdctl(etcd, "put", "key", "value");
   const file = join(dir, "snapshot.db");

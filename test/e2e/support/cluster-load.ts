@@ -6,7 +6,7 @@ import { setTimeout as delay } from "node:timers/promises";
 import { eventually } from "../../../node/lib/testing/eventually.ts";
 import { isFull } from "../../../node/lib/testing/mode.ts";
 import type { Message } from "../../conformance/messages.ts";
-import type { Place, TestCluster } from "./clusters.ts";
+import type { TestCluster, TestMember } from "./clusters.ts";
 import { succeed } from "./kv.ts";
 
 const writersPerMember = 4;
@@ -37,7 +37,7 @@ export class ClusterLoad {
   }
 
   start(): void {
-    for (const member of this.#cluster.places)
+    for (const member of this.#cluster.members)
       for (let i = 0; i < writersPerMember; i++) this.#writers.push(this.#write(member, i));
   }
 
@@ -72,7 +72,7 @@ export class ClusterLoad {
     return [`${this.#acknowledged.size} writes acknowledged and kept`, ...failures].join(", ");
   }
 
-  async #write(member: Place, writer: number): Promise<void> {
+  async #write(member: TestMember, writer: number): Promise<void> {
     for (let step = 0; !this.#isStopping; step++) {
       if (!member.isRunning) {
         await delay(pauseMs);
@@ -93,7 +93,7 @@ export class ClusterLoad {
 }
 
 /** Reads the mod revision of every key, with pagination. */
-async function readAll({ client }: Place): Promise<Map<string, number>> {
+async function readAll({ client }: TestMember): Promise<Map<string, number>> {
   const stored = new Map<string, number>();
   for (let key = prefix; ; ) {
     const response = await succeed(client, "Range", { key, range_end: prefixEnd, limit: pageKeys });

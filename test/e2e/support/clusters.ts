@@ -22,7 +22,7 @@ const healthyTimeoutMs = 60_000;
 const healthyRetryMs = 250;
 
 /** One member of a test cluster. The object stays valid across restarts of the member's process. */
-export class Place {
+export class TestMember {
   readonly #cluster: Cluster;
   readonly #config: ClusterMember;
   #client: TestClient | undefined;
@@ -131,7 +131,7 @@ export class Place {
 }
 
 export class TestCluster {
-  readonly places: Place[];
+  readonly members: TestMember[];
   readonly #cluster: Cluster;
 
   /** Starts a cluster that is stopped at the end of the test. */
@@ -151,29 +151,29 @@ export class TestCluster {
 
   private constructor(cluster: Cluster) {
     this.#cluster = cluster;
-    this.places = cluster.members.map((config) => new Place(cluster, config));
+    this.members = cluster.members.map((config) => new TestMember(cluster, config));
   }
 
   async stop(): Promise<void> {
-    for (const member of this.places) member.closeClient();
+    for (const member of this.members) member.closeClient();
     await this.#cluster.stop();
   }
 
-  place(i: number): Place {
-    return must(this.places[i], "the cluster has the member", { i });
+  member(i: number): TestMember {
+    return must(this.members[i], "the cluster has the member", { i });
   }
 
-  get running(): readonly Place[] {
-    return this.places.filter(({ isRunning }) => isRunning);
+  get running(): readonly TestMember[] {
+    return this.members.filter(({ isRunning }) => isRunning);
   }
 
   /** Adds a member through the API of `via`, and starts it. */
   async join(
     kind: MemberKind,
-    via: Place,
+    via: TestMember,
     options: { readonly isLearner?: boolean; readonly host?: Host } = {},
-  ): Promise<Place> {
-    const member = new Place(this.#cluster, await this.#cluster.reserve(kind, options.host));
+  ): Promise<TestMember> {
+    const member = new TestMember(this.#cluster, await this.#cluster.reserve(kind, options.host));
     const learner = options.isLearner === true ? ["--learner"] : [];
     await this.#retryUntilHealthy(via, [
       "member",
@@ -184,19 +184,19 @@ export class TestCluster {
       ...learner,
     ]);
     await member.start("existing");
-    this.places.push(member);
+    this.members.push(member);
     return member;
   }
 
   /** Removes a member through the API. Its process may still be running. */
-  async remove(member: Place, via: Place): Promise<void> {
+  async remove(member: TestMember, via: TestMember): Promise<void> {
     await this.#retryUntilHealthy(via, ["member", "remove", await this.hexIdOf(member, via)]);
-    this.places.splice(this.places.indexOf(member), 1);
+    this.members.splice(this.members.indexOf(member), 1);
     member.forget();
   }
 
   /** Promotes a learner as soon as it is in sync. */
-  async promote(learner: Place, via: Place): Promise<void> {
+  async promote(learner: TestMember, via: TestMember): Promise<void> {
     const id = await this.hexIdOf(learner, via);
     await eventually(
       `${learner.name} is promoted`,
@@ -213,7 +213,7 @@ export class TestCluster {
   }
 
   /** Retries until done, because Raft aborts a transfer after one election timeout, which a busy machine can exceed. */
-  async moveLeader(to: Place): Promise<void> {
+  async moveLeader(to: TestMember): Promise<void> {
     await eventually(
       `${to.name} leads`,
       async () => {
@@ -229,14 +229,14 @@ export class TestCluster {
     );
   }
 
-  async hexIdOf(member: Place, via: Place): Promise<string> {
+  async hexIdOf(member: TestMember, via: TestMember): Promise<string> {
     const members = await membersOf(via.client);
     const found = members.find(({ peerUrls }) => peerUrls.includes(member.peerUrl));
     return must(found, "the member is in the list", { peerUrl: member.peerUrl }).hexId;
   }
 
   /** Returns the leader, once all running members agree on it. */
-  async leader(): Promise<Place> {
+  async leader(): Promise<TestMember> {
     const end = performance.now() + leaderTimeoutMs;
     while (true) {
       const found = await this.#agreedLeader();
@@ -246,13 +246,13 @@ export class TestCluster {
     }
   }
 
-  async followers(): Promise<readonly Place[]> {
+  async followers(): Promise<readonly TestMember[]> {
     const leader = await this.leader();
     return this.running.filter((member) => member !== leader);
   }
 
   /** Retries the command, because members reject membership changes until they have been connected for a few seconds. */
-  async #retryUntilHealthy(via: Place, args: readonly string[]): Promise<void> {
+  async #retryUntilHealthy(via: TestMember, args: readonly string[]): Promise<void> {
     const end = performance.now() + healthyTimeoutMs;
     while (true) {
       try {
@@ -265,16 +265,16 @@ export class TestCluster {
     }
   }
 
-  async #agreedLeader(): Promise<Place | undefined> {
+  async #agreedLeader(): Promise<TestMember | undefined> {
     const responses = await Promise.all(
       this.running.map(async (member) => ({
-        place: member,
+        member: member,
         outcome: await member.client.call("Status", {}),
       })),
     );
-    let leader: Place | undefined;
+    let leader: TestMember | undefined;
     const leaders = new Set<unknown>();
-    for (const { place: member, outcome } of responses) {
+    for (const { member, outcome } of responses) {
       if (!outcome.ok) return undefined;
       const id = outcome.response["leader"];
       leaders.add(id);
@@ -331,11 +331,11 @@ export async function expectNoPanic({ running }: TestCluster): Promise<void> {
   for (const member of running) assert.doesNotMatch(await member.log(), /"level":"(panic|fatal|dpanic)"/);
 }
 
-async function appliedIndex({ client }: Place): Promise<number> {
+async function appliedIndex({ client }: TestMember): Promise<number> {
   return Number((await succeed(client, "Status", {}))["raftAppliedIndex"]);
 }
 
-async function contentsOf({ client }: Place): Promise<unknown> {
+async function contentsOf({ client }: TestMember): Promise<unknown> {
   return {
     revision: revisionOf(await succeed(client, "Range", { key: "none", serializable: true })),
     hashKv: await hashKv(client, 0),

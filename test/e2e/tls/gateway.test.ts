@@ -5,7 +5,14 @@ import { readFile } from "node:fs/promises";
 import { connect } from "node:http2";
 import { test } from "node:test";
 import { WebSocket } from "ws";
-import { createTlsFixture, curl, type Identity, secureFlags, startSecure, type TlsFixture } from "./bed.ts";
+import {
+  createTlsFixture,
+  curl,
+  type Identity,
+  secureFlags,
+  startSecure,
+  type TlsFixture,
+} from "./support.ts";
 
 const timeout = 120_000;
 const put = `{"key":"Zm9v","value":"YmFy"}`;

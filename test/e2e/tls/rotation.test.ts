@@ -8,11 +8,11 @@ import { setTimeout as delay } from "node:timers/promises";
 import { type ChannelCredentials, credentials } from "@grpc/grpc-js";
 import { must } from "../../../node/lib/assert.ts";
 import { eventually } from "../../../node/lib/testing/eventually.ts";
-import { scratchFolder } from "../../../node/lib/testing/scratch.ts";
-import { Authority, type IssuedPair } from "../../../node/network/tls/testing/authority.ts";
+import { scratchDir } from "../../../node/lib/testing/scratch.ts";
+import { type IssuedPair, TestCa } from "../../../node/network/tls/testing/test-ca.ts";
 import { TestClient } from "../../conformance/client.ts";
 import type { Member } from "../../tools/member.ts";
-import { secureFlags, startSecure } from "./bed.ts";
+import { secureFlags, startSecure } from "./support.ts";
 
 const timeout = 240_000;
 const kinds = ["etcdlike", "etcdlike", "etcdlike"] as const;
@@ -95,12 +95,12 @@ class Load {
 test("all certificates and their CA are rotated under load without a failed write", {
   timeout: 2 * timeout,
 }, async (t) => {
-  const dir = scratchFolder(t);
-  const [old, next] = [await Authority.create(dir, "old"), await Authority.create(dir, "next")];
+  const dir = scratchDir(t);
+  const [old, next] = [await TestCa.create(dir, "old"), await TestCa.create(dir, "next")];
   const bundle = join(dir, "trusted.crt");
-  const trust = (...cas: readonly Authority[]): void =>
+  const trust = (...cas: readonly TestCa[]): void =>
     writeFileSync(bundle, cas.map(({ caFile }) => readFileSync(caFile, "utf8")).join("\n"));
-  const issueServers = (by: Authority): Promise<readonly IssuedPair[]> =>
+  const issueServers = (by: TestCa): Promise<readonly IssuedPair[]> =>
     Promise.all(kinds.map((_, i) => by.issue({ name: `server${i}`, hosts: ["127.0.0.1"] })));
   trust(old);
   const servers = await issueServers(old);

@@ -4,8 +4,8 @@ import assert from "node:assert/strict";
 import { readFileSync } from "node:fs";
 import { type TestContext, test } from "node:test";
 import { eventually } from "../../../node/lib/testing/eventually.ts";
-import { scratchFolder } from "../../../node/lib/testing/scratch.ts";
-import { Authority } from "../../../node/network/tls/testing/authority.ts";
+import { scratchDir } from "../../../node/lib/testing/scratch.ts";
+import { TestCa } from "../../../node/network/tls/testing/test-ca.ts";
 import { type MemberKind, startMember } from "../../tools/member.ts";
 import { freePorts } from "../../tools/ports.ts";
 import { toolPath } from "../../tools/toolchain.ts";
@@ -18,7 +18,7 @@ import {
   type Identity,
   secureFlags,
   startSecure,
-} from "./bed.ts";
+} from "./support.ts";
 
 const timeout = 240_000;
 const campaign = "became pre-candidate";
@@ -71,7 +71,7 @@ test("etcd and etcdlike members form one cluster with self-signed certificates (
 
 test("a Unix socket serves TLS", { timeout }, async (t) => {
   const fixture = await createTlsFixture(t);
-  const socket = `${scratchFolder(t)}/client.sock`;
+  const socket = `${scratchDir(t)}/client.sock`;
   await startMember(t, {
     kind: "etcdlike",
     readyTimeoutMs: timeout,
@@ -92,7 +92,7 @@ for (const kind of ["etcd", "etcdlike"] as const)
     timeout,
   }, async (t) => {
     const fixture = await createTlsFixture(t);
-    const stranger = await Authority.create(scratchFolder(t), "stranger");
+    const stranger = await TestCa.create(scratchDir(t), "stranger");
     const crlFile = `${fixture.dir}/revoked.crl`;
     const good = await fixture.ca.issue({ name: "good", hosts: ["good.example"] });
     const revoked = await fixture.ca.issue({ name: "revoked", hosts: ["good.example"] });

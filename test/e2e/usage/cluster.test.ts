@@ -10,13 +10,13 @@ import { after, before, type TestContext, test } from "node:test";
 import type { MemberClient, MemberTls } from "../../../node/common/etcd-client/member-client.ts";
 import { emptyBytes, prefixEnd, utf8 } from "../../../node/lib/bytes.ts";
 import { eventually } from "../../../node/lib/testing/eventually.ts";
-import { Authority } from "../../../node/network/tls/testing/authority.ts";
+import { TestCa } from "../../../node/network/tls/testing/test-ca.ts";
 import { codecs } from "../../../node/wire/codecs.ts";
 import { ChildrenView } from "../../../node/wire/rpc.ts";
 import { services } from "../../../node/wire/services.ts";
 import { etcdctlLines } from "../../tools/etcdctl.ts";
 import { freePorts } from "../../tools/ports.ts";
-import { connect, put, succeeding } from "../archive/support.ts";
+import { connect, mustRun, put } from "../archive/support.ts";
 import { TestCluster } from "../support/clusters.ts";
 import { runCommand } from "../support/command.ts";
 import { post, putRegistryKeys, scanned, topJson, usageJson } from "./support.ts";
@@ -28,14 +28,14 @@ let tls: MemberTls;
 const urls: string[] = [];
 
 before(async () => {
-  const ca = await Authority.create(dir);
+  const ca = await TestCa.create(dir);
   const pair = await ca.issue({ name: "server", hosts: ["127.0.0.1"] });
   tls = { caFile: ca.caFile, certFile: undefined, keyFile: undefined };
   cluster = await TestCluster.open({
     kinds: ["etcdlike", "etcdlike", "etcdlike"],
     flags: ["--bcrypt-cost=4"],
   });
-  for (const member of cluster.places) {
+  for (const member of cluster.members) {
     const url = `https://127.0.0.1:${(await freePorts()).client}`;
     urls.push(url);
     await member.stop();
@@ -112,7 +112,7 @@ test("a user limited to one prefix gets the same responses whatever the other ke
     [clients.map(({ user }) => user), rewrittenKeys.map(({ key }) => key)],
     [["team"], ["/m/team/a"]],
   );
-  assert.match(await succeeding(["top", ...as("root")]), /\/secret\/x/);
+  assert.match(await mustRun(["top", ...as("root")]), /\/secret\/x/);
 });
 
 test("without credentials nothing is served, and the gateway obeys the permissions too", async () => {
@@ -121,7 +121,7 @@ test("without credentials nothing is served, and the gateway obeys the permissio
     assert.equal(code, 1);
     assert.match(stderr, /user name is empty/);
   }
-  const url = `http://${cluster.place(0).endpoint}/v3`;
+  const url = `http://${cluster.member(0).endpoint}/v3`;
   const { json } = await post(`${url}/auth/authenticate`, { name: "team", password: "secret" });
   const request = { prefix: btoa("/m/"), view: "NAMES" };
   const listed = await post(`${url}/etcdlike/usage/children`, request, { token: String(json["token"]) });
@@ -136,7 +136,7 @@ test("all members report the same sizes, and top sums their requests but counts 
   const [first, ...others] = await Promise.all(urls.map((url) => usageJson([...as("root", url), "/"])));
   assert.deepEqual(others, [first, first]);
   const environment = { ETCDCTL_ENDPOINTS: `${urls},${urls[0]}`, ETCDCTL_CACERT: tls.caFile ?? "" };
-  const table = await succeeding(["top", "--user=root:secret"], environment);
+  const table = await mustRun(["top", "--user=root:secret"], environment);
   assert.match(table, /^0 +60 .* \/hot\/key\/$/m);
   assert.match(table, /^60 +1 B +\/hot\/key\/1$/m);
 });
@@ -167,13 +167,13 @@ test("a watcher that does not read is reported to root and to its own user only"
 
 test("top reports a member that is down, usage fails over to the next endpoint, and a member without quorum responds", async (t) => {
   const [, , last] = clientsOf(t, "root");
-  await cluster.place(0).kill();
+  await cluster.member(0).kill();
   await eventually(() => put(last, "/after", "v").catch(() => false as const));
   const { code, stdout, stderr } = await runCommand(["top", ...as("root", urls[1]), "--cluster", "-wjson"]);
   assert.deepEqual([code, JSON.parse(stdout).failures[0].endpoint], [3, urls[0]]);
   assert.match(stderr, /^Warning: a member's requests are missing/);
   assert.equal((await usageJson([...as("root", urls.join()), "/hot/"])).total.keyCount, 1);
-  await cluster.place(1).kill();
+  await cluster.member(1).kill();
   const request = codecs.ChildrenRequest.create({ prefix: utf8("/after") });
   assert.equal((await last.call(services.usage.children, request)).children[0]?.keyCount, 1);
 });

@@ -9,7 +9,7 @@ import { codecs } from "../../../node/wire/codecs.ts";
 import { ChildrenView } from "../../../node/wire/rpc.ts";
 import { services } from "../../../node/wire/services.ts";
 import { type MemberKind, startMember } from "../../tools/member.ts";
-import { connect, put, succeeding } from "../archive/support.ts";
+import { connect, mustRun, put } from "../archive/support.ts";
 import { runCommand } from "../support/command.ts";
 import { post, putRegistryKeys, scanned, topJson, usageJson } from "./support.ts";
 
@@ -20,7 +20,7 @@ async function started(t: TestContext, kind: MemberKind = "etcdlike") {
 
 test("overwritten values count as history until a compaction, and usage changes neither the hash nor the snapshot", async (t) => {
   const { client, at } = await started(t);
-  assert.equal(await succeeding(["usage", at]), "No keys were found that the user may read.\n");
+  assert.equal(await mustRun(["usage", at]), "No keys were found that the user may read.\n");
   await put(client, "app/a", "x".repeat(50_000));
   const first = await scanned(client, "app/");
   await put(client, "app/a", "small");
@@ -36,7 +36,7 @@ test("overwritten values count as history until a compaction, and usage changes 
   const before = await state();
   assert.deepEqual((await usageJson([at])).children, [{ ...app, historyBytes: first.liveBytes }, flag]);
   assert.equal(
-    await succeeding(["usage", at, "--limit=1"]),
+    await mustRun(["usage", at, "--limit=1"]),
     `KEYS  LIVE  HISTORY  SHARE   NAME
 2     35 B  50 kB    100.0%  app/
 1     16 B  0 B      0.0%    (others)
@@ -50,10 +50,10 @@ LIVE  HISTORY  KEY
 `,
   );
   assert.match(
-    await succeeding(["top", at]),
+    await mustRun(["top", at]),
     /Most rewritten keys:\nWRITES +LARGEST VALUE +KEY\n2 +50 kB +app\/a\n/,
   );
-  assert.equal(await succeeding(["usage", at, "--search=/"]), "app/a\napp/b/c\n");
+  assert.equal(await mustRun(["usage", at, "--search=/"]), "app/a\napp/b/c\n");
   assert.deepEqual(await state(), before);
   await client.call(services.kv.compact, { revision, physical: true });
   assert.deepEqual((await usageJson([at, "--sort=key"])).children, [{ ...app, historyBytes: 0 }, flag]);
@@ -63,10 +63,10 @@ test("the table descends past levels with one child, and JSON does not", async (
   const { client, at } = await started(t);
   for (const key of ["/registry/pods/a", "/registry/secrets/a"]) await put(client, key, "x");
   assert.match(
-    await succeeding(["usage", at]),
+    await mustRun(["usage", at]),
     /% +\/registry\/secrets\/\n.*% +\/registry\/pods\/\n.*\(total\)/,
   );
-  assert.match(await succeeding(["usage", at, "--limit=1"]), /% +\/registry\/secrets\/\n.*\(others\)/);
+  assert.match(await mustRun(["usage", at, "--limit=1"]), /% +\/registry\/secrets\/\n.*\(others\)/);
   assert.deepEqual(
     (await usageJson([at])).children.map(({ key }) => key),
     ["/"],
@@ -91,9 +91,9 @@ test("keys with escape sequences and invalid UTF-8 are printed as text, which wo
   for (const value of ["1", "2"]) await put(client, "", value, { key });
   const prefix = String.raw`\u001b[2J\u009b\u202e\u000a\\\xff/`;
   for (const args of [["usage"], ["usage", "--sort=key"], ["usage", "--search=\\xff"], ["top"]]) {
-    const table = await succeeding([...args, at]);
+    const table = await mustRun([...args, at]);
     assert.ok(table.includes(prefix), table);
-    const both = table + (await succeeding([...args, at, "-wjson"]));
+    const both = table + (await mustRun([...args, at, "-wjson"]));
     assert.match(both, /^[ -~é\n]+$/);
   }
   assert.equal((await usageJson([at, prefix])).children[0]?.key, `${prefix}é`);

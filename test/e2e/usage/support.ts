@@ -9,7 +9,7 @@ import type { Traffic } from "../../../node/lib/traffic.ts";
 import { codecs } from "../../../node/wire/codecs.ts";
 import type { RangeRequest } from "../../../node/wire/rpc.ts";
 import { services } from "../../../node/wire/services.ts";
-import { succeeding } from "../archive/support.ts";
+import { mustRun } from "../archive/support.ts";
 
 export const registryKinds = ["configmaps", "events", "leases", "pods", "secrets"] as const;
 
@@ -86,11 +86,11 @@ export interface TopJson {
 }
 
 export async function usageJson(args: readonly string[]): Promise<UsageJson> {
-  return JSON.parse(await succeeding(["usage", ...args, "-w", "json"]));
+  return JSON.parse(await mustRun(["usage", ...args, "-w", "json"]));
 }
 
 export async function topJson(args: readonly string[]): Promise<TopJson> {
-  return JSON.parse(await succeeding(["top", ...args, "-w", "json"]));
+  return JSON.parse(await mustRun(["top", ...args, "-w", "json"]));
 }
 
 /** Counts the keys with a prefix, and the bytes of their encoded KeyValues, with ordinary ranges. */

@@ -5,7 +5,7 @@ import { join } from "node:path";
 import { test } from "node:test";
 import { utf8 } from "../../../node/lib/bytes.ts";
 import { hexId, nodeId } from "../../../node/lib/ids.ts";
-import { scratchFolder } from "../../../node/lib/testing/scratch.ts";
+import { scratchDir } from "../../../node/lib/testing/scratch.ts";
 import { nodeDisk } from "../../../node/storage/disk.ts";
 import {
   createLog,
@@ -44,7 +44,7 @@ function range(start: number, end: number): number[] {
 }
 
 test("etcd-dump-logs reads our WAL, also after segments were released", async (t) => {
-  const dataDir = scratchFolder(t);
+  const dataDir = scratchDir(t);
   const options: LogOptions = { disk: nodeDisk, memberDir: join(dataDir, "member"), segmentBytes: 16_384 };
   const wal = new Wal(walOptions(options), createLog(options, { nodeId: self, clusterId }).position);
   const append = (index: number, term: number) => {
@@ -75,7 +75,7 @@ test("etcd-dump-logs reads our WAL, also after segments were released", async (t
 
 for (const ending of ["stop", "kill"] as const) {
   test(`etcdlike reads the WAL of a real etcd after a ${ending}, and etcd replays the entries that etcdlike appends`, async (t) => {
-    const dataDir = scratchFolder(t);
+    const dataDir = scratchDir(t);
     const member = await start({ kind: "etcd", dataDir, flags: ["--snapshot-count", "20"] });
     await putEach(member, 50, (i) => ({ key: `key${i}`, value: `value${i}` }));
     await (ending === "stop" ? member.stop() : member.kill());

@@ -5,7 +5,7 @@ import { join } from "node:path";
 import { setTimeout as delay } from "node:timers/promises";
 import { succeed } from "../../e2e/support/kv.ts";
 import { debianTool } from "../../tools/debian.ts";
-import { expect, type Row } from "../scene.ts";
+import { expect, type Row } from "../row-run.ts";
 
 const shortSeconds = 5;
 const longSeconds = 1_000;

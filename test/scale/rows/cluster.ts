@@ -8,7 +8,7 @@ import type { Message } from "../../conformance/messages.ts";
 import { succeed } from "../../e2e/support/kv.ts";
 import { freePorts } from "../../tools/ports.ts";
 import { deleteAll, fill, keyOf } from "../bulk.ts";
-import { expect, type Row, type RowRun, type Subject } from "../scene.ts";
+import { expect, type Row, type RowRun, type Subject } from "../row-run.ts";
 
 const betweenPutsMs = 10;
 /** After the deletion, this many writes may still fail on a member, each after a few seconds. */

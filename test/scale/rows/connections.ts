@@ -1,6 +1,6 @@
 // Many idle connections, followed by a burst of 50 % more.
 import { connect, type Socket } from "node:net";
-import { expect, type Row } from "../scene.ts";
+import { expect, type Row } from "../row-run.ts";
 
 /** An HTTP/2 client preface with empty settings. The server responds with its own settings. */
 const preface = Buffer.from("PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n\0\0\0\x04\0\0\0\0\0", "latin1");

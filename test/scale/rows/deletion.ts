@@ -1,6 +1,6 @@
 // Deletes many keys in one request, with one watcher for every 10 keys and one more for all keys.
 import { deleteAll, fill, keyOf } from "../bulk.ts";
-import { expect, type Row } from "../scene.ts";
+import { expect, type Row } from "../row-run.ts";
 import { WatchLoad } from "../watch-load.ts";
 
 const keysPerWatch = 10;

@@ -5,7 +5,7 @@ import { exitCodes } from "../../../node/lib/fatal.ts";
 import type { TestClient } from "../../conformance/client.ts";
 import { succeed } from "../../e2e/support/kv.ts";
 import { keyOf } from "../bulk.ts";
-import { expect, type Row } from "../scene.ts";
+import { expect, type Row } from "../row-run.ts";
 
 /** The disk space of an empty member: etcd preallocates two 64 MB WAL files. */
 const emptyMib = 192;

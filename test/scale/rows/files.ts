@@ -4,7 +4,7 @@ import { join } from "node:path";
 import { succeed } from "../../e2e/support/kv.ts";
 import { toolPath } from "../../tools/toolchain.ts";
 import { fill } from "../bulk.ts";
-import { expect, type Row, type RowRun } from "../scene.ts";
+import { expect, type Row, type RowRun } from "../row-run.ts";
 import { saveSnapshot } from "../snapshot.ts";
 
 export const files: Row = {

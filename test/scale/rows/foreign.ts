@@ -6,7 +6,7 @@ import type { Message } from "../../conformance/messages.ts";
 import { succeed } from "../../e2e/support/kv.ts";
 import { freePorts } from "../../tools/ports.ts";
 import { deleteAll, fill } from "../bulk.ts";
-import { expect, type Row, type Subject } from "../scene.ts";
+import { expect, type Row, type Subject } from "../row-run.ts";
 
 const pollIntervalMs = 20;
 const all = { key: "k", range_end: "l" };

@@ -1,6 +1,6 @@
 // Many keys in random order. Each put touches a different part of the key index, so its cost could grow with the store.
 import { fill } from "../bulk.ts";
-import { expect, type Row } from "../scene.ts";
+import { expect, type Row } from "../row-run.ts";
 
 const keysPerTxn = 125;
 const workers = 16;

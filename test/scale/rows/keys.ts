@@ -2,7 +2,7 @@
 import type { TestClient } from "../../conformance/client.ts";
 import { succeed } from "../../e2e/support/kv.ts";
 import { deleteAll, fill } from "../bulk.ts";
-import { expect, type Row } from "../scene.ts";
+import { expect, type Row } from "../row-run.ts";
 
 const all = { key: "k", range_end: "l" };
 const reads = 5;

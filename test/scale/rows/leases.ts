@@ -2,7 +2,7 @@
 import { setTimeout as delay } from "node:timers/promises";
 import type { TestClient } from "../../conformance/client.ts";
 import { succeed } from "../../e2e/support/kv.ts";
-import { expect, type Row } from "../scene.ts";
+import { expect, type Row } from "../row-run.ts";
 
 const workers = 64;
 const others = 256;

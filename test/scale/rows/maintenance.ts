@@ -2,7 +2,7 @@
 import { join } from "node:path";
 import { revisionOf, succeed } from "../../e2e/support/kv.ts";
 import { fill } from "../bulk.ts";
-import { expect, type Row } from "../scene.ts";
+import { expect, type Row } from "../row-run.ts";
 import { saveSnapshot } from "../snapshot.ts";
 
 export const maintenance: Row = {

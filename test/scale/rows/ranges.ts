@@ -2,7 +2,7 @@
 import { connect } from "node:http2";
 import { encode } from "../../conformance/messages.ts";
 import { fill, keyOf } from "../bulk.ts";
-import { expect, type Row } from "../scene.ts";
+import { expect, type Row } from "../row-run.ts";
 
 const valueBytes = 10_000;
 const keysPerRange = 1_000;

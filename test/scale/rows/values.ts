@@ -2,7 +2,7 @@
 
 import { succeed } from "../../e2e/support/kv.ts";
 import { fill } from "../bulk.ts";
-import { expect, type Row } from "../scene.ts";
+import { expect, type Row } from "../row-run.ts";
 
 const valueBytes = 10_000;
 const pageKeys = 100;

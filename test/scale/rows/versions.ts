@@ -2,7 +2,7 @@
 import { h2load } from "../../bench/load.ts";
 import type { Message } from "../../conformance/messages.ts";
 import { revisionOf, succeed } from "../../e2e/support/kv.ts";
-import { expect, type Row } from "../scene.ts";
+import { expect, type Row } from "../row-run.ts";
 import { WatchLoad } from "../watch-load.ts";
 
 const key = "counter";

@@ -1,7 +1,7 @@
 // Watches on 100 connections, of which 10 stop reading for a while. Every watch must get every event, and the slow
 // connections must not delay the others.
 import { succeed } from "../../e2e/support/kv.ts";
-import { expect, type Row } from "../scene.ts";
+import { expect, type Row } from "../row-run.ts";
 import { WatchLoad } from "../watch-load.ts";
 
 const connections = 100;

@@ -3,8 +3,8 @@
 import { hexId } from "../../../node/lib/ids.ts";
 import { rangeNumberOf } from "../../../node/tools/archive/format.ts";
 import type { History, Member } from "./cluster.ts";
+import type { Host } from "./environment.ts";
 import { type CheckContext, lifecycleMsOf } from "./rules.ts";
-import type { Host } from "./world.ts";
 
 const dayMs = 86_400_000;
 

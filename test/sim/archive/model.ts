@@ -13,8 +13,8 @@ import {
 import type { Point } from "../../../node/tools/archive/points.ts";
 import { unpackEntries } from "../../../node/wire/packed-entries.ts";
 import type { Committed, History } from "./cluster.ts";
+import type { SimEnvironment } from "./environment.ts";
 import type { File } from "./storage.ts";
-import type { SimEnvironment } from "./world.ts";
 
 /** Members confirm their progress once per second, and the archiver may count one extra at each end of a window. */
 const windowSlackMs = 3_000;

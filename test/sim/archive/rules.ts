@@ -1,6 +1,6 @@
 // Runs the real commands' code to find what an archive can restore, and checks it against the model (rules 1, 4 and 5).
 
-import { Archive, faultOf } from "../../../node/tools/archive/archive.ts";
+import { Archive, asArchiveError } from "../../../node/tools/archive/archive.ts";
 import { ArchiveError, rangeNumberOf } from "../../../node/tools/archive/format.ts";
 import {
   damageOf,
@@ -11,9 +11,9 @@ import {
 } from "../../../node/tools/archive/overview.ts";
 import { findPoint, type Target } from "../../../node/tools/archive/points.ts";
 import type { History } from "./cluster.ts";
+import type { SimEnvironment } from "./environment.ts";
 import type { Model, State } from "./model.ts";
 import { type File, MemoryStore } from "./storage.ts";
-import type { SimEnvironment } from "./world.ts";
 
 /** Time marks have a resolution of 100 ms. */
 const exactMs = 100;
@@ -47,7 +47,7 @@ export async function restore(
   const { env, model } = context;
   const result = await findPoint(archive, target, { overview })
     .then((point) => model.replay(archive, point))
-    .catch(faultOf);
+    .catch(asArchiveError);
   const fail = (text: string) => env.fail("rule 1", `${JSON.stringify(target)}: ${text}`);
   if (result instanceof ArchiveError) {
     if (!isAmbiguity(result)) return result;
@@ -160,7 +160,7 @@ export async function checkLocalDamage(context: CheckContext, { overview }: View
       view.archive,
       { kind: "position", range: range.record.number, index: span.lastIndex },
       view,
-    ).catch(faultOf);
+    ).catch(asArchiveError);
     if (point instanceof ArchiveError) env.fail("rule 4", `without ${lost}: ${point.message}`);
   }
 }

@@ -9,6 +9,7 @@
 
 import { ArchiveError } from "../../../node/tools/archive/format.ts";
 import { verifyArchive } from "../../../node/tools/archive/verify.ts";
+import { SimEnvironment } from "./environment.ts";
 import { consent, type FaultContext, faults } from "./faults.ts";
 import { Model } from "./model.ts";
 import {
@@ -20,7 +21,6 @@ import {
   restore,
   viewOf,
 } from "./rules.ts";
-import { SimEnvironment } from "./world.ts";
 
 const stepCount = 6;
 /** The archiver waits 30 s for an unresponsive endpoint, and then takes a base snapshot. */

@@ -2,8 +2,8 @@
 
 import {
   type ArtifactStore,
+  type Chunks,
   MissingArtifact,
-  type Pieces,
   type StoredFile,
 } from "../../../node/tools/object-store/store.ts";
 
@@ -44,7 +44,7 @@ export class MemoryStore implements ArtifactStore {
     return this.#bucket.files.has(this.#name);
   }
 
-  async write(pieces: Pieces): Promise<boolean> {
+  async write(pieces: Chunks): Promise<boolean> {
     const { isExclusive } = this.#bucket;
     if (!isExclusive && (await this.exists())) return false;
     const held: Uint8Array[] = [];

@@ -247,7 +247,7 @@ export class SimCluster {
     const { applier, hub, store } = replica;
     wrapApplier(applier, {
       applied: (request, outcome, index) => {
-        const effect = outcome.ok ? `${outcome.applied.case} ${outcome.revision}` : outcome.refusal;
+        const effect = outcome.ok ? `${outcome.applied.case} ${outcome.revision}` : outcome.rejection;
         history.stateMachineSafety(member.id, index, `${request.idHigh} ${request.idLow}`, effect);
         if (request.leaseRevoke === undefined || !outcome.ok) return;
         this.#options.hooks.onLeaseRevoked(leaseId(request.leaseRevoke.ID));
@@ -265,12 +265,12 @@ export class SimCluster {
       notify(revisionEvents);
     };
     // The events of a revision that took several slices are in the store only.
-    const notifyUnheld = hub.notifyUnheld.bind(hub);
-    hub.notifyUnheld = (revision) => {
+    const notifyUnbuffered = hub.notifyUnbuffered.bind(hub);
+    hub.notifyUnbuffered = (revision) => {
       const limits = { revisionsMax: 1, bytesMax: Infinity, eventsMax: Infinity };
       for (const one of store.history.readEvents(revision, limits).revisions)
         history.revision(member.id, one);
-      notifyUnheld(revision);
+      notifyUnbuffered(revision);
     };
   }
 }

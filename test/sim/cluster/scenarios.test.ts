@@ -6,7 +6,7 @@ import { FatalError } from "../../../node/lib/fatal.ts";
 import { type NodeId, nodeId } from "../../../node/lib/ids.ts";
 import type { Message } from "../../../node/wire/raft.ts";
 import { memberOf } from "./cluster.ts";
-import { ScriptedCluster, valueIn } from "./stage.ts";
+import { ScriptedCluster, valueIn } from "./scripted-cluster.ts";
 
 function othersThan(cluster: ScriptedCluster, id: NodeId): NodeId[] {
   return cluster.running.map((one) => one.nodeId).filter((other) => other !== id);

@@ -30,7 +30,7 @@ import { SteppedLogStore } from "../../../node/storage/wal/testing/stepped-log-s
 import type { Entry, HardState, Message } from "../../../node/wire/raft.ts";
 import { SimDisk } from "../disk.ts";
 import type { Scheduler } from "../scheduler.ts";
-import { ChecksumEngine, withFlippedBit } from "./sealed-engine.ts";
+import { ChecksumEngine, withFlippedBit } from "./checksum-engine.ts";
 import { SnapshotRecords } from "./snapshot-records.ts";
 
 const heartbeatIntervalMs = 100;

@@ -7,7 +7,7 @@ import type { WatchStream } from "../../../node/core/watch/watch-stream.ts";
 import { type LeaseId, leaseId, type NodeId } from "../../../node/lib/ids.ts";
 import { SeededRandom } from "../../../node/lib/random.ts";
 import { codecs } from "../../../node/wire/codecs.ts";
-import { ScriptedCluster, valueIn } from "./stage.ts";
+import { ScriptedCluster, valueIn } from "./scripted-cluster.ts";
 
 /** Keeps the Raft log short, so that lagging followers soon need a snapshot. */
 const shortLog = { snapshotCount: 10, snapshotCatchupEntries: 1, flushIntervalMs: 20 };

@@ -102,7 +102,7 @@ function assertQuickCount(store: Store, options: Partial<RangeRequest>, count: n
   const view = store.openView();
   for (const job of [view.startRange(request), range.job]) {
     for (let i = 1; !job.step(slice); i++) assert.ok(i < slicesMax, "the range visits too many keys");
-    assert.deepEqual([job.answer().count, job.answer().more], [count, !request.countOnly]);
+    assert.deepEqual([job.result().count, job.result().more], [count, !request.countOnly]);
   }
   view.close();
   let progress = stream.job.step(slice);

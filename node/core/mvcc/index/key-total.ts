@@ -25,9 +25,9 @@ export class KeyTotal {
   }
 
   /** Reads the stored count. The count is invalid if the store's last revision is only partly written. */
-  open(revision: Revision, isCutShort: boolean): void {
+  open(revision: Revision, isInterrupted: boolean): void {
     const record = this.#backend.get("index_chunks", countKey);
-    const isValid = !isCutShort && record !== undefined && readUint64(record, 0) === revision;
+    const isValid = !isInterrupted && record !== undefined && readUint64(record, 0) === revision;
     this.#count = isValid ? readUint64(record, 8) : 0;
     this.#next = isValid || this.#isEmpty() ? undefined : "";
     this.#savedRevision = isValid ? revision : undefined;

@@ -44,7 +44,7 @@ export class FixedView {
       return { ok: false, reason: "compacted", compactRevision };
     const job = this.startRange(request);
     while (!job.step(unlimited));
-    return job.answer();
+    return job.result();
   }
 
   /** Returns a key's version from the key index, or undefined if the key does not exist. */

@@ -39,7 +39,7 @@ export interface RangeRequest {
   readonly maxCreateRevision: Revision;
 }
 
-export interface RangeAnswer {
+export interface RangeResult {
   readonly ok: true;
   /** The store's current revision, even when an older one was read. */
   readonly revision: Revision;
@@ -53,7 +53,7 @@ export type RevisionFailure =
   | { readonly ok: false; readonly reason: "compacted"; readonly compactRevision: Revision }
   | { readonly ok: false; readonly reason: "future"; readonly currentRevision: Revision };
 
-export type RangeOutcome = RangeAnswer | RevisionFailure;
+export type RangeOutcome = RangeResult | RevisionFailure;
 
 /**
  * The limits of one slice: the index entries and records that it visits, and the bytes of the records that it reads.
@@ -179,7 +179,7 @@ export class RangeJob {
   }
 
   /** Returns the result, after the last slice. It omits the records that `takeKvs` has returned. */
-  answer(): RangeAnswer {
+  result(): RangeResult {
     assert(this.#isDone, "the result was requested before the last slice");
     return {
       ok: true,

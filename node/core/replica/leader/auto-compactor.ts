@@ -75,8 +75,8 @@ export class AutoCompactor {
     const startedMs = clock.nowMs();
     logger.info(`starting auto ${policy.mode} compaction`, fields);
     compact(revision, (outcome) => {
-      if (!outcome.ok && outcome.refusal !== "compacted") {
-        logger.warn(`failed auto ${policy.mode} compaction`, { ...fields, error: outcome.refusal });
+      if (!outcome.ok && outcome.rejection !== "compacted") {
+        logger.warn(`failed auto ${policy.mode} compaction`, { ...fields, error: outcome.rejection });
         return;
       }
       this.#compacted = revision;

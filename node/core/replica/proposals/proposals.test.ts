@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { nodeId } from "../../../lib/ids.ts";
 import { SeededRandom } from "../../../lib/random.ts";
-import { type Outcome, refused } from "../../apply/outcome.ts";
+import { type Outcome, rejected } from "../../apply/outcome.ts";
 import { Proposals } from "./proposals.ts";
 import { RequestIds } from "./request-ids.ts";
 
@@ -27,11 +27,13 @@ test("only proposals past their deadline expire", () => {
     [1, 100],
     [2, 200],
   ] as const) {
-    proposals.add(id, deadlineMs, (outcome) => results.push(`${id} ${outcome.ok ? "ok" : outcome.refusal}`));
+    proposals.add(id, deadlineMs, (outcome) =>
+      results.push(`${id} ${outcome.ok ? "ok" : outcome.rejection}`),
+    );
   }
-  proposals.expire(150, (id, deadlineMs) => refused(id === 1 && deadlineMs === 100 ? "timeout" : "stopped"));
+  proposals.expire(150, (id, deadlineMs) => rejected(id === 1 && deadlineMs === 100 ? "timeout" : "stopped"));
   assert.deepEqual(results, ["1 timeout"]);
-  proposals.failAll(refused("stopped"));
+  proposals.failAll(rejected("stopped"));
   assert.deepEqual(results, ["1 timeout", "2 stopped"]);
 });
 
@@ -69,14 +71,14 @@ test("every request completes exactly once under random adds, completions and ex
     const due = [...waiting].filter(([, deadlineMs]) => deadlineMs <= nowMs).map(([id]) => id);
     const before = completed.length;
     assert.equal(
-      proposals.expire(nowMs, () => refused("timeout")),
+      proposals.expire(nowMs, () => rejected("timeout")),
       due.length,
     );
     assert.deepEqual(completed.slice(before), due);
     for (const id of due) waiting.delete(id);
     assert.equal(proposals.count, waiting.size);
   }
-  proposals.failAll(refused("stopped"));
+  proposals.failAll(rejected("stopped"));
   assert.equal(proposals.count, 0);
   assert.equal(new Set(completed).size, completed.length);
 });
@@ -85,7 +87,7 @@ test("failAll does not fail a request that a completion callback adds", () => {
   const proposals = new Proposals(10);
   const results: string[] = [];
   proposals.add(1, 100, () => proposals.add(2, 100, () => results.push("second")));
-  proposals.failAll(refused("stopped"));
+  proposals.failAll(rejected("stopped"));
   assert.equal(proposals.count, 1);
   assert.deepEqual(results, []);
 });

@@ -10,8 +10,8 @@ import { codecs } from "../../../wire/codecs.ts";
 import { encodePutEntry, encodeTxnEntry } from "../../../wire/hot-entry.ts";
 import type { ConfChange } from "../../../wire/raft.ts";
 import type { InternalRaftRequest } from "../../../wire/rpc.ts";
-import { type Outcome, refused } from "../../apply/outcome.ts";
-import { nobody, type Requester, root } from "../../auth/requester.ts";
+import { type Outcome, rejected } from "../../apply/outcome.ts";
+import { anonymous, type Requester, root } from "../../auth/requester.ts";
 import { confChangeOf, type MembershipChange } from "../../membership/change.ts";
 import type { ApplyLoop } from "../apply-loop.ts";
 import type { Machines } from "../machines.ts";
@@ -73,23 +73,23 @@ export class Proposer {
   /** See `Replica.propose`. */
   propose(operation: Operation, done: ProposalDone, requester: Requester): void {
     if (!this.#parts.isRunning()) {
-      done(refused("stopped"));
+      done(rejected("stopped"));
       return;
     }
     const hasPriority = operation.leaseRevoke !== undefined && this.#options.prioritizesRevocations === true;
     const lagMax = hasPriority ? 2 * applyLagMax : applyLagMax;
     if (this.#loop.committedIndex - this.#applyLoop.index > lagMax || this.#proposals.isFull) {
-      done(refused("tooManyRequests"));
+      done(rejected("tooManyRequests"));
       return;
     }
     const request = this.#requestIds.next();
     const data = this.#encode(request, operation, requester);
     if (data.length > this.#options.requestBytesMax) {
-      done(refused("requestTooLarge"));
+      done(rejected("requestTooLarge"));
       return;
     }
     if (!this.#unproposed.hasSpace(data.length)) {
-      done(refused("tooManyRequests"));
+      done(rejected("tooManyRequests"));
       return;
     }
     this.#await(request, done);
@@ -108,7 +108,7 @@ export class Proposer {
     const isLeader = this.#parts.isRunning() && rawNode.basicStatus().state === "StateLeader";
     const request = this.#requestIds.next();
     if (!isLeader || rawNode.propose(this.#encode(request, operation, this.#root())) !== "accepted") {
-      done(refused("notProposed"));
+      done(rejected("notProposed"));
       return;
     }
     this.#await(request, done);
@@ -118,11 +118,11 @@ export class Proposer {
   /** See `Replica.proposeChange`. */
   proposeChange(change: MembershipChange, done: ProposalDone): void {
     if (!this.#parts.isRunning()) {
-      done(refused("stopped"));
+      done(rejected("stopped"));
       return;
     }
     if (this.#proposals.isFull || this.#unproposedChanges.length >= unproposedChangesMax) {
-      done(refused("tooManyRequests"));
+      done(rejected("tooManyRequests"));
       return;
     }
     const request = this.#requestIds.next();
@@ -176,7 +176,7 @@ export class Proposer {
 
   /** Fails all waiting requests because the member is stopping. */
   stop(): void {
-    this.#proposals.failAll(refused("stopped"));
+    this.#proposals.failAll(rejected("stopped"));
   }
 
   #await(request: number, done: ProposalDone): void {
@@ -196,7 +196,7 @@ export class Proposer {
   }
 
   #timeout(request: number, deadlineMs: number): Outcome {
-    if (this.#unproposed.withdraw(request)) return refused("notProposed");
+    if (this.#unproposed.withdraw(request)) return rejected("notProposed");
     const { nodeId, network } = this.#options;
     const startedMs = deadlineMs - requestTimeoutMs(this.#options);
     const reason = timeoutReason(startedMs, {
@@ -207,12 +207,12 @@ export class Proposer {
       memberIds: this.#parts.machines.members.list().map(({ id }) => id),
       activeSinceMs: (id) => network.activeSinceMs(id),
     });
-    return refused(reason);
+    return rejected(reason);
   }
 
   #root(): Requester {
     const { auth } = this.#parts.machines.applier;
-    return auth.isEnabled ? { username: root, authRevision: auth.revision } : nobody;
+    return auth.isEnabled ? { username: root, authRevision: auth.revision } : anonymous;
   }
 
   #encode(request: number, operation: Operation, { username, authRevision }: Requester): Uint8Array {

@@ -106,11 +106,11 @@ export class RawClient {
   ): Promise<RawResponse> {
     this.headers(streamId, path, { fields });
     this.data(streamId, body);
-    return this.answer(streamId);
+    return this.response(streamId);
   }
 
   /** Waits for the end of a stream and returns its response. */
-  async answer(streamId: number): Promise<RawResponse> {
+  async response(streamId: number): Promise<RawResponse> {
     await this.until(() => this.isClosed || this.frames.some((frame) => isEndOf(frame, streamId)));
     const own = this.frames.filter((frame) => frame.streamId === streamId);
     const reset = own.find(({ type }) => type === FrameType.rstStream);

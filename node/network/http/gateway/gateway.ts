@@ -9,25 +9,25 @@ import { Readable } from "node:stream";
 import { membershipOverride, timeoutUnitMs } from "../../../api/call.ts";
 import { ApiError } from "../../../api/errors.ts";
 import type { LocalCall, LocalCalls } from "../../../api/local-calls.ts";
-import { type HttpRequest, type HttpResponse, wholeResponse } from "../../../lib/net/http-exchange.ts";
+import { bufferedResponse, type HttpRequest, type HttpResponse } from "../../../lib/net/http-exchange.ts";
 import { jsonMessageOf } from "../../../wire/json-fields.ts";
 import { JsonText } from "../../../wire/json-response.ts";
 import { JsonError } from "../../../wire/json-scanner.ts";
 import type { Method } from "../../../wire/services.ts";
 import { decoded, pathOf, redirectTo } from "../redirect.ts";
-import { asApiError, errorResponse, messageFields, streamErrorResponse } from "./answers.ts";
 import { methodByGatewayPath } from "./paths.ts";
 import { BodyDelivery, PulledBody } from "./pulled-body.ts";
 import { RequestBudget } from "./request-budget.ts";
 import { type MessageLimits, messagesOf } from "./request-messages.ts";
 import { ResponseLines } from "./response-lines.ts";
+import { asApiError, errorResponse, messageFields, streamErrorResponse } from "./responses.ts";
 
 export interface GatewayOptions {
   readonly calls: LocalCalls;
   /** The largest request message, measured as protobuf. */
   readonly maxRequestBytes: number;
   /** How long a message may take to arrive, and how long the client may take to read a piece of a response. */
-  readonly patienceMs?: number;
+  readonly ioTimeoutMs?: number;
 }
 
 /** JSON needs more bytes than protobuf: base64 expands data by a third, and field names and whitespace add more. */
@@ -35,7 +35,7 @@ const jsonBytesPerByte = 2;
 const jsonOverheadBytes = 1024 * 1024;
 /** The memory budget for partially received messages. Messages that arrive in one piece do not count. */
 const requestBudgetBytes = 128 * 1024 * 1024;
-const defaultPatienceMs = 60_000;
+const ioTimeoutMsDefault = 60_000;
 
 export class Gateway {
   /** The largest request message, measured as JSON. */
@@ -45,11 +45,11 @@ export class Gateway {
   readonly #calls: LocalCalls;
   readonly #limits: MessageLimits;
 
-  constructor({ calls, maxRequestBytes, patienceMs = defaultPatienceMs }: GatewayOptions) {
+  constructor({ calls, maxRequestBytes, ioTimeoutMs = ioTimeoutMsDefault }: GatewayOptions) {
     this.#calls = calls;
     this.jsonBytesMax = jsonBytesPerByte * maxRequestBytes + jsonOverheadBytes;
     this.requestBudget = new RequestBudget(Math.max(requestBudgetBytes, this.jsonBytesMax));
-    this.#limits = { jsonBytesMax: this.jsonBytesMax, patienceMs, budget: this.requestBudget };
+    this.#limits = { jsonBytesMax: this.jsonBytesMax, ioTimeoutMs, budget: this.requestBudget };
   }
 
   /** Returns true if this URL belongs to the gateway. */
@@ -98,11 +98,11 @@ export class Gateway {
     const second = text.next();
     if (second === undefined) {
       release();
-      return wholeResponse(200, messageFields, first);
+      return bufferedResponse(200, messageFields, first);
     }
     const ready = [first, second];
     const next = async (): Promise<Uint8Array | undefined> => ready.shift() ?? text.next();
-    const stallMs = this.#limits.patienceMs;
+    const stallMs = this.#limits.ioTimeoutMs;
     delivery.body = new PulledBody({ next, onGone: release, stallMs, signal: call.signal });
     return { status: 200, fields: messageFields, body: delivery.body };
   }
@@ -144,7 +144,7 @@ export class Gateway {
       return streamErrorResponse(asApiError(error));
     }
     // A watch client may legitimately not read for a long time.
-    const stallMs = method.kind === "bidi" ? undefined : this.#limits.patienceMs;
+    const stallMs = method.kind === "bidi" ? undefined : this.#limits.ioTimeoutMs;
     const body = new PulledBody({ next: () => lines.next(), onGone: cancel, stallMs, signal: call.signal });
     return { status: 200, fields, body };
   }

@@ -14,7 +14,7 @@ function reading({ isFirstDue = false, ...changes }: Partial<MessageLimits> & { 
   const body = new PassThrough();
   const limits = {
     jsonBytesMax: 100_000,
-    patienceMs: 60_000,
+    ioTimeoutMs: 60_000,
     budget: new RequestBudget(1_000_000),
     ...changes,
   };
@@ -93,15 +93,15 @@ test("a message above the size limit is rejected before it is complete", async (
 });
 
 test("a started message and a required first message time out, but an idle stream does not", async () => {
-  const patienceMs = 50;
-  const begun = reading({ patienceMs });
+  const ioTimeoutMs = 50;
+  const begun = reading({ ioTimeoutMs });
   begun.body.write(`{"ID":1}{"ID"`);
   assert.equal(await begun.next(), 1n);
   await assert.rejects(begun.next(), code("DeadlineExceeded"));
-  await assert.rejects(reading({ patienceMs, isFirstDue: true }).next(), code("DeadlineExceeded"));
-  const silent = reading({ patienceMs });
+  await assert.rejects(reading({ ioTimeoutMs, isFirstDue: true }).next(), code("DeadlineExceeded"));
+  const silent = reading({ ioTimeoutMs });
   const first = silent.next();
-  await new Promise((resolve) => setTimeout(resolve, 3 * patienceMs));
+  await new Promise((resolve) => setTimeout(resolve, 3 * ioTimeoutMs));
   silent.body.write(`{"ID":5}`);
   assert.equal(await first, 5n, "a stream may be silent between messages");
 });

@@ -11,7 +11,7 @@ import type { RequestBudget, RequestShare } from "./request-budget.ts";
 export interface MessageLimits {
   readonly jsonBytesMax: number;
   /** How long a message may take from its first byte to its last. */
-  readonly patienceMs: number;
+  readonly ioTimeoutMs: number;
   /** The memory budget that all request bodies share while they are being read. */
   readonly budget: RequestBudget;
 }
@@ -30,7 +30,7 @@ export async function* messagesOf(
   let interrupt = (_error: ApiError): void => {};
   const held = new HeldBytes(limits.budget.open(() => interrupt(apiError("tooManyRequests"))));
   const chunks = body.iterator({ destroyOnReturn: false }) as AsyncIterator<Uint8Array>;
-  let dueMs = isFirstDue ? performance.now() + limits.patienceMs : undefined;
+  let dueMs = isFirstDue ? performance.now() + limits.ioTimeoutMs : undefined;
   try {
     for (;;) {
       const next = await new Promise<IteratorResult<Uint8Array>>((resolve, reject) => {
@@ -43,7 +43,7 @@ export async function* messagesOf(
         const end = scanner.scan(chunk, at);
         if (end === undefined) {
           if (!scanner.isBegun) break;
-          dueMs ??= performance.now() + limits.patienceMs;
+          dueMs ??= performance.now() + limits.ioTimeoutMs;
           held.append(chunk.subarray(at));
           if (held.length > limits.jsonBytesMax) throw tooLarge(limits.jsonBytesMax);
           break;

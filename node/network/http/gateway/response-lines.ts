@@ -4,7 +4,7 @@ import { MessagePiece } from "../../../api/call.ts";
 import type { LocalStream } from "../../../api/local-calls.ts";
 import type { JsonMessage } from "../../../wire/json-fields.ts";
 import { JsonText } from "../../../wire/json-response.ts";
-import { asApiError, errorChunk } from "./answers.ts";
+import { asApiError, errorChunk } from "./responses.ts";
 
 const lineFormat = { prefix: `{"result":`, suffix: "}\n", isHtmlSafe: true };
 

@@ -10,7 +10,7 @@ import { silentLogger } from "../../../lib/log.ts";
 import { eventually } from "../../../lib/testing/eventually.ts";
 import { realClock } from "../../../observe/real-clock.ts";
 import type { Message } from "../../../wire/raft.ts";
-import { introduction } from "../compatibility.ts";
+import { identityHeaders } from "../compatibility.ts";
 import type { Connect } from "../dialer.ts";
 import { type MemberPort, type PeerMetrics, type SnapshotPort, silentPeerMetrics } from "../port.ts";
 import { PeerServer } from "../server.ts";
@@ -75,7 +75,7 @@ export class TestMember {
           this.received.push(message);
           this.proven.push(message);
         },
-        receiveUnproven: (message) => this.received.push(message),
+        receiveUnverified: (message) => this.received.push(message),
         isRemoved: (peer) => this.removed.has(peer),
         reportUnreachable: (peer) => this.unreachable.push(peer),
         reportGone: (peer) => this.gone.push(peer),
@@ -224,7 +224,7 @@ export function headersOf(
   overrides: Readonly<Record<string, string>> = {},
 ): Record<string, string> {
   const local = { nodeId: nodeId(id), clusterId, peerUrls: () => ["http://127.0.0.1:1"] };
-  return { ...introduction(local), ...overrides };
+  return { ...identityHeaders(local), ...overrides };
 }
 
 /** Opens a stream over a raw socket, so that the test controls when it reads. */

@@ -1,13 +1,13 @@
 import assert from "node:assert/strict";
 import { readFileSync } from "node:fs";
 import { test } from "node:test";
-import { scratchFolder } from "../../../lib/testing/scratch.ts";
-import { Authority } from "../testing/authority.ts";
+import { scratchDir } from "../../../lib/testing/scratch.ts";
+import { TestCa } from "../testing/test-ca.ts";
 import { readCertificate } from "./certificate.ts";
 
 test("the last of several common names is used, including any commas in it", async (t) => {
-  const dir = scratchFolder(t);
-  const ca = await Authority.create(dir);
+  const dir = scratchDir(t);
+  const ca = await TestCa.create(dir);
   for (const [subject, commonName] of [
     ["CN=evil, CN=good", "good"],
     ["CN=good, O=x, CN=evil", "evil"],

@@ -4,14 +4,14 @@
 import assert from "node:assert/strict";
 import { readFileSync } from "node:fs";
 import { type TestContext, test } from "node:test";
-import { scratchFolder } from "../../../lib/testing/scratch.ts";
-import { Authority, type IssueOptions } from "../testing/authority.ts";
+import { scratchDir } from "../../../lib/testing/scratch.ts";
+import { type IssueOptions, TestCa } from "../testing/test-ca.ts";
 import { type Certificate, readCertificate } from "./certificate.ts";
-import { chainRefusal } from "./chain.ts";
+import { chainError } from "./chain.ts";
 
-async function createCa(t: TestContext, name = "ca"): Promise<Authority> {
-  const dir = scratchFolder(t);
-  return Authority.create(dir, name);
+async function createCa(t: TestContext, name = "ca"): Promise<TestCa> {
+  const dir = scratchDir(t);
+  return TestCa.create(dir, name);
 }
 
 const read = (file: string): readonly Certificate[] =>
@@ -27,12 +27,12 @@ function judge(
 ): string {
   const [own, ...intermediates] = sent;
   assert.ok(own !== undefined);
-  return chainRefusal({ sent: [own, ...intermediates], trusted, usage, nowMs }) ?? "trusted";
+  return chainError({ sent: [own, ...intermediates], trusted, usage, nowMs }) ?? "trusted";
 }
 
 test("a trusted intermediate CA is enough, but an unrelated CA with the same name is not", async (t) => {
   const root = await createCa(t);
-  const { authority: below } = await root.intermediate("below");
+  const { issuer: below } = await root.intermediate("below");
   const { certFile } = await below.issue({ name: "client" });
   const [own, sentCa] = read(certFile) as [Certificate, Certificate];
   const [ofRoot, ofBelow] = [read(root.caFile), read(below.caFile)];

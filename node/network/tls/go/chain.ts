@@ -30,7 +30,7 @@ export interface ChainOptions {
 }
 
 /** Returns undefined when the leaf chains to a trusted CA. Otherwise returns the reason, with Go's error text. */
-export function chainRefusal({ sent, trusted, usage, nowMs }: ChainOptions): string | undefined {
+export function chainError({ sent, trusted, usage, nowMs }: ChainOptions): string | undefined {
   const [leaf, ...intermediates] = sent;
   if (sent.some(({ key }) => key.rsaBits > rsaBitsMax))
     return `tls: an RSA key has more than ${rsaBitsMax} bits`;

@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { addressBytes, hostNameRefusal, isGoodFor } from "./host-name.ts";
+import { addressBytes, hostNameError, isValidFor } from "./host-name.ts";
 import type { GeneralName } from "./names.ts";
 
 function named(...values: readonly string[]): {
@@ -16,12 +16,12 @@ function named(...values: readonly string[]): {
 
 test("IP addresses are compared by value, regardless of their notation", () => {
   const same = ["::1", "0:0:0:0:0:0:0:1", "0000::0001", "::0.0.0.1", "[::1]"];
-  for (const host of same) assert.ok(isGoodFor(named("::1"), host), host);
+  for (const host of same) assert.ok(isValidFor(named("::1"), host), host);
   for (const host of ["127.0.0.1", "::ffff:127.0.0.1", "::ffff:7f00:1"])
-    assert.ok(isGoodFor(named("127.0.0.1"), host), host);
+    assert.ok(isValidFor(named("127.0.0.1"), host), host);
   for (const host of ["::2", "::1%lo", "127.0.0.1", "1", "", "[::1"])
-    assert.ok(!isGoodFor(named("::1"), host), host);
-  assert.ok(isGoodFor(named("2001:db8::a:0:1"), "2001:DB8:0:0:0:a:0:1"));
+    assert.ok(!isValidFor(named("::1"), host), host);
+  assert.ok(isValidFor(named("2001:db8::a:0:1"), "2001:DB8:0:0:0:a:0:1"));
 });
 
 test("a wildcard must be the whole first label, and matches exactly one label", () => {
@@ -39,17 +39,17 @@ test("a wildcard must be the whole first label, and matches exactly one label", 
     ["a_b.example", "a_b.example", true],
   ];
   for (const [pattern, host, isGood] of cases) {
-    assert.equal(isGoodFor(named(pattern), host), isGood, `${pattern} for ${host}`);
+    assert.equal(isValidFor(named(pattern), host), isGood, `${pattern} for ${host}`);
   }
 });
 
 test("the common name is not used as a host name, and the error lists the certificate's SANs", () => {
-  assert.equal(hostNameRefusal(named("a.example"), "a.example"), undefined);
-  assert.match(hostNameRefusal(named(), "a.example") ?? "", /relies on legacy Common Name field/);
+  assert.equal(hostNameError(named("a.example"), "a.example"), undefined);
+  assert.match(hostNameError(named(), "a.example") ?? "", /relies on legacy Common Name field/);
   const of =
     (...names: readonly string[]) =>
     (host: string) =>
-      hostNameRefusal(named(...names), host);
+      hostNameError(named(...names), host);
   assert.equal(
     of("a.example", "b.example")("c"),
     "x509: certificate is valid for a.example, b.example, not c",

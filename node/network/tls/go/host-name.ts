@@ -6,7 +6,7 @@ import type { Certificate } from "./certificate.ts";
 import { ipv4Prefix } from "./names.ts";
 
 /** `host` is a DNS name, or an IP address with or without brackets. */
-export function isGoodFor({ names }: Pick<Certificate, "names">, host: string): boolean {
+export function isValidFor({ names }: Pick<Certificate, "names">, host: string): boolean {
   const address = addressBytes(/^\[.+\]$/.test(host) ? host.slice(1, -1) : host);
   const name = lowerCase(host);
   return names.some(({ kind, value }) => {
@@ -63,11 +63,11 @@ export function lowerCase(text: string): string {
 }
 
 /** Returns undefined when the certificate is valid for the host. Otherwise returns Go's error text. */
-export function hostNameRefusal(
+export function hostNameError(
   certificate: Pick<Certificate, "names" | "commonName">,
   host: string,
 ): string | undefined {
-  if (isGoodFor(certificate, host)) return undefined;
+  if (isValidFor(certificate, host)) return undefined;
   const isAddress = addressBytes(host) !== undefined;
   const kind = isAddress ? "address" : "host";
   const valid = certificate.names

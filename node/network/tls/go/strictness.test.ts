@@ -25,7 +25,7 @@ import {
   uri,
 } from "../testing/drafts.ts";
 import { readCertificate } from "./certificate.ts";
-import { chainRefusal } from "./chain.ts";
+import { chainError } from "./chain.ts";
 
 interface Drafts {
   readonly leaf: Draft;
@@ -49,7 +49,7 @@ function verdict(change: (drafts: Drafts) => unknown): string {
   const [trusted, own, ...others] = encoded.map(readCertificate);
   assert.ok(trusted !== undefined && own !== undefined);
   return (
-    chainRefusal({ sent: [own, ...others], trusted: [trusted], usage: "clientAuth", nowMs: draftsNowMs }) ??
+    chainError({ sent: [own, ...others], trusted: [trusted], usage: "clientAuth", nowMs: draftsNowMs }) ??
     "trusted"
   );
 }

@@ -7,8 +7,8 @@
 import { Worker } from "node:worker_threads";
 import { smallYoungGeneration } from "../../../lib/memory/garbage.ts";
 import { siblingModule } from "../../../lib/sibling-module.ts";
+import { ExitLock } from "../exit-lock.ts";
 import type { HeldPages } from "../reader.ts";
-import { ExitLock } from "../turn.ts";
 import type { DefragmentWorkerData, FromDefragmentWorker, ToDefragmentWorker } from "./defragment-worker.ts";
 
 /** Flushes are paused once the replay backlog is this small, because replaying it causes no noticeable delay. */

@@ -6,7 +6,7 @@ import { nodeDisk } from "../../disk.ts";
 import { flushed, put } from "../../testing/engine-contract.ts";
 import { closed, newMemberPath, openEngine } from "../testing/test-store.ts";
 import { readDataFile } from "./data-file.ts";
-import { faultOfFreeList } from "./free-list.ts";
+import { checkFreeList } from "./free-list.ts";
 import { pageBytes } from "./page-size.ts";
 
 const value = (n: number, length: number): string => `${n}`.padEnd(length, "v");
@@ -38,7 +38,7 @@ test("a file truncated at any page is either rejected with its size, or opens an
     writeFileSync(file, pristine);
     truncateSync(file, size);
     const dataFile = readDataFile(nodeDisk, file);
-    const isListGone = faultOfFreeList(nodeDisk, file, dataFile) !== undefined;
+    const isListGone = checkFreeList(nodeDisk, file, dataFile) !== undefined;
     if (isListGone) outcomes.rejectedByFreeList++;
     let engine: ReturnType<typeof openEngine>;
     try {

@@ -8,11 +8,7 @@ import { depthMax, headerBytes, Page, PageError, pageBuffer } from "./page.ts";
 import { pageBytes } from "./page-size.ts";
 
 /** Describes the freelist's corruption, or returns undefined when all of it is in the file. */
-export function faultOfFreeList(
-  disk: Disk,
-  path: string,
-  { newest, fileBytes }: DataFile,
-): string | undefined {
+export function checkFreeList(disk: Disk, path: string, { newest, fileBytes }: DataFile): string | undefined {
   const { freeListRoot } = newest;
   if (freeListRoot === undefined) return undefined;
   const file = disk.open(path, "readOnly");

@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { scratchFolder } from "../../../lib/testing/scratch.ts";
+import { scratchDir } from "../../../lib/testing/scratch.ts";
 import { Environment } from "../environment.ts";
 import { OverflowWaste, overflowPagesOf } from "./overflow-waste.ts";
 import { pageBytes } from "./page-size.ts";
@@ -13,7 +13,7 @@ function revisionKey(revision: number): Uint8Array {
 }
 
 test("predicts LMDB's overflow page count and the unused bytes in those pages for values of any size", async (t) => {
-  const dir = scratchFolder(t);
+  const dir = scratchDir(t);
   const environment = new Environment(dir, { syncs: false });
   const database = environment.database("key");
   let count = 0;

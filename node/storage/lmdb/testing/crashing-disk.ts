@@ -1,6 +1,6 @@
 // Simulates a crash between any two changes on a disk, for tests of operations that consist of several changes.
 
-import { nodeStoreDisk, type StoreDisk } from "../store-folder.ts";
+import { nodeStoreDisk, type StoreDisk } from "../store-dir.ts";
 
 export class Crash extends Error {}
 

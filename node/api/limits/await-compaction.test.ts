@@ -1,0 +1,102 @@
+// Continuously overlapping readers must not starve a compaction.
+
+import assert from "node:assert/strict";
+import { test } from "node:test";
+import { Overlay } from "../../core/mvcc/overlay/overlay.ts";
+import { Store } from "../../core/mvcc/store.ts";
+import { utf8 } from "../../lib/bytes.ts";
+import { noLease } from "../../lib/ids.ts";
+import { MemoryEngine } from "../../storage/testing/memory-engine.ts";
+import { codecs } from "../../wire/codecs.ts";
+import { MaintenanceService } from "../maintenance-service.ts";
+import { FakeCall, memberApiOf, TurnClock } from "../testing/member.ts";
+import { awaitCompaction } from "./await-compaction.ts";
+
+const limits = { recordsMax: 500, bytesMax: 1 << 20 };
+const all = codecs.RangeRequest.create({ key: utf8("k"), rangeEnd: utf8("l") });
+
+/** A store with three versions of each of 1,000 keys. */
+function newStore(): Store {
+  const store = new Store(new Overlay(new MemoryEngine()));
+  for (const value of ["1", "2", "3"]) {
+    const txn = store.beginWrite();
+    for (let i = 0; i < 1000; i++) txn.put({ key: utf8(`k${i}`), value: utf8(value), lease: noLease });
+    txn.end();
+  }
+  return store;
+}
+
+function jobOf(started: { readonly ok: boolean; readonly job?: { close(): void } }): { close(): void } {
+  return started.job ?? assert.fail("the job did not start");
+}
+
+for (const [name, open] of Object.entries<(store: Store) => { close(): void }>({
+  transactions: (store) => store.openView(),
+  ranges: (store) => jobOf(store.startRange(all)),
+  "range streams": (store) => jobOf(store.startRangeStream(all, 1000)),
+  "KV hashes": (store) => jobOf(store.startHashKv(0)),
+})) {
+  test(`a compaction waits for the ${name} that started before it, and not for later ones`, () => {
+    const store = newStore();
+    let reader = open(store);
+    const txn = store.beginWrite();
+    txn.put({ key: utf8("x"), value: utf8(""), lease: noLease });
+    store.compact(txn.end().revision);
+    for (let i = 0; i < 50; i++) store.compaction.step(limits);
+    assert.equal(store.compaction.removed, 0);
+    for (let i = 0; i < 50; i++) {
+      const next = open(store);
+      reader.close();
+      reader = next;
+      store.compaction.step(limits);
+    }
+    assert.equal(store.compaction.finishedRevision, store.currentRevision);
+  });
+}
+
+test("a view that is opened during a compaction reads the compact revision while records are removed", () => {
+  const store = newStore();
+  const revision = store.currentRevision - 1;
+  store.compact(revision);
+  const view = store.openView();
+  do {
+    const found = view.range({ ...all, revision });
+    assert.ok(found.ok);
+    const values = found.kvs.map((kv) => codecs.KeyValue.decode(kv).value[0]);
+    assert.deepEqual(values, Array(1000).fill(utf8("2")[0]));
+  } while (store.compaction.step(limits) !== "idle");
+  assert.equal(store.compaction.removed, 1000);
+});
+
+test("a compaction finishes between overlapping Hash requests, which all succeed", async () => {
+  const store = newStore();
+  const clock = new TurnClock();
+  const service = new MaintenanceService(memberApiOf({ store }, clock));
+  const hashes = [service.hash({}, new FakeCall())];
+  store.compact(store.currentRevision);
+  for (let i = 0; i < 300; i++) {
+    if (store.compaction.finishedRevision < store.currentRevision)
+      hashes.push(service.hash({}, new FakeCall()));
+    store.compaction.step(limits);
+    await clock.turn();
+  }
+  assert.equal(store.compaction.finishedRevision, store.currentRevision);
+  for (const { fn } of clock.timers) fn();
+  await clock.turn();
+  await clock.settle();
+  await Promise.all(hashes);
+  assert.equal(store.pinCount, 0);
+});
+
+test("a request that waits for a paused compaction fails when its client cancels", async () => {
+  const store = newStore();
+  const clock = new TurnClock();
+  store.holdRemovals();
+  store.compact(store.currentRevision);
+  while (store.compaction.step(limits) !== "waiting for readers");
+  const call = new FakeCall();
+  const turn = awaitCompaction(memberApiOf({ store }, clock), call);
+  call.cancel();
+  for (const { fn } of clock.timers) fn();
+  await assert.rejects(turn, { code: "Canceled" });
+});

@@ -1,0 +1,71 @@
+// Builds the responses of the JSON gateway: maps gRPC status codes to HTTP statuses, and writes errors as JSON.
+
+import { Readable } from "node:stream";
+import { ApiError, type ErrorCode, errorCodes } from "../../../api/errors.ts";
+import { bufferedResponse, type HttpResponse } from "../../../lib/net/http-exchange.ts";
+import { htmlSafe } from "../../../wire/json-response.ts";
+import { JsonError } from "../../../wire/json-scanner.ts";
+
+const statuses: Readonly<Record<ErrorCode, number>> = {
+  OK: 200,
+  Canceled: 499,
+  Unknown: 500,
+  InvalidArgument: 400,
+  DeadlineExceeded: 504,
+  NotFound: 404,
+  AlreadyExists: 409,
+  PermissionDenied: 403,
+  ResourceExhausted: 429,
+  FailedPrecondition: 400,
+  Aborted: 409,
+  OutOfRange: 400,
+  Unimplemented: 501,
+  Internal: 500,
+  Unavailable: 503,
+  DataLoss: 500,
+  Unauthenticated: 401,
+};
+
+const jsonType = ["content-type", "application/json"];
+
+/** The headers of a response with messages. The second one forwards the content type of the gRPC service. */
+export const messageFields: readonly string[] = [
+  ...jsonType,
+  "grpc-metadata-content-type",
+  "application/grpc",
+];
+
+/** Returns the error for the client. Rethrows anything but an ApiError or a JsonError, because that is a bug. */
+export function asApiError(error: unknown): ApiError {
+  if (error instanceof ApiError) return error;
+  if (error instanceof JsonError) return new ApiError("InvalidArgument", error.message);
+  throw error;
+}
+
+export function errorResponse(error: ApiError): HttpResponse {
+  const challenge = error.code === "Unauthenticated" ? ["www-authenticate", fieldValue(error.message)] : [];
+  return bufferedResponse(
+    statuses[error.code],
+    [...jsonType, ...challenge],
+    errorText(error, JSON.stringify),
+  );
+}
+
+/** Returns the response of a stream that failed before its first message. */
+export function streamErrorResponse(error: ApiError): HttpResponse {
+  return { status: statuses[error.code], fields: jsonType, body: Readable.from([errorChunk(error)]) };
+}
+
+/** Returns the line that ends a stream when it fails after a message. */
+export function errorChunk(error: ApiError): Uint8Array {
+  return Buffer.from(`{"error":${errorText(error, htmlSafe)}}\n`);
+}
+
+function errorText({ code, message }: ApiError, quote: (text: string) => string): string {
+  return `{"code":${errorCodes.indexOf(code)},"message":${quote(message)}}`;
+}
+
+/** Replaces everything but printable ASCII, which is all that a header value may contain. */
+function fieldValue(text: string): string {
+  return text.replaceAll(/[^ -~]/g, "?");
+}

@@ -1,0 +1,263 @@
+// Manages the store generations in the `member` directory, and tracks which generation is live.
+//
+//   CURRENT        "store-3\n": the live generation
+//   store-3/FORMAT "etcdlike-store 1.0\n": written last, so a directory that has it is complete (store-format.ts)
+//   store-3/       LMDB's files
+//   INSTALL        "store-4 1200\n": store-4 becomes live if the WAL's newest snapshot has index 1200
+//
+// A generation is built beside the live one. It is complete when FORMAT is written, and becomes live when CURRENT is
+// replaced, by one rename. A crash can leave one of these states: a directory that is incomplete or that CURRENT does
+// not name, which is removed; a complete directory without CURRENT, which is the first generation and becomes live; or
+// the finished switch. Generation numbers only grow. A path is never reused while an environment on an older directory
+// may be open, since LMDB finds its locks by path.
+
+import { rmdirSync } from "node:fs";
+import { dirname } from "node:path";
+import { assert } from "../../lib/assert.ts";
+import { textOf, utf8 } from "../../lib/bytes.ts";
+import { FatalError } from "../../lib/fatal.ts";
+import { type Disk, nodeDisk, readWhole, writeWhole } from "../disk.ts";
+import { formatName, readFormat, type StoreFormat, writeFormat } from "./store-format.ts";
+
+const currentName = "CURRENT";
+const installName = "INSTALL";
+
+export interface StoreDisk extends Disk {
+  /** Removes an empty directory, possibly asynchronously. */
+  rmdir(path: string): void;
+}
+
+export const nodeStoreDisk: StoreDisk = { ...nodeDisk, rmdir: (path) => rmdirSync(path) };
+
+/**
+ * Completes a snapshot install that a crash interrupted. The generation announced in INSTALL becomes live if the WAL
+ * has its snapshot; otherwise it is removed later, with the other obsolete generations. Call this before the store is
+ * opened, with the directory locked. Returns the index of the snapshot whose store becomes live.
+ */
+export function finishInstall(
+  path: string,
+  loggedSnapshotIndex: number,
+  disk: StoreDisk = nodeStoreDisk,
+): number | undefined {
+  const announced = announcedIn(path, disk);
+  if (announced === undefined) return undefined;
+  // Once the WAL has the snapshot, it lacks the entries that the older store would need to catch up.
+  // A newer snapshot in the WAL is a local one: the member had caught up, and Raft did not use the announced store.
+  const isLogged = loggedSnapshotIndex === announced.index;
+  if (isLogged) writeWhole(disk, path, currentName, utf8(`${announced.generation}\n`));
+  disk.unlink(`${path}/${installName}`);
+  disk.fsyncDir(path);
+  return isLogged ? announced.index : undefined;
+}
+
+function announcedIn(
+  path: string,
+  disk: StoreDisk,
+): { readonly generation: string; readonly index: number } | undefined {
+  const file = `${path}/${installName}`;
+  const bytes = readWhole(disk, file);
+  if (bytes === undefined) return undefined;
+  const match = /^(store-[1-9][0-9]{0,14}) ([0-9]{1,16})\n$/.exec(textOf(bytes));
+  if (match !== null) return { generation: match[1] as string, index: Number(match[2]) };
+  const text = `${file} names no generation and index: ${JSON.stringify(textOf(bytes))}`;
+  throw new FatalError("STORE_DAMAGED", text, { file, offset: 0 });
+}
+
+/**
+ * Returns the directory of the generation that is live after `finishInstall`, or undefined when there is none. Unlike
+ * StoreDir it changes nothing, so that a directory which is then rejected keeps all of its generations.
+ */
+export function findLiveStore(
+  path: string,
+  loggedSnapshotIndex: number,
+  disk: StoreDisk = nodeStoreDisk,
+): string | undefined {
+  const announced = announcedIn(path, disk);
+  if (announced !== undefined && loggedSnapshotIndex === announced.index) {
+    return `${path}/${announced.generation}`;
+  }
+  const generation = currentIn(path, disk) ?? onlyCompleteIn(path, disk);
+  return generation === undefined ? undefined : `${path}/store-${generation}`;
+}
+
+function generationsIn(path: string, disk: Disk): number[] {
+  return disk
+    .readdir(path)
+    .map((name) => /^store-([1-9][0-9]{0,14})$/.exec(name)?.[1])
+    .filter((digits) => digits !== undefined)
+    .map(Number);
+}
+
+function completeIn(path: string, disk: Disk): number[] {
+  return generationsIn(path, disk).filter(
+    (generation) => disk.stat(`${path}/store-${generation}/${formatName}`) !== undefined,
+  );
+}
+
+function namesOf(generations: readonly number[]): string {
+  return generations.map((generation) => `store-${generation}`).join(", ");
+}
+
+/** Returns the generation that CURRENT names, or undefined when there is no such file. */
+function currentIn(path: string, disk: Disk): number | undefined {
+  const file = `${path}/${currentName}`;
+  const bytes = readWhole(disk, file);
+  if (bytes === undefined) return undefined;
+  const text = textOf(bytes);
+  const digits = /^store-([1-9][0-9]{0,14})\n$/.exec(text)?.[1];
+  if (digits === undefined) {
+    const message = `${file} does not name a store: ${JSON.stringify(text)}`;
+    throw new FatalError("STORE_DAMAGED", message, { file, offset: 0 });
+  }
+  const generation = Number(digits);
+  const complete = completeIn(path, disk);
+  if (complete.includes(generation)) return generation;
+  const others = complete.length === 0 ? "" : ` (the directory has ${namesOf(complete)})`;
+  throw new FatalError(
+    "STORE_DAMAGED",
+    `${file} names store-${generation}, which is missing or incomplete${others}`,
+    { file: `${path}/store-${generation}/${formatName}` },
+  );
+}
+
+/**
+ * Returns the generation that becomes live when there is no CURRENT. This happens when the very first start was
+ * interrupted before its last step.
+ */
+function onlyCompleteIn(path: string, disk: Disk): number | undefined {
+  const complete = completeIn(path, disk);
+  if (complete.length <= 1) return complete[0];
+  const file = `${path}/${currentName}`;
+  const message = `${file} is missing, and there are several stores that it could name: ${namesOf(complete)}`;
+  throw new FatalError("STORE_DAMAGED", message, { file });
+}
+
+/** Marks a generation as complete. Its files must be complete and synced. */
+export function sealGeneration(disk: Disk, path: string, format?: StoreFormat): void {
+  // Directory entries become durable in any order. FORMAT marks the other files complete, so they are synced first.
+  disk.fsyncDir(path);
+  writeFormat(disk, path, format);
+  disk.fsyncDir(dirname(path));
+}
+
+export class StoreDir {
+  readonly #disk: StoreDisk;
+  readonly #path: string;
+  #live: number | undefined;
+  #last: number;
+
+  /** Finds the live generation and removes obsolete ones. The directory must be locked, with no environment open. */
+  constructor(path: string, disk: StoreDisk = nodeStoreDisk) {
+    this.#disk = disk;
+    this.#path = path;
+    const found = generationsIn(path, disk);
+    this.#last = Math.max(0, ...found);
+    const current = currentIn(path, disk);
+    this.#live = current ?? onlyCompleteIn(path, disk);
+    if (this.#live !== undefined) {
+      readFormat(disk, this.#pathOf(this.#live));
+      if (current === undefined) this.#makeLive(this.#live);
+    }
+    const announced = announcedIn(path, disk)?.generation;
+    for (const generation of found) {
+      if (generation !== this.#live && this.#pathOf(generation) !== `${path}/${announced}`)
+        this.#remove(generation);
+    }
+    const temporary = `${path}/${currentName}.tmp`;
+    if (disk.stat(temporary) !== undefined) disk.unlink(temporary);
+  }
+
+  /** The directory of the live generation; undefined when there has never been one. */
+  get livePath(): string | undefined {
+    return this.#live === undefined ? undefined : this.#pathOf(this.#live);
+  }
+
+  /** Creates the empty directory of a new generation, which is not live yet, and returns its path. */
+  begin(): string {
+    this.#last++;
+    const path = this.#pathOf(this.#last);
+    this.#disk.mkdir(path);
+    return path;
+  }
+
+  /** Makes a new generation live. Its files must be complete and synced. */
+  publish(path: string): void {
+    this.seal(path);
+    this.#makeLive(this.#numberOf(path));
+    this.#removeInstallFile(path);
+  }
+
+  /** Marks a generation as complete, unless it is marked already. Its files must be complete and synced. */
+  seal(path: string, format?: StoreFormat): void {
+    if (this.#disk.stat(`${path}/${formatName}`) === undefined) sealGeneration(this.#disk, path, format);
+  }
+
+  /** Makes a sealed copy of the live generation live. A pending INSTALL file is kept. */
+  replaceLive(path: string): void {
+    this.#makeLive(this.#numberOf(path));
+  }
+
+  /** Writes INSTALL, which durably records that a sealed generation becomes live once the WAL has this snapshot. */
+  announce(path: string, index: number): void {
+    writeWhole(this.#disk, this.#path, installName, utf8(`store-${this.#numberOf(path)} ${index}\n`));
+  }
+
+  /** Removes a generation that never became live. Its environment must be closed. */
+  discard(path: string): void {
+    this.#removeInstallFile(path);
+    this.#remove(this.#numberOf(path));
+  }
+
+  #numberOf(path: string): number {
+    const generation = generationsIn(this.#path, this.#disk).find((number) => this.#pathOf(number) === path);
+    assert(generation !== undefined, "there is no such generation", { path });
+    return generation;
+  }
+
+  /** Keeps an INSTALL file that names another generation, which may be partly installed. */
+  #removeInstallFile(path: string): void {
+    if (`${this.#path}/${announcedIn(this.#path, this.#disk)?.generation}` !== path) return;
+    this.#disk.unlink(`${this.#path}/${installName}`);
+    this.#disk.fsyncDir(this.#path);
+  }
+
+  /** Removes a generation that is no longer live. Its environment must be closed. */
+  removeDead(path: string): void {
+    const generation = this.#numberOf(path);
+    assert(generation !== this.#live, "the live generation cannot be discarded", { path });
+    this.#remove(generation);
+  }
+
+  #pathOf(generation: number): string {
+    return `${this.#path}/store-${generation}`;
+  }
+
+  #makeLive(generation: number): void {
+    writeWhole(this.#disk, this.#path, currentName, utf8(`store-${generation}\n`));
+    this.#live = generation;
+  }
+
+  /** Removes a generation. FORMAT is deleted first, so that a half-removed generation never looks complete. */
+  #remove(generation: number): void {
+    const path = this.#pathOf(generation);
+    const names = this.#namesIn(path);
+    if (names === undefined) return;
+    const order = [formatName, ...names.filter((name) => name !== formatName)];
+    for (const name of order) {
+      if (!names.includes(name)) continue;
+      this.#disk.unlink(`${path}/${name}`);
+      if (name === formatName) this.#disk.fsyncDir(path);
+    }
+    this.#disk.rmdir(path);
+  }
+
+  /** Returns undefined if the directory no longer exists, since `rmdir` may be asynchronous. */
+  #namesIn(path: string): string[] | undefined {
+    try {
+      return this.#disk.readdir(path);
+    } catch (error) {
+      if ((error as NodeJS.ErrnoException).code === "ENOENT") return undefined;
+      throw error;
+    }
+  }
+}
