@@ -150,3 +150,15 @@ test("rejects a Snapshot request while a received snapshot is being installed, a
   await assert.rejects(pieces.next(), { name: "ApiError", code: "Unavailable" });
   assert.deepEqual(open, { snapshots: 0, files: 0 });
 });
+
+test("cancelled Snapshot requests leave the queue", async () => {
+  const { service } = setUp();
+  const start = (call: FakeCall) => service.snapshot({}, call)[Symbol.asyncIterator]().next();
+  for (let i = 0; i < 4; i++) await start(new FakeCall());
+  for (let i = 0; i < 20; i++) {
+    const call = new FakeCall();
+    const waiting = start(call);
+    call.cancel();
+    await assert.rejects(waiting, { code: "Canceled" });
+  }
+});

@@ -9,8 +9,9 @@ import { humanBytes } from "../lib/text/human-bytes.ts";
 import { codecs } from "../wire/codecs.ts";
 import type { SnapshotRequest, SnapshotResponse } from "../wire/rpc.ts";
 import type { Call } from "./call.ts";
-import { ApiError, apiError } from "./errors.ts";
+import { ApiError } from "./errors.ts";
 import { awaitCompaction } from "./limits/await-compaction.ts";
+import { Slots } from "./limits/slots.ts";
 import type { MemberApi } from "./member-api.ts";
 import { openSnapshot } from "./open-snapshot.ts";
 import type { SnapshotFile, SnapshotFiles } from "./snapshot-port.ts";
@@ -34,8 +35,7 @@ export class SnapshotService {
   readonly #api: MemberApi;
   readonly #files: SnapshotFiles;
   readonly #log: Logger;
-  readonly #waiting: (() => void)[] = [];
-  #running = 0;
+  readonly #slots = new Slots({ runningMax, waitingMax });
 
   constructor({ api, files, log }: SnapshotServiceOptions) {
     this.#api = api;
@@ -49,7 +49,7 @@ export class SnapshotService {
     call: Call,
     onStart?: (source: SnapshotSource) => void,
   ): AsyncIterable<SnapshotResponse> {
-    await this.#enter();
+    const release = await this.#slots.take(call);
     try {
       await awaitCompaction(this.#api, call);
       const isCancelled = (): boolean => call.isCancelled;
@@ -66,7 +66,7 @@ export class SnapshotService {
         opened.close();
       }
     } finally {
-      this.#leave();
+      release();
     }
   }
 
@@ -123,22 +123,6 @@ export class SnapshotService {
   }
 
   get #isContended(): boolean {
-    return this.#waiting.length > 0 || this.#api.replica.store.compaction.heldRevision !== undefined;
-  }
-
-  async #enter(): Promise<void> {
-    if (this.#running < runningMax) {
-      this.#running++;
-      return;
-    }
-    if (this.#waiting.length >= waitingMax) throw apiError("tooManyRequests");
-    await new Promise<void>((resolve) => this.#waiting.push(resolve));
-  }
-
-  /** Passes the slot to the next waiting request, or frees it. */
-  #leave(): void {
-    const next = this.#waiting.shift();
-    if (next === undefined) this.#running--;
-    else next();
+    return this.#slots.hasWaiting || this.#api.replica.store.compaction.heldRevision !== undefined;
   }
 }

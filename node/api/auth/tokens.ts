@@ -39,6 +39,6 @@ export interface Passwords {
   matches(
     password: string,
     hash: Uint8Array | undefined,
-    client: Pick<Call, "isCancelled">,
+    client: Pick<Call, "isCancelled" | "onCancel">,
   ): Promise<boolean>;
 }

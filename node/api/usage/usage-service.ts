@@ -22,8 +22,8 @@ import {
 import { topLimits } from "../../wire/top-lists.ts";
 import type { Call } from "../call.ts";
 import { ApiError, apiError } from "../errors.ts";
+import { Slots } from "../limits/slots.ts";
 import { type MemberApi, readSlice } from "../member-api.ts";
-import { ScanSlots } from "./scan-slots.ts";
 import { topOf } from "./top.ts";
 
 const pageLimits = { usual: 100, max: 1000 };
@@ -39,6 +39,7 @@ const patternBytesMax = 256;
 /** A scan runs slices for this long before it yields to other work. */
 const turnMs = 2;
 const otherRequestsMax = 16;
+const waitingMax = 64;
 const slash = 0x2f;
 
 export interface ScanLimits {
@@ -52,12 +53,12 @@ export class UsageService {
   readonly #api: MemberApi;
   readonly #batchVersionsMax: number;
   /** Size scans have separate slots, so that other requests do not wait for scans of the whole store. */
-  readonly #sizeSlots: ScanSlots;
-  readonly #otherSlots = new ScanSlots(otherRequestsMax);
+  readonly #sizeSlots: Slots;
+  readonly #otherSlots = new Slots({ runningMax: otherRequestsMax, waitingMax });
 
   constructor(api: MemberApi, { bytesMax, countMax }: ScanLimits) {
     this.#api = api;
-    this.#sizeSlots = new ScanSlots(countMax);
+    this.#sizeSlots = new Slots({ runningMax: countMax, waitingMax });
     this.#batchVersionsMax = 2 ** Math.floor(Math.log2(bytesMax / bytesPerVersion));
   }
 
@@ -127,7 +128,7 @@ export class UsageService {
 
   /** Scans the keys under the prefix that the caller may read, beginning at the start key. Rejects with an ApiError. */
   async #scan<Result extends object>(
-    slots: ScanSlots,
+    slots: Slots,
     request: Pick<ChildrenRequest, "prefix" | "startKey" | "limit">,
     call: Call,
     start: (options: ScanOptions) => Scan<Result>,

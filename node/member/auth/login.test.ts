@@ -3,6 +3,7 @@ import { createHmac, createPrivateKey, generateKeyPairSync } from "node:crypto";
 import { writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { test } from "node:test";
+import { FakeCall } from "../../api/testing/member.ts";
 import { utf8 } from "../../lib/bytes.ts";
 import { silentLogger } from "../../lib/log.ts";
 import { scratchDir } from "../../lib/testing/scratch.ts";
@@ -33,7 +34,7 @@ const methods: readonly (readonly [string, KeyFiles])[] = [
   ["EdDSA", pairOf("ed25519", {})],
 ];
 
-const client = { isCancelled: false };
+const client = new FakeCall();
 const login = { username: "ada", authRevision: 7, token: "" };
 
 function jwt(method: string, files: KeyFiles, nowMs = () => 0): JwtProvider {
@@ -145,9 +146,9 @@ test("parses --auth-token as etcd does", (t) => {
 test("skips a queued password comparison whose client has cancelled", async () => {
   const passwords = new BcryptPasswords(4, silentLogger);
   const hash = utf8(await passwords.hash("a"));
-  const clients = Array.from({ length: 20 }, () => ({ isCancelled: false }));
+  const clients = Array.from({ length: 20 }, () => new FakeCall());
   const logins = clients.map((client) => passwords.matches("a", hash, client));
-  for (const client of clients.slice(10)) client.isCancelled = true;
+  for (const client of clients.slice(10)) client.cancel();
   const outcomes = await Promise.allSettled(logins);
   assert.deepEqual(
     outcomes.map((one) => (one.status === "fulfilled" ? one.value : one.reason.code)),

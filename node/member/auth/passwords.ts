@@ -5,6 +5,7 @@ import { availableParallelism } from "node:os";
 import type { Passwords } from "../../api/auth/tokens.ts";
 import type { Call } from "../../api/call.ts";
 import { ApiError, apiError } from "../../api/errors.ts";
+import { Slots } from "../../api/limits/slots.ts";
 import type { Logger } from "../../lib/log.ts";
 import { bytesOfString } from "../../lib/text/go-string.ts";
 
@@ -21,12 +22,11 @@ const runningMax = Math.max(1, Math.min(3, availableParallelism() - 1));
  */
 const waitingMax = 1000;
 
-type Client = Pick<Call, "isCancelled">;
+type Client = Pick<Call, "isCancelled" | "onCancel">;
 
 export class BcryptPasswords implements Passwords {
   readonly #cost: number;
-  #running = 0;
-  readonly #waiting: (() => void)[] = [];
+  readonly #slots = new Slots({ runningMax, waitingMax });
   /** The hash that a password is compared with when the user has none. */
   #dummyHash: Promise<string> | undefined;
 
@@ -67,19 +67,13 @@ export class BcryptPasswords implements Passwords {
    * retry would keep a busy member checking abandoned requests.
    */
   async #run<T>(work: (bcrypt: typeof import("@node-rs/bcrypt")) => Promise<T>, client?: Client): Promise<T> {
-    if (this.#running >= runningMax) {
-      if (this.#waiting.length >= waitingMax) throw apiError("tooManyRequests");
-      await new Promise<void>((resolve) => this.#waiting.push(resolve));
-    } else this.#running++;
+    const release = await this.#slots.take(client);
     try {
       if (client?.isCancelled === true) throw apiError("canceled");
       // Imported lazily, because most members never see a password.
       return await work(await import("@node-rs/bcrypt"));
     } finally {
-      // The slot goes to the request that has waited longest.
-      const next = this.#waiting.shift();
-      if (next === undefined) this.#running--;
-      else next();
+      release();
     }
   }
 }

@@ -1,10 +1,10 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { setImmediate as turn } from "node:timers/promises";
-import { ScanSlots } from "./scan-slots.ts";
+import { Slots } from "./slots.ts";
 
-test("excess scans wait in order, a cancelled scan leaves the queue, and a full queue rejects new scans", async () => {
-  const slots = new ScanSlots(2);
+test("excess requests wait in order, a cancelled one leaves the queue, and a full queue rejects new ones", async () => {
+  const slots = new Slots({ runningMax: 2, waitingMax: 64 });
   const cancels: (() => void)[] = [];
   const releases = new Map<number, () => void>();
   const errors = new Map<number, string>();
@@ -19,7 +19,7 @@ test("excess scans wait in order, a cancelled scan leaves the queue, and a full 
   cancels[2]?.();
   releases.get(1)?.();
   await turn();
-  // A call that is cancelled while it scans keeps its slot until the scan has stopped.
+  // A call that is cancelled while it runs keeps its slot until it releases it.
   cancels[3]?.();
   await turn();
   assert.deepEqual([...releases.keys()], [0, 1, 3]);
