@@ -53,7 +53,7 @@ if (isAtLeast(process.versions.node, required)) {
   const program = programs.map((path) => join(dirname(self), path)).find(existsSync);
   if (program === undefined) {
     exitWith(
-      `etcdlike was installed in ${dirname(dirname(self))} without its compiled code: npm makes it when it installs from ` +
+      `etcdlike was installed in ${dirname(dirname(self))} without its compiled code: npm builds it when it installs from ` +
         `a git URL, unless scripts are switched off (--ignore-scripts). Allow them, or install a packed file (npm pack).`,
     );
   }

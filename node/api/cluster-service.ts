@@ -176,7 +176,7 @@ export class ClusterService {
       this.#api.replica.proposeChange(change, (outcome) => {
         if (!outcome.ok) reject(apiError(outcome.rejection));
         else if (outcome.applied.case !== "confChange") {
-          reject(new Error(`a membership change was answered as ${outcome.applied.case}`));
+          reject(new Error(`a membership change was applied as ${outcome.applied.case}`));
         } else resolve(outcome.applied.members.map(memberMessage));
       });
     });

@@ -87,7 +87,7 @@ export class MemberApi {
       if (!outcome.ok) reply.fail(apiError(outcome.rejection));
       else if (outcome.applied.case === "responseDropped") reply.fail(responseDropped());
       else if (outcome.applied.case !== expected) {
-        reply.fail(new Error(`a request was answered as ${outcome.applied.case}, expected ${expected}`));
+        reply.fail(new Error(`a request was applied as ${outcome.applied.case}, expected ${expected}`));
       } else reply.succeed(respond(this.header(outcome.revision), outcome.applied as AppliedOf<C>));
     };
     this.#propose(operation, done, who);
@@ -121,7 +121,7 @@ export class MemberApi {
       const done = (outcome: Outcome): void => {
         if (!outcome.ok) reject(apiError(outcome.rejection));
         else if (outcome.applied.case !== expected) {
-          reject(new Error(`a request was answered as ${outcome.applied.case}, expected ${expected}`));
+          reject(new Error(`a request was applied as ${outcome.applied.case}, expected ${expected}`));
         } else resolve({ revision: outcome.revision, applied: outcome.applied as AppliedOf<C> });
       };
       this.#propose(operation, done, who);

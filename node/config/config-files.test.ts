@@ -20,19 +20,19 @@ function shownTls(tls: TlsConfig): Effect | undefined {
   return { cert, key, "trusted-ca": trustedCaFile, auth, crl };
 }
 
-function effectOf(file: string | Uint8Array): Effect | "refused" {
+function effectOf(file: string | Uint8Array): Effect | "rejected" {
   const decision = decide({
     argv: ["--config-file=f"],
     environment: {},
     readFile: () => Buffer.from(file),
   });
-  return decision.kind === "run" ? shown(decision.config) : "refused";
+  return decision.kind === "run" ? shown(decision.config) : "rejected";
 }
 
 test("each sample configuration file produces the expected settings", () => {
   const defaults = effectOf("") as Effect;
   for (const { name, file, effect } of configFileCases) {
-    if (effect === "refused") {
+    if (effect === "rejected") {
       assert.equal(effectOf(file), effect, name);
       continue;
     }

@@ -6,9 +6,9 @@ import type { Parsed } from "./values.ts";
  * How this member treats a gate or a flag:
  * - `implemented`: it works as in etcd.
  * - `inert`: any value is accepted, because the setting has nothing to act on here.
- * - `refused`: any value but the default fails startup with an error that names the setting.
+ * - `rejected`: any value but the default fails startup with an error that names the setting.
  */
-export type Support = "implemented" | "inert" | "refused";
+export type Support = "implemented" | "inert" | "rejected";
 
 export interface GateSpec {
   readonly stage: "ALPHA" | "BETA";

@@ -11,7 +11,7 @@ export type FileKey =
   /** A key that holds a single name for a flag that takes a list of names; an empty string means no name. */
   | { readonly kind: "name"; readonly spec: FlagSpec }
   /** A key that must be empty; `instead` tells the user what to write. */
-  | { readonly kind: "refused"; readonly instead: string }
+  | { readonly kind: "rejected"; readonly instead: string }
   | { readonly kind: "section"; readonly keys: FileKeys };
 
 export type FileKeys = ReadonlyMap<string, FileKey>;
@@ -27,7 +27,7 @@ function flags(names: Named, kind: "flag" | "name" = "flag"): [string, FileKey][
 }
 
 function invalid(instead: string, names: readonly string[]): [string, FileKey][] {
-  return names.map((name) => [name, { kind: "refused", instead }]);
+  return names.map((name) => [name, { kind: "rejected", instead }]);
 }
 
 function section(keys: readonly (readonly [string, FileKey])[]): FileKey {

@@ -41,7 +41,7 @@ export function choice(name: string, fallback: string, choices: readonly string[
 }
 
 export function unsupported(name: string, kind: FlagKind, fallback: string, reason: string): FlagSpec {
-  return { name, kind, default: fallback, support: "refused", about: reason };
+  return { name, kind, default: fallback, support: "rejected", about: reason };
 }
 
 export function inert(name: string, kind: FlagKind, fallback: string, reason: string): FlagSpec {

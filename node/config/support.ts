@@ -18,7 +18,7 @@ export function checkSupport(settings: Settings, notices: Notice[]): void {
 function rejectUnsupported(settings: Settings): void {
   for (const [name, value] of settings) {
     const spec = flagTable.get(name);
-    if (spec?.support !== "refused" || isSame(value, defaultOf(name))) continue;
+    if (spec?.support !== "rejected" || isSame(value, defaultOf(name))) continue;
     const current = spec.aliasOf === undefined ? spec : flagTable.get(spec.aliasOf);
     throw new ConfigError(`--${name} is not implemented yet: ${current?.about ?? spec.about}`);
   }
@@ -74,7 +74,7 @@ export function buildGates(settings: Settings, notices: Notice[]): FeatureGates 
   for (const [name, { support, about, default: fallback }] of gateEntries) {
     if (gates[name] === fallback) continue;
     const flag = `feature-gates=${name}=${gates[name]}`;
-    if (support === "refused") throw new ConfigError(`--${flag} is not implemented yet: ${about}`);
+    if (support === "rejected") throw new ConfigError(`--${flag} is not implemented yet: ${about}`);
     if (support === "inert") notices.push(withoutEffect(flag, about));
   }
   if (gates.LeaseCheckpointPersist && !gates.LeaseCheckpoint) {

@@ -31,7 +31,7 @@ export function usage(commands?: string): string {
 
 function describe(spec: FlagSpec): string {
   if (spec.support === "implemented" || spec.aliasOf !== undefined) return spec.about;
-  return spec.support === "refused"
+  return spec.support === "rejected"
     ? `Not implemented yet: ${spec.about}.`
     : `Accepted but ignored: ${spec.about}.`;
 }

@@ -23,7 +23,7 @@ export function coreMetrics({
   const putBytes = new CounterValue();
   // etcd exports these two sums as gauges.
   families.push(
-    gaugeFamily("etcd_disk_wal_write_bytes_total", "Bytes written to the log.", () => [
+    gaugeFamily("etcd_disk_wal_write_bytes_total", "Bytes written to the WAL.", () => [
       { labels: {}, value: walWriteBytes.value },
     ]),
     gaugeFamily("etcd_debugging_mvcc_total_put_size_in_bytes", "Bytes of keys and values put.", () => [
@@ -51,8 +51,8 @@ export function coreMetrics({
     histogramFamily("etcd_server_apply_duration_seconds", "Time to apply an entry.", () => applies.values()),
   );
   return {
-    walWriteSeconds: histogram("etcd_disk_wal_write_duration_seconds", "Time to write the log.", diskSeconds),
-    walFsyncSeconds: histogram("etcd_disk_wal_fsync_duration_seconds", "Time to sync the log.", diskSeconds),
+    walWriteSeconds: histogram("etcd_disk_wal_write_duration_seconds", "Time to write the WAL.", diskSeconds),
+    walFsyncSeconds: histogram("etcd_disk_wal_fsync_duration_seconds", "Time to sync the WAL.", diskSeconds),
     walWriteBytes,
     backendCommitSeconds: histogram(
       "etcd_disk_backend_commit_duration_seconds",

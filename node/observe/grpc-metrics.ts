@@ -83,12 +83,12 @@ export function grpcMetrics({ families, counter }: MetricFactory, isExtensive: b
     samples: () => measured.map((counts) => ({ labels: counts.labels, value: value(counts) })),
   });
   families.push(
-    total("grpc_server_started_total", "Calls started.", (counts) => counts.startedTotal),
+    total("grpc_server_started_total", "RPCs started.", (counts) => counts.startedTotal),
     total("grpc_server_msg_received_total", "Messages received.", (counts) => counts.receivedTotal),
     total("grpc_server_msg_sent_total", "Messages sent.", (counts) => counts.sentTotal),
     {
       name: "grpc_server_handled_total",
-      help: "Calls ended, by code.",
+      help: "RPCs completed, by code.",
       type: "counter",
       samples: () =>
         measured.flatMap((counts) =>

@@ -5,8 +5,8 @@ import type { MetricFactory } from "./families.ts";
 import { gaugeFamily } from "./instruments.ts";
 
 export function healthMetrics({ families, counter }: MetricFactory): HealthMetrics {
-  const successes = counter("etcd_server_health_success", "Health requests answered with true.");
-  const failures = counter("etcd_server_health_failures", "Health requests answered with false.");
+  const successes = counter("etcd_server_health_success", "Health requests that succeeded.");
+  const failures = counter("etcd_server_health_failures", "Health requests that failed.");
   const results = new Map<
     string,
     {

@@ -18,7 +18,7 @@ export function notifySystemd(state: ServiceState, socketName: string | undefine
       socket.close();
     }
   } catch (error) {
-    log.warn("cannot tell the service manager; a unit with Type=notify waits for it", {
+    log.warn("cannot notify the service manager; a unit with Type=notify waits for it", {
       state,
       "notify-socket": socketName,
       error,

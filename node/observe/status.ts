@@ -51,7 +51,7 @@ export function statusFamilies(latest: () => StatusReading): readonly Family[] {
     ["etcd_server_proposals_applied_total", "Index of the last applied entry.", (s) => s.appliedIndex],
     ["etcdlike_raft_last_log_term", "Term of the last entry in the Raft log.", (s) => s.lastLogEntry.term],
     ["etcdlike_raft_last_log_index", "Index of the last entry in the Raft log.", (s) => s.lastLogEntry.index],
-    ["etcd_server_proposals_pending", "Proposals without an answer yet.", (s) => s.pendingProposals],
+    ["etcd_server_proposals_pending", "Proposals that have no result yet.", (s) => s.pendingProposals],
     [
       "etcd_server_snapshot_apply_in_progress_total",
       "Snapshots being applied.",

@@ -114,7 +114,7 @@ export class JsonText {
       if (field.isList) this.#text += "[";
       return;
     }
-    assert(field.isList, "a field that is no list comes once", { field: field.name });
+    assert(field.isList, "only a repeated field occurs twice", { field: field.name });
     this.#text += ",";
   }
 
@@ -153,7 +153,7 @@ export class JsonText {
         return name === undefined ? String(number) : `"${name}"`;
       }
       case "message":
-        assert(false, "a message is no scalar", { field: field.name });
+        assert(false, "a message is not a scalar", { field: field.name });
     }
   }
 }

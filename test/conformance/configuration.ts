@@ -31,7 +31,7 @@ export async function runConfiguration(report: (ok: boolean, name: string) => vo
   await debianTool("ip");
   const etcd = await toolPath("etcd");
   const standard = await effectOf(etcd, "");
-  if (standard === "refused") return report(false, "configuration: etcd does not start with an empty file");
+  if (standard === "rejected") return report(false, "configuration: etcd does not start with an empty file");
   const next = configFileCases[Symbol.iterator]();
   const worker = async (): Promise<void> => {
     for (const one of next) {
@@ -46,17 +46,17 @@ export async function runConfiguration(report: (ok: boolean, name: string) => vo
   await Promise.all(Array.from({ length: concurrentStarts }, worker));
 }
 
-function expectedOf({ effect, etcd }: ConfigFileCase, standard: Effect): Effect | "refused" {
+function expectedOf({ effect, etcd }: ConfigFileCase, standard: Effect): Effect | "rejected" {
   const own = etcd?.effect ?? effect;
-  if (own === "refused") return own;
+  if (own === "rejected") return own;
   const name = own["name"] ?? "default";
   const ofName = { "data-dir": `${name}.etcd`, "initial-cluster": `${name}=http://localhost:2380` };
   return { ...standard, ...ofName, ...own };
 }
 
-function differences(got: Effect | "refused", expected: Effect | "refused"): readonly string[] {
-  if (got === "refused" || expected === "refused") {
-    const describe = (effect: Effect | "refused"): string => (effect === "refused" ? effect : "taken");
+function differences(got: Effect | "rejected", expected: Effect | "rejected"): readonly string[] {
+  if (got === "rejected" || expected === "rejected") {
+    const describe = (effect: Effect | "rejected"): string => (effect === "rejected" ? effect : "accepted");
     return [`expected ${describe(expected)}, got ${describe(got)}`];
   }
   return [...new Set([...Object.keys(got), ...Object.keys(expected)])]
@@ -65,7 +65,7 @@ function differences(got: Effect | "refused", expected: Effect | "refused"): rea
 }
 
 /** Runs etcd until it is ready or exits, in a directory with a certificate "c" and its key "k". */
-async function effectOf(etcd: string, file: string | Uint8Array): Promise<Effect | "refused"> {
+async function effectOf(etcd: string, file: string | Uint8Array): Promise<Effect | "rejected"> {
   const dir = await mkdtemp(join(tmpdir(), "configuration-test-"));
   try {
     const { certPem, keyPem } = await pair;
@@ -77,7 +77,7 @@ async function effectOf(etcd: string, file: string | Uint8Array): Promise<Effect
     const ended = new Promise((resolve) => child.on("close", resolve));
     const timer = setTimeout(() => child.kill("SIGKILL"), timeoutMs);
     const tls: Record<string, Effect> = {};
-    let effect: Effect | "refused" = "refused";
+    let effect: Effect | "rejected" = "rejected";
     const read = (line: string): void => {
       const fields = line.startsWith("{") ? (JSON.parse(line) as Record<string, unknown>) : {};
       const message = String(fields["msg"]);
@@ -92,7 +92,7 @@ async function effectOf(etcd: string, file: string | Uint8Array): Promise<Effect
     createInterface({ input: child.stdout }).on("line", read);
     await ended;
     clearTimeout(timer);
-    return effect === "refused" ? effect : { ...(effect as Effect), ...tls };
+    return effect === "rejected" ? effect : { ...(effect as Effect), ...tls };
   } finally {
     await rm(dir, { recursive: true, force: true });
   }

@@ -10,7 +10,7 @@ import { clientOf, put, succeed } from "./support/kv.ts";
 const descriptorLimit = 200;
 const connectionCount = 400;
 const writeCount = 200;
-const limitWarning = "refusing connections";
+const limitWarning = "rejecting connections";
 
 test("a member with no file descriptors left for clients keeps writing, and logs one warning", async (t) => {
   const member = await startMember(t, {

@@ -351,7 +351,7 @@ test("a proposal that cannot be applied, or a membership change from an unverifi
   }
   await eventually("the rejections are logged", async () => {
     const text = await readFile(member.logFile, "utf8");
-    return (text.match(/refused a proposal/g) ?? []).length === 5;
+    return (text.match(/rejected a proposal/g) ?? []).length === 5;
   });
   const put = codecs.PutRequest.create({ key: Buffer.from("proposed"), value: Buffer.from("1") });
   const header = { ID: 1n, username: "", authRevision: 0 };
@@ -367,7 +367,7 @@ test("Raft messages whose values would crash the member or be unreadable after a
   await eventually("the rejection is logged", async () => {
     const lines = (await readFile(member.logFile, "utf8")).split("\n");
     return lines.some(
-      (line) => /refused a Raft message.*beyond the log/.test(line) && /"commit":1000000\b/.test(line),
+      (line) => /rejected a Raft message.*beyond the log/.test(line) && /"commit":1000000\b/.test(line),
     );
   });
   for (const type of ["MsgHeartbeat", "MsgApp", "MsgVote", "MsgPreVote"] as const) {

@@ -162,11 +162,11 @@ test("one byte changed in the store: no cluster begins with it, and none that tr
   // Before anybody has looked again, the record still says that it is sound.
   const third = beginning("third", { snapshotRef: { name: "one" } });
   await make(third);
-  await untilRefused("third", "the artifact is refused");
+  await untilRefused("third", "the artifact is rejected");
   await kubectl("delete", "elc", "third", "-n", namespace);
   await poll("nothing is left of it", () => isGone("third", "elm", "pods", "pvc"));
   await make(third);
-  await untilRefused("third", "the artifact is refused");
+  await untilRefused("third", "the artifact is rejected");
 
   const file = join(folder, "etcd.db");
   await etcdctlAt(await bedEtcdUrl(), "snapshot", "save", file);

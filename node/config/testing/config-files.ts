@@ -7,12 +7,12 @@ export type Effect = Readonly<Record<string, unknown>>;
 export interface ConfigFileCase {
   readonly name: string;
   readonly file: string | Uint8Array;
-  readonly effect: Effect | "refused";
+  readonly effect: Effect | "rejected";
   /** The result in a real etcd if it differs, and the reason for the difference. */
-  readonly etcd?: { readonly effect: Effect | "refused"; readonly reason: string };
+  readonly etcd?: { readonly effect: Effect | "rejected"; readonly reason: string };
 }
 
-type Row = readonly [name: string, file: string | Uint8Array, effect: Effect | "refused"];
+type Row = readonly [name: string, file: string | Uint8Array, effect: Effect | "rejected"];
 
 const a: Effect = { name: "a" };
 const secured = (part: Effect = {}): Effect => ({
@@ -176,25 +176,25 @@ const alike: readonly Row[] = [
     { "client-tls": secured({ crl: "r" }) },
   ],
   ["socket-options", "name: a\nsocket-options: {reuse-port: true, reuse-address: true}", a],
-  ["bytes that are not UTF-8", Buffer.from("name: caf\xe9", "latin1"), "refused"],
-  ["a control character", "name: a\u0007", "refused"],
-  ["a tab before a key", "client-transport-security:\n\tauto-tls: true", "refused"],
-  ["an open bracket", "name: [a", "refused"],
-  ["an undefined alias", "name: *a", "refused"],
-  ["a list of keys", "- name: a", "refused"],
-  ["ini instead of YAML", "name=a\ndata-dir=b", "refused"],
-  ["a word for a number", "heartbeat-interval: fast", "refused"],
-  ["a number for a boolean", "pre-vote: 2", "refused"],
-  ["a fraction for a count", "snapshot-count: 1.5", "refused"],
-  ["a negative count", "snapshot-count: -1", "refused"],
-  ["a template that was never filled in", "name: {{ inventory_hostname }}", "refused"],
-  ["a URL without a port", "listen-client-urls: http://127.0.0.1", "refused"],
-  ["a host name to listen on", "listen-client-urls: http://a.example:2379", "refused"],
-  ["an invalid cluster state", "initial-cluster-state: joining", "refused"],
+  ["bytes that are not UTF-8", Buffer.from("name: caf\xe9", "latin1"), "rejected"],
+  ["a control character", "name: a\u0007", "rejected"],
+  ["a tab before a key", "client-transport-security:\n\tauto-tls: true", "rejected"],
+  ["an open bracket", "name: [a", "rejected"],
+  ["an undefined alias", "name: *a", "rejected"],
+  ["a list of keys", "- name: a", "rejected"],
+  ["ini instead of YAML", "name=a\ndata-dir=b", "rejected"],
+  ["a word for a number", "heartbeat-interval: fast", "rejected"],
+  ["a number for a boolean", "pre-vote: 2", "rejected"],
+  ["a fraction for a count", "snapshot-count: 1.5", "rejected"],
+  ["a negative count", "snapshot-count: -1", "rejected"],
+  ["a template that was never filled in", "name: {{ inventory_hostname }}", "rejected"],
+  ["a URL without a port", "listen-client-urls: http://127.0.0.1", "rejected"],
+  ["a host name to listen on", "listen-client-urls: http://a.example:2379", "rejected"],
+  ["an invalid cluster state", "initial-cluster-state: joining", "rejected"],
   [
     "one setting by two names",
     "max-learners: 2\nwarning-apply-duration: 5\nexperimental-warning-apply-duration: 6",
-    "refused",
+    "rejected",
   ],
 ];
 
@@ -231,12 +231,12 @@ export const configFileCases: readonly ConfigFileCase[] = [
     name,
     file,
     effect,
-    etcd: { effect: "refused", reason: rejectedByEtcd } as const,
+    etcd: { effect: "rejected", reason: rejectedByEtcd } as const,
   })),
   ...strict.map(([name, file, effect]) => ({
     name,
     file,
-    effect: "refused" as const,
+    effect: "rejected" as const,
     etcd: { effect, reason: ignoredByEtcd },
   })),
   {

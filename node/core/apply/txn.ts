@@ -196,7 +196,7 @@ export function writeOrRead({ request: op }: RequestOp, target: WriteTxn): Outgo
 /** Puts a key. `validatePut` must have returned undefined before. */
 export function put(request: PutRequest, target: WriteTxn): OutgoingPutResponse {
   const outcome = target.put(request);
-  if (!outcome.ok) throw new Error("a put was refused in a transaction although its check had passed");
+  if (!outcome.ok) throw new Error("a put was rejected in a transaction although its check had passed");
   return putResponse(target.revision, outcome.previous);
 }
 

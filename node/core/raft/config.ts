@@ -104,7 +104,7 @@ export function completeConfig(config: RaftConfig): CompleteRaftConfig {
   assert(complete.applyingBytesMax > 0, "applyingBytesMax must be positive");
   assert(
     complete.checkQuorum || complete.readOnlyOption === "ReadOnlySafe",
-    "reads by lease need checkQuorum, or a cut off leader answers them forever",
+    "reads by lease need checkQuorum, or a partitioned leader serves them forever",
   );
   return complete;
 }

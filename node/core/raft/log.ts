@@ -201,7 +201,7 @@ export class RaftLog {
   nextCommitted(allowUnstable: boolean): readonly Entry[] {
     if (!this.hasNextCommitted(allowUnstable)) return noEntries;
     const bytesMax = this.#applyingBytesMax - this.#applyingBytes;
-    assert(bytesMax > 0, "no room to apply, but not paused", { bytesMax });
+    assert(bytesMax > 0, "the apply budget is used up, but not paused", { bytesMax });
     const entries = this.slice(this.#applying + 1, this.#appliableIndex(allowUnstable) + 1, bytesMax);
     assert(entries !== undefined, "entries were compacted before they were applied", {
       applying: this.#applying,

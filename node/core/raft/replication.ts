@@ -59,7 +59,7 @@ function sendSnapshot(raft: Raft, to: Progress): boolean {
     return false;
   }
   const { index, term } = snapshot.metadata;
-  assert(index > 0, "storage answered an empty snapshot");
+  assert(index > 0, "storage returned an empty snapshot");
   logger.debug(
     `${raft.name} [firstindex: ${log.firstIndex()}, commit: ${log.committed}] sent snapshot[index: ${index}, ` +
       `term: ${term}] to ${hexId(to.id)} [${describeProgress(to.status())}]`,

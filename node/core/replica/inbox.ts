@@ -44,7 +44,7 @@ export class Inbox {
     const { type, from, entries } = message;
     const problem = type === "MsgProp" ? problemOfProposal(entries, rawNode.lastIndex() + 1) : undefined;
     if (problem === undefined) this.#stepOrReject(message);
-    else logger.warn("refused a proposal", { from: hexId(from), error: problem });
+    else logger.warn("rejected a proposal", { from: hexId(from), error: problem });
   }
 
   /** Steps a message. Returns true if Raft rejected it because it refers to entries beyond the log. */
@@ -55,7 +55,7 @@ export class Inbox {
     onStepped();
     if (outcome !== "beyondLog") return false;
     const { type, from, term, commit, index } = message;
-    logger.warn("refused a Raft message about entries beyond the log", {
+    logger.warn("rejected a Raft message about entries beyond the log", {
       "message-type": type,
       from: hexId(from),
       term,

@@ -20,7 +20,7 @@ function setup(appliedIndex = 10, countMax = 100) {
         onRetry: (sent) => reported.push(`retry of ${sent}`),
         onTimeout: () => reported.push("timeout"),
         onLeaderChanged: () => reported.push("leader changed"),
-        onLateResponse: (received) => reported.push(`late answer to ${received}`),
+        onLateResponse: (received) => reported.push(`late response to ${received}`),
       },
     },
     appliedIndex,
@@ -128,7 +128,7 @@ test("a problem with a round is reported once, regardless of the number of its r
   advance(500);
   assert.deepEqual(reported.splice(0), ["retry of 1"]);
   barrier.onReadState(round(0), 10);
-  assert.deepEqual(reported.splice(0), ["late answer to 1"]);
+  assert.deepEqual(reported.splice(0), ["late response to 1"]);
   barrier.onReadState(round(1), 10);
   assert.deepEqual(reported, []);
   add();

@@ -85,7 +85,7 @@ export class ConnectionLimit {
   #onRejected(): void {
     if (this.#isRejecting) return;
     this.#isRejecting = true;
-    this.#options.log.warn("refusing connections: file descriptor limit of the process is too low", {
+    this.#options.log.warn("rejecting connections: file descriptor limit of the process is too low", {
       limit: this.#options.descriptorLimit,
       connections: this.#connectionCount,
     });

@@ -18,7 +18,7 @@ export async function openFailpoints(environment: Environment, log: Logger): Pro
   const given = parseFailpoints(text);
   for (const [name] of given) if (!isFailpoint(name)) log.warn("there is no such failpoint", { name });
   const terms = given.filter(([name]) => isFailpoint(name));
-  log.warn("failpoints are on: whoever reaches their address can end this member", {
+  log.warn("failpoints are enabled: anyone who can reach their address can crash this member", {
     address: http,
     failpoints: text,
   });

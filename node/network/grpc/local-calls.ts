@@ -9,7 +9,7 @@ import { CancelListeners, deadlineExceeded, decodeRequest, secondsSince } from "
 import type { Expirable } from "./deadlines.ts";
 import type { Target } from "./head.ts";
 import type { DirectRoute } from "./routes.ts";
-import { messageTooLarge, responseBytesMax, unknownMethod } from "./status.ts";
+import { messageTooLarge, responseBytesMax, responseTooLarge, unknownMethod } from "./status.ts";
 import type { StreamHost } from "./stream-call.ts";
 
 export class LocalCaller implements LocalCalls {
@@ -79,7 +79,7 @@ async function runUnary(run: Run, message: unknown): Promise<LocalResponse> {
 /** Encodes a response. Throws ApiError when it is too long. */
 function piecesOf(route: DirectRoute, response: unknown): Pieces {
   const pieces = route.encodePieces(response) ?? onePiece(route.encode(response));
-  if (pieces.size > responseBytesMax) throw messageTooLarge(pieces.size, responseBytesMax);
+  if (pieces.size > responseBytesMax) throw responseTooLarge(pieces.size);
   return pieces;
 }
 

@@ -55,7 +55,7 @@ export function guardOf({ kind, log, corsOrigins, hostWhitelist }: GuardOptions)
   return ({ method, host, origin, isSecure }) => {
     const hostname = withoutPort(host);
     if (!isSecure && !isAnyHost && !hostWhitelist.includes(hostname)) {
-      log.warn("refused an HTTP request for a host that is not in --host-whitelist", { host: hostname });
+      log.warn("rejected an HTTP request for a host that is not in --host-whitelist", { host: hostname });
       const body = `host ${JSON.stringify(hostname)} is not allowed\n`;
       return { reply: { status: 421, body }, fields: [] };
     }

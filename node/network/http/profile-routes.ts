@@ -17,7 +17,7 @@ const index = `<html>
 <body>
 <p>Profiles of the member's main thread, for <code>go tool pprof URL</code>:</p>
 <ul>
-<li><a href="profile">profile</a>: processor time of the next <code>seconds</code> (${secondsDefault})</li>
+<li><a href="profile">profile</a>: CPU profile of the next <code>seconds</code> (${secondsDefault})</li>
 <li><a href="heap">heap</a>: what holds memory; with <code>gc=1</code>, after a collection of garbage</li>
 <li><a href="cmdline">cmdline</a>: the command line of the process</li>
 </ul>

@@ -71,7 +71,7 @@ export async function readAll(response: IncomingMessage, bytesMax = responseByte
   let bytes = 0;
   for await (const chunk of response as AsyncIterable<Uint8Array>) {
     bytes += chunk.length;
-    if (bytes > bytesMax) throw new Error(`an answer of more than ${bytesMax} bytes`);
+    if (bytes > bytesMax) throw new Error(`the response exceeds ${bytesMax} bytes`);
     chunks.push(chunk);
   }
   return concatBytes(chunks);

@@ -170,7 +170,7 @@ function jsonOf(url: URL, reply: PeerResponse): JsonFields {
   try {
     value = JSON.parse(textOf(reply.body));
   } catch (error) {
-    throw new Error(`${url.host} answered what is not JSON`, { cause: error });
+    throw new Error(`${url.host} responded with invalid JSON`, { cause: error });
   }
   if (typeof value !== "object" || value === null) throw unexpected(url, reply);
   return value as JsonFields;
@@ -184,5 +184,5 @@ function integerOf(value: unknown, url: URL, reply: PeerResponse): number {
 }
 
 function unexpected(url: URL, { status, body }: PeerResponse): Error {
-  return new Error(`unexpected answer of ${url.host}: ${status} ${textOf(body.subarray(0, 200)).trimEnd()}`);
+  return new Error(`unexpected response from ${url.host}: ${status} ${textOf(body.subarray(0, 200)).trimEnd()}`);
 }

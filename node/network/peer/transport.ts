@@ -113,7 +113,7 @@ export class Transport {
     const isKnown = id === noNode || id === local.nodeId || this.#peers.has(id) || this.#remotes.has(id);
     if (this.#isStopped || isKnown || raft.isRemoved(id) || this.#remotes.size >= limits.remotesMax) return;
     if (urls.length === 0 || !urls.every((url) => URL.canParse(url))) {
-      logger.warn("a sender names what is no URL", { "remote-peer-id": hexId(id), "remote-peer-urls": urls });
+      logger.warn("a peer sent an invalid URL", { "remote-peer-id": hexId(id), "remote-peer-urls": urls });
       return;
     }
     this.#remotes.set(id, new Remote(this.settings, id, urls));

@@ -91,7 +91,7 @@ export class Credentials {
       await this.#loadRevoked();
     } catch (error) {
       this.#log.warn(
-        "cannot load the list of revoked certificates; refusing every certificate until it is sound",
+        "cannot load the list of revoked certificates; rejecting every certificate until it is valid",
         {
           "crl-file": this.settings.crlFile,
           error,

@@ -91,7 +91,7 @@ export class StoreWriter {
       const isStored = this.#mayAppend(bucketNumber, key)
         ? database.putSync(key, value, append)
         : database.putSync(key, value);
-      assert(isStored, "LMDB refused to store a record", { bucketNumber });
+      assert(isStored, "LMDB did not store a record", { bucketNumber });
       if (bucketNumber === appendBucketNumber && value.length > overflowBytesMin) {
         const { count, unusedBytes } = overflowPagesOf(key.length, value.length);
         this.#overflowCount += count;

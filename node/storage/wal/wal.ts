@@ -130,11 +130,6 @@ export class Wal {
     return this.#pending.length;
   }
 
-  /** True when something was appended that is not durable yet. */
-  get needsSync(): boolean {
-    return this.#isDirty || this.#pending.length > 0;
-  }
-
   appendEntry(entry: Entry): void {
     this.#begin();
     this.#pending.addEncoded(recordTypes.entry, raftCodecs.Entry, entry);

@@ -241,7 +241,7 @@ export class WorkerLogStore implements LogStore {
     if (body.length > this.#queue.bodyBytesMax) {
       // Large commands are sent one at a time, because their bytes are outside the ring.
       if (this.#queue.queuedBytes > 0) return false;
-      assert(this.#queue.put(commandKinds.large, kind, 0) >= 0, "the empty ring has no room for a command");
+      assert(this.#queue.put(commandKinds.large, kind, 0) >= 0, "a command fits into the empty ring");
       // The command is not published yet, so its message arrives before the worker looks for it.
       this.#worker.postMessage({ number, body } satisfies LargeCommand);
       return true;

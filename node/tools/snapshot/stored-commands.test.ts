@@ -184,7 +184,7 @@ test("bootstrap restores once, and never over existing data or for an existing c
 
   const rejected = await run("bootstrap", ...options, "--sha256", "0".repeat(64));
   assert.equal(rejected.exitCode, 1);
-  assert.match(rejected.result.error ?? "", /the artifact is refused: its SHA-256 is/);
+  assert.match(rejected.result.error ?? "", /the artifact is rejected: its SHA-256 is/);
   assert.deepEqual(readdirSync(dataDir), []);
 
   // The leftovers of an attempt that was killed halfway.

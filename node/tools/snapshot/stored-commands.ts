@@ -106,7 +106,7 @@ export const bootstrapCommand: Command = {
       chosen = await choose(context);
       const digest = await fetchTo(chosen.store, path);
       const fault = digestFault(digest, chosen.sha256);
-      if (fault !== undefined) throw new Error(`the artifact is refused: ${fault.message}`);
+      if (fault !== undefined) throw new Error(`the artifact is rejected: ${fault.message}`);
       return { path, digest, hashCheck: hashCheckOf(chosen.sha256 !== undefined) };
     });
     return context.given.isSet("latest") && chosen ? { ...result, artifact: chosen.artifact } : result;

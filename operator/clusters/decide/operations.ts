@@ -202,7 +202,7 @@ function stepOfReplace(view: View, operation: Operation): Step {
   const joining =
     stepToReplaceCorruptLeader(view, why) ?? stepToAddLearner(view, newName, slotFor(view, old), why);
   if (joining !== undefined) return joining;
-  const learner = must(joiner, "a learner that answers is known");
+  const learner = must(joiner, "a learner that responds is known");
   if (!isRemoved) {
     if (!hasCaughtUp(view, learner)) return wait(`waiting for ${newName} to catch up`);
     // The only voter cannot leave before there is another.

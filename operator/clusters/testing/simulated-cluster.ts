@@ -193,7 +193,7 @@ export class SimulatedCluster
     if (entry === undefined) return "not a member";
     const urls = (annotated[annotations.initialCluster] ?? "").split(",").map((pair) => pair.split("=")[1]);
     const peers = this.#entries.filter((one) => one !== entry && urls.includes(one.peerUrl));
-    if (!peers.some((one) => this.#runs(one.id))) return "no member answers";
+    if (!peers.some((one) => this.#runs(one.id))) return "no member responds";
     if (entry.name !== "") return "DATA_LOST";
     const known = this.#entries.map((one) => one.peerUrl);
     if (urls.toSorted().join() !== known.toSorted().join()) return "the member count is unequal";
@@ -436,7 +436,7 @@ export class SimulatedCluster
     const running = this.#at(at);
     const name = this.#entries.find((entry) => entry.id === running?.memberId)?.name ?? "";
     this.#change(at, `defragment ${name}`);
-    const member = must(running, "a member whose call was answered runs");
+    const member = must(running, "a member that has responded is running");
     const operation = must(this.#operation(), "the change before was checked for it");
     if (operation.type !== "Defragment" || operation.member !== name) {
       throw new Violation(`${name} is defragmented while ${operation.type} ${operation.member} is on record`);

@@ -32,10 +32,6 @@ export class ClusterLoad {
     this.#cluster = cluster;
   }
 
-  get acknowledgedCount(): number {
-    return this.#acknowledged.size;
-  }
-
   start(): void {
     for (const member of this.#cluster.members)
       for (let i = 0; i < writersPerMember; i++) this.#writers.push(this.#write(member, i));

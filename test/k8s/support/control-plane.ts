@@ -30,9 +30,6 @@ export interface ControlPlane {
   /** Sends SIGKILL, because a graceful shutdown would wait for all watches to end. */
   killApiServer(): Promise<void>;
   startApiServer(): Promise<void>;
-  /** Sends SIGSTOP or SIGCONT to the API server. While it is frozen, connections stay open but get no responses. */
-  freezeApiServer(): void;
-  thawApiServer(): void;
   stop(): Promise<void>;
 }
 
@@ -206,8 +203,6 @@ export async function startControlPlane(options: ControlPlaneOptions = {}): Prom
         await apiServer?.kill();
       },
       startApiServer,
-      freezeApiServer: () => apiServer?.signal("SIGSTOP"),
-      thawApiServer: () => apiServer?.signal("SIGCONT"),
       stop,
     };
   } catch (error) {

@@ -42,7 +42,7 @@ test("isFull reports the limit, and adding beyond it fails an assertion", () => 
   assert.equal(proposals.isFull, false);
   proposals.add(1, 0, () => {});
   assert.equal(proposals.isFull, true);
-  assert.throws(() => proposals.add(2, 0, () => {}), /only while there is room/);
+  assert.throws(() => proposals.add(2, 0, () => {}), /only while the queue is not full/);
 });
 
 test("every request completes exactly once under random adds, completions and expiries", () => {

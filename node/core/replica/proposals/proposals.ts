@@ -34,7 +34,7 @@ export class Proposals {
   }
 
   add(request: number, deadlineMs: number, done: ProposalDone): void {
-    assert(!this.isFull, "a proposal is added only while there is room");
+    assert(!this.isFull, "a proposal is added only while the queue is not full");
     const last = this.#requests.length - 1;
     assert(last < 0 || (this.#requests[last] as number) < request, "numbers of requests ascend", { request });
     this.#requests.push(request);

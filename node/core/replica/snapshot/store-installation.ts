@@ -137,7 +137,7 @@ export class StoreInstallation {
     logger.info("applySnapshot: opened snapshot backend");
     overlay.reset();
     const stored = readDurableState(overlay);
-    assert(stored?.index === applied.index, "the store stands where the snapshot does", {
+    assert(stored?.index === applied.index, "the store is at the snapshot's index", {
       stored: stored?.index,
       index: applied.index,
     });

@@ -67,4 +67,4 @@ export const staticTable: readonly (readonly [name: string, value: string])[] = 
 ];
 
 /** The indexes of the fields that responses use. */
-export const StaticIndex = { status200: 8, status: 8, contentType: 31 } as const;
+export const StaticIndex = { status200: 8, contentType: 31 } as const;
