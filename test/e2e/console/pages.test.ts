@@ -7,13 +7,14 @@ import { type TestContext, test } from "node:test";
 import { setTimeout as sleep } from "node:timers/promises";
 import type { MemberClient } from "../../../node/common/etcd-client/member-client.ts";
 import { utf8 } from "../../../node/lib/bytes.ts";
-import { leaseId } from "../../../node/lib/ids.ts";
+import { leaseId, noNode } from "../../../node/lib/ids.ts";
 import { scratchFolder } from "../../../node/lib/testing/scratch.ts";
 import { codecs } from "../../../node/wire/codecs.ts";
+import { AlarmAction, AlarmType } from "../../../node/wire/rpc.ts";
 import { services } from "../../../node/wire/services.ts";
 import { Cluster } from "../../tools/cluster.ts";
-import { etcdctl, etcdctlCommand } from "../../tools/etcdctl.ts";
-import type { Member } from "../../tools/member.ts";
+import { etcdctl, etcdctlCommand, etcdctlLines } from "../../tools/etcdctl.ts";
+import { type Member, startMember } from "../../tools/member.ts";
 import { connect, put, valuesOf } from "../archive/support.ts";
 import { Running } from "../support/command.ts";
 import {
@@ -402,3 +403,68 @@ for (const kind of ["etcdlike", "etcd"] as const) {
     });
   });
 }
+
+test("the pages handle edge cases on a single member", async (t) => {
+  const member = await startMember(t, { kind: "etcdlike" });
+  const client = connect(t, member.clientUrl);
+  const served = await startConsole(t, ["--endpoints", member.endpoint]);
+
+  await t.test("Leases finds the holder of a lock among more than 1,000 waiters", async () => {
+    const contend = async (id: number) => {
+      const { ID } = await client.call(services.lease.leaseGrant, { ID: leaseId(BigInt(id)), TTL: 600 });
+      await put(client, `lock/${id.toString(16)}`, "", { lease: ID });
+    };
+    // The holder's key sorts last, beyond the 1,000 keys that the console reads.
+    await contend(0xffff);
+    await contend(0xfffe);
+    for (let first = 0x1000; first < 0x1000 + 1_000; first += 100)
+      await Promise.all(Array.from({ length: 100 }, (_, i) => contend(first + i)));
+    const { locks } = await api(served, "leases", { start: "" });
+    assert.deepEqual(
+      locks.map(({ name, queue }) => [name, queue.length, queue[0]?.key, queue[1]?.key]),
+      [["lock", 1_000, "lock/ffff", "lock/fffe"]],
+    );
+  });
+
+  await t.test("Overview shows an alarm that has member ID 0", async (t) => {
+    const setAlarm = (action: AlarmAction) =>
+      client.call(services.maintenance.alarm, { action, memberID: noNode, alarm: AlarmType.NOSPACE });
+    await setAlarm(AlarmAction.ACTIVATE);
+    t.after(() => setAlarm(AlarmAction.DEACTIVATE));
+    const { alarms, problems } = await api(served, "overview", {});
+    assert.deepEqual(alarms, [{ member: "0", alarm: "NOSPACE" }]);
+    assert.match(problems[0]?.text ?? "", /^A member has raised the NOSPACE alarm/);
+  });
+
+  await t.test("Users shows a new user without a reload", async (t) => {
+    const page = await openPage(t, `${served.url}#/users`);
+    await shows(card(page, "Users"), /No users/);
+    await etcdctl(member, "user", "add", "ada:secret");
+    await shows(card(page, "Users"), /ada/);
+  });
+
+  await t.test("an undo shows the cluster's error for a rejected write", async (t) => {
+    await put(client, "app/locked", "old");
+    const revision = await put(client, "app/open", "old");
+    for (const key of ["app/locked", "app/open"]) await put(client, key, "new");
+    await etcdctlLines(member, [
+      "user add root:top",
+      "user grant-role root root",
+      "user add bob:secret",
+      "role add app",
+      "role grant-permission app read app/ --prefix",
+      "role grant-permission app readwrite app/open",
+      "user grant-role bob app",
+      "auth enable",
+    ]);
+    const flags = ["--endpoints", member.endpoint, "--user", "bob:secret", "--allow-writes"];
+    const { url } = await startConsole(t, flags);
+    const page = await openPage(t, `${url}#/history?prefix=app/&revision=${revision}`);
+    await button(page, "Preview undo").click();
+    await button(page, "Put back 2 keys").click();
+    await shows(
+      page.getByRole("dialog").getByRole("note"),
+      "Put back 1 key. Left 1 key alone. The cluster rejected a write: etcdserver: permission denied.",
+    );
+  });
+});
