@@ -183,6 +183,11 @@ CPU time says more than the throughput.`,
 export const headline: readonly Row[] = [
   row(productionPut, "Puts of 2 kB, mTLS, 16 in flight", "calls/s", "p99 ms", "resident MiB"),
   row(productionRange, "Linearizable gets, mTLS, 16 in flight", "calls/s"),
+  row(
+    "kube-apiserver, 3 members: create four times as many more",
+    "kube-apiserver creates ConfigMaps of 3 kB, warmed up",
+    ...usual,
+  ),
   row(clusterPut, "Puts of 256 B, no TLS, 1,000 in flight", "calls/s"),
   row(failover, "Failover after the leader is killed", "p50 ms"),
 ];
