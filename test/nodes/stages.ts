@@ -1,4 +1,5 @@
 // Which test files run together, on which Kubernetes, and in which order.
+import { availableParallelism } from "node:os";
 import { isFull } from "../../node/lib/testing/mode.ts";
 import type { Addressing } from "./addresses.ts";
 
@@ -23,13 +24,13 @@ export const stages: readonly Stage[] = [
   },
   {
     addressing: "ipv4",
-    // The longest come first. These files mostly wait, and four of them keep two cores busy.
+    // The longest come first. Every running cluster costs CPU even while its test waits, so more files than cores take longer.
     files: [
       ...["plugin", "migration", "archiver", "migration-guide", "snapshots", "manual", "restores", "archive"],
       ...["matrix-scoped", "disaster", "heal", "manual-application", "operator-kills", "changes", "day-two"],
       ...["kube-apiserver", "cluster-chart", "release", "short"],
     ],
-    concurrency: 4,
+    concurrency: Math.min(4, availableParallelism()),
     beside: "tls",
   },
   { addressing: "ipv4", files: ["timing", "matrix-ipv4", "drain", "lost-node"] },
