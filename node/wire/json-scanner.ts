@@ -52,7 +52,7 @@ type State =
 const numberEnds: ReadonlySet<State> = new Set(["zero", "digits", "fraction", "exponentDigits"]);
 
 /** Whether a byte ended the value. A number's end is only detected at the next byte, which is not part of it. */
-type Step = "goesOn" | "endsWith" | "endsBefore";
+type Step = "continues" | "endsWith" | "endsBefore";
 
 export class JsonScanner {
   #state: State = "value";
@@ -75,7 +75,7 @@ export class JsonScanner {
       const byte = bytes[at] as number;
       if (this.#state === "string" && isPlain(byte)) continue;
       const step = this.#step(byte);
-      if (step !== "goesOn") return step === "endsWith" ? at + 1 : at;
+      if (step !== "continues") return step === "endsWith" ? at + 1 : at;
     }
     return undefined;
   }
@@ -106,7 +106,7 @@ export class JsonScanner {
       case "key":
         return this.#beginKey(byte);
       case "colon":
-        if (isSpace(byte)) return "goesOn";
+        if (isSpace(byte)) return "continues";
         return byte === colon ? this.#to("value") : reject(byte, "after object key");
       case "next":
         return this.#next(byte);
@@ -119,7 +119,7 @@ export class JsonScanner {
         return escapes.has(byte) ? this.#to("string") : reject(byte, "in string escape code");
       case "hex":
         if (!isHex(byte)) reject(byte, "in \\u hexadecimal character escape");
-        return ++this.#hexDigits === 4 ? this.#to("string") : "goesOn";
+        return ++this.#hexDigits === 4 ? this.#to("string") : "continues";
       case "literal":
         return this.#stepLiteral(byte);
       default:
@@ -128,7 +128,7 @@ export class JsonScanner {
   }
 
   #begin(byte: number): Step {
-    if (isSpace(byte)) return "goesOn";
+    if (isSpace(byte)) return "continues";
     this.#isBegun = true;
     switch (byte) {
       case openBrace:
@@ -151,7 +151,7 @@ export class JsonScanner {
   }
 
   #beginKey(byte: number): Step {
-    if (isSpace(byte)) return "goesOn";
+    if (isSpace(byte)) return "continues";
     if (byte !== quote) reject(byte, "looking for beginning of object key string");
     this.#isKey = true;
     return this.#to("string");
@@ -181,7 +181,7 @@ export class JsonScanner {
   }
 
   #next(byte: number): Step {
-    if (isSpace(byte)) return "goesOn";
+    if (isSpace(byte)) return "continues";
     const isObject = this.#open.at(-1) === "object";
     if (byte === comma) return this.#to(isObject ? "key" : "value");
     if (byte === (isObject ? closeBrace : closeBracket)) return this.#close();
@@ -193,7 +193,7 @@ export class JsonScanner {
     if (byte !== expected.charCodeAt(0)) {
       reject(byte, `in literal ${this.#literal} (expecting '${expected}')`);
     }
-    return ++this.#literalAt === this.#literal.length ? this.#endValue() : "goesOn";
+    return ++this.#literalAt === this.#literal.length ? this.#endValue() : "continues";
   }
 
   #stepNumber(state: NumberState, byte: number): Step {
@@ -203,13 +203,13 @@ export class JsonScanner {
         return isDigit(byte) ? this.#to("digits") : reject(byte, "in numeric literal");
       case "zero":
       case "digits":
-        if (state === "digits" && isDigit(byte)) return "goesOn";
+        if (state === "digits" && isDigit(byte)) return "continues";
         if (byte === point) return this.#to("point");
         return isExponent(byte) ? this.#to("exponent") : this.#endNumber(byte);
       case "point":
         return isDigit(byte) ? this.#to("fraction") : reject(byte, "after decimal point in numeric literal");
       case "fraction":
-        if (isDigit(byte)) return "goesOn";
+        if (isDigit(byte)) return "continues";
         return isExponent(byte) ? this.#to("exponent") : this.#endNumber(byte);
       case "exponent":
         if (byte === plus || byte === minus) return this.#to("exponentSign");
@@ -217,7 +217,7 @@ export class JsonScanner {
       case "exponentSign":
         return isDigit(byte) ? this.#to("exponentDigits") : reject(byte, "in exponent of numeric literal");
       case "exponentDigits":
-        return isDigit(byte) ? "goesOn" : this.#endNumber(byte);
+        return isDigit(byte) ? "continues" : this.#endNumber(byte);
       default:
         return never(state);
     }
@@ -231,7 +231,7 @@ export class JsonScanner {
 
   #to(state: State): Step {
     this.#state = state;
-    return "goesOn";
+    return "continues";
   }
 }
 

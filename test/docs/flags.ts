@@ -20,7 +20,7 @@ An unknown flag makes the member exit with code 2. The subcommands have [their o
 const marks: Readonly<Record<Support, string>> = {
   implemented: "",
   inert: "**Ignored**",
-  refused: "**Rejected**",
+  rejected: "**Rejected**",
 };
 
 export function flagsPage(): Page {

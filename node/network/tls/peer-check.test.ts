@@ -43,7 +43,7 @@ test("a dialed peer is rejected if its certificate is for another address or fro
     /^rejected: x509: certificate is valid for 192\.0\.2\.1, not 127\.0\.0\.1$/,
   );
   const other = await TestCa.create(harness.dir, "other");
-  assert.match(await dial(harness, port, { trustedCaFile: other.caFile }), /^turned away/);
+  assert.match(await dial(harness, port, { trustedCaFile: other.caFile }), /^rejected/);
 });
 
 test("members found by DNS discovery may have certificates for their common domain", async (t) => {
