@@ -49,7 +49,9 @@ test("restore rejects invalid arguments with a specific message", () => {
     [["--to-time=2025-02-30T00:00:00Z"], /not "2025-02-30/],
     [["--to-time=2025-02-03T00:00:00"], /a time with a zone/],
     [["--to-time=2030-01-01T00:00:00Z"], /in the future/],
-    [["--to-time="], /choose what to restore/],
+    [["--to-time="], /--to-time is empty/],
+    [["--latest", "--timeline="], /--timeline is empty/],
+    [["--survivor", "--member="], /--member is empty/],
     [["--snapshot=a", "--timeline=2"], /--timeline needs/],
     [["--survivor", "--accept-behind"], /needs --survivor and --member/],
   ];

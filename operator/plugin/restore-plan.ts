@@ -33,6 +33,9 @@ export interface Plan {
 
 /** Reads the source of the restore from the flags. Throws UsageError. */
 export function targetOf(given: Arguments, nowMs: number): Target {
+  // An empty value, as from an unset variable, must not make the restore choose other data.
+  for (const name of ["snapshot", "to-time", "to-revision", "timeline", "member"])
+    if (given.text(name) === "") throw new UsageError(`--${name} is empty`);
   const chosen = given.oneOf("snapshot", "latest", "to-time", "to-revision", "survivor");
   const [timeMs, revision] = [given.timeMs("to-time", nowMs), given.integer("to-revision", 1)];
   const [timeline, member, name] = [
