@@ -40,7 +40,7 @@ export interface CommandLineInput {
   readonly readFile: (path: string) => Uint8Array;
 }
 
-/** The log settings that apply until the user's settings are parsed, or if those are invalid. */
+/** The log settings that apply until the user's settings are parsed, or when the user's settings are invalid. */
 export const defaultLog: LogConfig = {
   level: "info",
   format: "json",
@@ -93,7 +93,7 @@ function readBytes(path: string, readFile: CommandLineInput["readFile"]): Uint8A
   }
 }
 
-/** Returns the text of --version: etcd's four lines, because tools parse them, then our own. */
+/** Returns the text of --version: the four lines that etcd prints, which tools parse, and then the etcdlike version. */
 function versionText(given: Settings, environment: Environment): string {
   const wanted = given.get("compatible-version") ?? environment[environmentName("compatible-version")];
   const architectures: Readonly<Record<string, string>> = { x64: "amd64" };

@@ -12,7 +12,7 @@ function settingsOf(text: string, notices: Notice[] = []): Record<string, unknow
 const urlsOf = (value: unknown): readonly string[] =>
   (value as readonly { readonly text: string }[]).map(({ text }) => text);
 
-test("a key sets its flag with the type that it has in etcd", () => {
+test("parses the value of each key as the type that the key has in etcd", () => {
   const cases: [string, Record<string, unknown>][] = [
     ["name: m1", { name: "m1" }],
     ["Name: m1\nHEARTBEAT-INTERVAL: 50", { name: "m1", "heartbeat-interval": 50 }],
@@ -30,7 +30,7 @@ test("a key sets its flag with the type that it has in etcd", () => {
   for (const [text, expected] of cases) assert.deepEqual(settingsOf(text), expected, text);
 });
 
-test("accepts unambiguous values of a type that etcd rejects", () => {
+test("accepts a value whose type etcd would reject, if its meaning is unambiguous", () => {
   const cases: [string, Record<string, unknown>][] = [
     ["name: 007\ninitial-cluster-token: 1.50", { name: "007", "initial-cluster-token": "1.50" }],
     ["heartbeat-interval: '200'\npre-vote: 'false'", { "heartbeat-interval": 200, "pre-vote": false }],

@@ -99,7 +99,7 @@ function inByteOrder({ entries }: YamlMapping): readonly (readonly [string, Yaml
   return [...entries].sort(([a], [b]) => Buffer.compare(Buffer.from(a), Buffer.from(b)));
 }
 
-/** Returns the key for a flag's name within a section. Many files write "peer-client-cert-auth" there, for example. */
+/** Accepts a flag's full name as a key inside a section, because many files write "peer-client-cert-auth" there. */
 function flagKey(name: string): FileKey | undefined {
   const spec = sectionKeyPaths.has(name) ? flagTable.get(name) : undefined;
   return spec === undefined ? undefined : { kind: "flag", spec };

@@ -11,7 +11,7 @@ export interface SrvDiscovery {
   readonly serviceName: string;
 }
 
-/** v3 discovery: the members register in another etcd cluster, and wait until the cluster size stored there is reached. */
+/** v3 discovery: members register in another etcd cluster, and wait until the expected number have registered. */
 export interface ServiceDiscovery {
   readonly kind: "service";
   readonly token: string;

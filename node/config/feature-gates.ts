@@ -82,7 +82,7 @@ export const featureGates = {
   TxnModeWriteWithSharedBuffer: gate("BETA", true, "inert", "transactions do not use a shared buffer"),
 } as const;
 
-/** Every member accepts these gates, but its metrics list them only at cluster version 3.7. */
+/** Gates added in etcd 3.7. They are always accepted, but appear in the metrics only at cluster version 3.7. */
 export const gatesOf37: readonly string[] = ["FastLeaseKeepAlive", "PriorityRequest"];
 
 function gate(stage: GateSpec["stage"], fallback: boolean, support: Support, about: string): GateSpec {
@@ -114,7 +114,7 @@ export function parseGates(text: string): Parsed<ReadonlyMap<FeatureGate, boolea
   return { ok: true, value: gates };
 }
 
-/** Returns the value of every gate: its own, else that of AllAlpha or AllBeta for its stage, else the default. */
+/** Returns each gate's explicit value, else true if AllAlpha or AllBeta enables its stage, else its default. */
 export function resolveGates(named: ReadonlyMap<FeatureGate, boolean>): FeatureGates {
   const resolved = {} as Record<FeatureGate, boolean>;
   for (const [name, { stage, default: fallback }] of gateEntries) {

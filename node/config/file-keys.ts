@@ -64,8 +64,8 @@ const peerSecurity: Named = [
 ];
 
 /**
- * The section ClientTLSInfo or PeerTLSInfo, named after etcd's Go struct. Fields that the ordinary section also sets
- * are rejected, because that section overwrites them. The remaining fields have no other key.
+ * Returns the section ClientTLSInfo or PeerTLSInfo, named after etcd's Go struct. Fields that the section `sectionName`
+ * also sets are rejected, because it overwrites them. The remaining fields can only be set here.
  */
 function struct(side: "client" | "peer", sectionName: string): FileKey {
   return section([

@@ -26,9 +26,9 @@ export interface FlagSpec {
   /** One line for --help; for a flag that is not implemented, the reason. */
   readonly about: string;
   readonly choices?: readonly string[];
-  /** The current flag of which this is a deprecated alias. */
+  /** If this flag is a deprecated alias, the name of the flag that replaces it. */
   readonly aliasOf?: string;
-  /** The feature gate of which this is a deprecated alias. */
+  /** If this flag is a deprecated alias of a feature gate, the name of that gate. */
   readonly gate?: FeatureGate;
 }
 

@@ -303,7 +303,7 @@ const clusterFlags: readonly FlagSpec[] = [
 ];
 
 const ownFlags: readonly FlagSpec[] = [
-  // etcd has these two only in the configuration file.
+  // etcd accepts the next two settings only in the configuration file.
   flag(
     "client-cert-allowed-cn",
     "names",

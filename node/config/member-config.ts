@@ -94,7 +94,7 @@ export interface MemberConfig {
   readonly warningApplyDurationMs: number;
   /** The interval of the periodic corruption check; zero disables it. */
   readonly corruptCheckTimeMs: number;
-  /** The store is defragmented at startup only if that frees this much; undefined disables it. */
+  /** The store is defragmented at startup only if that frees at least this many bytes; undefined means never. */
   readonly bootstrapDefragmentBytes: number | undefined;
   /** The interval of the compaction hash check. */
   readonly compactHashCheckTimeMs: number;
@@ -185,7 +185,7 @@ export function buildConfig(settings: Settings, { notices, isFile }: ConfigSourc
     const set = formatDuration(compactHashCheckTimeMs);
     throw new ConfigError(`--compact-hash-check-time must be >0 (set to ${set})`);
   }
-  // As in etcd, a configuration file may keep the default of the advertised URLs.
+  // As in etcd, a configuration file may set listen-client-urls without advertise-client-urls.
   if (!isFile && settings.has("listen-client-urls") && !settings.has("advertise-client-urls")) {
     throw new ConfigError("--advertise-client-urls is required when --listen-client-urls is set explicitly");
   }
@@ -319,7 +319,7 @@ export async function checkOwnMember(
   if (notAdvertised.length > 0) {
     return `--initial-cluster has ${named(notAdvertised)} but missing from --initial-advertise-peer-urls=${sorted.join(",")} (${difference})`;
   }
-  // etcd lists all advertised URLs here, including those that --initial-cluster lacks.
+  // As in etcd, the message shows all advertised URLs under --initial-cluster, even those that the flag lacks.
   const notNamed = sorted.filter((url) => !own.includes(url));
   if (notNamed.length > 0) {
     return `--initial-advertise-peer-urls has ${notNamed.join(",")} but missing from --initial-cluster=${named(sorted)}`;

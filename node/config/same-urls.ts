@@ -25,7 +25,7 @@ export class SameUrls {
   readonly #log: Pick<Logger, "warn">;
   readonly #options: SameUrlsOptions;
   readonly #addresses = new Map<string, Promise<string>>();
-  /** Starts with the first DNS lookup. */
+  /** The deadline for all DNS lookups. It starts with the first lookup. */
   #deadline: AbortSignal | undefined;
 
   constructor(log: Pick<Logger, "warn">, options: SameUrlsOptions = optionsDefault) {

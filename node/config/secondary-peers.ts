@@ -1,5 +1,5 @@
-// A second set of peer settings, for the time in which some members use different peer TLS settings than this member's
-// primary ones: during a migration from etcd, or while peer TLS is being changed.
+// A second set of peer TLS settings, for members that cannot use this member's primary settings. It is needed during a
+// migration from etcd, or while peer TLS is being changed.
 
 import { reader } from "./flag-reader.ts";
 import { ConfigError, type Settings } from "./sources.ts";

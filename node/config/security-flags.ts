@@ -97,7 +97,7 @@ export const securityFlags: readonly FlagSpec[] = [
   ),
 ];
 
-/** secondary-peers.ts says what these are for. */
+/** The flags for the secondary peer TLS settings; see secondary-peers.ts. */
 export const secondaryPeerFlags: readonly FlagSpec[] = [
   flag(
     "secondary-listen-peer-urls",

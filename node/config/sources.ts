@@ -69,7 +69,7 @@ export function parseValue(spec: FlagSpec, text: string): Parsed<FlagValue> {
   }
 }
 
-/** Says whether the choice is checked here. etcd accepts any text for these two flags, and checks it later or never. */
+/** Returns false for the two flags whose value etcd does not check while parsing. It checks them later or never. */
 function isChecked(spec: FlagSpec): boolean {
   return spec.name !== "auto-compaction-mode" && spec.name !== "metrics";
 }
@@ -169,7 +169,7 @@ export function readEnvironment(
   for (const [variable, text] of Object.entries(environment)) {
     if (!variable.startsWith("ETCD_") || known.has(variable)) continue;
     const meant = text === undefined || text === "" ? undefined : intendedVariable(variable);
-    // Files for older releases set both the old and the current name, so the old name is accepted in that case.
+    // Environment files for older releases set both the old and the current name. The old name is accepted then.
     if (meant !== undefined && (environment[meant] ?? "") === "") {
       throw new ConfigError(`unknown environment variable ${variable}: did you mean ${meant}?`);
     }

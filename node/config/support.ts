@@ -27,7 +27,7 @@ function rejectUnsupported(settings: Settings): void {
 function noteInert(settings: Settings, notices: Notice[]): void {
   for (const [name, value] of settings) {
     const spec = flagTable.get(name);
-    // Flags for gates get their notice in `buildGates`.
+    // `buildGates` adds the notice for a flag that is an alias of a feature gate.
     if (spec?.support !== "inert" || spec.gate !== undefined || isSame(value, defaultOf(name))) continue;
     const reason = (flagTable.get(spec.aliasOf ?? "") ?? spec).about;
     notices.push(withoutEffect(name, reason));

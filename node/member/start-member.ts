@@ -54,7 +54,7 @@ export interface MemberOptions {
   /** Exits the process. */
   readonly onFatal: (error: FatalError) => never;
   readonly onUnexpected: (error: unknown) => never;
-  /** These wrap the log store and the engine that the replica uses. Without them the replica gets the plain ones. */
+  /** Optional wrappers for the log store and the engine that the replica uses. */
   readonly wrapLog?: (log: LogStore) => LogStore;
   readonly wrapEngine?: (engine: Engine) => Engine;
 }
@@ -90,7 +90,7 @@ export async function startMember(options: MemberOptions): Promise<RunningMember
       isOf37: gatesOf37.includes(name),
     })),
   });
-  // Replaced once the replica exists, which needs the log store first.
+  // This function is replaced once the replica exists. The replica can only be created after the log store.
   let isAlone = (): boolean => false;
   const logStore = new WorkerLogStore({
     isAlone: () => isAlone(),

@@ -13,7 +13,7 @@ export function onBusError(dataDir: string, exit: (error: FatalError) => never):
   try {
     koffi = loadKoffi();
   } catch {
-    // Without the optional package, the signal kills the process.
+    // Without the optional FFI package, the signal kills the process.
     return;
   }
   const handler = koffi.register(

@@ -15,7 +15,7 @@ const grpcTypes: Readonly<Record<MethodKind, string>> = {
   bidi: "bidi_stream",
 };
 
-/** Services that etcd omits from these metrics or does not have. Its alerts would count a closed stream as a failure. */
+/** Services that etcd lacks or omits from these metrics. etcd's alerts would count their closed streams as failures. */
 const unmeasured = new Set([
   "v3lockpb.Lock",
   "v3electionpb.Election",

@@ -1,5 +1,5 @@
 // Counters and histograms whose updates cost a few nanoseconds. prom-client's own instruments hash their labels at
-// every call, so only its registry is used, which prints these.
+// every update, so prom-client is used only for its registry, which prints the instruments defined here.
 
 import type { Metric } from "prom-client";
 import type { Counter, Histogram } from "../lib/metrics.ts";

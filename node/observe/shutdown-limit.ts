@@ -5,8 +5,8 @@ import { constants } from "node:os";
 import { type Koffi, loadKoffi } from "./system-library.ts";
 
 /**
- * Calls `onTimeout` if the process still runs after `seconds`. A timer cannot fire while the main thread is blocked, as
- * it is when the exit waits for a thread. So after 1.25 times that time, the kernel kills the process with SIGALRM.
+ * Calls `onTimeout` if the process still runs after `seconds`. A timer cannot fire while the main thread is blocked,
+ * for example waiting for a thread at exit, so the kernel kills the process with SIGALRM after 1.25 times `seconds`.
  */
 export function limitShutdown(seconds: number, onTimeout: (error: Error) => void): void {
   setTimeout(() => onTimeout(new Error(`the shutdown did not finish within ${seconds} s`)), seconds * 1000);
@@ -14,7 +14,7 @@ export function limitShutdown(seconds: number, onTimeout: (error: Error) => void
   try {
     library = loadKoffi().load(null);
   } catch {
-    // Without the optional package, only the timer bounds the shutdown.
+    // Without the optional FFI package, only the timer bounds the shutdown.
     return;
   }
   const defaultAction = null;

@@ -40,7 +40,7 @@ export interface StatusReading {
   readonly authRevision: number;
 }
 
-/** Returns the gauges. Each of them calls `latest`. */
+/** Returns the gauges, which read their values from `latest`. */
 export function statusFamilies(latest: () => StatusReading): readonly Family[] {
   const unlabelled: readonly (readonly [string, string, (status: StatusReading) => number])[] = [
     ["etcd_server_has_leader", "Whether the member knows a leader.", (s) => Number(s.hasLeader)],

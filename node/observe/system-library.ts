@@ -15,7 +15,7 @@ export interface Koffi {
   register(callback: () => void, type: unknown): unknown;
 }
 
-/** Throws an Error if the optional package is not installed. */
+/** Throws an Error if the optional koffi package is not installed. */
 export function loadKoffi(): Koffi {
   const name = `@koromix/koffi-linux-${process.arch}`;
   try {

@@ -70,7 +70,7 @@ test("every message encodes to the same bytes as with protobuf-es", () => {
   }
 });
 
-test("truncated or corrupted bytes give the same value or a WireError from both codecs", () => {
+test("the hand-written and generic codecs give the same value or WireError for truncated or corrupted bytes", () => {
   const random = new SeededRandom(3);
   for (const name of ["KeyValue", "PutRequest", "RangeRequest", "TxnRequest", "WatchRequest"] as const) {
     const schema = schemas.find((candidate) => candidate.name === name) as DescMessage;

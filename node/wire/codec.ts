@@ -97,7 +97,7 @@ interface FieldPlan {
   readonly isPacked: boolean;
   /** The name of the oneof that the field belongs to, or undefined. */
   readonly oneof: string | undefined;
-  /** True for proto2 scalars that Go holds without presence: they are written even when zero. */
+  /** True for proto2 scalars that are not pointers in Go's structs. They are written even when zero. */
   readonly isAlwaysWritten: boolean;
   /** True when an absent field differs from a zero one. */
   readonly hasPresence: boolean;
@@ -171,7 +171,7 @@ function planOf(message: DescMessage): MessagePlan {
     const field = member.kind === "oneof" ? undefined : plan.byNumber.get(member.number);
     plan.blank[member.localName] = field === undefined ? undefined : zeroOf(field);
   }
-  // An object filled property by property becomes a slow dictionary; a copy of it does not.
+  // V8 turns an object that is filled property by property into a slow dictionary. A copy has fast properties.
   plan.blank = { ...plan.blank };
   return plan;
 }

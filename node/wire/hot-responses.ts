@@ -166,7 +166,7 @@ type Events = OutgoingWatchResponse["events"];
 /** Shorter event lists are copied event by event, which is cheaper than allocating a shared buffer. */
 const sharedEventsMin = 8;
 
-/** Caches the encoding of each event list. Caching only the last is not enough, as streams with other lists interleave. */
+/** Caches the encoding of each event list. A cache of only the last list would miss when watch streams interleave. */
 const encodedLists = new WeakMap<Events, Uint8Array>();
 
 /** Returns the `events` fields of a response, encoded one after the other. Callers with the same list share the bytes. */

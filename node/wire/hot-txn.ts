@@ -233,7 +233,7 @@ function writeCompare(target: Uint8Array, offset: number, compare: Compare): num
   const { rangeEnd } = compare;
   if (rangeEnd.length === 0) return at;
   target[at] = rangeEndTagBytes[0];
-  // writeFieldStart only writes one-byte tags, so its tag is a placeholder that the real tag's second byte overwrites.
+  // writeFieldStart writes a one-byte placeholder tag, which is then overwritten with the real tag's second byte.
   const start = writeFieldStart(target, at + 1, 0, rangeEnd.length);
   target[at + 1] = rangeEndTagBytes[1];
   target.set(rangeEnd, start);

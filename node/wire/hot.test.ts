@@ -83,7 +83,7 @@ function rounds(seed: number, body: (random: Random) => void): void {
   for (let round = 0; round < 300; round++) body(random);
 }
 
-test("a KeyValue encodes as with the generic codec, and a scan finds its fields", () => {
+test("a KeyValue encodes as with the generic codec, and KeyValueScan finds its fields", () => {
   rounds(1, (random) => {
     const kv = drawKeyValue(random);
     const bytes = encodeKeyValue(kv);
@@ -93,7 +93,7 @@ test("a KeyValue encodes as with the generic codec, and a scan finds its fields"
   });
 });
 
-test("a scan copies nothing", () => {
+test("KeyValueScan returns the key and value without copying them", () => {
   const bytes = encodeKeyValue(codecs.KeyValue.create({ key: utf8("key"), value: utf8("value") }));
   const scan = new KeyValueScan(bytes);
   assert.equal(scan.key.buffer, bytes.buffer);
@@ -101,7 +101,7 @@ test("a scan copies nothing", () => {
   assert.deepEqual(bytes.subarray(scan.valueStart, scan.valueEnd), utf8("value"));
 });
 
-test("dropping the value keeps every other field", () => {
+test("withoutValue keeps every other field of a KeyValue", () => {
   rounds(2, (random) => {
     const kv = drawKeyValue(random);
     const bare = genericCodecs.KeyValue.encode({ ...kv, value: emptyBytes });
@@ -109,7 +109,7 @@ test("dropping the value keeps every other field", () => {
   });
 });
 
-test("a range spliced from stored bytes equals one encoded from values", () => {
+test("a range response built from stored KeyValue bytes equals the response encoded from objects", () => {
   rounds(3, (random) => {
     const kvs = drawList(random, drawKeyValue);
     const header = random.below(8) === 0 ? undefined : drawHeader(random);
@@ -162,7 +162,7 @@ test("a shared range is encoded once, and its responses share every piece but th
   }
 });
 
-test("a watch response spliced from events encoded once equals one encoded from values", () => {
+test("a watch response built from pre-encoded events equals the response encoded from objects", () => {
   rounds(4, (random) => {
     const events = Array.from({ length: random.below(16) }, () => drawEvent(random));
     const response = {
@@ -181,7 +181,7 @@ test("a watch response spliced from events encoded once equals one encoded from 
   });
 });
 
-test("an event spliced from stored bytes equals one encoded from values", () => {
+test("an event built from stored KeyValue bytes equals the event encoded from objects", () => {
   rounds(5, (random) => {
     const event = drawEvent(random);
     const spliced = {
@@ -278,7 +278,7 @@ test("a transaction's Raft entry encodes as with the generic codec", () => {
   });
 });
 
-test("a transaction response spliced from stored bytes equals one encoded from values", () => {
+test("a transaction response built from stored KeyValue bytes equals the response encoded from objects", () => {
   rounds(9, (random) => {
     const kvs = drawList(random, drawKeyValue);
     const response = (stored: boolean): OutgoingTxnResponse => {

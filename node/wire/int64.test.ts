@@ -60,7 +60,7 @@ test("numbers and ids are written as the varint of their two's complement", () =
   }
 });
 
-test("a saturated number is encoded as the int64 limit that a client may have sent", () => {
+test("encodes +-MAX_SAFE_INTEGER as the int64 limits, so that those limits round-trip", () => {
   const target = new Uint8Array(16);
   for (const [bound, sent] of [
     [Number.MAX_SAFE_INTEGER, 2n ** 63n - 1n],
@@ -72,7 +72,7 @@ test("a saturated number is encoded as the int64 limit that a client may have se
   }
 });
 
-test("random numbers round-trip through their two halves", () => {
+test("random numbers round-trip through their 32-bit halves", () => {
   const random = new SeededRandom(7);
   for (let i = 0; i < 1_000; i++) {
     const magnitude = random.bits32() * 2 ** random.below(21);

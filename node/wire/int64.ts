@@ -1,9 +1,9 @@
 // The only place where 64-bit wire integers become numbers and back.
 //
-// Values that the cluster counts are `number`s. Inbound values beyond +-MAX_SAFE_INTEGER saturate: no stored value ever
-// equals the bound, so every comparison with a client's integer keeps its exact result. Outbound, a number is split
-// into two 32-bit halves without creating a bigint; saturated values are encoded as the int64 limits, so that a client
-// that sent one gets it back. IDs are bigints and pass through unchanged.
+// Counters such as revisions are `number`s. Inbound values saturate at +-MAX_SAFE_INTEGER. No stored value reaches that
+// limit, so every comparison with a client's integer keeps its exact result. An outbound number is split into two
+// 32-bit halves without creating a bigint; saturated values are encoded as the int64 limits, so that a client that sent
+// an int64 limit gets it back. IDs are bigints and pass through unchanged.
 
 import { assert } from "../lib/assert.ts";
 
@@ -27,7 +27,7 @@ export function highHalf(value: number): number {
 export function saturatedInt64(low: number, high: number): number {
   const signedHigh = high | 0;
   if (signedHigh >= unsafeHigh) return Number.MAX_SAFE_INTEGER;
-  // -2^53 itself is one below the bound, so the lowest exact value is -2^53 + 1.
+  // -2^53 is just below MIN_SAFE_INTEGER, so the lowest exact value is -2^53 + 1.
   if (signedHigh < -unsafeHigh || (signedHigh === -unsafeHigh && low === 0)) return Number.MIN_SAFE_INTEGER;
   return signedHigh * two32 + low;
 }

@@ -295,7 +295,7 @@ function bytesOf(text: string): Uint8Array | undefined {
   return Buffer.from(compact, "base64");
 }
 
-/** Returns the number at the start of a string. As in Go, text may follow that does not continue the number. */
+/** Returns the number at the start of a string. As in Go, other text may follow it after a delimiter. */
 function leadingNumber(text: string): string {
   return /^-?(?:0|[1-9]\d*)(?:\.\d+)?(?:e[+-]?\d+)?(?![\w.+-])(?=.*\S$|$)/is.exec(text)?.[0] ?? "";
 }

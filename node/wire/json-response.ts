@@ -28,7 +28,7 @@ export class JsonText {
   readonly #pieces: Pieces;
   /** Reads the piece of the message that is being converted. */
   #reader = new Reader(emptyBytes);
-  /** The size of the pieces that are still to come. */
+  /** The number of message bytes that have not been read from `pieces` yet. */
   #missingBytes: number;
   readonly #quoted: (text: string) => string;
   readonly #frames: Frame[] = [];

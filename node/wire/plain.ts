@@ -4,7 +4,7 @@
 import type { Message } from "@bufbuild/protobuf";
 import type { LeaseId, NodeId } from "../lib/ids.ts";
 
-/** 64-bit fields that hold an opaque identity instead of something the cluster counts. */
+/** The 64-bit fields that hold an opaque ID, and not a counter such as a revision. */
 export const idFields = [
   "ID",
   "clusterId",

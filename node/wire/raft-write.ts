@@ -29,7 +29,7 @@ import type {
 } from "./raft.ts";
 import { confChangeTypes, messageTypes } from "./raft.ts";
 
-/** The wire number of an entry type is its position in this list. The same holds for the list below. */
+/** The wire number of an entry type is its position in this list. The same holds for `confChangeTransitions`. */
 export const entryTypes = ["EntryNormal", "EntryConfChange", "EntryConfChangeV2"] as const;
 
 export const confChangeTransitions = [

@@ -13,7 +13,7 @@ const wireGroup = 3;
 const wireGroupEnd = 4;
 const wireFixed32 = 5;
 
-/** The highest field number that protobuf allows. No message has such a field. */
+/** The highest field number that protobuf allows. No message uses it, so larger field numbers are clamped to it. */
 const fieldNumberMax = 2 ** 29 - 1;
 
 export class Reader {

@@ -83,7 +83,7 @@ function opText(op: Part): string {
     .join("");
 }
 
-/** Operations with a custom format, because their printed fields differ from the request's or it has secrets. */
+/** Operations with a custom format, because they contain secrets or their printed fields differ from the request's. */
 const operations: Readonly<Record<string, (fields: ReadonlyMap<string, string>) => string>> = {
   lease_grant: (fields) => `ttl:${fields.get("TTL") ?? 0}-second id:${hexLease(fields)}`,
   lease_revoke: (fields) => `id:${hexLease(fields)}`,

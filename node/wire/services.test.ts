@@ -24,7 +24,7 @@ test("the table holds the methods of all services", () => {
   assert.equal(methodByPath.size, methods.length);
 });
 
-test("streaming kinds are those of the protocol", () => {
+test("each streaming method has the stream kind that the protocol defines", () => {
   const streaming = methods.filter(({ kind }) => kind !== "unary").map(({ path, kind }) => `${path} ${kind}`);
   assert.deepEqual(streaming, [
     "/etcdserverpb.KV/RangeStream serverStream",

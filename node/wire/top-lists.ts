@@ -10,7 +10,7 @@ export type TopLists = Omit<TopResponse, "header" | "windowMs">;
 /** The default and maximum length of the lists. */
 export const topLimits = { usual: 10, max: 100 } as const;
 
-/** Returns the `limit` largest entries of each list. Traffic is summed; keys and watchers keep their highest figures. */
+/** Returns the `limit` largest entries of each list. Merging sums traffic, and takes the maximum for keys and watchers. */
 export function mergeTop(tops: readonly TopLists[], limit: number): TopLists {
   const merged = <Item>(list: (top: TopLists) => readonly Item[], rules: MergeRules<Item>): Item[] =>
     merge(tops.flatMap(list), rules).slice(0, limit);

@@ -181,7 +181,7 @@ class Reader {
     return entries;
   }
 
-  /** Returns the mappings that a "<<" merges. Where several have a key, the first must win, so the list is reversed. */
+  /** Returns the mappings that "<<" merges, in reverse order, so that the first mapping wins for a duplicate key. */
   #merged({ key, value }: Pair<Node | null, Node | null>): readonly YamlMapping[] {
     const read = this.read(value);
     const mappings = read.kind === "list" && !isAlias(value) ? read.items.toReversed() : [read];

@@ -9,7 +9,7 @@ import { Slots } from "../../api/limits/slots.ts";
 import type { Logger } from "../../lib/log.ts";
 import { bytesOfString } from "../../lib/text/go-string.ts";
 
-/** bcrypt ignores all further bytes, so two longer passwords could count as the same. */
+/** bcrypt ignores bytes beyond this length, so two longer passwords could have the same hash. */
 const passwordBytesMax = 72;
 const costDefault = 10;
 const costMin = 4;
@@ -17,8 +17,8 @@ const costMax = 31;
 /** The pool has 4 threads. At least one stays free, because the pool also serves file reads and DNS lookups. */
 const runningMax = Math.max(1, Math.min(3, availableParallelism() - 1));
 /**
- * Further requests are rejected. At the default cost, a full queue is about a minute of work, which is longer than any
- * client waits.
+ * The limit of queued requests; further requests are rejected. At the default bcrypt cost, a full queue is about a
+ * minute of work, which is longer than any client waits.
  */
 const waitingMax = 1000;
 
@@ -55,7 +55,7 @@ export class BcryptPasswords implements Passwords {
   async matches(password: string, known: Uint8Array | undefined, client: Client): Promise<boolean> {
     const bytes = bytesOfString(password);
     if (known !== undefined) return this.#run(({ verify }) => verify(bytes, known), client);
-    // An unknown user takes as long as a known user, so that timing does not reveal whether a name exists.
+    // Checking an unknown user takes as long as checking a known user, so timing does not reveal which names exist.
     this.#dummyHash ??= this.hash("");
     const dummyHash = await this.#dummyHash;
     await this.#run(({ verify }) => verify(bytes, dummyHash), client);

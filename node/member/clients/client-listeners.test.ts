@@ -78,7 +78,7 @@ test("each listen flag serves its own kind of traffic", async () => {
   }
 });
 
-test("one listener serves both gRPC and HTTP, even on a stale unix socket", async () => {
+test("one listener serves both gRPC and HTTP, and replaces a stale unix socket file", async () => {
   const dir = mkdtempSync(join(tmpdir(), "etcdlike-listen-"));
   const path = join(dir, "client.sock");
   const config = configOf(`--listen-client-urls=unix://${path}`, `--advertise-client-urls=unix://${path}`);

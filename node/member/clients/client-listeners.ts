@@ -17,7 +17,7 @@ export interface ListenerServers {
   readonly http: MemberHttpServer;
   /** Serves --listen-metrics-urls. */
   readonly metrics: MemberHttpServer;
-  /** Serve the HTTP and metrics routes over HTTP/2, which clients can negotiate over TLS. Unused without TLS. */
+  /** The servers for the HTTP and metrics routes over HTTP/2, which clients can negotiate over TLS. Unused without TLS. */
   readonly overHttp2: { readonly http: GrpcServer; readonly metrics: GrpcServer };
   /** The credentials for https and unixs URLs; undefined without a certificate. */
   readonly tls: Credentials | undefined;
@@ -42,7 +42,7 @@ interface Binding {
   readonly traffic: Traffic;
 }
 
-/** Opens every client and metrics listener, or none: fails with the first address that cannot be bound. */
+/** Opens all client and metrics listeners. If an address cannot be bound, closes the others and rejects. */
 export async function openListeners(
   config: MemberConfig,
   { grpc, http, metrics, overHttp2, tls, connections }: ListenerServers,

@@ -5,15 +5,15 @@
 import type { Server, Socket } from "node:net";
 import type { Logger } from "../../lib/log.ts";
 
-/** The kind of caller at a listener. Other members are still accepted when clients are rejected. */
+/** Who connects to a listener. Peers are still accepted after the limit for clients is reached. */
 export type Caller = "client" | "member";
 
-/** Clients never get the last 150 descriptors, as in etcd. If the limit is small, they get a quarter of it. */
+/** Clients cannot use the last 150 descriptors, as in etcd, but can always use a quarter of the descriptor limit. */
 const reservedFromClients = 150;
 /**
- * Clients and peers together never get the last 100 descriptors. If the limit is small, they get half of it. An idle
- * member has 40 descriptors open, and 75 while it defragments and sends 4 snapshots. The rest is for outgoing peer
- * connections.
+ * Clients and peers together cannot use the last 100 descriptors, but can always use half of the descriptor limit. An
+ * idle member has 40 descriptors open, and 75 while it defragments and sends 4 snapshots. The rest of the reserve is
+ * for outgoing peer connections.
  */
 const reservedFromAll = 100;
 /** The warning is logged again only after the connection count has fallen below this fraction of the limit. */

@@ -202,7 +202,7 @@ test("returns 405 for a POST to a GET route, regardless of its content type and 
   }
 });
 
-test("over HTTP/2, responds when the request has ended, or earlier if its body is too large", async () => {
+test("over HTTP/2, responds only after the whole request has arrived, unless its body is too large", async () => {
   const client = await RawClient.open(port);
   const fields = { ":method": "POST", ":path": "/version", "content-type": "text/plain", te: "" };
   client.headers(1, "", { fields });

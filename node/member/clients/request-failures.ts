@@ -1,4 +1,4 @@
-// Decides whether an unexpected exception during a client request fails that request or exits the member.
+// Decides whether an unexpected exception during a client request fails only that request or makes the member exit.
 
 import { isFatalToMember } from "../../lib/broken-state.ts";
 import type { Logger } from "../../lib/log.ts";

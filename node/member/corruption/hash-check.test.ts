@@ -110,7 +110,7 @@ test("the periodic check raises one alarm for a mismatching follower, or for the
   }
 });
 
-test("the compaction check raises alarms for members that differ from the majority, or for member 0 without a majority", async () => {
+test("the compaction check raises alarms for members that differ from the majority, or for member ID 0 if there is no majority", async () => {
   const compactions = [{ hash: good, compactRevision: 10, hashRevision: 20 }];
   const other = hashOf({ hash: bad });
   const third = hashOf({ hash: 9 });

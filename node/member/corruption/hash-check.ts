@@ -164,8 +164,8 @@ export class HashCheck {
   }
 
   /**
-   * Compares only the newest compaction, and only once. A restarted member has lost that hash, and has to read its
-   * whole store to respond.
+   * Compares only the newest compaction, and only once, because a peer that has restarted has lost its compaction hash
+   * and has to read its whole store to respond.
    */
   async newestCompaction(): Promise<void> {
     const { compactionHashes, peerHashes } = this.#ports;

@@ -10,7 +10,7 @@ import { siblingModule } from "../../lib/sibling-module.ts";
 import type { FailpointWorkerData, FromFailpointWorker } from "./failpoint-worker.ts";
 import { isFailpoint, parseFailpoints } from "./registry.ts";
 
-/** Resolves when the failpoints can be set. Must run before the member's threads start, because they inherit them. */
+/** Resolves when failpoints can be set. Call it before other threads start, since threads inherit the failpoints. */
 export async function openFailpoints(environment: Environment, log: Logger): Promise<void> {
   const { GOFAIL_HTTP: http = "", GOFAIL_FAILPOINTS: text = "" } = environment;
   if (http === "" && text === "") return;

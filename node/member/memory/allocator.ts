@@ -1,5 +1,5 @@
-// Returns freed memory from the C allocator to the OS. A function is a no-op if the C library lacks it (only glibc has
-// them all), or if the optional FFI package is missing.
+// Returns freed memory from the C allocator to the OS. Each function here is a no-op if the C library lacks the call
+// that it needs (only glibc has all of them), or if the optional FFI package is missing.
 
 import { loadKoffi } from "../../observe/system-library.ts";
 
@@ -15,8 +15,8 @@ let madvise: ((address: number, bytes: number, advice: number) => number) | unde
 let trim: ((keptBytes: number) => number) | undefined;
 
 /**
- * Returns the memory of freed buffers to the OS. Otherwise the allocator keeps all memory below a live buffer: half of
- * its total after a load with values of a few kilobytes. Takes up to tens of milliseconds.
+ * Returns the memory of freed buffers to the OS, which takes up to tens of milliseconds. Otherwise the allocator keeps
+ * all free memory below a live buffer: half of its heap after a workload with values of a few kilobytes.
  */
 export function returnFreedMemory(): void {
   trim ??= libraryFunction("int malloc_trim(size_t)");
@@ -24,16 +24,16 @@ export function returnFreedMemory(): void {
 }
 
 /**
- * Returns large buffers to the OS as soon as they are freed, which slows down later allocations. Otherwise the
- * allocator keeps twice the largest buffer that it has seen, for every thread.
+ * Makes the allocator return large buffers to the OS as soon as they are freed, which slows down later allocations. By
+ * default it keeps, for every thread, twice the size of the largest buffer so far.
  */
 export function unmapLargeBuffers(): void {
   libraryFunction("int mallopt(int, int)")(mapThresholdOption, mapThresholdBytes);
 }
 
 /**
- * Drops mapped file pages from the RSS. The mapping must be shared or unmodified, since this destroys the contents of
- * any other memory.
+ * Drops mapped file pages from the RSS. The address range must be a shared or unmodified file mapping, because
+ * MADV_DONTNEED destroys the contents of any other memory.
  */
 export function dropPages(address: number, bytes: number): void {
   advise(address, bytes, notNeeded);

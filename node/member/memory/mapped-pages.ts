@@ -1,17 +1,17 @@
-// Drops pages of the store's file from the resident set (RSS). Every page that LMDB has read counts there, and its neighbours
-// too, so in time the whole store would, and operators size their machines by that number. The pages stay in the page cache;
-// the next access to one costs a few microseconds more.
+// Drops pages of the store's file from the resident set (RSS). Every page that LMDB has read, and its neighbours, count
+// towards the RSS, so it would grow to the size of the store, and users size their machines by the RSS. Dropped pages
+// stay in the page cache; the next access to such a page costs a few microseconds more.
 //
-// On a page fault the kernel also reads the neighbouring pages, often 512 KiB. That warms up a store that fits in memory. For a larger one it
-// makes every miss slower and evicts the key index, so it is turned off.
+// On a page fault the kernel also reads ahead, often 512 KiB, which warms up a store that fits in memory. For a larger
+// store, read-ahead makes every miss slower and evicts the key index, so it is turned off.
 
 import { readFileSync, realpathSync, statSync } from "node:fs";
 import { exceedsMemory, mebibyte } from "../../lib/memory-limit.ts";
 import { dropPages, stopReadAhead } from "./allocator.ts";
 
 /**
- * A sweep of the file starts when the file-backed RSS has grown by this much since the last sweep. A busy member keeps
- * more, so that it does not fault the same pages in again every second.
+ * A sweep of the file starts when the file-backed RSS has grown by this much since the last sweep. The threshold is
+ * higher for a busy member, so that it does not fault the same pages in again every second.
  */
 const newBytesMax = { idle: 16 * mebibyte, busy: 128 * mebibyte } as const;
 /** Dropping this much takes up to a millisecond. */
@@ -23,7 +23,7 @@ export class MappedPages {
   #bytesAfterSweep = residentFileBytes();
   /** The file offset at which the sweep continues; 0 between sweeps. */
   #offset = 0;
-  /** True if the sweep started above even the limit for a busy member. */
+  /** True if the RSS growth that started this sweep exceeded even `newBytesMax.busy`. */
   #isUrgent = false;
 
   readonly #isLarge: typeof exceedsMemory;

@@ -11,14 +11,14 @@ import { fitToMemory, mebibyte, memoryLimitBytes } from "../../lib/memory-limit.
 const memoryDivisor = 8;
 const bytesMin = 64 * mebibyte;
 const bytesMax = 512 * mebibyte;
-/** A response that is alone in the pool may use the memory limit, or the heap limit, divided by these numbers. */
+/** The only response in a pool may grow to the memory limit or the heap limit, divided by these numbers. */
 const loneMemoryDivisor = 4;
 const loneHeapDivisor = 2;
 const heapDivisor = 4;
-/** The memory of a busy member without any responses. Responses get at most half of the rest. */
+/** The memory that a busy member needs apart from responses. Responses get at most half of the remaining memory. */
 const memberBytes = 96 * mebibyte;
 const headroomBytesMin = 8 * mebibyte;
-/** The reserve for small responses is the pool divided by this number, in addition to the pool. */
+/** Small responses have a reserve in addition to the pool. Its size is the pool's size divided by this number. */
 const reserveDivisor = 8;
 
 export function responseBudgets(): ResponseBudgets {
@@ -43,7 +43,7 @@ function responseLimits(): Record<keyof ResponseBudgets, BudgetLimits> {
   };
 }
 
-/** With the full budget, a scan measures a million versions per pass. 1 scan may run at 128 MiB, and 4 from 512 MiB on. */
+/** With 32 MiB, a scan measures a million versions per pass. 1 scan may run at a 128 MiB limit, and 4 from 512 MiB. */
 export function usageScanLimits(): ScanLimits {
   return { bytesMax: fitToMemory(32 * mebibyte), countMax: Math.min(4, fitToMemory(16)) };
 }
@@ -58,13 +58,13 @@ export function replicaSizes(): Pick<
     responseBytesMax: objects.loneBytesMax + objects.reserveBytes,
     // A quarter of Raft's limit for uncommitted entries.
     catchupBytesMax: fitToMemory(64 * mebibyte),
-    // More than is written while a snapshot of a few gigabytes is sent.
+    // This exceeds what the cluster writes while a snapshot of a few gigabytes is sent.
     pinnedBytesMax: fitToMemory(512 * mebibyte),
     // Handing over a flush of twice this size would block the main thread for 200 ms.
     flushBytesMax: fitToMemory(16 * mebibyte),
-    // A round of 16 MiB postpones about 200,000 index updates of short keys. Dozens of them share a page in a store
-    // with a million keys, and several with 10 million. A longer round would save more, but a stopping member has to
-    // write all postponed updates before it is killed: 80 MB of pages with a million keys, 400 MB with 10 million.
+    // A round of 16 MiB postpones about 200,000 index updates of short keys: dozens per index page with a million keys,
+    // and several with 10 million. A longer round would save more page writes, but a stopping member must write all
+    // postponed updates before it is killed: 80 MB of pages with a million keys, 400 MB with 10 million.
     postponing: { changesMin: 1000, roundBytes: fitToMemory(16 * mebibyte) },
   };
 }

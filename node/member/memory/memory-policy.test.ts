@@ -102,7 +102,7 @@ test("an idle member is checked 5 times per second, and runs no GC", () => {
   assert.deepEqual([check.length, young, all], [52, [], []]);
 });
 
-test("under a low memory limit, every check caps garbage, and full GCs are spaced out only from 512 MiB on", () => {
+test("under a low memory limit, every check caps garbage, and heap growth is set only if the limit is at least 512 MiB", () => {
   const low = run({ ...fullLoad, limit: 128, dropped: 100 });
   assert.deepEqual([low.cap.length, low.spacing.length], [1_000, 0]);
   assert.equal(run({ limit: 512 }).spacing.length, 20);
@@ -131,7 +131,7 @@ test("does not shrink a small heap", () => {
   assert.deepEqual(shrinksOf({ youngResident: 1 }), []);
 });
 
-test("runs only one full GC for buffers, since the remaining buffers are live", () => {
+test("runs only one full GC for buffers that turn out to be live", () => {
   assert.deepEqual(shrinksOf({ youngResident: 1, buffers: 500 }), [20]);
 });
 

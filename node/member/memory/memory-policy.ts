@@ -1,6 +1,6 @@
-// Decides when a running member collects garbage and returns memory to the system. V8, the C library and the kernel each
-// keep memory in order to be faster. That pays under full load, but gets a member killed under a low limit, and operators
-// size their machines by what they see. One timer drives all decisions; it slows down while the member is idle.
+// Decides when a running member collects garbage and returns memory to the OS. V8, the C library and the kernel each
+// keep spare memory for speed. That helps under full load, but gets a member OOM-killed under a low memory limit, and
+// users size their machines by the RSS. One timer drives all decisions; it slows down while the member is idle.
 //
 // | every        | decision                                                                    |
 // |--------------|-----------------------------------------------------------------------------|
@@ -19,22 +19,22 @@ import { quickHeapBytesMax } from "../../lib/memory/garbage.ts";
 import { mebibyte } from "../../lib/memory-limit.ts";
 import type { ProcessMemory } from "./process-memory.ts";
 
-/** Below this limit, V8's own collections may come too late. */
+/** Below this memory limit, V8's own GCs may run too late. */
 const lowLimitBytes = 1024 * mebibyte;
 /** Below this limit, freeing memory for a new thread is worth a pause of the main thread. */
 const tightLimitBytes = 256 * mebibyte;
-/** From this limit on, some tens of megabytes of dead objects are worth the full collections that they save. */
+/** At or above this memory limit, the heap may hold tens of megabytes of garbage in exchange for fewer full GCs. */
 const heapGrowthLimitBytes = 512 * mebibyte;
 /** The main thread counts as busy from this utilization on. */
 const busyShareMin = 0.75;
 
 /**
- * V8 runs a minor GC when the young generation is full, which may be 128 MiB, and dead buffers wait as long. When they have
- * grown by some tens of megabytes it runs a full GC instead, at about fifty times the cost.
+ * V8 runs a minor GC only when the young generation (up to 128 MiB) is full, so dead buffers stay until then. Once
+ * buffers have grown by tens of megabytes, V8 runs a full GC instead, at about 50 times the cost.
  */
 const early = {
   newBufferBytesMax: 8 * mebibyte,
-  /** This bound saves memory but not CPU, so it applies only while the member is not busy. */
+  /** A minor GC at this young generation size saves memory but not CPU, so it runs only while the member is not busy. */
   youngBytesMax: 4 * mebibyte,
   /** A member that allocates less than this between two checks is idle. */
   idleBytesMax: 256 * 1024,
@@ -45,12 +45,12 @@ const early = {
 const capped = { idleBytesMax: 128 * 1024, checkMs: { busy: 10, idle: 50 } } as const;
 
 const growthCheckMs = 500;
-/** Writes to random keys map hundreds of megabytes a second, which makes the next check urgent. */
+/** Writes to random keys map hundreds of megabytes of store pages per second. The urgent interval applies then. */
 const pagesCheckMs = { usual: 1_000, urgent: 20 } as const;
 /** The interval of malloc_trim. The allocator would otherwise keep tens of megabytes from JIT compilation and peak load. */
 const trimMs = 3_000;
 
-/** V8 leaves the young generation at its peak size after a load, and dead buffers in place until new ones are allocated. */
+/** After a load, V8 keeps the young generation at its peak size, and frees dead buffers only when it allocates more. */
 const shrinking = {
   checkMs: 10_000,
   /** Shrinking blocks the main thread for tens of milliseconds, so it waits for this many quiet checks in a row. */
@@ -70,7 +70,7 @@ export class MemoryPolicy {
   #timer: Timer;
   #lastBufferBytes = 0;
   #lastYoungBytes = 0;
-  /** The minimum of the buffer memory since the last minor GC. */
+  /** The lowest total size of buffers since the last minor GC. */
   #leastBufferBytes = 0;
   /** True if buffers have triggered a minor GC since the heap growth was last set. */
   #dropsBuffersFast = false;
@@ -140,7 +140,7 @@ export class MemoryPolicy {
     this.#lastBufferBytes = bytes;
     this.#lastYoungBytes = youngBytes;
     this.#leastBufferBytes = Math.min(this.#leastBufferBytes, bytes);
-    // Where objects are allocated faster than buffers, V8 collects soon enough, and more of them are dead by then.
+    // If objects are allocated faster than buffers, V8's own minor GC runs soon enough, and finds more dead objects.
     const isForBuffers = bytes - this.#leastBufferBytes > Math.max(early.newBufferBytesMax, youngBytes);
     if (isForBuffers || (!isBusy && youngBytes > early.youngBytesMax)) {
       memory.minorGc();

@@ -33,7 +33,7 @@ export class AutoPromoter {
     this.#stopped.abort();
   }
 
-  /** Promotes one learner at a time, because the next promotion is checked against the quorum that this one changes. */
+  /** Promotes one learner at a time, because each promotion changes the quorum that the next is checked against. */
   async #promote(): Promise<void> {
     const id = this.#cluster.caughtUpLearner();
     if (id === undefined) return;

@@ -93,8 +93,8 @@ async function newCluster(config: MemberConfig, calls: PeerCalls, log: Logger): 
   // The other members of a new cluster are usually not up yet, which is no reason for a warning.
   const running = await clusterAt(others, calls, silentLogger);
   const isOther = running !== undefined && running.clusterId !== clusterId;
-  // If a member of another cluster has this member's URLs, this member replaces it, unless --exit-on-cluster-mismatch
-  // is set.
+  // A member of another cluster may have the same peer URLs. This member is taken to replace that member, unless
+  // --exit-on-cluster-mismatch is set.
   const isReplacing = isOther && !config.exitOnClusterMismatch;
   const known = running?.members.find(
     ({ id, peerUrls }) => id === own.id || (!isReplacing && isSameList(peerUrls, own.peerUrls)),

@@ -4,9 +4,9 @@ import { isIP } from "node:net";
 import type { MemberConfig } from "../../config/member-config.ts";
 
 /**
- * Returns the first IP address among the advertised peer URLs that others can reach, if the feature gate
- * SetMemberLocalAddr is on. It matters because peers check certificates against the address that a connection comes
- * from. Returns undefined when the system should choose.
+ * With the feature gate SetMemberLocalAddr, returns the first IP address in the advertised peer URLs that is neither
+ * loopback nor unspecified. The address matters because peers check certificates against a connection's source address.
+ * Returns undefined when the OS should choose.
  */
 export function localAddressOf(
   config: Pick<MemberConfig, "initialAdvertisePeerUrls" | "featureGates">,

@@ -51,7 +51,7 @@ export interface PeerSnapshotsOptions {
   readonly files: StoreFiles;
   readonly v2Policy: V2Policy;
   readonly metrics: Pick<Metrics, "backendSnapshotSeconds" | "snapDbSyncSeconds" | "snapDbSaveTotalSeconds">;
-  /** Called when neither a received store nor the entries after it may be served. */
+  /** Called when receiving a store fails fatally. Neither that store nor the entries after it may be served then. */
   readonly onFatal: (error: FatalError) => void;
 }
 
@@ -262,7 +262,7 @@ export class PeerSnapshots implements SnapshotPort {
     }
   }
 
-  /** Raft gets the message right after this, so no other installation can begin in between. */
+  /** Raft gets the MsgSnap right after this method, so no other snapshot installation can begin in between. */
   async #announce(message: Message, { dir, hasPostponed }: Received): Promise<StoreGeneration> {
     const { engine } = this.#options;
     try {

@@ -95,7 +95,7 @@ export class Peers {
     this.calls = new PeerCalls(this.transport.settings);
   }
 
-  /** Opens the peer listeners, or none: rejects with the first address that cannot be bound. */
+  /** Opens the peer listeners. Rejects at the first address that cannot be bound; `stop` closes those already open. */
   async listen({ replica, member }: PeerReceivers): Promise<void> {
     const { config, tls, log, connections, onUnexpected } = this.#options;
     this.#replica = replica;
@@ -153,7 +153,7 @@ export class Peers {
     return typeof bound === "object" && bound !== null ? bound.port : 0;
   }
 
-  /** Closes every connection. Stop the replica first, because later messages are lost. */
+  /** Closes every connection. Stop the replica first, because messages that it sends afterwards are lost. */
   async stop(): Promise<void> {
     for (const listener of this.#secureListeners) listener.close();
     this.transport.stop();

@@ -22,7 +22,7 @@ const fetchTimeoutMs = 5000;
 /** A member with data does not depend on the response, so an unreachable peer should not delay its start much. */
 const checkTimeoutMs = 1000;
 
-/** Returns a peer client for a member that has no ID yet. Its requests need none. */
+/** Returns a peer client for a member that has no ID yet. The requests that it sends need no member ID. */
 export function anonymousCalls(dialer: Dialer, logger: Logger, timeoutMs = fetchTimeoutMs): PeerCalls {
   const { dialTimeoutMs } = defaultLimits;
   return new PeerCalls({

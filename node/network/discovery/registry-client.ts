@@ -14,7 +14,7 @@ import { codecs } from "../../wire/codecs.ts";
 import { services } from "../../wire/services.ts";
 import { DiscoveryError, type Registered, type Registry } from "./service-members.ts";
 
-/** Servers close connections that are pinged more often. */
+/** The minimum keepalive interval. gRPC servers close connections that ping more often. */
 const keepaliveMsMin = 10_000;
 
 export class RegistryClient implements Registry {

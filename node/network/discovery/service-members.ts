@@ -1,6 +1,6 @@
-// Finds the members of a new cluster through etcd's v3 discovery service: another cluster that stores the size of the
-// new one. Each member registers there under its ID, and waits for the rest. The first to register form the cluster;
-// later ones are rejected.
+// Finds the members of a new cluster through etcd's v3 discovery service, which is another cluster that stores the new
+// cluster's expected size. Each member registers there under its ID, and waits for the others. The first members to
+// register form the cluster; later members are rejected.
 
 import { posix } from "node:path";
 import type { Logger } from "../../lib/log.ts";

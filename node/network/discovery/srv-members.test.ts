@@ -36,7 +36,7 @@ async function find(
   }
 }
 
-test("a member finds itself by its address, and numbers the others", async () => {
+test("a member finds its own SRV record by address, and gives the other members numbers as names", async () => {
   const found = await find({ "_etcd-server._tcp.example.test": three });
   assert.equal(
     found,

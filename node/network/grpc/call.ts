@@ -55,7 +55,7 @@ export class CancelListeners {
   }
 }
 
-/** Decompresses a request, and counts it. Throws ApiError. */
+/** Decompresses a request, and counts it in the metrics. Throws ApiError. */
 export function decompressRequest(
   host: CallHost,
   head: GrpcHead,

@@ -27,7 +27,7 @@ function cachedReader(): (fields: readonly string[]) => RequestHead {
   };
 }
 
-test("calls that differ only in their deadline share their metadata", () => {
+test("calls that differ only in their deadline share one metadata object", () => {
   const read = cachedReader();
   const [one, other] = ["5S", "4999m"].map(
     (time) => headOf(read(fieldsOf("/a/A", time, "x")), targets) as GrpcHead,

@@ -83,7 +83,7 @@ function piecesOf(route: DirectRoute, response: unknown): Pieces {
   return pieces;
 }
 
-/** The state of one call: the context that its handler sees, and the reports to the server. */
+/** The state of one call. It is the context that the handler sees, and reports the call to the server. */
 class Run implements Call, Expirable {
   readonly target: Target;
   readonly deadlineMs: number;
@@ -156,7 +156,7 @@ class Run implements Call, Expirable {
     return this.request;
   }
 
-  /** Counts a response of a stream, or a piece of one. */
+  /** Adds a stream response, or a piece of a large response, to the usage counts. */
   streamed({ length }: Uint8Array): void {
     const { path, kind } = this.target.route;
     this.#host.traffic.streamed(this, path, kind === "serverStream" ? this.request : undefined, length);

@@ -26,7 +26,7 @@ export function isWholeMessage(bytes: Uint8Array, start: number, end: number): b
   return end - start >= messageHeadBytes && uint32At(bytes, start + 1) === end - start - messageHeadBytes;
 }
 
-/** Returns the message in bytes [start, end), which must be exactly one. */
+/** Returns the message in bytes [start, end), which must hold exactly one message. */
 export function messageIn(bytes: Uint8Array, start: number, end: number): Message {
   return { format: bytes[start] as number, bytes: bytes.subarray(start + messageHeadBytes, end) };
 }

@@ -1,5 +1,5 @@
-// A route binds a gRPC method to its handler. The functions below check that their types agree; after that, all routes
-// have the same types.
+// A route binds a gRPC method to its handler. The functions below check that the handler's types match the method's,
+// and then erase those types, so that the server can treat all routes alike.
 
 import type { BidiHandler, DirectHandler, ServerStreamHandler, UnaryHandler } from "../../api/call.ts";
 import { assert } from "../../lib/assert.ts";

@@ -129,7 +129,7 @@ export class GrpcServer implements ConnectionHost, StreamHost {
     if (this.#isStopping) connection.drain();
   }
 
-  /** Aborts streams, gives unary calls and streams on `keptPaths` `graceMs` to finish, then closes every connection. */
+  /** Aborts streams that are not on `keptPaths`, waits up to `graceMs` for the other calls, then closes all connections. */
   async stop(graceMs: number, keptPaths: readonly string[] = []): Promise<void> {
     this.#isStopping = true;
     for (const call of [...this.openStreams]) {

@@ -171,7 +171,7 @@ export class StreamCall implements Call, StreamOwner, Expirable {
     else this.#reader.onMessages();
   }
 
-  /** True for one whole message that the handler is waiting for. It is decoded in place, and not counted as buffered. */
+  /** True if the bytes are one whole message and the handler is waiting. Such a message is decoded without buffering. */
   #isNext(bytes: Uint8Array, start: number, end: number): boolean {
     return (
       this.#reader?.isWaiting === true &&
@@ -310,7 +310,7 @@ export class StreamCall implements Call, StreamOwner, Expirable {
     return length;
   }
 
-  /** A message in pieces is never compressed, which gRPC allows for any message. Returns the size of the piece. */
+  /** Sends a piece of a message and returns its size. Pieces are never compressed; gRPC makes compression optional. */
   #sendPiece(piece: MessagePiece): number {
     this.#sendHead();
     if (piece.offset === 0) this.#connection.sendBody(this.#stream, messageHead(piece.messageBytes));

@@ -329,7 +329,7 @@ function deliveryOf(connection: Connection, stream: Stream): Delivery {
       before = now;
       return bytes;
     },
-    // gRPC clients report this code as RESOURCE_EXHAUSTED. Trailers cannot follow half a message.
+    // The stream is reset, as trailers cannot follow half a message. Clients report this code as RESOURCE_EXHAUSTED.
     evict: () => connection.reset(stream, ErrorCode.enhanceYourCalm),
   };
 }

@@ -189,7 +189,7 @@ test("an applied put gets its response while a large range response to the same 
   await close();
 });
 
-test("a delivery reports the bytes that the client read, and eviction resets and releases only that response", async () => {
+test("tracks how much of each response the client has read, and evicting a response resets only its stream and releases it", async () => {
   const deliveries: (() => Delivery)[] = [];
   let releaseCount = 0;
   const server = startGrpcServer({

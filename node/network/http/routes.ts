@@ -68,7 +68,7 @@ export function routesOf(options: RouteOptions): Routes {
   };
 }
 
-/** Rejects every method but GET, and then calls `onRejected`. */
+/** Wraps a route so that it rejects every method but GET. `onRejected` is called for each rejected request. */
 function onlyGet(route: Route, onRejected?: () => void): Route {
   return (request) => {
     if (request.method === "GET") return route(request);

@@ -144,7 +144,7 @@ export class MemberHttpServer {
     this.#responding.add(raw.socket);
     response.once("close", () => this.#responding.delete(raw.socket));
     pipeline(result.body, response, () => {
-      // On an error on either side, `pipeline` has already closed both.
+      // If the body or the response fails, `pipeline` has already closed both.
     });
   }
 

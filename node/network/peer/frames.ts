@@ -249,7 +249,7 @@ export class AppendDecoder implements FrameDecoder {
       context: emptyBytes,
       responses: [],
     };
-    // The sender derives the next index from the number of entries, regardless of their own indexes.
+    // The sender derives the next index from the number of entries, and ignores the indexes in the entries.
     this.#cursor.index = index + this.#entries.length;
     this.#deliver(message, this.#frameBytes);
   }

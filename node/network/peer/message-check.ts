@@ -46,7 +46,7 @@ export function faultOf(message: Message, self: NodeId): MessageFault | undefine
   if (message.from === noNode || message.from >= storageThreadsFrom) return "malformed";
   if (!networkTypes.has(message.type) || message.responses.length > 0) return "malformed";
   if (isOutOfBounds(message)) return "outOfBounds";
-  // Raft accepts a message without a term in any term, because messages that a member sends to itself have none.
+  // Raft treats a message with term 0 as local and skips its term checks, so only some types may have term 0.
   if ((message.term === 0) !== isOfAnyTerm(message.type)) return "malformed";
   if (message.type === "MsgProp" && message.entries.length === 0) return "malformed";
   if ((message.type === "MsgSnap") !== hasSnapshot(message)) return "malformed";
@@ -55,7 +55,7 @@ export function faultOf(message: Message, self: NodeId): MessageFault | undefine
   return undefined;
 }
 
-/** Checks only the message's own fields. Where the terms and indexes of entries matter, they follow from these. */
+/** Entries are not checked here. Where their terms and indexes matter, they follow from the message's own fields. */
 function isOutOfBounds({ term, logTerm, index, commit, rejectHint, snapshot }: Message): boolean {
   const { index: snapshotIndex, term: snapshotTerm } = snapshot?.metadata ?? { index: 0, term: 0 };
   return Math.max(term, logTerm, index, commit, rejectHint, snapshotIndex, snapshotTerm) > counterMax;

@@ -50,7 +50,7 @@ export class NativeReceiver {
     const piece = Number(headerOf(request.headers, pieceHeader) ?? Number.NaN);
     if (piece !== 0 && this.#rejectsPiece(id, piece, response)) return;
     const isLast = piece !== 0 && headerOf(request.headers, lastPieceHeader) !== undefined;
-    // The body has its own deadline, and the response waits for the disk.
+    // The idle timeout is disabled, because the body has its own deadline and the response waits for the disk.
     request.setTimeout(0);
     const body = await readChunks(request, {
       bytesMax: piece === 0 || isLast ? limits.snapshotMessageBytesMax : limits.snapshotPieceBytesMax,
@@ -81,7 +81,7 @@ export class NativeReceiver {
       );
   }
 
-  /** Aborts a transfer that would block this snapshot. Its sender has given up, or is no longer the leader. */
+  /** Aborts the current transfer unless it has a later term than this MsgSnap: its sender gave up or lost leadership. */
   abortFor({ term }: Message): void {
     if (this.#transfer !== undefined && this.#transfer.message.term <= term)
       this.#transfer.abort(new Error("a newer snapshot has replaced this one"));

@@ -57,7 +57,7 @@ async function post(
   return `${status} ${text}`.trim();
 }
 
-test("two etcdlike members exchange pages, in pieces of the receiver's size", async (t) => {
+test("two etcdlike members transfer LMDB pages in pieces of the size that the receiver asks for", async (t) => {
   const pair = await startSnapshotPair(t, { limits: smallPieces });
   const { receiver, sent, got } = pair;
   assert.deepEqual(await send(pair), [two, true, 80]);
@@ -121,7 +121,7 @@ test("both sides give up when the link stays broken, and the next transfer works
   assert.deepEqual(pair.got.finished, [store]);
 });
 
-test("a store that fails on either side is not installed", async (t) => {
+test("does not install a snapshot whose transfer fails at the sender or the receiver", async (t) => {
   const pair = await startSnapshotPair(t);
   const { sender, receiver, sent, got } = pair;
   sent.failure = new Error("the disk went away");
@@ -133,7 +133,7 @@ test("a store that fails on either side is not installed", async (t) => {
   assert.deepEqual([sent.closedCount, got.abortedCount, got.finished, receiver.received], [2, 1, [], []]);
 });
 
-test("a snapshot of the same or a later term replaces a waiting transfer, in either format", async (t) => {
+test("a snapshot of the same or a later term, as pages or a bbolt file, replaces an unfinished transfer", async (t) => {
   const { receiver, got } = await startSnapshotPair(t);
   const later = { ...snapshotMessage, term: 4 };
   assert.equal(await post(receiver, "a", 0, later), "204");
@@ -161,14 +161,14 @@ test("a leader runs one transfer per peer, so that two transfers cannot keep rep
   assert.deepEqual([sender.snapshotReports.slice(1), got.finished.length], [[[two, true, 80]], 2]);
 });
 
-test("a member that stops discards a waiting transfer", async (t) => {
+test("a stopping receiver discards an unfinished transfer", async (t) => {
   const { receiver, got } = await startSnapshotPair(t);
   assert.equal(await post(receiver, "a", 0, snapshotMessage), "204");
   await receiver.stop();
   assert.equal(got.abortedCount, 1);
 });
 
-test("malformed, misplaced and oversized pieces are rejected and change nothing", async (t) => {
+test("malformed, out-of-order and oversized pieces are rejected and change nothing", async (t) => {
   const { receiver, got } = await startSnapshotPair(t, { limits: { snapshotPieceBytesMax: 2000 } });
   assert.equal(await post(receiver, "a", 0, snapshotMessage), "204");
   for (const [id, piece, content, expected] of [

@@ -184,5 +184,7 @@ function integerOf(value: unknown, url: URL, reply: PeerResponse): number {
 }
 
 function unexpected(url: URL, { status, body }: PeerResponse): Error {
-  return new Error(`unexpected response from ${url.host}: ${status} ${textOf(body.subarray(0, 200)).trimEnd()}`);
+  return new Error(
+    `unexpected response from ${url.host}: ${status} ${textOf(body.subarray(0, 200)).trimEnd()}`,
+  );
 }

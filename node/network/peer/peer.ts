@@ -143,7 +143,7 @@ export class Peer {
     });
   }
 
-  /** Sends one store at a time. The receiver drops a transfer for a newer one, so two would keep replacing each other. */
+  /** Sends one snapshot at a time. The receiver drops a transfer for a newer one, so two would keep aborting each other. */
   #sendSnapshot(message: Message): void {
     if (this.#snapshot?.term === message.term) return;
     this.#snapshot?.sent.abort();

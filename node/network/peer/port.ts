@@ -33,8 +33,8 @@ export interface RaftPort {
    */
   reportGone(id: NodeId): void;
   /**
-   * Called with the outcome of a MsgSnap, but never from within `send`. Overlapping snapshots get one call. `index` is
-   * the index of the store that the peer has now.
+   * Called with the outcome of a MsgSnap, but never from within `send`. Overlapping snapshots are reported only once.
+   * `index` is the Raft index of the store that the peer has now.
    */
   reportSnapshot(id: NodeId, ok: boolean, index?: number): void;
   /** Called when a peer reports that this member was removed from the cluster. May be called repeatedly. */

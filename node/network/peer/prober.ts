@@ -73,6 +73,7 @@ function readHealth(status: number, text: string): number {
   if (status !== 200) throw new Error(`got unexpected HTTP status code ${status}`);
   const health = JSON.parse(text) as { readonly OK?: unknown; readonly Now?: unknown };
   const nowMs = typeof health.Now === "string" ? Date.parse(health.Now) : Number.NaN;
-  if (health.OK !== true || Number.isNaN(nowMs)) throw new Error("the peer does not report that it is healthy");
+  if (health.OK !== true || Number.isNaN(nowMs))
+    throw new Error("the peer does not report that it is healthy");
   return nowMs;
 }

@@ -74,7 +74,7 @@ test("invalid requests are rejected with etcd's status and text", async (t) => {
   assert.deepEqual(one.received, []);
 });
 
-test("accepts members with a newer, older or different patch version", async (t) => {
+test("accepts members with an older or newer version, and ignores the patch version", async (t) => {
   const one = await startMember(t, 1);
   for (const version of ["3.7.1", "3.6.0", "3.5.33", "4.0.0", "3.6.14-rc.1+git"]) {
     const headers = headersOf(2, { "X-Server-Version": version, "X-Min-Cluster-Version": "3.6.99" });

@@ -41,7 +41,7 @@ export class PeerServer {
     this.#native = new NativeReceiver(options.transport);
   }
 
-  /** Resolves with the port, or with zero for a path. Rejects when the address cannot be bound. */
+  /** Resolves with the TCP port, or with zero for a unix socket. Rejects when the address cannot be bound. */
   listen(address: ListenAddress): Promise<number> {
     const server = this.#create();
     this.#options.prepareListener?.(server);

@@ -65,8 +65,8 @@ export const defaultLimits: PeerLimits = {
   probeIntervalMs: 4000,
   // etcd accepts 512 MiB. A message is one batch of 1 MiB, or one entry, which --max-request-bytes bounds.
   messageBytesMax: 64 * 1024 * 1024,
-  // The limit does not depend on this member's --max-request-bytes: the leader's may be larger, and its entries have to
-  // arrive.
+  // This limit does not depend on this member's --max-request-bytes, because the leader may have a larger value, and
+  // this member must accept all of the leader's entries.
   streamMessageBytesMax: 512 * 1024 * 1024,
   queueMessagesMax: 4096,
   // Queued messages share the bytes of their entries with the Raft log, so this mostly bounds the memory that a dead
@@ -82,7 +82,7 @@ export const defaultLimits: PeerLimits = {
   snapshotResumeMs: 60_000,
   // This covers the time that a sender needs to notice a dead connection and to resume.
   snapshotPieceMs: 180_000,
-  // No cluster has more members.
+  // No cluster has more than this many members.
   remotesMax: 16,
   requestBytesMax: 64 * 1024,
   // The largest message arrives within this time at 9 Mbit/s.

@@ -48,7 +48,7 @@ export function sendSnapshot(
   const run = async (): Promise<number> => {
     if (snapshots === undefined) throw new Error("this member has no snapshots to send");
     const format = native.isAccepted().then((isNative) => (isNative ? "pages" : "bbolt"));
-    // The snapshot port reports this error, unless it fails before it needs the format.
+    // `snapshots.open` reports a rejection of `format`, unless it fails before it awaits the format.
     format.catch(() => {});
     const snapshot = await snapshots.open(message, format);
     try {

@@ -16,7 +16,7 @@ function checkMsOf(timeoutMs: number): number {
 }
 
 export interface StallOptions {
-  /** Called at every check. */
+  /** Returns the current timeout. It is called at every check. */
   readonly timeoutMs: () => number;
   /** Returns true while the caller is waiting on this connection. Otherwise it cannot count as stalled. */
   readonly isAwaited?: () => boolean;
@@ -44,8 +44,8 @@ function watch(socket: Socket, message: ClientRequest | ServerResponse, options:
   let lastCheckMs = 0;
   let isOver = false;
   const check = async (): Promise<void> => {
-    // Node fires the timeout again after `checkMs`; a later call means that it has seen activity. Reading the kernel's
-    // table also takes time on a host with many connections, and must not count as activity.
+    // Node fires the next timeout after `checkMs`, so a late check means that Node saw activity. Reading the kernel's
+    // TCP table also takes time on a host with many connections, and that time must not count as activity.
     const isLate = performance.now() - lastCheckMs > 1.5 * checkMs;
     const unacknowledged = isAwaited() ? await unacknowledgedBytes(socket) : undefined;
     if (isOver) return;

@@ -216,7 +216,7 @@ test("garbage bytes close a stream and do not reach Raft", async (t) => {
   for (const got of one.received) assert.deepEqual(got, valid);
 });
 
-test("R15: invalid or misaddressed messages on a stream are dropped, and the stream stays open", async (t) => {
+test("invalid or misaddressed messages on a stream are dropped, and the stream stays open", async (t) => {
   const one = nodeId(1);
   const good = message("MsgHeartbeat", { from: other, to: one, term: 1, commit: 1 });
   const gap = { from: other, to: one, term: 2, logTerm: 1, index: 5, commit: 1 };

@@ -48,8 +48,8 @@ export async function createSelfSigned(
 }
 
 /**
- * Returns the serial numbers of a revocation list, which is in DER, in lower-case hex without leading zeros.
- * Rejects when the bytes are not such a list.
+ * Parses a DER-encoded CRL, and returns its serial numbers in lower-case hex without leading zeros. Rejects when the
+ * bytes are not a CRL.
  */
 export async function readRevoked(bytes: Uint8Array): Promise<ReadonlySet<string>> {
   await import("reflect-metadata");

@@ -125,7 +125,7 @@ test("PEM is accepted in the encodings that editors, shells and templates produc
   }
 });
 
-test("a certificate that is commented out or has trust settings is not a trusted CA", async (t) => {
+test("rejects a CA file whose only certificate is commented out or in OpenSSL's TRUSTED CERTIFICATE format", async (t) => {
   const { dir, ca, settings } = await createHarness(t);
   const text = readFileSync(ca.caFile, "utf8");
   const trustedCaFile = `${dir}/cas`;

@@ -142,7 +142,7 @@ export class Credentials {
       try {
         return [readCertificate(text)];
       } catch (error) {
-        // Go skips these too. Some systems still have a root with a negative serial number, for example.
+        // Go also skips such certificates. For example, some systems still have a root with a negative serial number.
         this.#log.debug("skipping a system CA certificate that cannot be parsed", { error });
         return [];
       }

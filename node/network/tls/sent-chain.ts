@@ -14,10 +14,10 @@ export interface SentChain {
   readonly trustError: string | undefined;
 }
 
-/** The fallback is no longer used once it has leaked this many encoded bytes for connections that were rejected. */
+/** How many more certificate bytes getPeerX509Certificate may leak for rejected connections before it is disabled. */
 let wastedBytesLeft = 2 ** 20;
 
-/** Returns undefined if no certificate was sent, and the error's text if one cannot be parsed. Call it only once. */
+/** Returns undefined if no certificate was sent, or an error message if parsing fails. Call it once per socket. */
 export function sentChainOf(
   socket: TLSSocket,
   trusted: readonly Certificate[],
@@ -49,7 +49,7 @@ export function sentChainOf(
   return second;
 }
 
-/** Leaves out the root, which Node adds from the CA file if it was not sent. A root is its own issuer. */
+/** Returns the leaf and its issuers, except the self-issued root, which Node adds from the CA file if it was not sent. */
 function linked(own: DetailedPeerCertificate): Buffer[] {
   const chain = own.raw === undefined ? [] : [own.raw];
   for (

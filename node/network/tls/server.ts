@@ -14,7 +14,7 @@ import { clientRejection, type Rejection } from "./peer-check.ts";
 const handshakeTimeoutMsDefault = 10_000;
 /** A rejected client has this long to close its side. */
 const lingerMs = 1_000;
-/** Each handshake takes tens of kilobytes. Rejected clients retry. */
+/** Concurrent handshakes are limited because each takes tens of kilobytes of memory. Rejected clients retry. */
 const handshakesMaxDefault = 1_000;
 
 export interface TlsServerOptions {

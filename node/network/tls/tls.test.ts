@@ -222,7 +222,7 @@ test("a trusted CA file without a valid certificate fails startup", async (t) =>
   await assertRejected("-----BEGIN CERTIFICATE-----\nbm9uZQ==\n-----END CERTIFICATE-----\n");
 });
 
-test("a self-signed key pair is generated once, is valid for the member's hosts, and has a private key file", async (t) => {
+test("a self-signed key pair is generated once, is valid for the member's hosts, and only the owner can read its key file", async (t) => {
   const harness = await createHarness(t);
   const dir = `${harness.dir}/fixtures/client`;
   const files = await selfSignedFiles(dir, ["127.0.0.1", "localhost"], 1, silentLogger);

@@ -1,4 +1,4 @@
-// Rate-limits client actions that cost the server work and have no use. Above the limit the connection is closed.
+// Rate-limits client actions that only waste the server's work. A connection that exceeds a limit is closed.
 
 import { TokenBucket } from "./token-bucket.ts";
 

@@ -17,11 +17,11 @@ import { headerListBytesMax, StreamReceiver } from "./stream-receiver.ts";
 import { StreamTable } from "./stream-table.ts";
 
 /**
- * How many response bytes may wait for a client's window before new requests are queued. Responses to requests already
- * in flight come on top. A response with a reservation in the memory budget counts only with its next piece.
+ * New requests are queued while more response bytes than this wait for a client's window. In-flight requests may still
+ * add their responses. Of a response with a reservation in the memory budget, only the next piece counts.
  */
 const queuedBytesMax = 64 * 1024 * 1024;
-/** The limit while unsent responses exceed the server-wide limit. It fits a few of the largest values. */
+/** Replaces `queuedBytesMax` while the server's unsent responses exceed their limit. A few of the largest values fit. */
 const tightBytesMax = 4 * 1024 * 1024;
 /** How long a client has to read the final GOAWAY before its socket is destroyed. */
 const goawayLingerMs = 1000;
@@ -298,7 +298,7 @@ export class Connection implements Flushable {
   /** Enforces timeouts and sends keepalive pings. The server calls this once per second. */
   sweep(nowMs: number): void {
     if (!this.isOpen) return;
-    // The limit rises when other connections have sent their responses.
+    // This connection's limit on queued bytes rises when other connections have sent their responses.
     this.#checkRelieved();
     const verdict = this.#keepalive.sweep(nowMs, {
       isHandshakeOpen: this.#reader.isHandshakeOpen,

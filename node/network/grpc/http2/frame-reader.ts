@@ -266,9 +266,9 @@ export class FrameReader {
 }
 
 /**
- * Returns how many bytes of an incomplete DATA frame are missing. Only these are copied to complete it, because large
- * requests consist of many such frames. Returns zero for other frames: they are joined with everything that has arrived
- * after them, because a request is handled fastest in one piece.
+ * Returns how many bytes of an incomplete DATA frame are missing. Only those bytes are copied from the next chunk,
+ * because large requests consist of many DATA frames. Returns zero for other frame types, which are joined with the
+ * whole next chunk, because a request is handled fastest in one piece.
  */
 function missingBytes(rest: Uint8Array): number {
   if (rest.length < frameHeadBytes || rest[3] !== FrameType.data) return 0;

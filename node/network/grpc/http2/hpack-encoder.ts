@@ -68,7 +68,7 @@ export class HpackEncoder {
     return concatBytes(parts);
   }
 
-  /** Caches the two common blocks once they are the same for every response. */
+  /** Caches the default response headers and the OK trailers once their encoding no longer changes. */
   #settle(): void {
     if (!this.#hasTable) {
       this.#grpcHead = concatBytes([status200, plainContentType]);

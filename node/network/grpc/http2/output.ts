@@ -5,7 +5,7 @@ import { writeFrameHead } from "./protocol.ts";
 
 const bufferBytesMin = 512;
 const bufferBytesMax = 64 * 1024;
-/** The unused rest of a buffer is kept for the next turn when its size is between these two. */
+/** The unused end of a buffer is kept for the next turn if its size is within this range. */
 const keptBytes = { min: 256, max: 4096 } as const;
 /** Messages of at least this size are sent without a copy; smaller ones are copied into the buffer. */
 const sharedBytesMin = 4096;

@@ -22,7 +22,7 @@ const streamWindowBytesMax = 2 * 1024 * 1024;
 const streamWindowBytesMin = frameBytesMax;
 /** When more bytes than this are buffered, the initial stream window drops to the minimum. */
 const heldBytesLowMax = 16 * 1024 * 1024;
-/** While more bytes than this are buffered or promised, streams wait for larger windows. */
+/** While more bytes than this are buffered or granted for whole messages, streams wait for larger windows. */
 const dueBytesMax = 32 * 1024 * 1024;
 /**
  * When more bytes than this are buffered, the stream that exceeded the limit fails. The limit is raised if needed, so
@@ -188,7 +188,7 @@ export class ReceiveWindows {
   }
 
   #giveConnection(): void {
-    // After the initial window was reduced, withhold connection window until the client has acknowledged the change.
+    // The connection window is not replenished until the client has acknowledged a reduced initial window.
     if (this.#initialWindow < this.#formerInitialWindow) return;
     this.#sink.windowUpdate(0, this.#owedBytes);
     this.#connectionWindow += this.#owedBytes;

@@ -54,7 +54,7 @@ export class Sender {
   sentBytes = 0;
   /** True while the socket accepts no more. Bodies wait then, but control frames do not. */
   isCongested = false;
-  /** True after headers or body bytes were sent. The reader of this flag resets it. */
+  /** True after headers or body bytes were sent. The connection resets it at each client ping. */
   hasResponded = false;
 
   constructor(options: SenderOptions) {

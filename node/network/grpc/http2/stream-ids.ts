@@ -1,10 +1,8 @@
 // Tracks the state of streams that are not open: the last id, the ids that were skipped, and the streams that we reset.
 
-/**
- * How many gaps are remembered. Clients count up by two, so gaps are rare; a client with more gets a less exact error.
- */
+/** How many gaps in the stream ids are remembered. Gaps are rare; a client with more gaps gets a less exact error code. */
 const gapsMax = 16;
-/** How many reset streams are remembered, so that their late frames are ignored. No more can have frames in flight. */
+/** How many reset streams are remembered to ignore their late frames. Older streams have no frames in flight. */
 const resetsMax = 1000;
 
 export class StreamIds {

@@ -64,7 +64,7 @@ export class Stream {
   missingBytes = 0;
   /** True when the client has a window for all missing bytes. */
   isPromised = false;
-  /** True while the stream waits for such a window. */
+  /** True while the stream waits for a window for all missing bytes. */
   isWaiting = false;
 
   constructor(options: {

@@ -138,7 +138,7 @@ export class Gateway {
     const lines = new ResponseLines(this.#calls.stream(call, requests), jsonMessageOf(method.responseType));
     let fields: readonly string[];
     try {
-      // A stream that ends without a message has no content type either.
+      // The response has no content type if the stream ends without a message.
       fields = (await lines.begin()) ? messageFields : [];
     } catch (error) {
       return streamErrorResponse(asApiError(error));
@@ -186,7 +186,7 @@ function overridden(request: HttpRequest): HttpRequest {
 
 const metadataPrefix = "grpc-metadata-";
 
-/** Returns the gRPC metadata from the headers: the token, the membership override, and headers with the prefix. */
+/** Returns the gRPC metadata from the headers: the token, the membership override, and Grpc-Metadata-* headers. */
 function metadataOf({ headers }: HttpRequest): ReadonlyMap<string, string> {
   const metadata = new Map<string, string>();
   for (const [name, value] of Object.entries(headers)) {

@@ -29,7 +29,7 @@ export class RequestBudget {
     this.#nowMs = nowMs;
   }
 
-  /** `evict` must drop the unfinished message and fail its request. Its bytes are released before the call. */
+  /** `evict` must drop the unfinished message and fail its request. The share's bytes are released before `evict` runs. */
   open(evict: () => void): RequestShare {
     const holder = { bytes: 0, sinceMs: 0, evict };
     return { take: (bytes) => this.#take(holder, bytes), give: (bytes) => this.#give(holder, bytes) };

@@ -92,7 +92,7 @@ test("a message above the size limit is rejected before it is complete", async (
   await assert.rejects(next(), code("ResourceExhausted"));
 });
 
-test("a started message and a required first message time out, but an idle stream does not", async () => {
+test("times out on an incomplete message or a missing required first message, but not on an idle stream", async () => {
   const ioTimeoutMs = 50;
   const begun = reading({ ioTimeoutMs });
   begun.body.write(`{"ID":1}{"ID"`);

@@ -28,7 +28,7 @@ const statuses: Readonly<Record<ErrorCode, number>> = {
 
 const jsonType = ["content-type", "application/json"];
 
-/** The headers of a response with messages. The second one forwards the content type of the gRPC service. */
+/** The headers of a response with messages. Grpc-Metadata-Content-Type forwards the gRPC service's content type. */
 export const messageFields: readonly string[] = [
   ...jsonType,
   "grpc-metadata-content-type",

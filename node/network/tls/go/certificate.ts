@@ -36,7 +36,7 @@ export function readCertificate(source: Uint8Array | string): Certificate {
   if (encoded(algorithm) !== encoded(outerAlgorithm))
     throw new Error("a certificate with two signature algorithms");
   const [notBefore, notAfter] = childrenOf(validity);
-  // The first two are the unique IDs of the issuer and the subject, which are unused.
+  // The first two optional fields are the unique IDs of the issuer and the subject, which are unused.
   const [, , list] = optionalFields(rest, [0x81, 0x82, 0xa3]);
   const extensions = readExtensions(
     version === 3 && list !== undefined ? childrenOf(elementIn(list.content)) : [],

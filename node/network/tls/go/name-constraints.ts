@@ -37,7 +37,7 @@ function isAllowed(name: GeneralName, constraints: NameConstraints): boolean {
   // An IPv4-mapped IPv6 address is rejected, because its address family is ambiguous.
   if (kind !== "address" || [value, ...permitted, ...excluded].some((text) => text.startsWith(ipv4Prefix)))
     return false;
-  // Go looks up one of several ranges by its first address, so it may miss addresses below 10.0.0.5 in 10.0.0.5/8.
+  // With several ranges, Go searches by each range's start address, so 10.0.0.5/8 may not match below 10.0.0.5.
   const isFound = (range: string): boolean => permitted.length === 1 || value >= range.slice(0, value.length);
   const isPermitted =
     permitted.length === 0 || permitted.some((range) => isInRange(value, range) && isFound(range));

@@ -15,7 +15,7 @@ export function hasValidPolicies(chain: readonly Certificate[]): boolean {
   for (const certificate of chain.slice(0, -1).reverse()) {
     const { policies } = certificate;
     const isLeaf = certificate === chain[0];
-    // A self-issued CA certificate, as used for key rollover, does not count as a step.
+    // A self-issued CA certificate, as used for key rollover, does not decrement the policy constraint counters.
     const step = !isLeaf && certificate.subject === certificate.issuer ? 0 : 1;
     const inherited = policies.ids.includes(anyPolicy) && (anyAfter > 0 || step === 0) ? expected : [];
     const listed = policies.ids.filter(

@@ -153,7 +153,7 @@ test("an oversized RSA key is rejected, and a key of an unknown kind does not ma
   assert.equal(withKey("2a0304", sequence()), "trusted");
 });
 
-test("candidates that are in the chain already count towards the limit of signature checks", () => {
+test("candidate issuers count towards the limit of signature checks even if they are already in the chain", () => {
   const withLoops = (count: number): string =>
     verdict(({ leaf, ca, alsoSent }) => {
       for (let i = 0; i < count; i++) alsoSent.push(copyOf(ca, { issuer: ca.subject, signer: leaf.signer }));
@@ -162,7 +162,7 @@ test("candidates that are in the chain already count towards the limit of signat
   assert.match(withLoops(10), /unknown authority/);
 });
 
-test("critical alternative names must include one of a known kind", () => {
+test("rejects a critical SAN extension that has no name of a known type", () => {
   assert.match(
     verdict(({ leaf }) => setExtension(leaf, "names", "3004a4023000", true)),
     /unhandled critical/,
