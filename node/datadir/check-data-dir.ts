@@ -2,8 +2,8 @@
 // stores. It either selects the store that the member starts from, or fails with an error that names the conflicting
 // files and the remedy. It runs before anything is repaired or removed. test/e2e/datadir has the table of combinations.
 //
-// etcd's store and ours derive from the same Raft log, so the one with the higher applied index wins, whichever program
-// ran last. This never loses an acknowledged write: entries that the store lacks are in the WAL.
+// etcd's store and ours derive from the same Raft log, so the store with the higher applied index is used, whichever
+// program ran last. No acknowledged write is lost: entries that the store lacks are in the WAL.
 
 import { FatalError } from "../lib/fatal.ts";
 import { hexId } from "../lib/ids.ts";
@@ -28,7 +28,7 @@ export interface DataPaths {
 export interface CheckedDataDir extends ReadLog {
   /** The live generation of our store, if there is one. */
   readonly own: StoreAtPath | undefined;
-  /** `snap/db`; the error when it cannot be read and is not needed; undefined when there is no such file. */
+  /** etcd's `snap/db`. A FatalError if the file is unreadable but not needed; undefined if it does not exist. */
   readonly etcdStore: EtcdStore | FatalError | undefined;
   /** A real etcd's store, if its applied index is higher than our store's. */
   readonly takeover: EtcdStore | undefined;
@@ -154,8 +154,8 @@ function readLog(paths: DataPaths): ReadLog {
       `its members are ${inFile}, those in the WAL ${inWal}`,
     );
   }
-  // A crash can leave a received snapshot's file without its WAL record. But a single-member cluster never receives a
-  // snapshot, and has no other leader that would notice that the member has lost the end of its WAL.
+  // A crash can leave a received snapshot's file without its WAL record. But a single-member cluster never receives
+  // snapshots, so there such a file means that the end of the WAL is lost, and no other member would notice.
   for (const file of pathsIn(snapDir, /^[0-9a-f]{16}-[0-9a-f]{16}\.snap$/)) {
     const [term = 0, index = 0] = file.slice(-38, -5).split("-").map(numberOfHex);
     if (index <= reading.lastIndex) continue;
@@ -206,7 +206,7 @@ function checkReplayable(paths: DataPaths, log: ReadLog): void {
   );
 }
 
-/** `other` is the store with the lower applied index. The error suggests it if it matches the WAL. */
+/** Throws unless `store` matches the WAL. The error suggests `other`, the older store, if that store matches. */
 function checkMatch(
   paths: DataPaths,
   log: ReadLog,

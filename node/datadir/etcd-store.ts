@@ -56,7 +56,7 @@ export function withBolt<T>(disk: Disk, path: string, read: (reader: BoltReader)
   }
 }
 
-/** Returns the FatalError for a store of etcd that cannot be read or copied. */
+/** Returns the FatalError for an etcd store that cannot be read or copied. */
 export function unreadable(path: string, error: unknown): FatalError {
   if (error instanceof FatalError) return error;
   // A system error, such as a denied permission, does not mean that the file is damaged.

@@ -185,7 +185,7 @@ test("uses the store with the higher applied index, regardless of which program 
   assert.deepEqual([last.own?.index, last.takeover], [9, undefined]);
 });
 
-test("rejects a store with a newer version, naming the version, and a damaged store if there is no other", async (t) => {
+test("rejects a store with a newer version and names the version, and rejects a damaged store if there is no other store", async (t) => {
   const rejected = async (buckets: Readonly<Record<string, Records>>, reason: string, text: RegExp) => {
     const at = etcdDirWith(t, { members: memberRecord(first), key: {}, ...buckets });
     await assert.rejects(checked(at, logOf(9, 3)), (error) => {
@@ -208,7 +208,7 @@ test("rejects a store with a newer version, naming the version, and a damaged st
   await rejected({ meta: broken }, "STORE_DAMAGED", /stored counter of 1 bytes, expected 8/);
 });
 
-test("replaces the old cluster's configuration, which etcdutl's restore leaves, with the WAL's", async (t) => {
+test("replaces the old cluster's configuration, left by etcdutl's restore, with the configuration from the WAL", async (t) => {
   const restored = { ...confState, voters: [first] };
   const snapshot = { index: 5, term: 3, confState: restored, data: emptyBytes };
   const data = raftCodecs.ConfChange.encode({
@@ -293,7 +293,7 @@ test("rejects a store with data but no WAL instead of creating an empty WAL", as
   );
 });
 
-test("a store with the same index and term is rejected only when no entry explains its last change", async (t) => {
+test("a store whose index and term match the WAL is rejected only if the WAL's entries cannot have produced its last change", async (t) => {
   const entry = (request: Partial<InternalRaftRequest>): Partial<Entry> => ({
     data: codecs.InternalRaftRequest.encode(codecs.InternalRaftRequest.create(request)),
   });

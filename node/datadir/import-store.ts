@@ -25,7 +25,7 @@ export interface Takeover {
   readonly store: EtcdStore;
   /** The term of the store's last entry. */
   readonly term: number;
-  /** Undefined when it has to be derived from the stored members. */
+  /** Undefined when the Raft configuration has to be derived from the stored members. */
   readonly confState: ConfState | undefined;
 }
 
@@ -66,7 +66,7 @@ export async function takeOver(memberPath: string, takeover: Takeover, log: Logg
           const members = new Members(backend);
           const confState = takeover.confState ?? confStateOf(members);
           alignMembers(members, confState, log);
-          // A correct configuration keeps etcd's exact encoding, because the hash of the whole store includes it.
+          // A stored configuration that is correct is not rewritten, because the whole-store hash covers its bytes.
           if (store.term === undefined || confState !== store.confState)
             writeDurableState(backend, { index: store.index, term, confState });
         },

@@ -86,7 +86,7 @@ export function stalenessOf(path: string, index: number): "stale" | "current" | 
   return isNoted ? "stale" : basename(memberDir) === "member" ? "current" : "unknown";
 }
 
-/** Treats an unreadable store as ahead of etcd's, because damage is the usual reason to fall back to the old file. */
+/** Returns our store's applied index, or infinity if unreadable: damage is the usual reason to use etcd's file. */
 function ownIndexIn(memberDir: string): number {
   try {
     const dir = findLiveStore(memberDir, 0);

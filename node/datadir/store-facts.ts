@@ -59,7 +59,7 @@ export function factsOf({ small, lastRecord }: StoreContents): StoreFacts {
   const meta = small("meta");
   const cluster = small("cluster");
   const confState = textIn(meta, "confState");
-  // Older revisions cannot be read as soon as their compaction is scheduled.
+  // A compaction makes older revisions unreadable as soon as it is scheduled.
   const compacted = meta.get("scheduledCompactRev");
   return {
     appliedIndex: counterIn(meta, "consistent_index"),

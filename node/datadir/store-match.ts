@@ -83,9 +83,9 @@ function membersMismatch({ index, memberIds }: StoreSummary, log: ReadLog): stri
 }
 
 /**
- * One of the applied entries made the store's last change, and no later entry changed a key. So the store contradicts
- * the WAL if a put that must have succeeded follows every entry that could have made that change, or if the WAL has the
- * whole history and no such entry.
+ * An applied entry made the store's last change, and no later entry changed a key. So the store contradicts the WAL in
+ * two cases: a put that must have succeeded comes after every entry that could have made the last change, or the WAL
+ * has the whole history but no entry that could have made it.
  */
 function lastChangeMismatch(store: StoreSummary, log: ReadLog): string | undefined {
   const { index, lastChange } = store;
@@ -107,14 +107,14 @@ function lastChangeMismatch(store: StoreSummary, log: ReadLog): string | undefin
 }
 
 /**
- * A `put` entry succeeds unless authentication or an alarm is on. A `gate` entry turns either on or off, after which
- * the store no longer shows whether earlier puts succeeded.
+ * A `put` entry succeeds unless authentication is enabled or an alarm is active. A `gate` entry changes either of these
+ * conditions, so the store no longer shows whether earlier puts succeeded.
  */
 type Effect = "mayBeLastChange" | "put" | "gate" | "other";
 
 function effectOf(entry: Entry, store: StoreSummary): Effect {
   if (entry.type !== "EntryNormal") {
-    // etcd's --force-new-cluster may overwrite entries that its store has applied with member removals.
+    // etcd's --force-new-cluster may write member removals over entries that its store has already applied.
     return entry.term === 1 ? "other" : "mayBeLastChange";
   }
   if (entry.data.length === 0) return "other";

@@ -9,7 +9,7 @@ import { updateCrc32c } from "../lib/crc32c.ts";
 import type { BoltReader, BoltRecord } from "../storage/bbolt/reader.ts";
 import { decodeKeyValue } from "../wire/hot-kv.ts";
 
-/** Plain JSON, because a child process may have read it. */
+/** A summary is plain JSON, so that a child process can return it. */
 export interface StoreSummary {
   /** The index of the last applied entry, or 0 when none was applied. */
   readonly index: number;
@@ -19,7 +19,7 @@ export interface StoreSummary {
   readonly memberIds: readonly string[];
   /** "none" for a store that never had a key; "unknown" when a compaction may have removed the last change. */
   readonly lastChange: LastChange | "none" | "unknown";
-  /** True when authentication or an alarm is on, so that a put in the WAL may have been rejected. */
+  /** True when authentication is enabled or an alarm is active, so a put in the WAL may have been rejected. */
   readonly mayRejectPuts: boolean;
 }
 
@@ -74,7 +74,7 @@ export function summaryOf({ small, lastRecord }: StoreContents): StoreSummary {
   };
 }
 
-/** True for an empty store, such as an interrupted or failed first start leaves. */
+/** True for an empty store, as left by an interrupted or failed first start. */
 export function isEmptyStore({ index, lastChange }: StoreSummary): boolean {
   return index === 0 && lastChange === "none";
 }

@@ -20,7 +20,7 @@ interface V2Node {
   readonly Children?: Readonly<Record<string, V2Node>> | null;
 }
 
-/** Members of 3.5 publish their attributes and the cluster version with these two v2 requests, which are supported. */
+/** etcd 3.5 members publish their attributes and the cluster version with v2 requests, which are supported. */
 const membershipPath = /^\/0\/(members\/[0-9a-fA-F]{1,16}\/attributes|version)$/;
 const namedPathsMax = 3;
 

@@ -10,7 +10,7 @@ const plugin = "age1yubikey1qwtgxfv2hyw68xcwu7neekp7n27p7cdwdrpm0lfpxkd3upsnr6u5
 /** Well-formed, but not a point on the curve. */
 const offCurve = "age1tag1llllllllllllllllllllllllllllllllllllllllllllllllllll79zczy2";
 
-test("accepts native recipients of one kind without a warning", async () => {
+test("accepts native age recipients without a warning if they are all classic or all post-quantum", async () => {
   for (const recipients of [[], [classic], [postQuantum], [classic, hardware]])
     assert.deepEqual(await checkRecipients(recipients), []);
 });

@@ -6,14 +6,14 @@ type Pieces = AsyncIterable<Uint8Array> | Iterable<Uint8Array>;
 
 const identityPrefix = "AGE-SECRET-KEY-";
 
-/** The private key is missing, malformed or not the right one. The data may be intact. */
+/** The private key is missing, malformed or wrong. The encrypted data may be intact. */
 export class KeyError extends Error {}
 
 const isPostQuantum = (recipient: string) => /^age1(tag)?pq1/.test(recipient);
 /** The private key is in a device such as a YubiKey or a TPM, which only a plugin of age can use. */
 const isHardware = (recipient: string) => /^age1tag(pq)?1/.test(recipient);
 
-/** Rejects with an Error that names the first recipient that cannot be encrypted to. Returns warnings about the rest. */
+/** Rejects with an Error that names the first unusable recipient. If all are usable, returns any warnings. */
 export async function checkRecipients(recipients: readonly string[]): Promise<readonly string[]> {
   // Only an encryption shows whether a well-formed key is a valid point on its curve.
   for (const recipient of recipients) {
@@ -38,7 +38,7 @@ function faultOf(recipient: string): string {
   const isPrivate = /AGE-(SECRET-KEY|PLUGIN)-/i.test(recipient);
   if (isPrivate || !recipient.startsWith("age1"))
     return `got ${isPrivate ? "a private key" : `"${recipient}"`}, expected a public key that begins with age1`;
-  // The last "1" ends the prefix, because the Bech32 alphabet does not have that digit.
+  // The last "1" ends the prefix, because the Bech32 alphabet does not contain "1".
   const plugin = /^age1(?!(?:pq|tag|tagpq)1)(.+)1[^1]+$/.exec(recipient)?.[1];
   if (plugin === undefined) return `"${recipient}" is damaged or incomplete`;
   return `"${recipient}" needs the plugin age-plugin-${plugin}, and plugins are not supported: use a key from age-keygen`;
@@ -80,7 +80,7 @@ export async function* decrypted(pieces: Pieces, identities: readonly string[]):
   try {
     for (const identity of identities) decrypter.addIdentity(identity);
   } catch {
-    // The library's message contains the key.
+    // The library's error message is not passed on, because it contains the private key.
     throw new KeyError("the age identity is malformed");
   }
   yield* await decrypter.decrypt(webStreamOf(pieces)).catch((error: Error) => {

@@ -1,7 +1,7 @@
 // Assertions are always on: a broken invariant exits the process before the damage spreads. In a request handler that
 // was not changing any state, it fails only that request (broken-state.ts).
 
-/** Thrown by failed assertions. Only the client servers may catch it and continue. */
+/** Thrown by failed assertions. Only the servers that handle client requests may catch it and continue. */
 export class AssertionFailure extends Error {
   override readonly name = "AssertionFailure";
   readonly details: Readonly<Record<string, unknown>> | undefined;

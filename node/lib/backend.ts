@@ -17,7 +17,7 @@ const etcdBuckets = [
 ] as const;
 /** etcd's buckets in byte order of their names, which is the order in etcd's file. */
 export const etcdBucketsByName = [...etcdBuckets].sort();
-/** All of etcd's buckets except `key`, in byte order of their names. */
+/** The small buckets: all of etcd's buckets except `key`, in byte order of their names. */
 export const smallBucketsByName = etcdBucketsByName.filter((bucket) => bucket !== "key");
 const ownBuckets = ["index", "index_chunks", "index_history", "lease_keys"] as const;
 export const buckets = [...etcdBuckets, ...ownBuckets] as const;
@@ -29,7 +29,7 @@ export interface KeyRange {
   readonly start: Uint8Array;
   readonly end?: Uint8Array;
   readonly reverse?: boolean;
-  /** The caller uses each record only until its next call of the cursor. A long scan is then faster, and leaves less garbage. */
+  /** Promises that each record is used only until the cursor moves. A long scan is then faster and allocates less. */
   readonly isTransient?: boolean;
 }
 
@@ -47,7 +47,7 @@ export interface Cursor {
 }
 
 export interface BackendReader {
-  /** Returns the stored value, or undefined. The caller may keep it, and must change neither it nor the key later. */
+  /** Returns the stored value, or undefined. The caller may keep the value, but must never modify it or the key. */
   get(bucket: Bucket, key: Uint8Array): Uint8Array | undefined;
   cursor(bucket: Bucket, range: KeyRange): Cursor;
   /**

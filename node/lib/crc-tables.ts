@@ -2,7 +2,7 @@
 
 export type CrcTables = Int32Array;
 
-/** Table k at [k << 8, (k + 1) << 8) advances a byte over k further zero bytes. */
+/** Builds 8 tables in one array. Table k, at index k << 8, holds the CRC of each byte followed by k zero bytes. */
 export function crcTables(polynomial: number): CrcTables {
   const table = new Int32Array(8 * 256);
   for (let n = 0; n < 256; n++) {
@@ -31,7 +31,7 @@ function advanced(table: CrcTables, low: number, high: number): number {
   );
 }
 
-/** From this length on, reading whole words through a view saves more than making the view costs. */
+/** From this length on, reading whole words through a DataView is worth the cost of creating the DataView. */
 const viewBytesMin = 768;
 
 function wordAt(bytes: Uint8Array, i: number): number {
@@ -66,7 +66,7 @@ export function updateCrc(
   return ~c >>> 0;
 }
 
-/** Copies bytes to `target` and computes their running CRC in the same pass, which is faster than two. */
+/** Copies bytes to `target` and computes their running CRC in one pass, which is faster than two passes. */
 export function copyWithCrc(
   table: CrcTables,
   crc: number,

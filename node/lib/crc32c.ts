@@ -52,7 +52,7 @@ export function copyWithCrc32c(
   return copyWithCrc(tables, crc, source, start, end, target, offset);
 }
 
-/** Returns the CRC-32C of two byte strings in a row, from the CRC-32C of each and the length of the second one. */
+/** Returns the CRC-32C of two concatenated byte strings, from the CRC-32C of each and the second string's length. */
 export function joinCrc32c(first: number, second: number, secondBytes: number): number {
   // Appending a zero byte multiplies the checksum's polynomial by x^8, so `first` is multiplied by x^(8 * secondBytes).
   let factor = reflectedOne;

@@ -62,7 +62,7 @@ export interface FailpointEffect {
 const noEffect: FailpointEffect = { sleepMs: 0 };
 const numbers: ReadonlyMap<string, number> = new Map(failpointNames.map((name, i) => [name, i]));
 
-/** Indexes into the shared integers. The flags of the failpoints follow. */
+/** Indexes into the shared integer array. One flag per failpoint is stored from index `flags` on. */
 const lock = 0;
 const request = 1;
 const responded = 2;
@@ -153,7 +153,7 @@ const dataKey = "etcdlike-failpoints";
 /** The failpoints of this thread; undefined unless the process was started with them. */
 export const failpoints: { active: Failpoints | undefined } = { active: inherited() };
 
-/** Makes the failpoints active in this thread and in all that it starts from now on. */
+/** Activates the failpoints in this thread, and in every thread that it starts from now on. */
 export function activateFailpoints(memory: FailpointMemory): void {
   setEnvironmentData(dataKey, memory.buffer);
   failpoints.active = inherited();

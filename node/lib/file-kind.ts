@@ -3,7 +3,7 @@
 export interface FileKind {
   /** A noun phrase that can follow "the file is". */
   readonly name: string;
-  /** How to unpack the content; undefined when the file is simply the wrong one. */
+  /** How to unpack the content; undefined if unpacking would not help. */
   readonly advice?: string;
   /** Set for the formats that etcdlike can unpack. */
   readonly packing?: "gzip" | "zstd" | "tar" | "zip" | "age";

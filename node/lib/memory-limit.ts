@@ -8,7 +8,7 @@ export const mebibyte = 1024 * 1024;
 
 /** From this memory limit on, buffers and batches have their full size. */
 const highBytes = 2048 * mebibyte;
-/** Sizes do not shrink further below this limit, since Node itself uses most of it. */
+/** Below this memory limit, sizes shrink no further, since Node itself uses most of the memory. */
 const lowBytes = 128 * mebibyte;
 
 export interface MemoryLimit {
@@ -32,7 +32,7 @@ export function memoryLimitBytes(): number {
   return memoryLimit().bytes;
 }
 
-/** True if the file exceeds the memory limit. The page cache counts towards that, so most reads hit the disk. */
+/** True if the file exceeds the memory limit, which includes the page cache. Most reads then hit the disk. */
 export function exceedsMemory(fileBytes: number): boolean {
   return fileBytes > memoryLimitBytes();
 }

@@ -37,7 +37,7 @@ export interface Metrics extends MetricsOf37 {
   readonly snapFsyncSeconds: Histogram;
   readonly snapSaveMarshallingSeconds: Histogram;
   readonly snapSaveTotalSeconds: Histogram;
-  /** The time to sync a received snapshot's store. The next field is the total time since the snapshot's first byte. */
+  /** The time to sync a received snapshot's store, and the total time since the snapshot's first byte. */
   readonly snapDbSyncSeconds: Histogram;
   readonly snapDbSaveTotalSeconds: Histogram;
 

@@ -166,7 +166,7 @@ function unreadable({ name }: PemSource, { label, isTruncated }: Block, what: st
 /** Returns the blocks with a wanted label. Throws an Error that says what the file holds when there is none. */
 function blocksOf(source: PemSource, kind: string, wanted: RegExp): readonly [Block, ...Block[]] {
   const text = decodeText(source.bytes);
-  // Line breaks may be of any system, spaces (after `echo $KEY`), or escaped as in JSON. Lines may be indented.
+  // Line breaks may be LF, CRLF, spaces (after `echo $KEY`), or escaped as in JSON. Lines may be indented.
   const found = text
     .replace(/^[ \t]*#.*/gm, "")
     .replace(/\\[rn]/g, "\n")

@@ -4,7 +4,7 @@
 /** The etcd release that a member emulates, by the version of its data (core/membership/cluster-version.ts). */
 export const compatibleVersions = { "3.6.0": "3.6.17", "3.7.0": "3.7.4" } as const;
 
-/** The version of a cluster and of its stores' layout. */
+/** The cluster version, which also determines the layout of the members' stores. */
 export type DataVersion = keyof typeof compatibleVersions;
 
 /** The version of a new cluster. etcd 3.6 and etcdlike 0.1.0 can read its data. */

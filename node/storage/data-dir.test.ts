@@ -89,7 +89,7 @@ test("the same process can reopen the directory only after unlocking it", () =>
     openDataDir(dataDir, silentLogger).unlock();
   }));
 
-test("taking the lock hides the warning about SQLite and no other", () =>
+test("taking the lock suppresses Node's warning that SQLite is experimental, but no other warning", () =>
   withTempDir(async (dataDir) => {
     const { stdout, stderr } = spawnSync(process.execPath, nodeArguments(dataDir, holderScript), {
       encoding: "utf8",

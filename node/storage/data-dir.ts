@@ -50,7 +50,7 @@ export function openDataDir(dataDir: string, log: Logger): DataDir {
   try {
     if (existsSync(dataDir)) warnIfPermissive(dataDir, log);
     for (const path of [dataDir, paths.member, paths.snap]) ensureDir(nodeDisk, path);
-    // SQLite would create the file world-readable. An existing file may belong to another user in the group.
+    // SQLite would create the file world-readable. An existing file is left alone: another user may own it.
     if (!existsSync(lockFile)) nodeDisk.close(nodeDisk.create(lockFile));
   } catch (error) {
     throw fatalOfSystemError(error as NodeJS.ErrnoException, dataDir);

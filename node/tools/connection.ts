@@ -76,7 +76,7 @@ export function connectionOf(given: Arguments): Connection {
     tls: hasTls ? { caFile, certFile, keyFile, flags, skipsVerification } : undefined,
     login: loginOf(given),
     keepalive: { timeMs: durationMs("keepalive-time"), timeoutMs: durationMs("keepalive-timeout") },
-    // With default flags, use the client's timeout. It exceeds their sum, to allow for a login on a busy member.
+    // If neither timeout flag is set, use the client's longer default, which allows for a login on a busy member.
     timeoutMs: isUnset("dial-timeout") && isUnset("command-timeout") ? undefined : shortTimeoutMs(timeouts),
   };
   return { endpoints, access, ...timeouts };

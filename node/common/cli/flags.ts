@@ -74,7 +74,7 @@ export class Arguments {
     return this.#values.get(name) ?? [];
   }
 
-  /** Returns the last value of the flag, or else its variable, or else its default. */
+  /** Returns the flag's last value on the command line, or else its environment variable, or else its default. */
   text(name: string): string | undefined {
     const [last, flag] = [this.list(name).at(-1), this.#flags[name]];
     return last || (flag?.variable && this.#environment[flag.variable]) || (last ?? flag?.default);
@@ -117,7 +117,7 @@ export class Arguments {
     );
   }
 
-  /** For a flag with a default. The bounds are durations such as "1s". */
+  /** Parses a duration flag, which must have a default. `min` and `max` are durations such as "1s". */
   durationMs(name: string, min: string, max?: string): number {
     const [leastMs = 0, mostMs = Number.POSITIVE_INFINITY] = [min, max ?? ""].map(parseDurationMs);
     const range = max === undefined ? `of at least ${min}` : `from ${min} to ${max}`;

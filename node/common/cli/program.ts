@@ -1,6 +1,6 @@
-// The command-line framework of `etcdlike` and of the kubectl plugin. A command declares its arguments and flags once, and
-// parsing, help, completion and the reference in the manual come from that. It neither prints nor exits. Tested through
-// both programs, in node/tools/commands.test.ts and operator/plugin/plugin.test.ts.
+// The command-line framework of `etcdlike` and of the kubectl plugin. Parsing, help, completion and the manual's
+// reference are all derived from each command's declaration. The framework neither prints nor exits. It is tested
+// through both programs, in node/tools/commands.test.ts and operator/plugin/plugin.test.ts.
 
 import { closest } from "../../lib/text/closest.ts";
 import { Arguments, type Environment, type Flags, tokensOf, UsageError } from "./flags.ts";
@@ -25,7 +25,7 @@ export interface Program<Command extends Declaration = Declaration> {
   readonly summary: string;
   /** Global flags, which every command accepts. */
   readonly flags: Flags;
-  /** Loaders by the command's name, which is one word, or a group and a word such as "snapshot status". */
+  /** Maps each command's name to its loader. A name is one word, or a group and a word, as in "snapshot status". */
   readonly commands: Readonly<Record<string, () => Command | Promise<Command>>>;
 }
 
@@ -33,7 +33,7 @@ export interface Match<Command extends Declaration = Declaration> {
   readonly name: string;
   readonly command: Command;
   readonly flags: Flags;
-  /** Whether a flag that the command does not know precedes its name. */
+  /** Whether the command's name is preceded by a flag that the command does not accept. */
   readonly followsUnknownFlag: boolean;
   readonly wantsHelp: boolean;
 }

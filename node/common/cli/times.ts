@@ -16,7 +16,7 @@ const durationMsMax = 36_500 * 86_400_000;
 const moment =
   /^(\d{4}-\d\d-\d\d)[T ](\d\d:\d\d)(?::(\d\d)(?:[.,](\d+))?)? ?(?:Z|UTC|GMT|([+-]\d\d)(?::?(\d\d))?(?: [A-Z]{2,5})?)$/i;
 
-/** Returns Unix time in milliseconds, for a time with a zone or one such as "10m ago". */
+/** Parses a time with a zone, or a relative time such as "10m ago", into Unix time in milliseconds. */
 export function parseTimeMs(text: string, nowMs: number): number | undefined {
   const ago = /^(.*?)\s*\bago$/i.exec(text.trim())?.[1];
   const ms = ago === undefined ? momentMs(text.trim()) : nowMs - (parseDurationMs(ago) ?? Number.NaN);
@@ -32,7 +32,7 @@ function momentMs(text: string): number {
   return isReal ? Date.parse(`${local}${hours}:${minutes}`) : Number.NaN;
 }
 
-/** Returns whole milliseconds, for numbers with units such as 1h30m or "7 days". */
+/** Parses a duration such as 1h30m or "7 days" into whole milliseconds. */
 export function parseDurationMs(text: string): number | undefined {
   const parts = [...text.matchAll(/\s*(\d{1,18}\.?\d{0,9}|\.\d{1,9})\s*([a-zµμ]+)\s*/gy)];
   if (parts.length === 0 || parts.map(([whole]) => whole).join("") !== text) return undefined;

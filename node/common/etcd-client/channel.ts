@@ -125,7 +125,7 @@ export class Channel {
     stream.write(request);
     const requests = Readable.from(more);
     requests.pipe(stream as Writable);
-    // The cancellation is an error event, which may come after the last read.
+    // Canceling the stream emits an error event, which may come after the last read.
     stream.on("error", () => {});
     const release = cancelOn(stop, stream);
     try {

@@ -136,7 +136,7 @@ export async function withClient<T>(
   return use(client).finally(() => client.close());
 }
 
-/** Returns a client for the first endpoint where `probe` succeeds, and its result. Rejects with all errors otherwise. */
+/** Returns the first client for which `probe` succeeds, and the result. If all fail, rejects with every error. */
 export async function firstResponding<T>(
   { endpoints, access }: ClusterAccess,
   probe: (client: MemberClient) => Promise<T>,

@@ -95,7 +95,7 @@ export class Session {
   }
 }
 
-/** Whether a request that had no token and got this error may succeed with one. */
+/** Whether a request that failed with this error while it had no token may succeed with a token. */
 export function needsToken(details: string): boolean {
   return staleTokenTexts.includes(details) || wrongCertificateTexts.includes(details);
 }

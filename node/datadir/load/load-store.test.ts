@@ -95,7 +95,7 @@ test("a loaded store equals the store that applied the history, in every bucket"
   }
 });
 
-test("a key whose lease is missing is loaded without an attachment", async () => {
+test("a key whose lease is missing is loaded without being attached to a lease", async () => {
   const original = new Overlay(new MemoryEngine());
   const txn = new Store(original).beginWrite();
   txn.put({ key: utf8("key"), value: utf8("value"), lease: leaseId(5n), ...putFlags });
@@ -111,7 +111,7 @@ test("a key whose lease is missing is loaded without an attachment", async () =>
   await walkAndRemove(memberPath);
 });
 
-test("a malformed source, or a failed progress check, leaves no store", async (t) => {
+test("a load leaves no store if the source is malformed or the progress callback rejects", async (t) => {
   const at = (main: number, isTombstone = false, value = emptyBytes): Row => ({
     bucket: "key",
     key: recordKey(main, 0, isTombstone),

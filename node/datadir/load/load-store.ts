@@ -28,7 +28,7 @@ export interface StoreSource {
 export interface LoadOptions {
   /** Selects which records of the small buckets are copied; the default is all. */
   readonly isCopied?: (bucket: Bucket, name: string) => boolean;
-  /** Called after every few MiB. The load fails when it rejects. */
+  /** Called after every few MiB. If this callback rejects, the load fails. */
   readonly onProgress?: () => Promise<void>;
   /** Adds the records that are specific to the new store, after everything else was copied. */
   readonly complete: (backend: Backend, records: RecordImport) => void;

@@ -1,6 +1,6 @@
 // Bulk loads the `key` bucket and the key index of a new store. The records arrive in revision order, which is the
 // order of their bucket, so their pages are written immediately. Their index entries are sorted by user key, on disk if
-// necessary, and become the two index trees at the end. It is tested against a store that applied the same history.
+// necessary, and become the two index trees at the end. Tests compare the result with a store that applied the history.
 
 import { fdatasync } from "node:fs";
 import { promisify } from "node:util";
@@ -129,7 +129,7 @@ export class RevisionLoad {
     this.#onDisk(() => this.#file.finish());
   }
 
-  /** After `finish`, yields the long keys in revision order, and then the attachments in the order of their bucket. */
+  /** After `finish`, yields the very long keys in revision order, then the lease attachments in bucket order. */
   *remaining(): Generator<RemainingRecord> {
     const longKeys = this.#onDisk(() => this.#longKeys.sorted());
     while (longKeys.next()) yield { recordKey: longKeys.key.slice() };

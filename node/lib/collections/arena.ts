@@ -15,9 +15,9 @@ const kindDelete = 0;
 const kindPut = 1;
 const keyBytesMax = 0xffff;
 
-/** This is large enough to make allocation cheap, and small enough that a value kept for long pins little memory. */
+/** A chunk is large enough to make allocation cheap, and small enough that a retained value keeps little alive. */
 const chunkBytes = 64 * 1024;
-/** The first chunk is small because most buckets get a record or two, or none, between two flushes. */
+/** The first chunk is small, because most buckets get at most a few records between flushes. */
 const firstChunkBytes = 1024;
 /** Up to this length a loop copies faster than a call of `set`. */
 const shortBytesMax = 64;
@@ -25,13 +25,13 @@ const shortBytesMax = 64;
 const bucketNumbers: ReadonlyMap<Bucket, number> = new Map(buckets.map((bucket, i) => [bucket, i]));
 
 /**
- * Holds the changes of one bucket in the order in which they were added; each is named by its position. Changes are
- * never removed, and the views that it returns stay valid. Every write of the store passes here.
+ * Holds one bucket's changes in insertion order, and identifies each change by its position. Changes are never removed,
+ * and returned views stay valid. Every write to the store goes through this class.
  */
 export class Arena {
   readonly #bucketNumber: number;
   readonly #chunks: Uint8Array[] = [];
-  /** The buffers of the chunks, cached because reading `array.buffer` leaves JIT code and costs more than a view. */
+  /** The chunks' buffers, cached because reading `array.buffer` exits JIT code and is slower than creating a view. */
   readonly #buffers: ArrayBuffer[] = [];
   /** How many bytes of each chunk are used, without the last chunk. */
   readonly #usedBytes: number[] = [];
@@ -167,7 +167,7 @@ export class Arena {
     return (this.#chunks.length - 1) * chunkBytes + offset;
   }
 
-  /** Starts a new chunk. A change that is longer than a chunk gets a chunk of its own size. */
+  /** Starts a new chunk. A change that exceeds the normal chunk size gets a chunk of exactly its size. */
   #addChunk(length: number): void {
     if (this.#chunks.length > 0) this.#usedBytes.push(this.#used);
     const wanted = this.#chunks.length === 0 ? firstChunkBytes : chunkBytes;

@@ -74,7 +74,7 @@ export class GoSort<T> {
         pivot = { at: to - 1 - (pivot.at - from), trend: "ascending" };
       }
       if (wasBalanced && wasInOrder && pivot.trend === "ascending" && this.#repair(from, to)) return;
-      // No item here is below the one before `from`. If the pivot equals that item, all its equals belong next to it.
+      // No item in the range is below the item before `from`. If the pivot equals that item, equal items go first.
       if (from > 0 && !this.#less(from - 1, pivot.at)) {
         from = yield* this.#partitionEqual(from, to, pivot.at);
         continue;
@@ -115,7 +115,7 @@ export class GoSort<T> {
     }
   }
 
-  /** Restores the heap of `length` items at `from` below its node `at`. */
+  /** Sifts node `at` down to restore the heap of `length` items that starts at `from`. */
   #sink(from: number, at: number, length: number): void {
     let node = at;
     for (let child = 2 * node + 1; child < length; child = 2 * node + 1) {
@@ -126,7 +126,7 @@ export class GoSort<T> {
     }
   }
 
-  /** Moves the items below the pivot before it and all others after it. */
+  /** Moves the items that are less than the pivot to its left, and all other items to its right. */
   *#partition(
     from: number,
     to: number,

@@ -1,11 +1,11 @@
 // Allocates small byte arrays in shared blocks. A separate ArrayBuffer would cost as much as all other work on a record
 // of a few hundred bytes (measured: 0.94 us against 0.11 us).
 
-/** This is large enough to make allocation cheap, and small enough that a value kept for long pins little memory. */
+/** A block is large enough to make allocation cheap, and small enough that a retained value keeps little alive. */
 const blockBytesDefault = 16 * 1024;
 /** An array takes at most this fraction of a block, so that little of a block is wasted. */
 const blockPartMax = 1 / 8;
-/** Most keys are shorter than this. One array of each length takes half the square of this number, 128 KiB. */
+/** Most keys are shorter than this limit. One scratch array for each length up to it takes 128 KiB in total. */
 const scratchBytesMax = 512;
 
 export class Slab {

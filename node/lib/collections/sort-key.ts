@@ -4,7 +4,7 @@
 /** The bytes of a key as a latin1 string. Order and equality are the same as those of the bytes. */
 export type SortKey = string;
 
-/** This function works on any byte array, so no Buffer view is needed, as `toString("latin1")` would. */
+/** Unlike `toString("latin1")`, `latin1Slice` works on any byte array, so no Buffer view has to be created. */
 const { latin1Slice } = Buffer.prototype as unknown as {
   latin1Slice(this: Uint8Array, start: number, end: number): string;
 };

@@ -39,7 +39,7 @@ const versions: readonly Version[] = [
 
 type Read = (path: string) => string;
 
-/** Returns the lowest limit from the process's cgroup up to the root. Without a limit, v1 has a huge number and v2 none. */
+/** Returns the lowest limit of the process's cgroup and its ancestors. Unlimited is undefined in v2, huge in v1. */
 export function cgroupMemoryLimit(read: Read = readKernelFile): CgroupLimit | undefined {
   let lowest: CgroupLimit | undefined;
   for (const version of versions) {

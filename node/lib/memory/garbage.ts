@@ -27,7 +27,7 @@ const smallCodeRange = addressSpaceLimitBytes() === undefined ? {} : { codeRange
  */
 export const smallYoungGeneration = { ...smallCodeRange, maxYoungGenerationSizeMb: 3 } as const;
 
-/** A heap below this size counts as small. It is more than a small heap grows to between two full GCs. */
+/** An old generation below this size counts as small. The value allows for its growth between two full GCs. */
 const smallHeapBytes = 64 * mebibyte;
 const exposeAttempts = 8;
 
@@ -59,7 +59,7 @@ export function aggressiveGc(): void {
  */
 export class GarbageLimit {
   readonly #bytesMax: number;
-  /** The minimum of the buffer memory since the last full GC, and since the last GC of any kind. */
+  /** The lowest buffer memory seen since the last full GC, and since the last GC of any kind. */
   #bytesAfterFull = 0;
   #bytesAfterAny = 0;
 
@@ -89,7 +89,7 @@ export class GarbageLimit {
  */
 const growingPercents = { light: 100, buffers: 200, full: 0 } as const;
 
-/** Sets how far a small old generation may grow under this load. A large one is left to V8. */
+/** Sets how far a small old generation may grow under the given load. V8 decides for a large old generation. */
 export function setHeapGrowth(load: keyof typeof growingPercents): void {
   const isSmall = getHeapStatistics().used_heap_size - youngGeneration().usedBytes < smallHeapBytes;
   const percent = isSmall ? growingPercents[load] : 0;
@@ -107,7 +107,7 @@ const youngCapacityBytesMax = 16 * mebibyte;
 export function boundYoungGeneration(): void {
   const space = youngSpace();
   const capacityBytes = (space?.space_used_size ?? 0) + (space?.space_available_size ?? 0);
-  // Page headers do not count as capacity, so the largest size is slightly below the limit.
+  // Page headers do not count as capacity, so the capacity never quite reaches the limit.
   const isLargest = capacityBytes > youngCapacityBytesMax / 2;
   if (isLargest !== isYoungBounded) setFlagsFromString(`--semi-space-growth-factor=${isLargest ? 1 : 2}`);
   isYoungBounded = isLargest;

@@ -11,7 +11,7 @@ const escapeBase = 0xdc00;
 /** Matches one valid sequence of several bytes (RFC 3629, section 4), or else captures one byte that is not ASCII. */
 const sequenceOrByte =
   /[\xc2-\xdf][\x80-\xbf]|(?:\xe0[\xa0-\xbf]|[\xe1-\xec\xee\xef][\x80-\xbf]|\xed[\x80-\x9f])[\x80-\xbf]|(?:\xf0[\x90-\xbf]|[\xf1-\xf3][\x80-\xbf]|\xf4[\x80-\x8f])[\x80-\xbf]{2}|([\x80-\xff])/g;
-/** With the flag u, this matches only surrogates that are not part of a pair. */
+/** With the `u` flag, the pattern matches only surrogates that are not part of a pair. */
 export const escapedByte = /([\udc80-\udcff])/u;
 
 /** Decodes arbitrary bytes. `bytesOfString` is the inverse. */

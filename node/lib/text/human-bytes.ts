@@ -11,7 +11,7 @@ export function humanBytes(bytes: number): string {
   return `${value < 10 ? value.toFixed(1) : roundedToEven(value)} ${units[power]}`;
 }
 
-/** Go rounds 20.5 to 20 when it prints it. */
+/** Rounds half to even, as Go's formatting does: 20.5 becomes 20. */
 function roundedToEven(value: number): number {
   const below = Math.floor(value);
   return value - below === 0.5 ? below + (below % 2) : Math.round(value);

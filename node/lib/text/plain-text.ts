@@ -3,12 +3,12 @@
 
 const controlChars = /(?![\n\t])[\p{Cc}\p{Zl}\p{Zp}\p{Bidi_Control}]/gu;
 
-/** Replaces each such character by an escape that JSON can read as well. Line breaks and tabs stay. */
+/** Replaces each control character by an escape that is also valid in JSON. Line breaks and tabs are kept. */
 export function plainText(text: string): string {
   return text.replace(controlChars, escaped);
 }
 
-/** Does the same for text that must stay on one line, such as a table's cell: line breaks and tabs are escaped too. */
+/** Like `plainText`, but also escapes line breaks and tabs, for text that must stay on one line, as in a table. */
 export function plainLine(text: string): string {
   return plainText(text).replace(/[\n\t]/g, escaped);
 }

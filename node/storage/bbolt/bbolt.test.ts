@@ -106,7 +106,7 @@ test("reads a file with one damaged meta page, and rejects a file with two", () 
   assert.throws(() => read(neither), /invalid database/);
 });
 
-test("a meta record of another page size is read", () => {
+test("decodes a meta record with a non-default page size", () => {
   const meta = { pageBytes: 16_384, rootPage: 3, pages: 9, transactionId: 5 };
   const page = encodeMetaPage(1, meta);
   assert.deepEqual(decodeMeta(page.subarray(pageHeaderBytes, pageHeaderBytes + metaBytes)), meta);

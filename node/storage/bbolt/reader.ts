@@ -177,7 +177,7 @@ export class BoltReader {
 }
 
 const readAheadBytesMax = 64 * 1024;
-/** This is far above what any file needs, because a branch has dozens of children. */
+/** The tree depth limit. It is far above what any file needs, because a branch has dozens of children. */
 const depthMax = 64;
 /** bbolt's maximum value size, which also bounds the length of a page with its overflow pages. */
 const runBytesMax = 2 ** 31;

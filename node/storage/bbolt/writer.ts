@@ -68,7 +68,7 @@ class OpenPage {
 export function firstPages(pageCount: number): Uint8Array {
   const meta = { pageBytes: defaultPageBytes, rootPage: pageCount - 1, pages: pageCount };
   const pages = new Uint8Array(metaPagesBytes);
-  // Transaction t is written to meta page t mod 2. So the next one, 3, replaces page 1 and not the newer page 0.
+  // bbolt writes transaction t to meta page t mod 2, so transaction 3 will replace page 1, not the newer page 0.
   pages.set(encodeMetaPage(0, { ...meta, transactionId: 2 }));
   pages.set(encodeMetaPage(1, { ...meta, transactionId: 1 }), defaultPageBytes);
   return pages;

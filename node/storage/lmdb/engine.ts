@@ -86,7 +86,7 @@ export class LmdbEngine implements Engine {
   #onClosed: (() => void) | undefined;
   /** A flush that waits for the end of a defragmentation. */
   #held: Flush | undefined;
-  /** The memory of the last flush, to be used for the next one. */
+  /** The buffer of the last flush, which the next flush reuses. */
   #spare: ArrayBuffer | undefined;
   #defragmentation: Defragmentation | undefined;
   #defragmentationDue: DueDefragmentation | undefined;
@@ -175,8 +175,8 @@ export class LmdbEngine implements Engine {
   }
 
   /**
-   * The pages of the live store, for a thread that reads the file directly. It may hold each view only briefly. When
-   * another store becomes live, an already open file stays unchanged.
+   * The pages of the live store, for a thread that reads the file directly. That thread may hold each read view only
+   * briefly. When another store becomes live, an already open file stays unchanged.
    */
   get pages(): StorePages {
     const { file, reader } = this.#open;
@@ -215,7 +215,7 @@ export class LmdbEngine implements Engine {
     failpoints.active?.reach("applyAfterOpenSnapshot");
   }
 
-  /** The disk needs free space for the pages in use, and for everything that is flushed until the end. */
+  /** Needs free disk space for the pages in use, and for everything that is flushed during the defragmentation. */
   defragment(done: (outcome: DefragmentOutcome) => void): void {
     assert(!this.#isClosing, "the engine was used after it was closed");
     if (this.#defragmentation !== undefined || this.#defragmentationDue !== undefined) {
@@ -282,7 +282,7 @@ export class LmdbEngine implements Engine {
     this.#closeIfDue();
   }
 
-  /** The size of the pages in use. With large values this is up to twice the reported size in use. */
+  /** The size of the pages in use. With large values, it is up to twice the reported `sizeInUseBytes`. */
   get #usedBytes(): number {
     return this.#open.environment.readPageUse().pages * pageBytes;
   }

@@ -59,8 +59,8 @@ export function fitMapping({ file, storeBytes }: Store, space: AddressSpace): nu
 }
 
 /**
- * Throws ADDRESS_SPACE_FULL when the next write may outgrow the mapping, and a larger one would not fit. LMDB then maps
- * twice the store's size, and keeps the old mapping.
+ * Throws ADDRESS_SPACE_FULL when the next write may outgrow the mapping, and a larger mapping would not fit. To grow,
+ * LMDB maps twice the store's size, and keeps the old mapping.
  */
 export function checkGrowth({ file, storeBytes }: Store, mapBytes: number): void {
   const neededBytes = afterOneWrite(storeBytes);
@@ -68,12 +68,12 @@ export function checkGrowth({ file, storeBytes }: Store, mapBytes: number): void
   requireFree(file, 2 * neededBytes, { limitBytes, inUseBytes: addressSpaceInUseBytes() });
 }
 
-/** A transaction adds its records, and copies of the pages that it changes. */
+/** Estimates the store's size after a transaction, which adds its records and copies of the pages that it changes. */
 function afterOneWrite(storeBytes: number): number {
   return storeBytes + Math.min(storeBytes, gibibyte) + gibibyte / 8;
 }
 
-/** Returns the address space that stores may still take. */
+/** Returns the address space left for stores. Throws ADDRESS_SPACE_FULL if it is less than `neededBytes`. */
 function requireFree(file: string, neededBytes: number, { limitBytes, inUseBytes }: AddressSpace): number {
   const freeBytes = limitBytes - inUseBytes - spareBytes;
   if (freeBytes >= neededBytes) return freeBytes;

@@ -32,7 +32,7 @@ export interface ReaderOptions {
   readonly file: string;
   /** Called with an error before it is thrown. */
   readonly onFatal: (error: FatalError) => void;
-  /** The disk from which pages of `file` are read. Set it only if nothing is written while readers begin or renew. */
+  /** Enables direct page reads from `file`. Set it only if no write can run while a read transaction begins. */
   readonly disk?: Disk;
 }
 

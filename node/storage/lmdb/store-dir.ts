@@ -42,7 +42,7 @@ export function finishInstall(
   const announced = announcedIn(path, disk);
   if (announced === undefined) return undefined;
   // Once the WAL has the snapshot, it lacks the entries that the older store would need to catch up.
-  // A newer snapshot in the WAL is a local one: the member had caught up, and Raft did not use the announced store.
+  // A newer snapshot in the WAL was taken locally: the member had caught up, and Raft did not use the announced store.
   const isLogged = loggedSnapshotIndex === announced.index;
   if (isLogged) writeWhole(disk, path, currentName, utf8(`${announced.generation}\n`));
   disk.unlink(`${path}/${installName}`);
@@ -192,12 +192,12 @@ export class StoreDir {
     if (this.#disk.stat(`${path}/${formatName}`) === undefined) sealGeneration(this.#disk, path, format);
   }
 
-  /** Makes a sealed copy of the live generation live. A pending INSTALL file is kept. */
+  /** Replaces the live generation with its defragmented copy, which must be marked complete. Keeps any INSTALL file. */
   replaceLive(path: string): void {
     this.#makeLive(this.#numberOf(path));
   }
 
-  /** Writes INSTALL, which durably records that a sealed generation becomes live once the WAL has this snapshot. */
+  /** Writes INSTALL, which durably records that a complete generation becomes live once the WAL has this snapshot. */
   announce(path: string, index: number): void {
     writeWhole(this.#disk, this.#path, installName, utf8(`store-${this.#numberOf(path)} ${index}\n`));
   }
@@ -214,7 +214,7 @@ export class StoreDir {
     return generation;
   }
 
-  /** Keeps an INSTALL file that names another generation, which may be partly installed. */
+  /** Removes INSTALL only if it names this generation. Another generation that it names may be partly installed. */
   #removeInstallFile(path: string): void {
     if (`${this.#path}/${announcedIn(this.#path, this.#disk)?.generation}` !== path) return;
     this.#disk.unlink(`${this.#path}/${installName}`);

@@ -15,7 +15,7 @@ import type {
   ToStoreWorker,
 } from "./store-worker.ts";
 
-/** How long process exit waits for a transaction. One takes tens of milliseconds, so a longer wait means a hung disk. */
+/** How long process exit waits for a transaction, which takes tens of milliseconds unless the disk hangs. */
 const exitWaitMs = 10_000;
 
 export interface StoreThreadOptions {
@@ -30,7 +30,7 @@ export class StoreThread {
   readonly #onFatal: (error: FatalError) => void;
   /** Lets the worker end its transaction before the process exits. */
   readonly #onExit: () => void;
-  /** Invariant: the worker keeps the process alive only while this is not empty. */
+  /** Invariant: the worker keeps the process alive only while this map of pending callbacks is not empty. */
   readonly #waiting = new Map<number, (result: never) => void>();
   #lastId = 0;
 

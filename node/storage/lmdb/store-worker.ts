@@ -48,11 +48,11 @@ export type StoreRequest =
 
 export interface WrittenFlush extends FlushedStore {
   /**
-   * The length of the file with the recorded flushes, or the reason why this flush is not in it. Undefined when no record
-   * was requested.
+   * The length of the file with the recorded flushes, or the reason why this flush is not in it. Undefined when the
+   * request had no `recordPath`.
    */
   readonly recorded: number | string | undefined;
-  /** The memory of this flush, to be used for another one. */
+  /** The buffer of this flush, which a later flush can reuse. */
   readonly spare: ArrayBuffer;
 }
 
@@ -161,7 +161,7 @@ function close(dir: string, done: () => void): void {
   else store.environment.close(done);
 }
 
-/** The first call precedes the creation of any generation, so it cannot mistake a new generation for a leftover. */
+/** The first call removes leftover generations. It comes before any new generation is created, so those are safe. */
 function generations(): StoreDir {
   storeDir ??= new StoreDir(memberPath, syncs ? asyncUnlinkDisk : withoutSyncs(asyncUnlinkDisk));
   return storeDir;

@@ -7,7 +7,7 @@ import { ReceivedFile } from "./received-file.ts";
 
 const mebibyte = 1024 * 1024;
 
-test("rejects an announced snapshot before writing if the file and its store would not fit on the disk", async (t) => {
+test("rejects a snapshot of known size before writing if the file and its store would not fit on the disk", async (t) => {
   const dir = scratchDir(t);
   const free = async (): Promise<number> => spareBytes + 1999;
   await assert.rejects(ReceivedFile.create(dir, "file", 1000, free), {

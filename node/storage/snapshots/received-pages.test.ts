@@ -78,7 +78,7 @@ async function allPages(engine: LmdbEngine): Promise<Uint8Array> {
   return concatBytes(pieces);
 }
 
-test("the copy equals the store at the final view despite concurrent writes, and LMDB can write to it", async (t) => {
+test("the copy equals the store as of the final read view despite concurrent writes, and LMDB can write to it", async (t) => {
   for (const [seed, count] of [1, 800, 800].entries()) {
     const random = new SeededRandom(seed);
     const [source, target] = [startStore(t), startStore(t)];
@@ -155,7 +155,7 @@ test("a copy fails when the store is defragmented", async (t) => {
   );
 });
 
-test("a copy that holds its final view completes even if the store is defragmented", async (t) => {
+test("a copy that holds its final read view completes even if the store is defragmented", async (t) => {
   const source = startStore(t);
   const random = new SeededRandom(1);
   await flushed(source, changes(random, 300));

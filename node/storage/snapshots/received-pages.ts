@@ -1,6 +1,6 @@
 // Writes the pages that another etcdlike member sends (lmdb/pages/page-copy.ts) into the file of a new generation. The
-// stream contains only whole pages, split into pieces at any offset. Each page begins with its number, except a large
-// value's overflow pages after the first, which holds their count. A later version of a page replaces an earlier one.
+// stream contains only whole pages, split into pieces at any offset. Each page begins with its number, but of a large
+// value's overflow pages only the first does, and it holds their count. A page that is sent again is overwritten.
 
 import { type FileHandle, open } from "node:fs/promises";
 import { mebibyte } from "../../lib/memory-limit.ts";
@@ -11,7 +11,7 @@ import { readDataFile } from "../lmdb/pages/data-file.ts";
 import { pageBuffer, pageExtent } from "../lmdb/pages/page.ts";
 import { pageBytes } from "../lmdb/pages/page-size.ts";
 
-/** The file is synced after this many pages, so that a WAL sync on the same disk never waits behind more. */
+/** The file is synced after this many pages, so that a WAL sync on the same disk never waits behind more data. */
 const syncPages = mebibyte / pageBytes;
 /** A file of this many pages has 8 TiB. */
 const pagesMax = 2 ** 30;

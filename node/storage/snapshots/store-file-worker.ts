@@ -45,17 +45,17 @@ interface PagesContent {
   readonly pieceBytes: number;
 }
 
-/** Asks the thread to work until it has a response. It may read the store at this view until then. */
+/** Asks the thread to work until it has a response. Until then, the thread may read the store at this read view. */
 export interface ToStoreFileWorker {
   readonly meta: Meta;
-  /** The memory of a piece that was sent already, to be used for another piece. */
+  /** The buffer of a piece that was already sent, which the thread can reuse. */
   readonly spare: ArrayBuffer | undefined;
 }
 
 export type FromStoreFileWorker =
   /** The thread has no output yet and needs another request. This lets the main thread release the view. */
   | { readonly kind: "working" }
-  /** Few pages are left to copy. All further requests must use the same view, which the finished copy will equal. */
+  /** Few pages are left to copy. All further requests must use one read view, which becomes the copy's state. */
   | { readonly kind: "caughtUp" }
   | { readonly kind: "counted"; readonly fileBytes: number }
   | { readonly kind: "piece"; readonly bytes: Uint8Array<ArrayBuffer> }
@@ -151,7 +151,7 @@ class Piece {
 
 function* pages(tree: TreeFile, { pieceBytes }: PagesContent): Responses {
   const piece = new Piece(pieceBytes);
-  // The copy ends a piece only after exceeding the size, and starts the next piece by rereading the path to a leaf.
+  // Leave a margin: the copy ends a piece only after exceeding the size, and each piece rereads the path to a leaf.
   const copy = new PageCopy(tree, piece.add, pieceBytes - (pieceBytes >>> 3));
   let copiedBytes = Number.POSITIVE_INFINITY;
   const response = (): FromStoreFileWorker => {

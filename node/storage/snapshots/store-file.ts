@@ -41,8 +41,8 @@ export class StoreFiles implements SnapshotFiles {
   }
 
   /**
-   * Starts to copy the pages of the store (lmdb/pages/page-copy.ts). Reading them rejects when another store has become live
-   * before `onCaughtUp` has resolved. They have no digest.
+   * Starts to copy the pages of the store (lmdb/pages/page-copy.ts). A read of the result rejects if another store
+   * becomes live before `onCaughtUp` has resolved. The result has no digest.
    */
   openPages({ estimatedBytes, pieceBytes, onCaughtUp }: PagesOptions): SnapshotFile {
     const pages = this.#pages();
@@ -67,7 +67,7 @@ export class StoreFiles implements SnapshotFiles {
 interface PagesOptions {
   readonly estimatedBytes: number;
   readonly pieceBytes: number;
-  /** Called when little is left to copy. It must call `keep` once, which fixes the copy at the engine's current state. */
+  /** Called when little is left to copy. It must call `keep` once, so that the copy ends at the current state. */
   readonly onCaughtUp: (keep: () => void) => Promise<void>;
 }
 

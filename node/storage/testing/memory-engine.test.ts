@@ -45,7 +45,7 @@ test("a crash during a flush leaves the state before it or after it", async () =
   assert.deepEqual(kept.get("meta", utf8("applied")), utf8("2"));
 });
 
-test("an image is unaffected by writes to the engines that it was taken from or loaded into", async () => {
+test("a snapshot is unaffected by writes to the engines that it was taken from or loaded into", async () => {
   const engine = new MemoryEngine();
   await flushed(engine, [put("key", "a", "1")]);
   const image = engine.image();

@@ -38,7 +38,7 @@ export class LogFold {
   readonly #starts: number[] = [];
   readonly #ends: number[] = [];
   readonly #terms: number[] = [];
-  /** A snapshot that replaces everything before it, as soon as a later record proves that it is valid. */
+  /** A snapshot that will replace all earlier entries once a later record proves that the snapshot is valid. */
   #replacement: WalSnapshot | undefined;
   /** The position of the segment that the next records are from. */
   #segment = -1;
@@ -142,7 +142,7 @@ export class LogFold {
     return undefined;
   }
 
-  /** Adds an entry. At a start this runs for every entry of the WAL, so it decodes only term and index. */
+  /** Adds an entry. At startup this method runs for every entry of the WAL, so it decodes only term and index. */
   #addEntry(bytes: Uint8Array, start: number, end: number): string | undefined {
     const { term, index } = this.#readPosition(bytes, start, end);
     if (this.#replacement !== undefined) this.#replace();

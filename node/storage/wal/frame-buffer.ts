@@ -6,7 +6,7 @@ import type { SizedCodec } from "../../wire/raft-codec.ts";
 import { frameBytes, markData, recordBytes, recordTypes, writeFrameHead } from "./frame.ts";
 
 const initialBytes = 1 << 16;
-/** A buffer that grew past this is dropped after use, so that one large batch does not pin memory. */
+/** A buffer that grew past this size is dropped after use, so that one large batch does not retain memory. */
 const keptBytesMax = 8 << 20;
 /**
  * The crc that is assumed when a frame's data is positioned. Most crcs have some of their top bits set, so their

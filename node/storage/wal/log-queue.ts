@@ -62,7 +62,7 @@ export class QueueSender {
   readonly #bytes: Uint8Array;
   readonly #view: DataView;
   readonly #units: number;
-  /** The position after the last command. It is ahead of the published one while several commands are added. */
+  /** The position after the last command. It is ahead of the published position while commands are being added. */
   #position = 0;
 
   constructor(memory: QueueMemory) {
@@ -116,7 +116,7 @@ export class QueueSender {
 
   /** Tries to take the WAL write lock. Returns false while the worker is busy. */
   tryLock(): boolean {
-    // The order matters: once the worker has taken the last command, it keeps the lock until it has executed it.
+    // Check the queue before the lock: the worker holds the lock until it has executed the last command that it took.
     if (Atomics.load(this.#control, consumedSlot) !== this.#position) return false;
     return Atomics.compareExchange(this.#control, lockSlot, holders.none, holders.main) === holders.none;
   }
@@ -172,7 +172,7 @@ export class QueueReceiver {
       if (this.#position === this.#published) return false;
       const at = unitOf(this.#position, this.#control, this.#units);
       const left = this.#units - at;
-      // The rest of the ring is too short for a head, so the sender has skipped it.
+      // The rest of the ring is too short for a header, so the sender has skipped it.
       if (left < headBytes / unitBytes) {
         this.#position = (this.#position + left) | 0;
         continue;

@@ -214,7 +214,7 @@ function readRecords(bytes: Uint8Array, start: SegmentStart): SegmentStop {
   }
 }
 
-/** Reports whether a segment is valid but continues from another crc. Then the previous segment has lost its end. */
+/** Whether a segment is valid but starts from an unexpected crc, meaning that the previous segment lost its end. */
 function hasCrcMismatch(bytes: Uint8Array, crc: number): boolean {
   const seed = new Frame();
   if (readFrame(bytes, 0, seed) !== "frame" || seed.type !== recordTypes.crc || seed.crc === crc)
@@ -230,8 +230,8 @@ interface SegmentBytes {
 }
 
 /**
- * Holds one segment at a time, because two take more memory than a small member has. Most members need only entries of
- * the last segment, and that one is not read twice.
+ * Holds one segment at a time, because two segments take more memory than a small member has. Most members need only
+ * entries of the last segment, which is not read twice.
  */
 class SegmentLoader {
   readonly #disk: Disk;

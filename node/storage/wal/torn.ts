@@ -44,7 +44,7 @@ export function isTorn(bytes: Uint8Array, position: BadPosition): boolean {
   return !hasReadableFrame;
 }
 
-/** Returns the first position at or after `start` from which on there are only zeros. */
+/** Returns the offset after the last nonzero byte, or `start` if there are only zeros from `start` on. */
 export function lastNonZero(bytes: Uint8Array, start: number): number {
   let end = bytes.length;
   while (end > start && end % 8 !== 0) {

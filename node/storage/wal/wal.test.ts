@@ -247,7 +247,7 @@ test("saving a snapshot of uncommitted entries fails an assertion", () => {
   );
 });
 
-test("segments are released only when a later one starts at or below the index", () => {
+test("a segment is released only when a later segment starts at or below the release index", () => {
   const segments = [0, 10, 20, 15, 40].map((firstIndex, sequence) => ({ sequence, firstIndex }));
   assert.equal(countBelow(segments, 9), 0);
   assert.equal(countBelow(segments, 10), 1);

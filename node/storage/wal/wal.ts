@@ -143,7 +143,7 @@ export class Wal {
     this.#lastIndex = index;
   }
 
-  /** Does the same for an encoded entry in `source` from `start` to `end`. */
+  /** Like `appendEncodedEntry`, for the bytes of `source` from `start` to `end`. */
   appendEntryFrom(index: number, source: DataView, start: number, end: number): void {
     this.#begin();
     this.#pending.addFrom(recordTypes.entry, source, start, end);
@@ -270,7 +270,7 @@ export class Wal {
     if (!this.#isDirty) this.#pending.addMark(this.#segment.sequence, this.#offset);
   }
 
-  /** Switches to a new segment. The segment gets its name only when its head and everything before it are durable. */
+  /** Switches to a new segment, which gets its name only when its first records and all earlier data are durable. */
   #cut(): void {
     assert(this.#pending.length === 0, "a new segment was begun within a batch");
     this.sync();
@@ -333,7 +333,7 @@ function writeZeros(disk: Disk, file: DiskFile, start: number, end: number): voi
   }
 }
 
-/** Writes the head of a segment and gives the file its final name, durably. */
+/** Writes the first records of a segment and gives the file its final name, durably. */
 function activate(disk: Disk, directory: string, segment: Segment, file: DiskFile, head: Uint8Array): void {
   disk.pwrite(file, head, 0);
   disk.fdatasync(file);

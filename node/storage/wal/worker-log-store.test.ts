@@ -45,7 +45,7 @@ function closed(store: WorkerLogStore): Promise<void> {
   return new Promise((resolve) => store.close(resolve));
 }
 
-test("completions run in submission order, and their entries are in the WAL", async (t) => {
+test("completion callbacks run in submission order, and their entries are in the WAL", async (t) => {
   const { memberDir, store } = start(t);
   const order: number[] = [];
   const all = Array.from({ length: 500 }, (_, i) => synced(store, i + 1).then(() => order.push(i)));
@@ -80,7 +80,7 @@ test("appends submitted during a sync share the next sync", async (t) => {
 
 for (const isAlone of [false, true]) {
   const who = isAlone ? "on a single member" : "on a member with peers";
-  test(`an append without a completion is written soon ${who}, and durable with a later sync`, async (t) => {
+  test(`an append without a completion callback is written promptly ${who}, and becomes durable with a later sync`, async (t) => {
     let writes = 0;
     const metrics = { onWrite: () => writes++ };
     const { memberDir, store } = start(t, { metrics, isAlone: () => isAlone });
@@ -96,7 +96,7 @@ for (const isAlone of [false, true]) {
   });
 }
 
-test("appends without a completion do not get stuck when the ring is full", async (t) => {
+test("appends without a completion callback do not get stuck when the ring buffer is full", async (t) => {
   const { memberDir, store } = start(t, { ringBytes: 4096 });
   for (let index = 1; index <= 200; index++) {
     store.append({ hardState: undefined, entries: [entry(index, 100)] });

@@ -66,10 +66,10 @@ interface Completion {
 }
 
 const ringBytesDefault = 16 << 20;
-/** This is far above what Raft allows to be in flight, so only an unresponsive disk reaches it. */
+/** The queue limit is far above what Raft allows to be in flight, so only an unresponsive disk reaches it. */
 const queueBytesMaxDefault = 1 << 30;
 
-/** How long a commit index may wait for the next append. */
+/** How long the write of a new commit index may be delayed, so that it can be batched with the next append. */
 const wakeDelayMs = 5;
 
 const workerModule = siblingModule(import.meta.url, "log-worker");
@@ -339,7 +339,7 @@ const noBytes = new Uint8Array(0);
 
 type Encoder<T> = Pick<SizedCodec<T>, "size" | "writeTo" | "encode">;
 
-/** From this size on, the faster copy outweighs the overhead of its native call. */
+/** From this size on, copying with `fill` (see below) is worth the overhead of its native call. */
 const filledBytesMin = 256;
 
 /**

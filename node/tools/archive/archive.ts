@@ -2,7 +2,7 @@
 // any revision or time. archiver.ts writes an archive, and replay.ts restores from it. This directory is independent of
 // Kubernetes. It is tested by the simulator in test/sim/archive, and in test/e2e/archive with real members and S3.
 //
-// This file reads single files, and checks that they belong together. Neither needs the private key.
+// This module reads individual archive files and checks that they belong together, which needs no private key.
 
 import {
   ArchivedArtifact,
@@ -26,7 +26,7 @@ import {
   type SegmentHeader,
 } from "./format.ts";
 
-/** A segment is closed at 8 MiB, but holds at least one request of any size. */
+/** The size limit for reading a file. A segment is closed at 8 MiB, but holds at least one request of any size. */
 const fileBytesMax = 1 << 30;
 /** The number of segments to prefetch, which hides the latency of object storage. */
 const readAheadCount = 4;
@@ -75,7 +75,7 @@ export class Archive {
     return segment;
   }
 
-  /** Yields a base snapshot, or its stored bytes without `identities`. The checksum is verified after the last chunk. */
+  /** Yields a base snapshot, still packed if `identities` is undefined. Verifies the checksum after the last chunk. */
   async *snapshot(
     range: RangeRecord,
     base: BaseRecord,

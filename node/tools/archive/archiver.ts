@@ -93,7 +93,7 @@ export class Archiver {
     const lagMs = lastMs === undefined ? undefined : this.#source.nowMs - lastMs;
     return {
       ...{ overview, rows, current: record, isRestorable, lastDamageMs: this.#lastDamageMs },
-      // A timestamp in the future does not show that the archive is current.
+      // A timestamp in the future does not prove that the archive is current, so the lag is then the uptime.
       lagMs:
         lagMs === undefined || lagMs < -clockToleranceMs
           ? this.#options.time.nowMs() - this.#startedMs
@@ -309,7 +309,7 @@ export class Archiver {
   }
 }
 
-/** Reports a missing newest base snapshot. Retention never deletes it, and the records that name it may be lost too. */
+/** Reports the loss of the newest base snapshot, which retention never deletes. Its records may be lost as well. */
 function lostBaseOf(before: Overview, after: Overview): readonly string[] {
   const range = before.ranges.at(-1);
   const base = range?.bases.at(-1);

@@ -17,7 +17,7 @@ const replayBytes = { least: 1 << 30, perSnapshotByte: 4 };
 /** The member's second progress confirmation after a snapshot starts is certain to cover the snapshot's entries. */
 const flushesMax = 3;
 
-/** An idle cluster also gets new base snapshots, so that no file outlives the window by more than one interval. */
+/** Even an idle cluster gets base snapshots, so no file outlives the recovery window by more than one interval. */
 export function isBaseDue(range: RangeState, tail: Tail, intervalMs: number): boolean {
   const last = range.bases.at(-1);
   if (last === undefined || range.damage.some((one) => one.sequence !== undefined && isUnhealed(range, one)))
@@ -63,7 +63,7 @@ export async function takeBase(options: BaseOptions): Promise<BaseRecord> {
       }
     };
     const packed = packedBy(packing);
-    // An idle cluster's index stays the same. A file from an earlier attempt is not reused: it may be about to expire.
+    // An idle cluster repeats its index, so the name may be taken. An existing file is not reused: it may expire soon.
     const plain = { mark, copy: 0, ...packed };
     const isTaken =
       previous?.mark.index === mark.index ||
@@ -101,7 +101,7 @@ export async function takeBase(options: BaseOptions): Promise<BaseRecord> {
   }
 }
 
-/** Resolves when the segments reach the snapshot's index, which shows that both share a history and a clock. */
+/** Resolves when the segments reach the snapshot's index, which shows that they share its history and its clock. */
 async function untilReached(writer: RangeWriter, before: Tail, mark: BaseRecord["mark"]) {
   for (let count = 0; count < flushesMax; count++) {
     const { period, lastIndex, completeMs, coveredMs } = await writer.flush();

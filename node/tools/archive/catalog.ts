@@ -1,4 +1,4 @@
-// Reads an archive's JSON records. A missing or damaged record affects only its range, and as little of it as possible.
+// Reads an archive's JSON records. A lost or damaged record affects as little of its range as possible, and no other.
 
 import type { StoredFile } from "../object-store/store.ts";
 import { type Archive, asArchiveError } from "./archive.ts";
@@ -31,7 +31,7 @@ export interface Damage {
 }
 
 export interface Range {
-  /** If the file is lost, this is the copy in a base snapshot's record, or a guess with `unknownCluster`. */
+  /** If the range's record file is lost, a base snapshot's copy of it is used, or a guess with `unknownCluster`. */
   readonly record: RangeRecord;
   readonly hasRecord: boolean;
   /** The head record, or an ArchiveError if it is damaged. */
@@ -79,7 +79,7 @@ export async function catalogOf(archive: Archive, before: readonly Range[] = [])
       before.find(({ record }) => record.number === number),
     );
     if (typeof range !== "string") ranges.push(range);
-    // The head record is the last file of an old range that a bucket lifecycle rule deletes.
+    // Ignore an old range that has only its head record left: a bucket lifecycle rule deletes that file last.
     else if (number === lastNumber || files.some(({ name }) => name !== names.head(number)))
       unreadable.push({ number, text: range });
   }
@@ -96,7 +96,7 @@ async function readRange(
       .read(name)
       .then((bytes) => bytes && decode(bytes, name))
       .catch(asArchiveError);
-  // Read the head record first: retention never deletes the base snapshot that it names, and the listing may be older.
+  // Read the head record first. The listing may be stale, but retention keeps the base snapshot that the head names.
   const anyHead = await read(names.head(number), decodeHead);
   const recorded = new Map<string, BaseRecord | ArchiveError>();
   const known = new Map(before?.bases.map((base) => [names.base(number, base), base]));
@@ -145,7 +145,7 @@ async function readRange(
     damage,
     isShared: ofRange.length < intact.length,
     bases: intact.filter((base) => bases.includes(base)),
-    // Since 0.3.0, a base snapshot's record is written after its first segment.
+    // Since 0.3.0, a base snapshot's record is written after the segment at which its replay starts.
     lastSequence: Math.max(
       named?.sequence ?? 0,
       ...ofRange.map((base) => base.sequence - (base.range ? 0 : 1)),

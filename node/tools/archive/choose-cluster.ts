@@ -8,7 +8,7 @@ import type { Overview } from "./overview.ts";
 import { type EntrySource, type MemberInfo, Mismatch, mismatchOf } from "./source.ts";
 import type { RangeState } from "./spans.ts";
 
-/** One endpoint may be a load balancer. After this many requests for each member, every member has most likely responded. */
+/** An endpoint may be a load balancer. This many requests per member most likely reach every member. */
 const requestsPerMember = 7;
 
 /** In order of preference. */
@@ -75,7 +75,7 @@ export async function survey(
       }
     }
   }
-  // One member with a new data directory shows that its cluster was recreated. A gap does not prove continuity.
+  // If any member has a new data directory, its cluster was recreated. After a gap, the WAL cannot show that.
   const isRecreated = ({ range, blocker }: Candidate) =>
     blocker !== undefined &&
     options.some(
@@ -144,7 +144,7 @@ async function blockerOf(
   }
 }
 
-/** Returns the only timeline that a backup can come from. A snapshot names its members, but not its cluster. */
+/** Returns the backup's timeline, if exactly one timeline fits. A snapshot has member IDs, but no cluster ID. */
 function timelineOf(backup: Backup, ranges: readonly RangeState[]): number | undefined {
   if (backup.range !== "") return ranges.find(({ record }) => record.id === backup.range)?.record.timeline;
   // An entry creates at most one revision.
@@ -157,7 +157,7 @@ function timelineOf(backup: Backup, ranges: readonly RangeState[]): number | und
       ...bases.map(({ mark }) => mark),
       ...(tail?.lastMark ? [tail.lastMark] : []),
     ]);
-    // A state from before the first archived mark could also belong to a cluster that restarted empty.
+    // A backup from before the first archived time mark could also belong to a cluster that restarted empty.
     const isArchived = marks.some(({ index }) => index <= backup.index);
     const isOwnMember = own.some(({ record }) => backup.members.some((id) => record.members.includes(id)));
     return isOwnMember && isArchived && marks.every(fits);
@@ -177,7 +177,7 @@ export function newRangeOf(
     return { ...common, timeline: range.record.timeline, reason: "gap", parent: range.record.parent };
   return {
     ...common,
-    // An unreadable range's timeline number is at most its range number.
+    // Skip the timeline numbers that unreadable ranges may use, which are at most their range numbers.
     timeline:
       Math.max(
         ranges.at(-1)?.record.number === lastNumber ? 0 : lastNumber,

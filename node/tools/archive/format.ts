@@ -27,7 +27,7 @@ export interface LogPosition {
 
 const rangeReasons = ["first", "gap", "restore"] as const;
 
-/** The timeline that a cluster was restored from, and how far it was archived when the restored cluster was first seen. */
+/** The timeline that a cluster was restored from, and where it ended when the restored cluster was first seen. */
 export interface Parent {
   readonly timeline: number;
   /** The ID of the parent timeline's last range. */
@@ -77,7 +77,7 @@ export interface SegmentHeader extends LogPosition, Packed {
   readonly totalBytes: number;
   /** Each element is a TimeMark: time, index, revision. */
   readonly marks: readonly (readonly [number, number, number])[];
-  /** The last mark of the range so far. */
+  /** The last time mark of the range so far. */
   readonly lastMark: TimeMark | null;
   /** The range can be restored up to this time. It never decreases within a period. */
   readonly completeMs: number;
@@ -99,7 +99,7 @@ export interface BaseRecord extends Packed {
   readonly rangeId: string;
   /** The time, index and revision of the snapshot. */
   readonly mark: TimeMark;
-  /** The segment at which a replay starts. `previous` equals the field in that segment's header. */
+  /** The segment at which a replay starts, and the value of `previous` in that segment's header. */
   readonly sequence: number;
   readonly previous: string;
   /** The `totalBytes` of the segment before `sequence`. */
@@ -113,7 +113,7 @@ export interface BaseRecord extends Packed {
   readonly copy: number;
   /** A copy of the range's record, because a bucket lifecycle rule may delete the much older original. */
   readonly range: RangeRecord | null;
-  /** The period that the mark's time belongs to, and the range's `coveredMs` at about that time. */
+  /** The period that `mark.timeMs` belongs to, and the range's `coveredMs` at about that time. */
   readonly period: Period;
   readonly coveredMs: number;
   /** The file name of the previous base snapshot's record, so that its loss can be detected. */

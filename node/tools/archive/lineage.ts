@@ -8,7 +8,7 @@ import type { RangeState, Span } from "./spans.ts";
 /** Returns the range that this range continues after a gap or a restore. `ranges` must be sorted by number. */
 function predecessorOf(ranges: readonly RangeState[], { record }: RangeState): RangeState | undefined {
   const { reason, timeline, number, clusterId, parent } = record;
-  // While a volume was unmounted, another cluster may have used the same numbers.
+  // While the archive's volume was unmounted, another cluster may have used the same timeline and range numbers.
   const isEarlier = ({ record: one }: RangeState) =>
     one.timeline === timeline && one.number < number && [clusterId, unknownCluster].includes(one.clusterId);
   if (reason === "gap") return ranges.findLast(isEarlier);
@@ -45,7 +45,7 @@ export function looksRestored({ index, revision }: Omit<BaseRecord["mark"], "tim
 export interface WindowStart {
   readonly range: RangeState;
   readonly base: BaseRecord;
-  /** The ancestors of that range, oldest first. */
+  /** The ancestors of `range`, oldest first. */
   readonly expired: readonly RangeState[];
 }
 

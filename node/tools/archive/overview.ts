@@ -64,7 +64,7 @@ export function damageOf({ ranges, unreadable }: Overview): readonly string[] {
   return [...unreadable, ...ranges.flatMap(({ damage }) => damage)].map(({ text }) => text);
 }
 
-/** Whether no base snapshot was taken after the damage. */
+/** True if no base snapshot was taken after the damaged segment. */
 export function isUnhealed({ bases }: RangeState, { sequence }: Damage): boolean {
   return sequence === undefined || sequence >= (bases.at(-1)?.sequence ?? 0);
 }
@@ -89,7 +89,7 @@ export function timeText(timeMs: number): string {
   return new Date(timeMs).toISOString();
 }
 
-/** Retention and lifecycle rules delete files one by one, so some are always missing before the window. */
+/** Omits damage before the recovery window, where retention and lifecycle rules are deleting files one by one. */
 function withoutExpiredDamage(ranges: readonly RangeState[]): readonly RangeState[] {
   const newest = ranges.findLast(({ bases }) => bases.length > 0);
   const windowMs = newest?.bases.at(-1)?.windowMs ?? undefined;

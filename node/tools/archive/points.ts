@@ -35,7 +35,7 @@ export interface Choice {
   readonly countKeys?: (point: Point) => Promise<number | undefined>;
 }
 
-/** A state that the target may mean. */
+/** An archived state that the restore target may refer to. */
 interface Candidate {
   readonly row: Row;
   readonly point: Point;
@@ -87,7 +87,7 @@ function candidatesOf(archive: Archive, overview: Overview, target: Target): Fou
   }
 }
 
-/** `ranges` are those of the target's timeline, or all. */
+/** `ranges` are the ranges of the target's timeline, or all ranges if the target names no timeline. */
 function latestOf(overview: Overview, ranges: readonly RangeState[], { timeline }: Target): Found {
   const newest = ranges.at(-1);
   if (newest === undefined) return { candidates: [] };

@@ -56,7 +56,7 @@ export class RangeWriter {
   #queue: Queued[] = [];
   #queueBytes = 0;
   #tail: Tail;
-  /** The times from the last confirmation without entries. Only the head record stores them. */
+  /** The times from the member's last empty batch. Only the head record stores them. */
   #idle = { completeMs: 0, coveredMs: 0 };
   #headMs = Number.NEGATIVE_INFINITY;
   #headBase: string | null = null;
@@ -93,7 +93,7 @@ export class RangeWriter {
       last === undefined
         ? periodOf(this.tail, rest, this.#isOwnTail) !== this.#tail.period
         : last.skewMs !== rest.skewMs || rest.isAfterJump;
-    // Another archiver may have stored more.
+    // Another archiver may already have stored this batch and later entries.
     if (batch.lastIndex < this.#tail.lastIndex) return;
     if (isForced) this.#isNextUrgent = false;
     if (rest.entries.length > 0 || isForced || isNewPeriod)
@@ -275,7 +275,7 @@ export class RangeWriter {
     await archive
       .at(names.head(range.number))
       .replace(head)
-      // Object Lock may forbid overwriting. An empty segment then stores the same times, and its failure is reported.
+      // Object Lock may forbid the overwrite. Store the times in an empty segment instead; that write reports failures.
       .catch(() => {
         this.#isNextUrgent ||= completeMs > this.#tail.completeMs;
       });

@@ -88,7 +88,7 @@ async function runRestore(context: ArchiveContext): Promise<CommandResult> {
       given.oneOf("out", name);
   const options = out === "" ? shared.restoreOptionsOf(context) : undefined;
   if (options !== undefined) await checkRestore(options);
-  // With a moving target, members that are restored one after another would get different data.
+  // With a relative time or the latest state as the target, members restored one by one would get different data.
   if (new Set(options?.initialCluster.map(({ name }) => name)).size > 1) {
     const advice = "every member must be restored to the same revision, so name it with --to-revision";
     if (/ago\s*$/i.test(given.text("to-time") ?? "")) fail(`--to-time is relative, but ${advice}`);

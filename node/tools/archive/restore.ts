@@ -42,8 +42,8 @@ export async function restoreToSnapshot(job: RestoreJob): Promise<Restored & { r
 }
 
 /**
- * Replays up to the point and hashes the store. A KV hash depends on the last compaction, so for a comparison with a
- * cluster, `compactRevision` is the cluster's. With `loginCheck`, `loginProblem` says why the store would reject that login.
+ * Replays up to the point and hashes the store. A KV hash depends on the last compaction, so pass the `compactRevision`
+ * of the cluster to compare with. `loginProblem` says whether, and why, `loginCheck` would fail.
  */
 export function trialRestore(
   job: RestoreJob,

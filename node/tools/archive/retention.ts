@@ -28,7 +28,7 @@ export async function prune(
     );
   let count = await deleteRanges(archive, start?.expired ?? [], stop);
   if (start !== undefined) count += await deleteBefore(archive, start.range, start.base, stop);
-  // Another archiver may be about to write the record of an unrecorded snapshot. Ages use only the storage's clock.
+  // A snapshot without a record may belong to another archiver's running upload. Ages use only the storage's clock.
   const newestMs = Math.max(...current.baseFiles.map(({ modifiedMs }) => modifiedMs));
   const stems = new Set(
     current.baseFiles
@@ -91,7 +91,7 @@ async function deleteBefore(
     !(await archive.at(names.segment(number, first.sequence - 2)).exists())
   )
     return count;
-  // Keep the segment before the first needed segment, because it may be the last segment of the range.
+  // Keep one more segment than is needed, because it may be the last segment of the range.
   const firstKept = first === undefined ? Number.POSITIVE_INFINITY : first.sequence - 1;
   const sequences: number[] = [];
   for await (const { name } of archive.files(names.segments(number))) {

@@ -43,7 +43,7 @@ export const run = onArchive({
   async run(context) {
     const { given, archive, log } = context;
     const { endpoints, access } = connectionOf(given);
-    // A malformed endpoint or an unreadable certificate is an error now, not something to retry.
+    // Fail at startup on a malformed endpoint or an unreadable certificate, instead of retrying.
     for (const endpoint of endpoints) new MemberClient(endpoint, access).close();
     const ending = Promise.withResolvers<Error | undefined>();
     const archiver = new Archiver({

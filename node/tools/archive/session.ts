@@ -15,7 +15,7 @@ import { type EntrySource, type MemberInfo, membersOf } from "./source.ts";
 import type { ListScope, RangeState } from "./spans.ts";
 import { sleep, type Time } from "./time.ts";
 
-/** A failed base snapshot is expensive for the member. */
+/** The backoff is long, because even a failed base snapshot is expensive for the member. */
 const baseRetryMs = { first: 1_000, most: 300_000 };
 const minuteMs = 60_000;
 const pruneEveryMsMax = 60 * minuteMs;
@@ -51,7 +51,7 @@ export interface SessionOptions extends Settings {
   /** Whether a cluster at the endpoints continues the newest timeline. */
   readonly isSuperseded: (stop: AbortSignal) => Promise<boolean>;
   readonly isConnected: () => boolean;
-  /** Reports a failure, or with undefined, the recovery from it. */
+  /** Reports that a part of the archiver has failed or, if `error` is undefined, has recovered. */
   readonly note: (part: Part, error: Error | undefined) => void;
   readonly retrying: <T>(request: () => Promise<T>) => Promise<T>;
   /** Whether a base snapshot is needed immediately. This object outlives the session. */
@@ -175,7 +175,7 @@ async function takeBases(context: Context): Promise<never> {
           previous: range?.bases.at(-1),
           stop,
         });
-        // Rewriting the record protects it from lifecycle rules. If Object Lock forbids it, the base has a copy.
+        // Rewrite the record so that lifecycle rules keep it. If Object Lock forbids that, the base record has a copy.
         await archive
           .at(names.range(record.number))
           .replace(encodeRecord(base.range ?? record))

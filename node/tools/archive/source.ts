@@ -265,7 +265,7 @@ export class EntrySource {
       }
       const part = newPartOf(response, position, endpoint);
       position = part;
-      // A member that is still searching its WAL may not find the entry.
+      // An empty response proves nothing while the member is still searching its WAL for the start entry.
       if (part.entries.length > 0 || response.completeMs > 0) yield { ...first, response, part };
     }
   }
@@ -308,7 +308,7 @@ export class EntrySource {
   }
 }
 
-/** A stream opened before `auth enable` also fails with these errors, so they are final only on a new connection. */
+/** Conclusive only on a new connection, because a stream opened before `auth enable` gets the same errors. */
 export function isRejectedLogin(error: unknown): boolean {
   return (
     error instanceof RequestError &&
@@ -324,7 +324,7 @@ export function membersOf({ memberId, directory, greeting }: MemberInfo): readon
   ];
 }
 
-/** Returns why a member is not of the archived cluster, if so. A member that loses its data never keeps its ID. */
+/** Returns why a member is not in the archived cluster, or undefined. A member that loses its data gets a new ID. */
 export function mismatchOf(
   member: Pick<MemberInfo, "clusterId" | "memberId" | "directory">,
   { clusterId, members }: Pick<Archived, "clusterId" | "members">,

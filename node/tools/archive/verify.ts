@@ -27,7 +27,7 @@ export async function verifyArchive(
   const problems: string[] = [];
   const verifyRange = async ({ record, bases, spans }: RangeState): Promise<void> => {
     let kept = bases;
-    /** Returns undefined on damage, and reports it unless retention has deleted the base snapshots that need the file. */
+    /** Runs `work`; returns undefined on damage. Reports the damage unless retention has made the file unnecessary. */
     const check = async <T>(isNeeded: () => boolean, work: () => Promise<T>): Promise<T | undefined> => {
       if (!isNeeded() || problems.length >= problemsMax) return undefined;
       try {

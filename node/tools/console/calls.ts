@@ -20,7 +20,7 @@ export interface Calls {
   value: Call<{ key: string; revision: number; format: Format | "auto"; reveal: boolean }, Value | null>;
   /** The whole value in base64. */
   download: Call<{ key: string; revision: number; reveal: boolean }, string>;
-  /** The current value for the editor, and the revision on which its write must be conditional. */
+  /** The current value for the editor, and the mod revision that a later `put` must pass. */
   editable: Call<{ key: string; reveal: boolean }, Editable>;
   /** Streams the current revision as a partial result, initially and whenever the key or prefix changes. */
   follow: Call<{ key: string; isPrefix: boolean }, number>;
@@ -134,7 +134,7 @@ export interface Top {
 
 export type Format = "text" | "json" | "yaml" | "hex";
 
-/** Both "crlf" and "escaped" are text: with "\n" for each CRLF, or with the escapes of a key. */
+/** "crlf" is text in which each CRLF is shown as LF. "escaped" is text with backslash escapes, as in keys. */
 export type EditFormat = "text" | "crlf" | "escaped" | "hex";
 
 export interface Editable {

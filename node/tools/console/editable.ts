@@ -8,7 +8,7 @@ import { plainText } from "../../lib/text/plain-text.ts";
 import type { KeyValue } from "../../wire/rpc.ts";
 import type { Editable, EditFormat } from "./calls.ts";
 
-/** `text` is a result of `stringOfBytes`. */
+/** Chooses the format in which a value can be edited losslessly. `text` is a result of `stringOfBytes`. */
 export function editFormatOf(text: string): EditFormat {
   if (text.includes("\0") || escapedByte.test(text)) return "hex";
   if (plainText(text) === text) return "text";

@@ -1,4 +1,4 @@
-// The web UI's static files. The npm package and the image contain them prebuilt; a checkout bundles them at startup.
+// The web UI's static files: prebuilt in the npm package and the container image, bundled at startup in a checkout.
 
 import { readFile } from "node:fs/promises";
 import type { PageFile } from "./bundle-page.ts";

@@ -24,7 +24,7 @@ export interface Source {
   range(request: RangeRequest, stop: AbortSignal): Promise<KeyPage & { readonly revision: number }>;
   /** Returns the parts of a span that the user may read, in key order. */
   readable(span: Span): Promise<readonly Span[]>;
-  /** Both return undefined if the server lacks the Usage service. */
+  /** `children` and `search` return undefined if the server lacks the Usage service. */
   children(request: ChildrenRequest, stop: AbortSignal): Promise<ChildrenResponse | undefined>;
   search(request: SearchRequest, stop: AbortSignal): Promise<SearchResponse | undefined>;
   /** Yields a span's changes since a revision or the last compaction, oldest first. A deletion has version 0. */

@@ -58,7 +58,7 @@ test("numbers keep their digits between JSON and YAML, and mappings keep their o
   );
 });
 
-test("a Kubernetes object keeps the 64-bit integers of its embedded JSON, and a masked Secret those of its metadata", () => {
+test("64-bit integers stay exact in a Kubernetes object's embedded JSON, and in a masked Secret's metadata", () => {
   const revision = Buffer.concat([
     Buffer.from("k8s\0"),
     field(1, field(1, "apps/v1"), field(2, "ControllerRevision")),

@@ -159,7 +159,7 @@ async function unpack(range: FileRange, label: string, files: OpenFiles, layers:
   return unpack(content, `${name} in ${label}`, files, layers - 1);
 }
 
-/** Every KeyValue record begins with the byte 0x0a (LF), so an unconverted file has many LFs without a CR. */
+/** Detects an LF-to-CRLF conversion. An intact file has many bare LFs, since each KeyValue begins with 0x0a. */
 function hasCrlfOnly(range: FileRange): boolean {
   if ([0, 32].includes(range.bytes % 512)) return false;
   const text = readAt(range, 0, 1 << 20).toString("latin1");

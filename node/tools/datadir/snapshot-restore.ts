@@ -133,7 +133,7 @@ function checkTarget({ dataDir, walDir }: Omit<RestoreOptions, "path">): void {
     throw new Error(`wal-dir "${walDir}" exists`);
 }
 
-/** Returns the closest existing ancestor, for unpacking. The data volume may be a container's only writable volume. */
+/** Returns `path` or its closest existing ancestor, to unpack in: a container may have no other writable volume. */
 export function nearestDirectory(path: string): string {
   return nodeDisk.stat(path) === undefined ? nearestDirectory(dirname(path)) : path;
 }

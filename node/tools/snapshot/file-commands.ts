@@ -81,7 +81,7 @@ function describe(
   }));
 }
 
-/** etcd's tools read member/snap/db, which an etcdlike data directory lacks. The error explains how to export it. */
+/** Returns the path argument. For member/snap/db in an etcdlike data directory, throws and suggests an export. */
 function pathOf({ words: [path = ""] }: Context): string {
   const dataDir = /^(.*?)\/?member\/snap\/db$/.exec(path)?.[1];
   if (dataDir === undefined || existsSync(path) || !existsSync(join(dataDir, "member", "CURRENT")))

@@ -82,7 +82,7 @@ export const restoreFlags: Flags = {
   "root-password-file": { value: "FILE", help: `${passwordHelp}; the old password is not required` },
 };
 
-/** etcdutl accepts these flags for a restore. The second sizes bbolt's memory map, which etcdlike does not use. */
+/** etcdutl accepts these flags for a restore. etcdlike has no bbolt memory map for --initial-memory-map-size. */
 export const ignoredByRestore: Flags = { ...formatFlag, ...ignoredFlags("initial-memory-map-size") };
 
 /** `Mismatch` is thrown if only one of --bump-revision and --mark-compacted is set. */

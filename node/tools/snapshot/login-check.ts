@@ -6,7 +6,7 @@ import { root } from "../../core/auth/requester.ts";
 import type { Backend } from "../../lib/backend.ts";
 import { bytesOfString } from "../../lib/text/go-string.ts";
 
-/** Resolves to the reason for a rejection, or to undefined. The store is read before this function returns. */
+/** Resolves to why the login would be rejected, or to undefined if it would work. Reads the store synchronously. */
 export async function loginProblemOf(
   backend: Backend,
   login: Login | undefined,

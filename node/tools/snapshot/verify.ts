@@ -67,7 +67,7 @@ export interface VerifyOptions {
    * members have compacted the revision.
    */
   readonly hashOfCluster: (revision: number) => Promise<KvHash | undefined>;
-  /** If this is set, the verdict says why the restored cluster would reject the login. */
+  /** If set, the verdict says whether, and why, the restored cluster would reject the login. */
   readonly loginCheck?: { readonly login: Login | undefined } | undefined;
   readonly log: Logger;
 }

@@ -39,7 +39,7 @@ export interface Past {
 
 type Use = (past: Past) => Promise<void>;
 
-/** Prefers the cluster's MVCC history, unless a timeline is given, which may not be the cluster's timeline. */
+/** Prefers the cluster's MVCC history, unless the target names a timeline, which may differ from the cluster's. */
 export async function withPast(options: PastOptions, use: Use): Promise<void> {
   const { cluster, client, span, target, archive, snapshotPath } = options;
   const revision =

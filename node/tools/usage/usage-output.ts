@@ -21,7 +21,7 @@ export function jsonLine({ json }: Output): string {
   return `${plainText(JSON.stringify(json))}\n`;
 }
 
-/** Returns the child that holds everything, if it is a prefix, such as "/" above "/registry/". */
+/** Returns the child prefix that holds all of the parent's bytes, if there is one, such as "/" above "/registry/". */
 export function onlyPrefixOf({ children: [first], total }: ChildrenResponse): Uint8Array | undefined {
   return first?.isPrefix && total !== undefined && bytesOf(first) === bytesOf(total) ? first.key : undefined;
 }

@@ -130,7 +130,7 @@ export class TreeWriter {
     writeNumbers(bytes, writeKey(bytes, at, key), [first, this.#pages.transactionId, count]);
   }
 
-  /** Writes the open pages, and completes the 48 bytes that describe an empty database (see data-file.ts). */
+  /** Writes the open pages, and stores the tree's root and counts in the 48-byte database record (data-file.ts). */
   finish(database: Buffer): void {
     if (this.#counts.records === 0) return;
     this.#closeLeaf();

@@ -33,7 +33,7 @@ export interface DefragmentWorkerData {
 }
 
 export type ToDefragmentWorker =
-  /** The newest view of the live store. LMDB does not reuse its pages until this thread's next message. */
+  /** The newest read view of the live store. LMDB does not reuse its pages until this thread sends a message. */
   | { readonly kind: "held"; readonly meta: Meta }
   /** Asks the thread to apply the recorded flushes up to this position in their file. */
   | { readonly kind: "replay"; readonly end: number }
@@ -49,14 +49,14 @@ export type FromDefragmentWorker =
   | { readonly kind: "release" }
   | { readonly kind: "copied" }
   | { readonly kind: "replayed"; readonly end: number }
-  /** The last message; both stores are closed. If `isComplete`, the new store is complete and sealed. */
+  /** The last message; both stores are closed. If `isComplete`, the new store is finished and has its FORMAT file. */
   | { readonly kind: "ended"; readonly isComplete: boolean }
   /** The last message after a failure. `isDamaged` means that the live store has a damaged record. */
   | { readonly kind: "failed"; readonly text: string; readonly isDamaged: boolean };
 
 /** The copy is synced in batches of this size, so that a WAL sync never waits behind much data. */
 const batchBytes = fitToMemory(8 * mebibyte);
-/** A copy that exceeds the store's size by this factor is chasing new records, so it reads the rest from one view. */
+/** Once the copy exceeds the store's size by this factor, it keeps one read view, so new writes cannot prolong it. */
 const chaseFactor = 1.25;
 
 const port = must(parentPort ?? undefined, "this file must run as a worker thread");

@@ -19,7 +19,7 @@ const roundsMax = 16;
 const exitWaitMs = 10_000;
 
 export type DefragmentationEnd =
-  /** The new store is complete, closed and sealed. */
+  /** The new store is complete and closed, and has its FORMAT file. */
   | { readonly kind: "complete" }
   | { readonly kind: "interrupted" }
   | { readonly kind: "failed"; readonly text: string }

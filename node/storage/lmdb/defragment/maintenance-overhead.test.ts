@@ -18,7 +18,7 @@ test("free pages that a defragmentation causes do not raise the reported size, e
   assert.deepEqual(reported(overhead, false, [150, 105], [150, 148], [160, 150]), [105, 148, 158]);
 });
 
-test("neither the defragmented file nor the backlog that is flushed into it raises the size", () => {
+test("the reported size does not rise after the switch to a defragmented file, or when delayed flushes are written to it", () => {
   const overhead = new MaintenanceOverhead(size(102, 90), size(100, 92));
   assert.deepEqual(overhead.size, size(100, 90));
   const files: [number, number][] = [

@@ -7,7 +7,7 @@
 import type { EngineSize } from "../../../lib/backend.ts";
 import type { HeldPages } from "../reader.ts";
 
-/** After this many flushes into a new file, the backlog is written and LMDB reuses the pages that it freed. */
+/** After this many flushes into a new file, the delayed writes are done and LMDB reuses the pages that they freed. */
 const catchUpFlushes = 3;
 
 /** Each store file has one instance. */

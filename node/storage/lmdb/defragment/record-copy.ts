@@ -33,7 +33,7 @@ export interface CopiedBatch {
   sync(): void;
 }
 
-/** Yields after every batch, and receives the view for the next batch. The source is not read while it is suspended. */
+/** Yields after every batch, and receives the read view for the next batch. A suspended copy reads nothing. */
 export type Copy = Generator<CopiedBatch, void, Meta>;
 
 /**

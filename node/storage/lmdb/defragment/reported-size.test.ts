@@ -9,7 +9,7 @@ import { closed, newMemberPath, openEngine, walkAndRemove } from "../testing/tes
 
 const keys = Array.from({ length: 2000 }, (_, i) => `k${100_000 + i}`);
 
-test("overwrites during a defragmentation, and the backlog after it, do not raise the reported size", async () => {
+test("overwrites during a defragmentation, and the delayed flushes after it, do not raise the reported size", async () => {
   const memberPath = newMemberPath();
   const engine = openEngine(memberPath);
   const sizes: number[] = [];

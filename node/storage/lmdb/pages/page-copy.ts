@@ -81,7 +81,7 @@ export class PageCopy {
     }
   }
 
-  /** Copies a subtree from the key `from` on. At the end of a piece it yields the key at which the next one begins. */
+  /** Copies a subtree from the key `from` on. At the end of a piece, yields the key at which the next piece begins. */
   *#visit(
     bucket: Bucket | undefined,
     number: number,

@@ -49,7 +49,7 @@ export function pageBuffer(count: number): Uint8Array<ArrayBuffer> {
   return new Uint8Array(Buffer.allocUnsafeSlow(count * pageBytes).buffer);
 }
 
-/** Returns the number in the header of any page, and how many pages belong to that header. Nothing is checked. */
+/** Returns a header's page number and page count, which exceeds 1 only for overflow pages. Nothing is checked. */
 export function pageExtent(page: Uint8Array): { readonly number: number; readonly count: number } {
   const view = new DataView(page.buffer, page.byteOffset, headerBytes);
   const isOverflow = (view.getUint16(18, true) & overflowFlag) !== 0;

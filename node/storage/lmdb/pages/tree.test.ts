@@ -219,7 +219,7 @@ function readAll(path: string): number {
   return bytes;
 }
 
-test("a flipped bit in a page's structure is reported as corruption or stays within page bounds", async () => {
+test("a flipped bit in a page's structure is reported as corruption, or at least causes no read outside the page", async () => {
   const random = new SeededRandom(31);
   const shape: Shape = { count: 120, keyBytes: 1_500 };
   const memberPath = newMemberPath();

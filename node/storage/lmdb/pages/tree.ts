@@ -19,7 +19,7 @@ import { pageBytes } from "./page-size.ts";
 
 /** At most this many adjacent leaves are read in one call. Retaining one value keeps all of them in memory. */
 const readAheadMax = 4;
-/** The branches in this cache take at most two MiB, which is enough for the branches above half a million leaves. */
+/** The capacity of the branch page cache: 2 MiB, which is enough for a tree with half a million leaves. */
 const branchesMax = 256;
 /** Reading a leaf directly is cheaper than calling the `lmdb` package if the leaf serves this many lookups. */
 const breakEvenLookups = 4;
@@ -224,7 +224,7 @@ export class BucketTree {
   readonly #memory: Uint8Array | undefined;
   /** The view to which all cached pages belong. */
   #view: object | undefined;
-  /** The pages of the last read, and the first page's number. A sequential next read fetches more pages. */
+  /** The pages of the last read, and the first page's number. Sequential reads increase the read-ahead. */
   #block: Uint8Array | undefined;
   #blockFirst = 0;
   #readAhead = 1;
@@ -233,7 +233,7 @@ export class BucketTree {
   #found = 0;
   #isFound = false;
   #served = 0;
-  /** Backoff: the lookups left to the `lmdb` package before a leaf is cached again, and the previous backoff length. */
+  /** How many more lookups use the `lmdb` package before a leaf is cached again, and the last backoff's length. */
   #backoffLeft = 0;
   #backoff = 0;
 
@@ -343,7 +343,7 @@ export class TreeWalk {
   readonly #nodes: number[] = [];
   #leaf: Page | undefined;
   #i = 0;
-  /** The first node of the leaf after the end of the range. */
+  /** The index of the first node in the current leaf that is past the end of the range. */
   #stop = 0;
 
   constructor(file: TreeFile, tree: BucketTree, root: Root | undefined, { start, end }: WalkRange) {
@@ -365,7 +365,7 @@ export class TreeWalk {
     this.#i = leaf.lowerBound(start) - 1;
   }
 
-  /** True while the file still has the view in which the walk began. */
+  /** True while the file's read view is still the view in which the walk began. */
   get isCurrent(): boolean {
     return this.#file.view === this.#view;
   }

@@ -33,7 +33,7 @@ interface Probe {
 export class Monitor {
   readonly #cluster: Cluster;
   readonly #identity: Identity;
-  // These are kept so that a member that stops responding keeps its name.
+  // The last member list and IDs are cached, so that an unresponsive member is still shown by name.
   #members: MemberListResponse["members"] = [];
   readonly #idsByEndpoint = new Map<string, bigint>();
   readonly #metrics = new Map<string, MemberMetrics>();
@@ -155,7 +155,7 @@ export class Monitor {
     this.#members = (await list?.catch(() => undefined))?.members ?? this.#members;
   }
 
-  /** Returns the duration of a linearizable read in milliseconds, or a message that says why the read was not done. */
+  /** Returns the duration of a linearizable read in milliseconds, or a message if the read could not be done. */
   async #timeRead(): Promise<number | string> {
     const [span] = await this.#identity.readable({ start: emptyBytes, end: undefined });
     if (span === undefined) return "Reads were not checked, because the user may read no key.";

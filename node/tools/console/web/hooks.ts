@@ -20,8 +20,8 @@ export interface Loaded<T> {
 }
 
 /**
- * Loads when `id` changes, and refreshes in the background when `tick` does. A refresh waits `backoffFactor` times as long as the
- * last load took, so an open page is a small load on a large store.
+ * Loads when `id` changes, and refreshes in the background when `tick` changes. A refresh waits `backoffFactor` times
+ * as long as the last request took, so that an open page puts little strain on a large store.
  */
 export function useLoad<T>(
   id: string,

@@ -1,4 +1,4 @@
-// The entry point of the web UI. It renders user data only as text nodes, and its CSP forbids anything else.
+// The entry point of the web UI. User data is rendered only as text nodes, and the CSP also blocks injected content.
 
 import { render } from "preact";
 import { App } from "./app.tsx";

@@ -90,7 +90,7 @@ export function Diff({ name: key, version, children }: Props) {
   );
 }
 
-/** With "auto", tries more literal formats until a difference shows, such as a change in JSON whitespace. */
+/** With "auto", falls back to JSON, text and hex until a difference shows, such as a change in JSON whitespace. */
 async function compared(
   version: Version,
   wanted: Format | "auto",

@@ -201,7 +201,7 @@ export function marked(text: string): ComponentChildren {
     .map((part, i) => (i % 2 === 0 ? part : <mark key={i}>{part}</mark>));
 }
 
-/** A `ref` for the selected row of a list. */
+/** A `ref` callback that scrolls the selected row of a list into view. */
 export function scrollTo(row: HTMLElement | null): void {
   row?.scrollIntoView({ block: "nearest" });
 }

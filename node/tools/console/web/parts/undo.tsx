@@ -46,7 +46,7 @@ export function UndoDialog({ undo, onClose }: { readonly undo: Undo; readonly on
         {({ previewRevision, counts, steps }) => {
           const total = counts.create + counts.change + counts.delete;
           if (result !== undefined) {
-            // A key whose lease has expired since the preview is not reported, so this counts from the preview.
+            // The result omits keys whose lease expired after the preview, so subtract from the preview's total.
             const leftCount = total - result.done;
             const why = result.rejection
               ? `. The cluster rejected a write: ${result.rejection}`

@@ -31,7 +31,7 @@ interface Props {
 export function ValuePane({ name: key, revision, tick, onWritten, children }: Props) {
   const [format, setFormat] = useState<Format | "auto">("auto");
   const [reveal, setReveal] = useState(false);
-  // A deletion is for the version that was shown, even if a live update replaces it.
+  // The delete dialog keeps the version that was shown when it opened, even if a live update replaces that version.
   const [dialog, setDialog] = useState<{ readonly deleted: Value } | "edit" | undefined>(undefined);
   const loaded = useCall("value", { key, revision, format, reveal }, tick);
   const action = useAction();
