@@ -7,7 +7,7 @@ import { type Clock, pause } from "./lib/clock.ts";
 import { describeError, type Logger } from "./lib/log.ts";
 import type { Reflector } from "./runtime/reflector.ts";
 
-/** CRDs and RBAC roles that are installed with the operator may appear a moment later. */
+/** The first poll interval is short, because CRDs and RBAC roles installed with the operator may appear late. */
 const firstPauseMs = 1_000;
 const longestPauseMs = 60_000;
 
@@ -15,9 +15,9 @@ export interface AuthCachesOptions<W extends Cache> {
   readonly client: KubeClient;
   readonly clock: Clock;
   readonly log: Logger;
-  /** The API paths of the lists. */
+  /** The API paths for listing users and roles. */
   readonly paths: readonly string[];
-  /** Creates empty caches for these lists. */
+  /** Creates empty caches for the lists in `paths`. */
   readonly createCaches: () => readonly W[];
 }
 
@@ -36,7 +36,7 @@ export class AuthCaches<W extends Cache> {
     this.#options = options;
   }
 
-  /** Empty while the kinds cannot be listed. */
+  /** The running caches. There are none while users and roles cannot be listed. */
   get watched(): readonly W[] {
     return this.#watched;
   }

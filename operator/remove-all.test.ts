@@ -62,7 +62,7 @@ test("deletes all custom resources, clusters last, and waits for the operator", 
   assert.ok(seconds < 10);
 });
 
-test("leaves other controllers' finalizers, which only keep their own object", async () => {
+test("does not remove other controllers' finalizers, which block only the object that has them", async () => {
   const finalizers = ["example.com/audit"];
   const { api, seconds } = await removed((there) => {
     finalizeAll(there);

@@ -65,7 +65,7 @@ export async function removeAll(ports: RemoveAllPorts, signal: AbortSignal): Pro
   }
 }
 
-/** Whether only other controllers' finalizers keep the object. They are removed whether or not this release is installed. */
+/** Whether only other controllers' finalizers keep the object. Those controllers remove them without this operator. */
 function isHeldByOthers({ object: { metadata } }: Found): boolean {
   const { deletionTimestamp, finalizers = [] } = metadata;
   const isOurs = finalizers.some((one) => ownFinalizers.includes(one));

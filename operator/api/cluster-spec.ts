@@ -99,7 +99,7 @@ const storage = object(
 
 const spread = object(
   {
-    // This value is not "Off", because YAML 1.1 reads that as false.
+    // The last mode is "None" rather than "Off", because YAML 1.1 reads Off as false.
     mode: oneOf(["Preferred", "Required", "None"], {
       description:
         "How strictly members are spread. Preferred (the default): members share a node or zone if the " +

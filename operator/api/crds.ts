@@ -42,7 +42,7 @@ const age: Column = { name: "Age", type: "date", jsonPath: ".metadata.creationTi
 const condition = (type: string) => `.status.conditions[?(@.type=="${type}")].status`;
 
 const isUnformed = "(has(oldSelf.status) && !has(oldSelf.status.clusterId))";
-/** A mistake in enabling TLS can be corrected until the first member has been updated. */
+/** Enabling client TLS can be undone until the first member has been updated to serve it. */
 const hasNoClientTls =
   "(oldSelf.spec.tls.client.mode == 'None' || (has(oldSelf.status) && has(oldSelf.status.plaintextMembers) && " +
   "size(oldSelf.status.plaintextMembers) == oldSelf.status.replicas))";

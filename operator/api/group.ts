@@ -11,7 +11,7 @@ export const schemaRevision = 19;
  * that it depends on, such as status.operation. It can work without the fields of later revisions.
  */
 export const schemaRevisionMin = 4;
-/** From this revision on, the CRDs keep status.accounts. Without that record, no user or role is changed. */
+/** From this revision on, the CRDs keep status.accounts. Without that field, the operator changes no user or role. */
 export const accountsRevision = 7;
 /** Older CRDs allow only 16 conditions, and would reject a status that also has ArchiveReady. */
 export const archiveConditionRevision = 18;
@@ -86,16 +86,16 @@ export const annotations = {
   preUpgradeHook: `${group}/pre-upgrade-hook`,
   /** On clusters, set by users: `true` lets a deletion proceed during a migration. */
   forceDelete: `${group}/force-delete`,
-  /** On the copy of a Secret: the name of the original. */
+  /** On the cluster's copy of a Secret: the name of the original Secret. */
   copyOf: `${group}/copy-of`,
   quarantineReason: `${group}/quarantine-reason`,
   /** On snapshots, set by users: a new value requests another verification. */
   verify: `${group}/verify`,
-  /** On clusters, set by users: a new value renews all certificates of source Auto. */
+  /** On clusters, set by users: a new value renews all certificates that the operator issues (`source: Auto`). */
   rotateCertificates: `${group}/rotate-certificates`,
-  /** On clusters, set by users: a new value rotates the CAs of source Auto. */
+  /** On clusters, set by users: a new value rotates the CAs that the operator manages (`source: Auto`). */
   rotateAuthorities: `${group}/rotate-authorities`,
-  /** On Secrets, like the next three: the inputs from which the certificate was issued, and when. */
+  /** This and the next three annotations are on TLS Secrets. They record how and when the certificate was issued. */
   certificateHosts: `${group}/certificate-hosts`,
   rotationRequest: `${group}/rotation-request`,
   writtenAt: `${group}/written-at`,

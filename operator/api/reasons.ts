@@ -84,7 +84,7 @@ export type ClusterCondition =
 
 interface ConditionOf<T extends string, R extends string> {
   readonly type: T;
-  /** Undefined stands for the status Unknown. */
+  /** Undefined means that the condition's status is Unknown. */
   readonly isTrue: T extends "ArchiveReady" ? boolean | undefined : boolean;
   readonly reason: R;
   readonly message: string;

@@ -45,8 +45,8 @@ const peer = object(
   },
   {
     description: "TLS for peer traffic between members. Immutable.",
-    // The fields are written out, because the API server checks this default against the rules before it fills in the
-    // defaults of the fields.
+    // This default lists its fields, because the API server validates it against the rules before it applies the
+    // defaults of the individual fields.
     default: { mode: "Mutual", source: "Auto" },
     rules: [
       ...sourceRules,

@@ -195,7 +195,7 @@ test("changes nothing when all logins are rejected, and says in the status how t
   assert.equal(users.get("etcdlike-operator")?.password, passwordIn(run, "c-operator-login"));
 });
 
-test("keeps using the login of manually enabled authentication until the spec takes over, across crashes", async () => {
+test("keeps using the credentials of manually enabled authentication until spec.auth.enabled is set, even across crashes", async () => {
   /** Returns the number of changes before and after the spec took over. */
   const play = async (crashAt?: RunOptions["crashAt"]) => {
     const spec = { replicas: 1, auth: { credentialsSecretRef: { name: "given" } } };

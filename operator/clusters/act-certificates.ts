@@ -198,7 +198,7 @@ async function create(
   } catch (error) {
     if (!(isStatus(error, 409) && error.reason === "AlreadyExists")) throw error;
   }
-  // The Secret may be ours, from an attempt whose response was lost or missing from the cache. Any other is left unchanged.
+  // An earlier attempt may have created the Secret, unseen by the cache. Another owner's Secret is left unchanged.
   const path = resourcePath(kinds.secret, { namespace, name });
   const found = (await client.request({ method: "GET", path })) as Secret;
   if (found.metadata.ownerReferences?.some(({ uid }) => uid === owner.uid) !== true) {

@@ -29,7 +29,7 @@ export async function createObject(
       return client.request({ method: "POST", path, query: { fieldManager }, body }) as Promise<k8s.Service>;
     };
     return post(false).catch((error: unknown) => {
-      // An admission policy may require the labels, which would otherwise be applied a moment later.
+      // An admission policy may require labels at creation, so a rejected request is retried with them.
       const { reason = "" } = rejectionOf(error) ?? {};
       if (!["PolicyRefused", "WebhookRefused"].includes(reason)) throw error;
       return post(true);

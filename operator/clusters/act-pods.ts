@@ -30,7 +30,7 @@ export async function createPod(
   }
 }
 
-/** Finds another member's Pod by name. A Pod without its labels is not listed, and would keep running beside the new cluster. */
+/** Finds another member's Pod by name. Lists miss an unlabeled Pod, which would keep running beside the new cluster. */
 async function otherPod(
   client: KubeClient,
   observation: Observation,
@@ -72,7 +72,7 @@ export async function tryPod(
     });
   } catch (error) {
     if (!(error instanceof ApiError)) throw error;
-    // The old Pod still has the name, which the API server checks last. Some webhooks do not support dry runs.
+    // The API server checks for name conflicts last, so AlreadyExists is a pass. Some webhooks do not support dry runs.
     if (error.reason === "AlreadyExists" || error.message.includes("dry run")) return;
     const rejection = rejectionOf(error);
     if (rejection?.reason !== "QuotaExceeded") throw error;

@@ -306,7 +306,7 @@ async function requestChange(call: () => Promise<void>): Promise<Outcome> {
   }
 }
 
-/** Returns a member with quorum other than `not`, preferably the leader. */
+/** Returns the endpoint of a member that has quorum, preferably the leader. It skips the member named `not`. */
 function quorumEndpoint(observation: Observation, not?: string): Endpoint {
   const participating = Object.entries(observation.probes)
     .map(([name, probe]) => ({ name, probe }))

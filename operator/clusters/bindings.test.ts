@@ -17,7 +17,7 @@ function entriesOf(run: Run, name: string): Readonly<Record<string, string | und
 
 const isCurrent = (run: Run) => () => run.isReady() && run.condition("BindingsReady")?.status === "True";
 
-test("the binding exists when the cluster becomes Ready, and external changes to it are reverted", async () => {
+test("the binding Secret exists when the cluster becomes Ready, and external changes to it are reverted", async () => {
   const run = new Run({ spec: { replicas: 1 } });
   await run.until(() => run.isReady());
   const uri = "http://c-client.default.svc:2379";
@@ -39,7 +39,7 @@ test("the binding exists when the cluster becomes Ready, and external changes to
   assert.ok(await run.isStable());
 });
 
-test("a binding gets a password only after it is applied, and picks up renewed certificates", async () => {
+test("a binding Secret gets a password only after it is set in the cluster, and picks up renewed certificates", async () => {
   const run = new Run({ spec: { replicas: 1, auth: { enabled: true }, tls: mutual() } });
   const { api, accounts } = run.sim;
   const { beforeChange } = api;
@@ -89,7 +89,7 @@ test("issues a client certificate for a declared user, but not for the name of a
   );
 });
 
-test("no binding contains the private key of a Secret that members use", async () => {
+test("no binding Secret contains the private key that members use", async () => {
   const issuer = new Run({ spec: { replicas: 1, tls: mutual() } });
   await issuer.until(() => issuer.isReady());
   const { data } = issuer.sim.api.get("secrets", `${issuer.sim.podNames()[0]}-client-tls`) as Secret;
@@ -104,7 +104,7 @@ test("no binding contains the private key of a Secret that members use", async (
   );
 });
 
-test("the binding switches to https only when every member serves TLS", async () => {
+test("the binding Secret switches to https only when every member serves TLS", async () => {
   const run = new Run({ spec: {} });
   await run.until(() => run.isReady());
   run.set({ tls: { client: { mode: "Server", allowPlaintext: true } } });
@@ -115,7 +115,7 @@ test("the binding switches to https only when every member serves TLS", async ()
   });
 });
 
-test("a copy tracks its original, and is deleted with its spec entry, its user or its cluster", async () => {
+test("a binding Secret's copy in another namespace follows the original, and is deleted with its spec entry, user or cluster", async () => {
   const deliverTo = [{ namespace: "web", user: "shop" }, { namespace: "admin" }];
   const run = new Run({ spec: { replicas: 1, auth: { enabled: true }, binding: { deliverTo } } });
   const { api } = run.sim;
@@ -147,7 +147,7 @@ test("a copy tracks its original, and is deleted with its spec entry, its user o
   await run.until(() => copies().length === 0, 3);
 });
 
-test("a rejected copy is reported, and blocks neither Ready nor healing", async () => {
+test("a rejected copy of a binding Secret is reported, and blocks neither Ready nor healing", async () => {
   const run = new Run({ spec: { binding: { deliverTo: [{ namespace: "closed" }] } } });
   const { api } = run.sim;
   const { beforeChange } = api;

@@ -54,7 +54,7 @@ export function writeBinding(
     return ignoreGone(patch(client, resourcePath(kinds.secret, ref), body));
   }
   const { namespace, name, uid: clusterUid } = cluster.metadata;
-  // A copy has no owner, so it must not have the instance label, or Argo CD would prune it.
+  // A copy in another namespace has no owner, so it must not have the instance label, or Argo CD would prune it.
   const ownership = isCopy
     ? {
         labels: { ...cluster.spec.objectLabels, [labels.cluster]: name },

@@ -45,7 +45,7 @@ test("rotates the CAs without ever breaking trust between members and clients", 
   }
 });
 
-test("no certificate in use expires over more than a year", async () => {
+test("renews every certificate before it expires, over more than a year", async () => {
   const run = new Run({ spec: { tls: mutual } });
   await run.until(() => run.isReady());
   const ca = run.certificates().get("c-peer-ca");
@@ -57,7 +57,7 @@ test("no certificate in use expires over more than a year", async () => {
   }
   await run.until(() => run.isReady());
   assert.equal(run.certificates().get("c-peer-ca"), ca);
-  // There are two CAs, and a new certificate every sixty days for three members on two planes, the operator and clients.
+  // There are 2 CAs. Every 60 days, the operator, clients and 3 members (peer and client TLS) get new certificates.
   assert.ok(seen.size >= 8 * 6 && seen.size <= 8 * 9, `${seen.size} certificates`);
 });
 
@@ -179,7 +179,7 @@ test("members wait for a user-provided TLS Secret, and the operator connects wit
   assert.equal(run.cluster().status?.certificates?.find((one) => one.plane === "Client")?.source, "Secret");
 });
 
-test("leaves a foreign Secret alone that has the name of the CA's Secret", async () => {
+test("does not change another owner's Secret that has the name of the CA's Secret", async () => {
   const run = new Run({ spec: { tls: mutual } });
   await run.sim.api.request({
     method: "POST",

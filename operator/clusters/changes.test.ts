@@ -81,7 +81,7 @@ for (const [what, change] of Object.entries({
   "turning client TLS on": { tls: { client: { mode: "Mutual", allowPlaintext: true } } },
   "another storage class": { storage: { storageClassName: "fast" } },
 })) {
-  test(`${what} replaces every Pod, and Ready is false until the last is done`, async () => {
+  test(`${what} replaces every Pod, and Ready is false until the last Pod is replaced`, async () => {
     const run = await ready({ healing: { replaceAfterSeconds: 60, maxReplacementsPerHour: 1 } });
     const before = podUids(run);
     const seen = watchReady(run);

@@ -40,7 +40,7 @@ export async function problemOfCrds(client: KubeClient): Promise<CrdProblem | un
       return { definition, problem: describeError(error) };
     }
   }
-  // The cluster CRD must be as new as the others, because its status records what they request.
+  // The cluster CRD must be as new as the other CRDs, because a cluster's status records what their objects request.
   const [ofClusters = 0] = revisions;
   const newest = Math.min(schemaRevision, Math.max(...revisions));
   if (ofClusters >= newest) return undefined;

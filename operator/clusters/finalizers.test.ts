@@ -25,7 +25,7 @@ test("removes a member whose object stays because of another controller's finali
   assert.ok(run.changes - before < 5, `${run.changes - before} changes of a cluster at rest`);
 });
 
-test("a recreated first member gets a new name while a finalizer keeps the old one's object", async () => {
+test("a recreated first member gets a new name while a finalizer keeps the old EtcdLikeMember", async () => {
   const run = new Run({ spec: {} });
   const { api } = run.sim;
   run.sim.missingImages.add("etcdlike:0.1.0");

@@ -23,7 +23,7 @@ function podHashes(run: Run): unknown[] {
   return run.sim.api.all("pods").map(({ metadata }) => metadata.annotations?.["etcdlike.io/template-hash"]);
 }
 
-test("a recreated restore does not run again, even after a Velero restore, but one with another name does", async () => {
+test("a recreated EtcdLikeRestore does not run again, even after a Velero restore, but runs under another name", async () => {
   const run = new Run({ spec: { storage: { size: "1Gi", reclaimPolicy: "Retain" } } });
   const { api } = run.sim;
   await run.until(() => run.isReady());

@@ -52,7 +52,7 @@ const stoppers = {
 };
 
 for (const [what, stop] of Object.entries(stoppers)) {
-  test(`${what} fences every member, and stops them after the archiver has stored the last write`, async () => {
+  test(`${what} fences writes on every member, and stops the members after the archiver has stored the last write`, async () => {
     const { run, stops, warnings } = await archived(4_000);
     await stop(run);
     assert.equal(new Set(run.fences.map(({ address }) => address)).size, 3);
@@ -73,7 +73,7 @@ for (const [what, stop] of Object.entries(stoppers)) {
     assert.match(warnings(), /no quorum/);
   });
 
-  test(`${what} proceeds with a warning when a member cannot be fenced`, async () => {
+  test(`${what} proceeds with a warning when writes cannot be fenced on a member`, async () => {
     const { run, warnings } = await archived(0);
     run.fenceWrites = () => Promise.reject(new Error("unknown method"));
     await stop(run);
@@ -81,7 +81,7 @@ for (const [what, stop] of Object.entries(stoppers)) {
   });
 }
 
-test("a deletion that orphans the members neither fences nor stops them", async () => {
+test("a deletion that orphans the members neither fences their writes nor stops them", async () => {
   const { run, stops } = await archived(0);
   await stoppers["a deletion"](run, "orphan");
   assert.deepEqual([run.fences, stops, run.cluster().metadata.finalizers], [[], [], ["orphan"]]);
@@ -97,7 +97,7 @@ test("a deletion proceeds with a warning when the operator cannot delete Pods", 
   assert.match(warnings(), /Pods are protected/);
 });
 
-test("only a cluster that has an archive and can fence writes has the finalizer", async () => {
+test("only a cluster that has an archive and supports the write fence gets the archive finalizer", async () => {
   const { run } = await archived(0, { replicas: 1 });
   for (const [spec, isHeld] of [
     [{ backup: null }, false],

@@ -31,7 +31,7 @@ export interface LastWritePorts {
 
 /** A healthy archiver needs about four seconds. The wait blocks the reconcile, so the limit is short. */
 const archiverSecondsMax = 20;
-/** This also covers the time until the kubelets have stopped the members. */
+/** How long writes stay fenced. This also covers the time until the kubelets have stopped the members. */
 const fenceSeconds = 60;
 const pollMs = 250;
 

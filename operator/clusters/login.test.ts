@@ -38,7 +38,7 @@ test("the operator authenticates to members as the Secret's user", async () => {
   assert.deepEqual(logins.at(-1), [{ name: "root", password: "a:b" }]);
 });
 
-test("rejects a Secret without a password, or one of another cluster", () => {
+test("rejects a Secret that has no password or belongs to another cluster", () => {
   const { cluster } = observationOf({ spec: { auth } });
   const problemOf = (changed: object) =>
     passwordFactOf({ ...secret, ...changed }, { user: "root" }, cluster).problem;
@@ -90,7 +90,7 @@ test("only the Job that takes a snapshot gets the credentials", () => {
   assert.ok(!envOf("Verify").includes("root-login"));
 });
 
-test("the trial Job of a restore checks the login, unless the restore sets root's password", () => {
+test("the trial restore's Job checks the operator's credentials, unless the restore sets root's password", () => {
   const envOf = (spec: object): string => {
     const { cluster, settings } = observationOf({ spec });
     const owner = { kind: "EtcdLikeRestore", metadata: { name: "r", namespace: "n", uid: "u" } };

@@ -36,7 +36,7 @@ test("a bootstrap from a snapshot starts over on another node", async () => {
   assert.deepEqual([run.sim.formations, run.sim.entries.length], [1, 3]);
 });
 
-test("deleting the restore brings the old members back although the lost Pod stays", async () => {
+test("deleting the EtcdLikeRestore restarts the old members, even while the Pod on the lost node remains", async () => {
   const run = new Run({ spec: {} });
   await run.until(() => run.isReady());
   await run.restore("back");

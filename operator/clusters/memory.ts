@@ -8,7 +8,7 @@ const clustersMax = 10_000;
 const rejectionsMax = 32;
 /** The managing operator updates status.lastProbeTime once a minute, even while it backs off after failures. */
 const silenceMaxMs = 180_000;
-/** Clock skew between operators is assumed to be less than this. */
+/** An older status.lastProbeTime is ignored. Clock skew between operators is assumed to be less than this. */
 const staleMs = 15 * 60_000;
 
 interface ClusterMemory {
@@ -33,7 +33,7 @@ export class ReconcileMemory {
     return this.#clusters.get(metadata.uid)?.rejections ?? [];
   }
 
-  /** Returns the other operator that manages the cluster, as long as it shows signs of life; undefined if there is none. */
+  /** Returns the other operator that manages the cluster, while it keeps updating status.lastProbeTime; else undefined. */
   otherOperatorOf(
     { metadata, status }: Cluster,
     own: string,

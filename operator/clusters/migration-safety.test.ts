@@ -86,7 +86,7 @@ test("a learner that is removed externally while it joins is replaced before the
   await old.reach("Paused");
 });
 
-test("an externally removed replacement learner is replaced, even after the old member has left", async () => {
+test("adds another learner if a replacement learner is removed externally, even after the old member has left", async () => {
   const run = new Run({ spec: {} });
   const { sim } = run;
   await run.until(() => run.isReady());
@@ -175,7 +175,7 @@ test("compares the KV hashes again before the first removal, and waits if one ca
   await completed(run, old);
 });
 
-test("restores a Service's selector at once after an upgrade of the source's Helm release resets it", async () => {
+test("restores a Service's selector immediately after an upgrade of the source's Helm release resets it", async () => {
   const [run, old] = begin();
   old.setGoal("Complete");
   await completed(run, old);
@@ -191,7 +191,7 @@ test("restores a Service's selector at once after an upgrade of the source's Hel
   }
 });
 
-test("deleting the cluster at any moment before the confirmation leaves the source as it was", async () => {
+test("deleting the cluster at any moment before the user confirms the migration leaves the source cluster as it was", async () => {
   for (let changes = 0, isOver = false; !isOver; changes += isFull ? 5 : 17) {
     const run: Run = new Run({
       spec: {},
@@ -211,7 +211,7 @@ test("deleting the cluster at any moment before the confirmation leaves the sour
   }
 });
 
-test("a deletion after the confirmation is put on hold with instructions, and removes no further source member", async () => {
+test("a deletion after the user confirms the migration is put on hold with instructions, and removes no further source member", async () => {
   const [run, old] = begin();
   old.setGoal("Complete");
   await run.until(() => old.names.length === 2);
@@ -253,7 +253,7 @@ test("a deletion completes with a warning when the source and the new members ar
   assert.match(run.warnings.join(), /MigrationNotAborted/);
 });
 
-test("after a forced deletion, a new attempt says which members to remove instead of offering their PVCs", async () => {
+test("after a forced deletion, a new migration says which members to remove instead of suggesting to adopt their PVCs", async () => {
   const [run, old] = begin({ storage: { size: "1Gi", reclaimPolicy: "Retain" } });
   await old.reach("Paused");
   const ids = run.sim.entries.slice(3).map(({ id }) => `etcdctl member remove ${id}`);

@@ -79,7 +79,7 @@ for (const [name, text, breakCheck] of problems) {
   });
 }
 
-test("repeats a failed peer check, and requires a new snapshot if the first fails verification", async () => {
+test("repeats a failed peer check, and requires a new snapshot if the first snapshot fails verification", async () => {
   const [run, old] = begin();
   Object.assign(old, { peerProblem: "no route", isSnapshotSound: false });
   await run.runFor(10);
@@ -103,7 +103,7 @@ for (const [count, replicas, votersAtPause] of [
       ] as const)
     : []),
 ] as const) {
-  test(`from ${count} members to ${replicas}: ${votersAtPause} new members vote until the user confirms`, async () => {
+  test(`a migration from ${count} to ${replicas} members promotes ${votersAtPause} new members before the user confirms`, async () => {
     const [run, old] = begin(count, { replicas });
     await old.reach("Paused");
     await run.runFor(30);
@@ -152,7 +152,7 @@ test("an aborted migration starts again with a new snapshot", async () => {
   assert.equal(run.sim.api.all("etcdlikesnapshots").length, 2);
 });
 
-test("a new member that loses its data during the pause is replaced, and neither scaling to 0 nor a restore stops the others", async () => {
+test("a paused migration replaces a new member that loses its data, and neither scaling to 0 nor a restore stops the others", async () => {
   const [run, old] = begin();
   await old.reach("Paused");
   const lost = run.sim.leaderName() ?? "";
@@ -172,7 +172,7 @@ test("a new member that loses its data during the pause is replaced, and neither
   );
 });
 
-test("a member of the source that is down, or that adds itself again, leaves first", async () => {
+test("a source member that is down, or that re-adds itself, is removed first", async () => {
   const [run, old] = begin();
   await old.reach("Paused");
   old.setGoal("Complete");
@@ -185,7 +185,7 @@ test("a member of the source that is down, or that adds itself again, leaves fir
   assert.match(JSON.stringify(run.sim.api.all("pods")), /"ETCD_BLOCKED_PEER_URLS","value":"http:\/\/old-0\./);
 });
 
-test("a cluster whose status is lost during the pause stays paused, and a completed one stays completed", async () => {
+test("a paused migration stays paused, and a completed migration stays completed, when the cluster's status is lost", async () => {
   const [run, old] = begin();
   await old.reach("Paused");
   await run.recreateWithOrphans();
@@ -210,7 +210,7 @@ test("users stay as they are until the migration is completed, and root keeps it
   assert.equal(run.sim.accounts.users.get("root")?.password, "secret");
 });
 
-test("ordinal host names follow a replacement, and an alias that is removed from the spec is deleted", async () => {
+test("an alias's ordinal host names move to a replacement member, and an alias that is removed from the spec is deleted", async () => {
   const run = new Run({ spec: {} });
   run.set({ services: { aliases: [{ name: "all", port: 2379, ordinals: { prefix: "p", count: 4 } }] } });
   const { api } = run.sim;
@@ -232,7 +232,7 @@ test("ordinal host names follow a replacement, and an alias that is removed from
   assert.deepEqual([api.get("services", "all"), api.all("endpointslices")], [undefined, []]);
 });
 
-test("verifies a JWT only with its own key, and recognizes a simple token", () => {
+test("verifies a JWT only with the key that signed it, and recognizes a simple token", () => {
   const [own, other] = [1, 2].map(() => generateKeyPairSync("ec", { namedCurve: "P-256" }));
   assert.ok(own && other);
   const signed = [{ alg: "ES256" }, { username: "root" }]

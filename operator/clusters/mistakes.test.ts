@@ -49,7 +49,7 @@ test("a joining member whose PVC is too large gets a new PVC once the size is co
   assert.deepEqual(namesOf(), before, "the members themselves stay");
 });
 
-test("reverting a wrong image restarts only the member that got it", async () => {
+test("reverting a wrong image restarts only the member that was updated to it", async () => {
   const run = new Run({ spec: { version: "0.1.0" } });
   await run.until(() => run.isReady());
   run.sim.missingImages.add("etcdlike:0.2.0");

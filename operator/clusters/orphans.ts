@@ -98,7 +98,7 @@ function secretsOf(
   });
 }
 
-/** Other objects may carry the cluster's label too. Copies of ours carry all labels, so callers also check the name. */
+/** The cluster label alone is not proof. A user's copy of an object has all its labels, so callers also check the name. */
 function isCreatedByOperator({ metadata: { labels = {} } }: KubeObject): boolean {
   const name = "app.kubernetes.io/managed-by";
   return labels[name] === clusterLabels("")[name];

@@ -76,7 +76,7 @@ test("root's Secret is only deleted together with the last PVC that needs it", a
   assert.deepEqual(await leftOf(run), { volumes: 0, secrets: [] });
 });
 
-test("deleting a new cluster that is blocked by old PVCs keeps their root Secret", async () => {
+test("deleting a new cluster that is blocked by old PVCs keeps the Secret with their root password", async () => {
   const run = new Run({ spec: { ...policy("Retain"), auth: { enabled: true } } });
   await run.until(() => run.isReady());
   await run.recreate();
@@ -116,7 +116,7 @@ test("a crash while reclaimPolicy changes never retains a PVC without its root S
   for (const point of crashPoints({ start: before, end: after, stride: 3 })) await play(point);
 });
 
-test("never adopts or deletes users' copies of the cluster's objects", async () => {
+test("never adopts or deletes copies that a user made of the cluster's objects", async () => {
   const run = new Run({ spec: { ...policy("Delete"), auth: { enabled: true } } });
   const { api } = run.sim;
   await run.until(() => run.isReady());

@@ -137,7 +137,7 @@ export async function createPasswordSecret(
     return done;
   } catch (error) {
     if (!(isStatus(error, 409) && error.reason === "AlreadyExists")) throw error;
-    // An attempt whose response was lost, or someone else, created it. The next reconcile reads it like any other.
+    // An earlier attempt whose response was lost, or someone else, created the Secret. The next reconcile reads it.
     return { kind: "NotYet", message: `Secret ${secret} already exists` };
   }
 }

@@ -60,7 +60,7 @@ function access(situation: Situation): readonly [string | undefined, string] {
   ];
 }
 
-test("new clusters accept only their namespace, and older ones stay open until the spec restricts them", () => {
+test("new clusters accept clients only from their namespace, and older clusters stay open until the spec restricts them", () => {
   assert.deepEqual(access({}), ["Anywhere", undefined]);
   const [reason, from] = access({ status: { accessFrom: "OwnNamespace" } });
   assert.equal(reason, "OwnNamespace");

@@ -115,7 +115,7 @@ export async function reconcile(
 /** Stops the members of a cluster that is being deleted while its archiver still runs, and then removes the finalizers. */
 async function finalize(ports: ReconcilePorts, cluster: Cluster): Promise<number> {
   const { namespace, name, uid, finalizers = [], deletionTimestamp = "" } = cluster.metadata;
-  // With --cascade=orphan the members keep running. Once that finalizer is gone, the cluster no longer owns any of them.
+  // With --cascade=orphan the members keep running. Once the `orphan` finalizer is gone, the cluster owns no member.
   try {
     const isArchived = finalizers.includes(archiveFinalizer) && !finalizers.includes("orphan");
     const state = !isArchived ? undefined : await ports.readFresh(namespace, name);

@@ -153,7 +153,7 @@ for (const [what, spec] of [
   });
 }
 
-test("an update whose Pod deletion is rejected is abandoned once, and completes when deletion is allowed", async () => {
+test("a rolling update starts only once while Pod deletion is rejected, and completes when deletion is allowed", async () => {
   for (const replicas of [1, 3]) {
     const run = new Run({ spec: { replicas } });
     await run.until(() => run.isReady());

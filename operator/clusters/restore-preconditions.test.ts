@@ -48,7 +48,7 @@ test("members that reject the login are not reported as unreachable", async () =
   assert.doesNotMatch(JSON.stringify(status), /unreachable|starting/i);
 });
 
-test("the status has no health that the CRDs of 0.2.0 would reject", () => {
+test("the status has no member health value that the CRDs of 0.2.0 would reject", () => {
   const probes = { "c-0": { hasResponded: false, error: "wrong password", isLoginRejected: true } } as const;
   const [member] = decide({ ...observationOf({}), probes, crdRevision: 16 }).status.members ?? [];
   assert.deepEqual(

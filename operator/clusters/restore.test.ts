@@ -4,7 +4,7 @@ import { test } from "node:test";
 import { ApiError, type ApiRequest } from "../kube/client.ts";
 import { Run } from "./testing/run.ts";
 
-test("a blocked restore does not run after a newer one has", async () => {
+test("a blocked restore does not run after a newer restore has run", async () => {
   for (const isUpgraded of [false, true]) {
     const run = new Run({ spec: { replicas: 1 } });
     const { api } = run.sim;
@@ -44,7 +44,7 @@ test("the newest restore runs even if the previous one is deleted as it finishes
 });
 
 for (const plural of ["secrets", "persistentvolumeclaims"]) {
-  test(`members serve until a restore gets its ${plural}`, async () => {
+  test(`the old members keep serving until a restore can create its ${plural}`, async () => {
     const run = new Run({ spec: {} });
     const { api } = run.sim;
     await run.until(() => run.isReady());
@@ -70,7 +70,7 @@ for (const plural of ["secrets", "persistentvolumeclaims"]) {
   });
 }
 
-test("members serve until a restore stops them, and not again after that", async () => {
+test("the old members serve until a restore stops them, and never serve afterwards", async () => {
   const run = new Run({ spec: { replicas: 1 } });
   const { api } = run.sim;
   await run.until(() => run.isReady());

@@ -47,13 +47,13 @@ async function readyAt(revision: number) {
   return { run, state };
 }
 
-test("a second restore of a snapshot starts above the revisions of the first", async () => {
+test("a second restore of a snapshot starts above the revisions that followed the first restore", async () => {
   const { run, state } = await readyAt(900);
   state.revision = backupRevision + (await bumpOf(run, "first")) + 5_000;
   assert.ok(backupRevision + (await bumpOf(run, "second")) > state.revision);
 });
 
-test("a restore starts above the writes since the last probe, although no member responds", async () => {
+test("a restore starts above the revisions written since the last probe, even if no member responds", async () => {
   const { run, state } = await readyAt(7_999_999);
   const [name = ""] = run.sim.podNames();
   run.sim.damage(name);
@@ -61,7 +61,7 @@ test("a restore starts above the writes since the last probe, although no member
   assert.ok(backupRevision + (await bumpOf(run, "back")) > state.revision + 900_000);
 });
 
-test("a restore starts above the writes that were accepted while it waited", async () => {
+test("a restore starts above the revisions written while it waited", async () => {
   const { run, state } = await readyAt(900);
   const { api } = run.sim;
   const check = api.beforeChange;
@@ -122,7 +122,7 @@ test("writes do not change the status at every reconcile", async () => {
   assert.equal(run.cluster().metadata.resourceVersion, resourceVersion);
 });
 
-test("a new cluster from an archive counts its bump from the archive's highest revision", async () => {
+test("a cluster bootstrapped from an archive adds bumpRevision to the archive's highest revision", async () => {
   const restoreFrom = { archive: { pvc: { claimName: snapshotFile.pvc.claimName } }, bumpRevision: 1_000 };
   const run = new Run({ spec: { replicas: 1, bootstrap: { restoreFrom } } });
   await run.until(() => seedPodOf(run) !== undefined);

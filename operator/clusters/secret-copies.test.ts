@@ -41,7 +41,7 @@ function copiedPassword(run: Run): string | undefined {
   return copy && textOf(copy, "password");
 }
 
-test("the password is copied during the dry run", async () => {
+test("the source's password Secret is copied during a migration's dry run", async () => {
   const run = new Run({ spec: {} });
   const old = new OldCluster(run);
   old.setGoal("Check");
@@ -49,7 +49,7 @@ test("the password is copied during the dry run", async () => {
   assert.equal(copiedPassword(run), "secret");
 });
 
-test("the cluster stays ready without the original Secrets, spec.bootstrap and its status", async () => {
+test("a migrated cluster stays ready after losing the original Secrets, spec.bootstrap and its status", async () => {
   const run = await takenOver();
   const before = podUids(run);
   run.warnings.length = 0;
@@ -67,7 +67,7 @@ test("the cluster stays ready without the original Secrets, spec.bootstrap and i
   assert.deepEqual([podUids(run), mountedKeys(run)], [before, Array(3).fill('"c-jwt-copy"')]);
 });
 
-test("a cluster migrated by an older operator gets its copies without a restart, and a Pod that cannot start is recreated", async () => {
+test("a cluster migrated by an older operator gets its Secret copies without a restart, and a Pod that cannot start is recreated", async () => {
   const run = await takenOver((one) => Object.assign(one, { crdRevision: 18 }));
   assert.deepEqual([copiedPassword(run), mountedKeys(run)], [undefined, Array(3).fill('"key"')]);
   const before = podUids(run);
@@ -81,7 +81,7 @@ test("a cluster migrated by an older operator gets its copies without a restart,
   await run.until(() => mountedKeys(run)?.includes('"c-jwt-copy"') === true && run.isReady());
 });
 
-test("a changed original replaces the copy only when the members reject the copy", async () => {
+test("a changed password Secret replaces the cluster's copy only when the members reject the copied password", async () => {
   const run = await takenOver();
   run.sim.api.edit("secrets", "old", { data: { "etcd-root-password": btoa("generated") } });
   await run.runFor(60);
@@ -90,7 +90,7 @@ test("a changed original replaces the copy only when the members reject the copy
   await run.until(() => copiedPassword(run) === "generated" && run.isReady());
 });
 
-test("another Secret with a wrong password does not overwrite the copy", async () => {
+test("naming another Secret with a wrong password does not overwrite the copied password", async () => {
   const run = await takenOver();
   await createSecret(run, "other", { username: "root", password: "wrong" });
   run.set({ bootstrap: null, auth: { credentialsSecretRef: { name: "other" } } });
@@ -98,7 +98,7 @@ test("another Secret with a wrong password does not overwrite the copy", async (
   assert.deepEqual([copiedPassword(run), run.condition("Available")?.reason], ["secret", "LoginRefused"]);
 });
 
-test("with spec.auth.enabled, root's password follows the original, and a lost copy does not change it", async () => {
+test("with spec.auth.enabled, root's password follows the original Secret, and losing the Secret's copy does not change it", async () => {
   const run = await takenOver();
   const password = () => run.sim.accounts.users.get("root")?.password;
   run.set({ auth: { enabled: true } });
@@ -110,7 +110,7 @@ test("with spec.auth.enabled, root's password follows the original, and a lost c
   assert.deepEqual([password(), run.condition("AuthReady")?.reason], ["rotated", "SecretMissing"]);
 });
 
-test("the copy of the password outlives a cluster whose PVCs do", async () => {
+test("the copied password Secret outlives a cluster whose PVCs are retained", async () => {
   const run = await takenOver((one) => one.set({ storage: { reclaimPolicy: "Retain" } }));
   run.sim.api.erase("etcdlikeclusters", "c");
   assert.deepEqual([copiedPassword(run), run.sim.api.get("secrets", "c-jwt-copy")], ["secret", undefined]);

@@ -1,4 +1,4 @@
-// Reads and writes the copies of model/secret-copies.ts. decide/secret-copies.ts decides when one is written.
+// Reads and writes a migrated cluster's Secret copies (model/secret-copies.ts). decide/secret-copies.ts decides when.
 
 import { annotations } from "../api/group.ts";
 import type { KubeClient } from "../kube/client.ts";

@@ -69,7 +69,7 @@ export async function unlabelledObjects(
       },
     );
     if (object !== undefined) {
-      // EndpointSlices are never listed by label, so one that a previous cluster with this name orphaned is recognized here.
+      // EndpointSlices are never listed by label, so a slice that a previous cluster orphaned is recognized here.
       const { ownerReferences = [], labels: labelSet } = object.metadata;
       const isLeft =
         resource === kinds.endpointSlice &&
@@ -82,7 +82,7 @@ export async function unlabelledObjects(
     } else if (resource === kinds.disruptionBudget || resource === kinds.networkPolicy) {
       const [former] = await listByName<KubeObject>(client, resource, { namespace, name: formerName });
       const fact = former && objectFactOf({ ...former, kind }, cluster);
-      // An object with the cluster's plain name often belongs to an application.
+      // An object that has the cluster's name without a suffix often belongs to an application.
       if (fact?.owner === "Ours") found[`${kind}/${formerName}`] = fact;
     }
   }
@@ -104,7 +104,7 @@ export async function unlabelledCas(
   return found.filter((secret) => secret !== undefined).filter((secret) => hasLostLabel(secret, cluster));
 }
 
-/** Only owned objects count, because an object without the owner reference may be anyone's. */
+/** Whether an owned object lacks the cluster label. An object without the owner reference may be anyone's. */
 export function hasLostLabel(
   { metadata }: KubeObject,
   { metadata: { uid } }: Cluster | Member | User,

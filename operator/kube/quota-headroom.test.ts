@@ -9,7 +9,7 @@ function podOf(cpu: string, memory: string): CountedPod {
   return { containers: [{ resources: { requests: { cpu, memory }, limits: { memory } } }] };
 }
 
-test("a Pod fits the ResourceQuota if the Pod that it replaces frees enough", () => {
+test("a Pod fits the ResourceQuota if the Pod that it replaces frees enough resources", () => {
   const old = podOf("500m", "1Gi");
   const table: readonly (readonly [string, string, string, boolean])[] = [
     ["pods=1", "pods=1", "pods=1", true],
@@ -36,6 +36,6 @@ test("counts init containers when they need more than the other containers", () 
   assert.deepEqual([needs("4Gi", besideOthers), needs("5Gi", besideOthers)], [true, false]);
 });
 
-test("assumes that a Pod does not fit if the quota error has no figures", () => {
+test("assumes that a Pod does not fit if the quota error contains no amounts", () => {
   assert.ok(!fitsQuotaWithout([podOf("1", "1Gi")], "failed quota: q: must specify limits.memory"));
 });

@@ -17,7 +17,7 @@ export interface CountedPod {
   readonly initContainers?: readonly { readonly resources?: Resources; readonly restartPolicy?: string }[];
 }
 
-/** Also returns false if the message has no figures, because the result is then unknown. */
+/** Whether the Pod fits once the `leaving` Pods are gone. False if the rejection message contains no amounts. */
 export function fitsQuotaWithout(leaving: readonly CountedPod[], rejection: string): boolean {
   const [, requested, used, limited] =
     /exceeded quota: .*, requested: (\S+), used: (\S+), limited: (\S+)/.exec(rejection) ?? [];

@@ -12,7 +12,7 @@ export interface References {
 export interface SecretReference {
   readonly name: string;
   readonly keys: readonly string[];
-  /** The Pod also runs without the Secret. */
+  /** Whether the Pod can run without the Secret. */
   readonly isOptional?: boolean;
   /** Rejects a Secret that another object of this API group owns, or that has this label with another value. */
   readonly onlyOf?: {

@@ -20,7 +20,7 @@ export interface TransportOptions {
   readonly userAgent: string;
   /** Called with the status code of every response, and with 0 if there was no response. */
   readonly onResponse?: (method: string, code: number) => void;
-  /** Connects with the agent that the access provides, which goes through a kubeconfig's `proxy-url`. */
+  /** Whether to connect with the HTTP agent from `ApiAccess`, which uses a kubeconfig's `proxy-url`. */
   readonly usesProxy?: boolean;
 }
 
@@ -65,7 +65,7 @@ export function createTransport(access: ApiAccess, options: TransportOptions): T
     if (agent?.key !== key) {
       // Requests in flight keep the old agent until they finish.
       const Agent = url.protocol === "https:" ? HttpsAgent : HttpAgent;
-      // As in Go, every certificate of the CA is a trust anchor, also an intermediate without its root.
+      // As in Go, every certificate in the CA bundle is a trust anchor, even an intermediate without its root.
       const trust = { ...tls, allowPartialTrustChain: true };
       agent = { key, agent: new Agent({ keepAlive: true, maxFreeSockets: 16, ...trust }) };
     }

@@ -15,7 +15,7 @@ function iso(wallMs: number | undefined): string | undefined {
   return wallMs === undefined ? undefined : new Date(wallMs).toISOString();
 }
 
-test("a scheduled time counts as reached from its exact second on", () => {
+test("a scheduled time is due from its exact second onwards", () => {
   const { last, next } = schedule("30 3 * * *");
   assert.equal(last("2026-03-10T03:30:00Z"), "2026-03-10T03:30:00.000Z");
   assert.equal(last("2026-03-10T03:30:00.900Z"), "2026-03-10T03:30:00.000Z");

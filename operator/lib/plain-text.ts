@@ -3,7 +3,7 @@
 
 const controlCharacters = /[\p{Cc}\p{Zl}\p{Zp}\p{Bidi_Control}]/gu;
 
-/** Returns one line in which those characters are replaced by JSON-compatible escapes. */
+/** Returns the text as one line, with control characters replaced by JSON-compatible escapes. */
 export function plainLine(text: string): string {
   return text.replace(
     controlCharacters,

@@ -12,7 +12,7 @@ export interface KvHash {
 type RequestHash = (member: string, revision: number) => Promise<KvHash>;
 
 const roundsMax = 3;
-/** How often to wait for a member that has not applied the revision yet. */
+/** The maximum number of waits for a member that has not applied the revision yet. */
 const pausesMax = 20;
 
 /** Starts again if a compaction has come between the requests, because a hash depends on the compacted revision. */

@@ -2,7 +2,7 @@
 
 export type LongCall = { readonly isOver: false } | { readonly isOver: true; readonly error?: unknown };
 
-/** Beyond this number the oldest call is dropped, and would be started again. */
+/** The maximum number of tracked calls. Beyond it, the oldest call is forgotten and may be started again. */
 const callsMax = 1_000;
 
 export class LongCalls {

@@ -16,7 +16,7 @@ export interface Endpoint {
   readonly address: string;
   /** The address of the member's metrics as ADDRESS:PORT. They are always in clear text. */
   readonly metricsAddress?: string;
-  /** Identifies one run of the container: another run at the same address may be of another release. */
+  /** Identifies one run of the container. After a restart, the same address may serve another release. */
   readonly run?: string;
   readonly tls?: MemberAccess & {
     /** The name that the member's certificate must contain. Pods are reached by IP addresses, which no certificate lists. */
@@ -40,7 +40,7 @@ export interface Members {
   promote(at: Endpoint, id: string): Promise<void>;
   remove(at: Endpoint, id: string): Promise<void>;
   updatePeerUrl(at: Endpoint, id: string, peerUrl: string): Promise<void>;
-  /** Only the leader accepts this. */
+  /** Transfers leadership. Only the leader accepts this request. */
   moveLeader(at: Endpoint, toId: string): Promise<void>;
   /** Starts a defragmentation, or joins the running one, and waits a few seconds for it to finish. */
   defragment(at: Endpoint): Promise<Defragmentation>;

@@ -32,6 +32,6 @@ export class ReleaseCache {
 
 function releaseOf(metrics: string): string | undefined {
   const version = /^etcdlike_build_info\{version="(\d+\.\d+\.\d+[\w.+-]{0,32})"\} 1$/m.exec(metrics)?.[1];
-  // Two builds call themselves 0.1.0. Only the second has this metric.
+  // Two builds report version 0.1.0. Only the second build exports the last-log metrics.
   return version === "0.1.0" && !metrics.includes("etcdlike_raft_last_log_") ? firstRelease : version;
 }

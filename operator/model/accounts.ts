@@ -59,7 +59,7 @@ export interface PasswordRef {
   readonly owner?: User;
 }
 
-/** Returns the key in Observation.passwords. Several users may name one Secret, which is valid for at most one of them. */
+/** Returns the key in Observation.passwords. It includes the user, because a shared Secret is valid for at most one. */
 export function passwordKeyOf({ user, secret }: Pick<PasswordRef, "user" | "secret">): string {
   return `${user}@${secret}`;
 }

@@ -39,7 +39,7 @@ export function userBindingNameOf(user: Pick<User["metadata"], "name">): string 
   return `${user.name}-user-binding`;
 }
 
-/** A copy's name starts with the cluster's namespace, so that a cluster cannot plant a Secret under another's name. */
+/** Names a binding's copy in another namespace. The namespace prefix keeps a cluster from taking another's name. */
 export function copyNameOf({ metadata }: Cluster, name: string): string {
   return `${metadata.namespace}.${name}`;
 }

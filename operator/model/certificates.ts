@@ -42,7 +42,7 @@ export type CaPhase = "Steady" | "Introducing" | "Retiring";
 
 export const caPhases: readonly CaPhase[] = ["Steady", "Introducing", "Retiring"];
 
-/** Returns a hash that changes when a certificate needs other names. Only a user's common name can change. */
+/** Hashes the names that a certificate needs: the common name for a user's certificate, and otherwise the hosts. */
 export function namesHashOf(leaf: {
   readonly hosts: readonly string[];
   readonly commonName: string;

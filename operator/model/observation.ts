@@ -131,7 +131,7 @@ export interface Settings {
 /** An existing object that has the name of one of the cluster's objects. */
 export interface ObjectFact {
   readonly uid: string;
-  /** `Earlier` is a deleted cluster with this name, with which the object will be garbage-collected. Only `Ours` is ever changed. */
+  /** `Earlier`: a deleted cluster with this name, so the object will be garbage-collected. Only `Ours` is changed. */
   readonly owner: "Ours" | "Earlier" | "Other";
   readonly hash: string | undefined;
   /** The wall-clock time of the operator's last write. */
@@ -146,7 +146,7 @@ export interface ObjectFact {
 export interface PodFact {
   readonly name: string;
   readonly uid: string;
-  /** Set if the labels that lists select the Pod by were removed. */
+  /** Set if the Pod has lost the labels by which the operator lists it. */
   readonly isUnlabelled?: true;
   /** The UID of the Pod's cluster. It is missing on Pods that older operators created. */
   readonly clusterUid?: string;
@@ -201,7 +201,7 @@ export interface VolumeFact {
   readonly isQuarantined: boolean;
   /** Whether the PVC has the label by which Argo CD would prune it. */
   readonly hasInstanceLabel?: boolean;
-  /** Set if the labels that lists select the PVC by were removed. */
+  /** Set if the PVC has lost the labels by which the operator lists it. */
   readonly isUnlabelled?: true;
   /** Whether the bound PersistentVolume is gone. */
   readonly isLost: boolean;
@@ -250,7 +250,7 @@ export type Probe =
       /** The member's commit index. */
       readonly raftIndex: number;
       readonly revision?: number;
-      /** Only read while the member has no quorum; undefined if its release does not report it. */
+      /** The last Raft log entry, read only while the member has no quorum. Undefined if its release does not report it. */
       readonly lastLog?: LogPosition;
       /** Set if the request for `lastLog` failed. The log may then extend far beyond `raftIndex`. */
       readonly isLastLogUnknown?: true;
@@ -316,12 +316,12 @@ export interface SourceFact {
   readonly clientUrls: Readonly<Record<string, string>>;
   /** Undefined without TLS. The certificate and the private key are empty if none is presented. */
   readonly access?: { readonly caPem: string; readonly certPem: string; readonly keyPem: string };
-  /** Read before the first change. */
+  /** The source's authentication settings, read only before the migration changes the source. */
   readonly auth?: SourceAuth;
   /** The StatefulSet that takeOver names, or why it cannot be read. */
   readonly statefulSet?: StatefulSetFact | string;
   readonly checkPod?: CheckPodFact;
-  /** Read before the first change, if the source is a StatefulSet of the namespace. */
+  /** The chart's pre-upgrade hook. Read before the source is changed, if it is a StatefulSet in this namespace. */
   readonly hook?: HookFact;
 }
 

@@ -17,7 +17,7 @@ export function isSuperseded(
   if (lastRestore?.createdAt === undefined || lastRestore.uid === metadata.uid) return false;
   const olderMs = Date.parse(lastRestore.createdAt) - Date.parse(metadata.creationTimestamp ?? "");
   if (olderMs !== 0) return olderMs > 0;
-  // Within the same second, names decide the order. After a rejection, the recorded name does not belong to the recorded time.
+  // Names break ties within a second. After a rejection, lastRestore has the name and the time of different restores.
   return lastRestore.refusal !== undefined || metadata.name < lastRestore.name;
 }
 

@@ -40,7 +40,7 @@ export function revisionCeilingOf({ cluster, probes, restores }: Observation): n
 export function raisedBumpOf(observation: Observation, bumpRevision: number): number {
   if (bumpRevision === 0) return 0;
   const { operation, members } = observation.cluster.status ?? {};
-  // A lower bound is enough here: an error only makes the bump larger.
+  // A lower bound of the restored revision is enough, because underestimating it only makes the bump larger.
   const restored =
     observation.restores.find(({ metadata }) => metadata.uid === operation?.runUid)?.status?.revision ??
     members?.find(({ name }) => name === operation?.survivor)?.revision ??

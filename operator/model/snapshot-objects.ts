@@ -25,7 +25,7 @@ export interface Restore {
   readonly status?: RestoreStatus;
 }
 
-/** Returns when the snapshot was started, in Unix time. An object that was recreated from a backup is newer than its snapshot. */
+/** Returns the snapshot's start time in Unix time. An object recreated from a backup is newer than its snapshot. */
 export function takenMsOf({ metadata, status }: Snapshot): number {
   const createdMs = Date.parse(metadata.creationTimestamp ?? "");
   return status?.startedAt === undefined ? createdMs : Math.min(createdMs, Date.parse(status.startedAt));
@@ -102,7 +102,7 @@ export function isDisposable(job: JobFact, { metadata }: Snapshot | Restore): bo
 export interface AgentResult {
   readonly error?: string;
   readonly artifact?: { readonly sizeBytes: number; readonly sha256: string };
-  /** The path of the file below its folder, when the agent chose it as the latest. */
+  /** The file that the agent chose as the latest snapshot. `name` is relative to the snapshots' directory. */
   readonly chosen?: { readonly name: string; readonly uri: string };
   /** The URI of the archive that the agent restored from. */
   readonly archiveUri?: string;

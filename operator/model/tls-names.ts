@@ -16,7 +16,7 @@ export function hasTls(cluster: Cluster, plane: Plane): boolean {
   return schemeOf(cluster, plane) === "https";
 }
 
-/** Whether the operator issues the certificates for this plane. */
+/** Whether the operator issues the certificates for peer TLS or for client TLS, as `plane` selects. */
 export function isAuto(cluster: Cluster, plane: Plane): boolean {
   return hasTls(cluster, plane) && cluster.spec.tls[plane].source === "Auto";
 }

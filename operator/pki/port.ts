@@ -1,5 +1,5 @@
-// The interface for issuing certificates. This folder knows X.509, and nothing about clusters. issuer.ts implements the
-// interface, and read.ts parses certificates. Tested against Node's TLS (issuer.test.ts).
+// The interface for issuing certificates. This directory deals with X.509 only, not with clusters. issuer.ts implements
+// the interface, and read.ts parses certificates. Tested against Node's TLS (issuer.test.ts).
 
 /** A certificate and its key in PEM. */
 export interface KeyPair {

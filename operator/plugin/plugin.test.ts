@@ -38,7 +38,7 @@ test("parses flags in kubectl's syntax, and leaves the arguments after -- unchan
   assert.equal(timeLimitMsOf(read("--request-timeout=90"), "request-timeout"), 90_000);
 });
 
-test("restore rejects invalid arguments with a specific message", () => {
+test("the restore command rejects invalid arguments with a specific message", () => {
   const wrong: readonly (readonly [readonly string[], RegExp])[] = [
     [[], /choose what to restore/],
     [["--constructor"], /unknown flag: --constructor/],
@@ -59,7 +59,7 @@ test("restore rejects invalid arguments with a specific message", () => {
     assert.throws(() => targetOf(read(...argv), nowMs), { name: "UsageError", message });
 });
 
-test("restore accepts the times that undo accepts", () => {
+test("the restore command accepts the same time formats as the undo command", () => {
   const target = { kind: "time", timeMs: nowMs - 600_000, timeline: undefined };
   for (const time of ["10 minutes ago", "10m ago", "2026-01-01 12:50:00 +01:00"])
     assert.deepEqual(targetOf(read("--to-time", time), nowMs), target);
@@ -114,7 +114,7 @@ test("a restore preview counts lost revisions only for the same cluster ID, and 
   assert.throws(() => plan("--to-revision=26", archivedUntil(1)), /only at revision 25/);
 });
 
-test("backup uses the cluster's existing destination, and requires --schedule if there are several schedules", () => {
+test("the backup command uses the cluster's existing destination, and requires --schedule if there are several schedules", () => {
   const [a, b] = [scheduleNamed("a"), scheduleNamed("b")];
   const snapshots = [
     snapshotNamed("good", { ageMinutes: 9 }),
@@ -131,7 +131,7 @@ test("backup uses the cluster's existing destination, and requires --schedule if
   );
 });
 
-test("fence rejects a request that would break quorum", () => {
+test("the fence command rejects a request that would break quorum", () => {
   const unhealthy = clusterIn({ unreachable: ["c-2"] });
   assert.deepEqual(fencedMembersAfter(unhealthy, "c-2", true), ["c-2"]);
   assert.throws(
@@ -145,7 +145,7 @@ test("fence rejects a request that would break quorum", () => {
   assert.throws(() => fencedMembersAfter(healthy, "c-9", false), /no member "c-9"; it has: c-0, c-1, c-2/);
 });
 
-test("report redacts all text that could contain a secret or a key", () => {
+test("the report command redacts all text that could contain a secret or a key", () => {
   const sidecar = {
     name: "side",
     args: ["SECRET"],
@@ -317,14 +317,14 @@ const rows: readonly (readonly [string, Situation, string, readonly string[], Re
 ];
 
 for (const [name, situation, state, codes, pattern] of rows) {
-  test(`status explains ${name}`, () => {
+  test(`the status command explains ${name}`, () => {
     const { text, ...found } = statusIn(situation);
     assert.deepEqual(found, { state, codes }, text);
     assert.match(text, pattern);
   });
 }
 
-test("status reports Unknown when the operator has stopped probing the cluster", () => {
+test("the status command reports Unknown when the operator has stopped probing the cluster", () => {
   const { state, codes } = statusIn({}, { nowMs: nowMs + 4 * 60_000 });
   assert.deepEqual([state, codes], ["Unknown", ["OperatorSilent"]]);
 });
@@ -344,7 +344,7 @@ test("a schedule counts as failing until one of its own snapshots succeeds", () 
   assert.deepEqual(codesWith({ ageMinutes: 1, failure: "Access Denied", ...scheduled }), ["BackupFailing"]);
 });
 
-test("status reports NoBackup only if it could list the schedules", () => {
+test("the status command reports NoBackup only if it could list the schedules", () => {
   assert.deepEqual(statusIn({}, { schedules: [] }).codes, ["NoBackup"]);
   const { codes, text } = statusIn(
     {},
@@ -381,7 +381,7 @@ const archived = (archive: ArchiveStatus): Situation => ({
   status: { quotaBackendBytes: 2 ** 28, archive },
 });
 
-test("status lists the timelines and the gaps between their ranges", () => {
+test("the status command lists the archive's timelines and the gaps between their ranges", () => {
   const { text, codes } = statusIn(archived(branched));
   assert.deepEqual(codes, []);
   assert.deepEqual(
@@ -396,7 +396,7 @@ test("status lists the timelines and the gaps between their ranges", () => {
   );
 });
 
-test("status reports missing archive files, a wrong decryption key and a location that another cluster uses", () => {
+test("the status command reports missing archive files, a wrong decryption key and a location that another cluster uses", () => {
   const otherCluster = { isLive: true, unchangedSince: secondTime(nowMs) };
   for (const [change, code, cause] of [
     [{ isRestorable: false, damage: ["a is missing"] }, "NotRestorable", /cannot be restored; a is missing/],

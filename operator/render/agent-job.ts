@@ -35,7 +35,7 @@ export interface AgentJob {
   readonly source: ArtifactSource;
   /** If set, the source is a directory, and the agent selects the newest verified snapshot in it. */
   readonly latest?: RestoreOrigin["latest"];
-  /** The source is the folder of a continuous archive. */
+  /** If set, the source is the directory of a continuous archive. */
   readonly archive?: RestoreOrigin["archive"];
   readonly packing?: Packing;
   readonly identitySecretRef?: SecretRef | undefined;
@@ -54,7 +54,7 @@ export interface AgentJob {
   readonly endpoints: readonly string[];
   /** The Secret with tls.crt, tls.key and ca.crt for connecting to the members; undefined without TLS. */
   readonly tlsSecret: string | undefined;
-  /** That Secret has only ca.crt, and the Job presents no certificate. */
+  /** Whether `tlsSecret` has only ca.crt, so that the Job presents no client certificate. */
   readonly isCaOnly?: boolean;
   readonly settings: Settings;
 }

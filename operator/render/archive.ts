@@ -32,7 +32,7 @@ export const adoptClusterVariable = "ETCDLIKE_ADOPT_CLUSTER";
 const labelSuffix = ".archive";
 const rehearsalSeconds = 2 * 3_600;
 
-/** The folder has the namespace in its name, so that one cluster's retention never deletes another's files. */
+/** The archive's path includes the namespace, so that one cluster's retention never deletes another's files. */
 export function archiveIn(
   destination: Destination,
   { namespace, name }: { readonly namespace: string; readonly name: string },
@@ -53,7 +53,7 @@ export function archiverNameOf({ metadata }: Cluster): string {
   return `${metadata.name}-archiver`;
 }
 
-/** Returns the Deployment. `adoptableClusterId` lets the archiver switch to that cluster, and is not part of the hash. */
+/** Returns the Deployment. `adoptableClusterId` lets the archiver switch to that cluster. The template hash omits it. */
 export function archiverOf(archived: Archived, adoptableClusterId?: string) {
   const hash = fnv1a(canonical(deploymentOf(archived, "", []))).toString(36);
   const body = deploymentOf(
@@ -77,8 +77,8 @@ function deploymentOf(archived: Archived, hash: string, env: readonly k8s.EnvVar
   const owned = { ...ownerOf(cluster, "archive"), name: archiverNameOf(cluster) };
   const { metadata, podMetadata } = agentMetadataOf(owned, { isSafeToEvict: true });
   const hashed = { [annotations.templateHash]: hash };
-  // Recreate covers only updates: a deleted or evicted Pod is replaced while it still runs. All nodes have the same OS, so this
-  // rule keeps the new Pod pending until the old Pod, or the archiver Job of 0.2.0, is gone.
+  // `Recreate` covers only updates: a deleted or evicted Pod is replaced while it still runs. All nodes have the same
+  // OS, so this anti-affinity keeps the new Pod pending until the old Pod, or the archiver Job of 0.2.0, is gone.
   const labelSelector: k8s.LabelSelector = {
     matchLabels: { [labels.snapshot]: archiveLabelOf(cluster.metadata.name) },
     matchExpressions: [{ key: labels.task, operator: "NotIn", values: ["rehearse"] }],
@@ -116,7 +116,7 @@ export function rehearsalJobOf(archived: Archived, dueMs: number): ArchiveJob {
   };
 }
 
-/** Returns when the rehearsal of a Job was due, in Unix time; undefined for the archiver's Job of 0.2.0. */
+/** Returns the scheduled time of a rehearsal Job in Unix time; undefined for the archiver's Job of 0.2.0. */
 export function dueMsOfJob(cluster: Cluster, name: string): number | undefined {
   const prefix = rehearsalPrefixOf(cluster);
   return name.startsWith(prefix) ? Number(name.slice(prefix.length)) * 60_000 : undefined;

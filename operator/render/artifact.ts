@@ -18,7 +18,7 @@ export interface Access {
   readonly identity: Pick<k8s.PodSpec, "serviceAccountName">;
 }
 
-/** A back end that is added to the API does not compile until each function that uses this type handles it. */
+/** Makes a new storage backend in the API a compile error until each function that uses this type handles it. */
 export type NoBackEnd = Record<string, never>;
 
 export const identityKey = "identity";
@@ -35,7 +35,7 @@ function pathOf({ metadata, spec, status }: Snapshot): string {
   return `${stem}${uid ?? metadata.uid}.db`;
 }
 
-/** Returns the file or folder at `path` below a destination. */
+/** Returns the file or directory at `path` below a destination. */
 export function sourceIn({ s3, pvc, ...others }: Destination, path: string): ArtifactSource {
   others satisfies NoBackEnd;
   const below = (folder: string | undefined) => (folder === undefined ? path : `${folder}/${path}`);
@@ -44,7 +44,7 @@ export function sourceIn({ s3, pvc, ...others }: Destination, path: string): Art
   return { s3: { ...server, key: below(prefix) } };
 }
 
-/** Returns the agent's flags that choose the newest verified snapshot of a folder. */
+/** Returns the agent's flags that choose the newest verified snapshot in a directory. */
 export function latestArgsOf(latest: RestoreOrigin["latest"]): readonly string[] {
   if (latest === undefined) return [];
   const { cluster, before } = latest;
@@ -74,7 +74,7 @@ export function packingArgsOf({ compression, encryption }: Packing): readonly st
   return [...(compression === "Zstd" ? ["--compression=zstd"] : []), ...recipients];
 }
 
-/** The key is optional, because a restore's init container runs again at each start of its Pod. */
+/** Passes the age key. Its Secret is optional, because a restore's init container reruns at each start of its Pod. */
 export function identityEnvOf(secret: SecretRef | undefined): readonly k8s.EnvVar[] {
   if (secret === undefined) return [];
   const secretKeyRef = { name: secret.name, key: identityKey, optional: true };

@@ -26,7 +26,7 @@ export function jwtPartsOf({ spec }: Cluster): JwtParts {
   };
 }
 
-/** Mounts the cluster's copy of the key instead of the original. This is not hashed, so running members are not restarted. */
+/** Mounts the cluster's copy of the JWT key. This is not part of the Pod template hash, so it restarts no member. */
 export function withJwtCopy(spec: k8s.PodSpec, cluster: Cluster): k8s.PodSpec {
   const ref = jwtKeyRefOf(cluster);
   const volumes = (spec.volumes ?? []).map((one) =>

@@ -31,14 +31,14 @@ export function declaredVariablesOf({ metadata, spec, status }: Cluster): Variab
   };
 }
 
-/** Returns the variables that every new Pod gets. They are not hashed, so running members are not restarted for them. */
+/** Returns the variables that every new Pod gets. They are not in the Pod template hash, so they restart no member. */
 export function defaultVariablesOf(cluster: Cluster): Variables {
   const always = {
     // A member whose peers belong to another cluster exits with an error instead of waiting.
     ETCD_EXIT_ON_CLUSTER_MISMATCH: "true",
     // A lost member is replaced by adding a learner first, even if the cluster cannot afford to lose another voter.
     ETCD_STRICT_LEARNER_CHECK: "false",
-    // This also applies after a rollback: a 0.1.0 member replays the Raft log with its own limit, not the one in the entry.
+    // A member rolled back to 0.1.0 needs this too: it replays the Raft log with its own limit, not the entry's.
     [learnersVariable]: "2",
     // The start scripts of some charts add their member again when they find that it was removed.
     ETCD_BLOCKED_PEER_URLS: sourcePeerUrlsOf(cluster),

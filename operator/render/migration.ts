@@ -28,7 +28,7 @@ const checkSeconds = 45;
 /** The parts of a Pod that let it talk to the source's members. */
 interface Listener {
   readonly listenUrl: string;
-  /** The flag names lack their prefix. */
+  /** The TLS flags as pairs of name and value. The names lack their prefix. */
   readonly tlsFlags: readonly (readonly [string, string])[];
   readonly ports: NonNullable<k8s.Container["ports"]>;
   readonly mounts: readonly k8s.VolumeMount[];
@@ -66,7 +66,7 @@ export function sourcePeerUrlsOf({ status }: Cluster): string | undefined {
   return status?.migration?.members?.flatMap(({ peerUrls }) => peerUrls).join() || undefined;
 }
 
-/** The Pod has a member's form of host name, labels and port, so DNS and NetworkPolicies treat it like a member. */
+/** Renders the peer check Pod. Its host name, labels and port make DNS and NetworkPolicies treat it like a member. */
 export function checkPodOf({ cluster, settings, source }: Observation): {
   readonly pod: k8s.Pod;
   readonly hash: string;
@@ -98,7 +98,7 @@ export function checkPodOf({ cluster, settings, source }: Observation): {
     volumes: [tmpVolume, ...volumes],
   };
   const { labels: marks, agentAnnotations } = cluster.spec.template;
-  // The dry run is hashed so that the check runs again when the migration starts, as the earlier result may be stale.
+  // The Pod's hash includes `isDryRun`, so that the check reruns when the migration starts. Its result may be stale.
   const isDryRun = cluster.spec.bootstrap?.migrateFrom?.goal === "Check";
   const hash = hashOf({ spec, marks, isDryRun });
   const metadata: k8s.ObjectMeta = {

@@ -171,7 +171,7 @@ export function aliasServiceOf(observation: Observation, alias: Alias): k8s.Serv
   };
 }
 
-/** The name has a suffix because an application's own object often has the cluster's name. Older clusters keep the plain name. */
+/** Adds a suffix, because an application's object often has the cluster's name. Older clusters keep the old name. */
 function policyNameOf({ cluster, objects }: Observation, kind: string): string {
   const { name } = cluster.metadata;
   return objects[`${kind}/${name}`]?.owner === "Ours" ? name : newPolicyNameOf(cluster);

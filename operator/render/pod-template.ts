@@ -59,7 +59,7 @@ function imagesOf({ initContainers = [], containers, volumes = [] }: k8s.PodSpec
   return references.filter((image) => typeof image === "string");
 }
 
-/** Returns the parts that the patch must not change, by their names in the error message. It may add to the lists of `base`. */
+/** Returns the parts that the patch must not change, keyed by name for errors. It may extend the lists of `base`. */
 function protectedPartsOf(spec: k8s.PodSpec, base: k8s.PodSpec): Readonly<Record<string, unknown>> {
   const { image, command, args, ports, env, volumeMounts } = memberOf(spec);
   return {

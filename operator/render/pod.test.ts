@@ -200,7 +200,7 @@ test("peer and client URLs follow their TLS modes, and health and metrics stay i
   assert.ok(plain.includes("--advertise-client-urls=http://c-0.c-peer.default.svc:2379"));
 });
 
-test("a member mounts its own Secrets, or those that the spec names", () => {
+test("a member mounts the TLS Secrets that the operator issued for it, or those that the spec names", () => {
   const mounted = (tls: object) => {
     const { volumes = [] } = specOf({ spec: { tls } });
     const secrets = volumes.flatMap(({ name, secret }) =>
@@ -240,7 +240,7 @@ test("turns options into etcd's flags, and omits those that are unset", () => {
   assert.ok(!containerOf({}).args.some((arg) => arg.startsWith("--quota")));
 });
 
-test("the image is the repository with the version, or the digest", () => {
+test("the image reference is the repository with either the version or the digest", () => {
   assert.equal(containerOf({}).image, "etcdlike:0.1.0");
   const image = { repository: "r.example/e", digest: `sha256:${"0".repeat(64)}`, pullPolicy: "Always" };
   assert.equal(containerOf({ spec: { image } }).image, `r.example/e@sha256:${"0".repeat(64)}`);

@@ -95,7 +95,7 @@ export function podOf(
   };
 }
 
-/** Mounts only the required keys of TLS Secrets. This is not hashed, so running members are not restarted. */
+/** Mounts only the required keys of TLS Secrets. This is not part of the Pod template hash, so it restarts no member. */
 function withNamedKeys(spec: k8s.PodSpec): k8s.PodSpec {
   const volumes = (spec.volumes ?? []).map((volume) =>
     volume.secret === undefined || volume.name === jwtVolume
@@ -105,7 +105,7 @@ function withNamedKeys(spec: k8s.PodSpec): k8s.PodSpec {
   return { ...spec, volumes };
 }
 
-/** Adds the init container that restores the first member. It is not hashed, so no rolling update removes it. */
+/** Adds the init container that restores the first member. It is not in the template hash, so no update removes it. */
 function withRestore(
   spec: k8s.PodSpec,
   observation: Observation,
@@ -128,7 +128,7 @@ function withRestore(
       ...[...access.args, `--name=${name}`, `--data-dir=${dataFolder}/data`],
       `--initial-advertise-peer-urls=${peerUrlOf(cluster, name)}`,
       `--initial-cluster-token=${clusterToken}`,
-      // This is read at each start: once the cluster is formed, an empty volume means data loss and must not be restored again.
+      // This flag is read at each start. Once the cluster is formed, an empty volume is data loss and is not restored.
       "--initial-cluster-state=$(ETCD_INITIAL_CLUSTER_STATE)",
       `--bump-revision=${isInPlace ? raisedBumpOf(observation, bumpRevision) : bumpRevision}`,
     ],
@@ -174,7 +174,7 @@ function accessToOrigin({ source, latest, archive, identitySecretRef, survivor }
   };
 }
 
-/** Prefers the current member list, because a member with a wiped volume must ask its peers whether it is still a member. */
+/** Prefers the live member list to spec.initialCluster, as a wiped member must ask its peers if it is still a member. */
 function initialClusterFor(
   { cluster, memberList }: Observation,
   { spec }: Member,

@@ -33,7 +33,7 @@ interface Context {
   readonly snapshots: readonly Snapshot[];
 }
 
-/** Once the trial restore has chosen a snapshot or a point of an archive, that is restored, even if a newer one appears. */
+/** Returns the restore's source. The trial restore's choice of snapshot or archive point wins over any newer data. */
 export function findSourceOfRestore({ spec, status }: Restore, context: Context): FoundSource {
   const { latest, clusterRef } = spec;
   const { chosen, point } = status ?? {};
@@ -86,7 +86,7 @@ function findArchive(
   return { ok: true, source: archiveIn(destination, { namespace, name }), archive: point };
 }
 
-/** Snapshots are stored in a folder with the name of their cluster. */
+/** Snapshots are stored in a directory with the name of their cluster. */
 function folderOf({ cluster }: LatestSource, ownName: string): string {
   return cluster?.split("/").at(-1) ?? ownName;
 }

@@ -23,7 +23,7 @@ export function spreadOf({
 }
 
 /**
- * Adds scheduling constraints to the Pod of member `name`. They are not hashed, so running members are not restarted.
+ * Adds scheduling constraints to the Pod of member `name`. They are not in the Pod template hash, so they restart no member.
  *
  * A replacement is scheduled while the old member's Pod still exists. If that Pod counted, all nodes would look equally full, and
  * two of three members could end up on one node. The scheduler also ignores preferred spread constraints on nodes that lack one

@@ -35,7 +35,7 @@ export function tlsFlagsOf(cluster: Cluster): readonly (readonly [string, string
     ["peer-trusted-ca-file", file("peer", "ca.crt")],
     ["peer-client-cert-auth", "true"],
     ["peer-cert-allowed-hostname", peerNameOf(cluster)],
-    // Otherwise etcd resolves the certificate's names, and rejects a member that has moved until DNS has caught up.
+    // Without this flag, etcd resolves the certificate's names, and rejects a moved member until DNS has caught up.
     ["peer-skip-client-san-verification", "true"],
   ] as const;
   const client = [

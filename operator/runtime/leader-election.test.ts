@@ -19,7 +19,7 @@ function candidate(api: LeaseApi, clock: ManualClock, identity: string, onReconn
   });
 }
 
-test("one of two acquires the Lease, and the other gets it when it is released", async () => {
+test("one of two candidates acquires the Lease, and the other gets it when it is released", async () => {
   const [api, clock, signal] = [new LeaseApi(), new ManualClock(), new AbortController().signal];
   const [first, second] = [candidate(api, clock, "first"), candidate(api, clock, "second")];
   assert.equal(await first.acquire(signal), true);
@@ -90,7 +90,7 @@ test("waits a full Lease duration by its own clock, however old the Lease's rene
   assert.equal(leads, true);
 });
 
-test("stops acting while the Lease cannot be renewed, and resumes if nobody else held it", async () => {
+test("stops acting while the Lease cannot be renewed, and resumes if no other candidate held it", async () => {
   const [api, clock] = [new LeaseApi(), new ManualClock()];
   let reconnects = 0;
   const election = candidate(api, clock, "first", () => reconnects++);
@@ -118,7 +118,7 @@ test("stops acting while the Lease cannot be renewed, and resumes if nobody else
   assert.equal(outcome, "lost", "somebody had it meanwhile, and gave it up");
 });
 
-test("a write that a slow webhook delays continues while the operator leads, and is aborted when it may not", async () => {
+test("a write delayed by a slow webhook continues while the operator leads, and is aborted once leadership is uncertain", async () => {
   const [api, clock] = [new LeaseApi(), new ManualClock()];
   const election = candidate(api, clock, "first");
   await election.acquire(new AbortController().signal);
@@ -139,7 +139,7 @@ test("a write that a slow webhook delays continues while the operator leads, and
   assert.equal(signal?.aborted, true);
 });
 
-test("loses leadership at once when another candidate holds the Lease", async () => {
+test("loses leadership immediately when another candidate holds the Lease", async () => {
   const [api, clock] = [new LeaseApi(), new ManualClock()];
   const election = candidate(api, clock, "first");
   await election.acquire(new AbortController().signal);

@@ -103,12 +103,12 @@ export class LeaderElection {
   }
 
   /**
-   * Returns "Taken" when somebody else holds the Lease, or has held it since this process last renewed it. Returns
+   * Returns "Taken" when another process holds the Lease, or has held it since this process last renewed it. Returns
    * "Unknown" when the Lease could not be read or written.
    */
   async #attempt(purpose: "acquire" | "renew"): Promise<"Held" | "Taken" | "Unknown"> {
     const { clock, log } = this.#options;
-    // The renewal counts from before the request, because others count from its arrival at the earliest.
+    // The Lease is timed from before the request, because other candidates time it from its arrival or later.
     const startedMs = clock.nowMs();
     try {
       const lease = await this.#read();

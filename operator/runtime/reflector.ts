@@ -74,7 +74,7 @@ export class Reflector<T extends KubeObject> {
     return this.#objects.values();
   }
 
-  /** Called when the API server is reachable again. Ends the backoff, so that the next attempt starts at once. */
+  /** Called when the API server is reachable again. Ends the backoff, so that the next attempt starts immediately. */
   retryNow(): void {
     this.#wake();
   }
@@ -179,7 +179,7 @@ export class Reflector<T extends KubeObject> {
         onEvent: (event) => this.#take(event),
       });
     } catch (error) {
-      // A dead connection says nothing about the server, so the watch resumes at once from the last known point.
+      // A dead connection says nothing about the server, so the watch resumes without delay where it left off.
       if (!isSilent || signal.aborted) throw error;
       this.#options.log.warn("a watch received no data and was reopened", { path, silenceMaxMs });
     } finally {

@@ -5,7 +5,7 @@ export interface ScheduleMetricValues {
   readonly namespace: string;
   readonly name: string;
   readonly cluster: string;
-  /** Both are in Unix time, and 0 before the first run. */
+  /** This field and the next are in Unix time, and 0 before the first run. */
   readonly lastRunSeconds: number;
   readonly lastSuccessSeconds: number;
 }

@@ -50,7 +50,7 @@ function rejectJobs(sim: SnapshotSimulation): () => void {
   };
 }
 
-test("reports a ResourceQuota that rejects the Job once, and takes the snapshot when the Job fits", async () => {
+test("reports only once that a ResourceQuota rejects the Job, and takes the snapshot when the Job fits", async () => {
   const sim = new SnapshotSimulation({ cluster });
   const allowJobs = rejectJobs(sim);
   await sim.create(snapshots, "one", { spec });
@@ -147,7 +147,7 @@ const scheduleSpec = {
   },
 };
 
-test("a schedule does not delete another cluster's snapshots from an earlier schedule with its name", async () => {
+test("a schedule does not delete snapshots that an earlier schedule with the same name took of another cluster", async () => {
   const sim = new SnapshotSimulation({ cluster });
   const at = "2026-03-09T03:00:00Z";
   const verifiedCondition = {
@@ -169,7 +169,7 @@ test("a schedule does not delete another cluster's snapshots from an earlier sch
   assert.equal(sim.names(snapshots).length, 3);
 });
 
-test("skips a run whose name another snapshot has, and reports it", async () => {
+test("skips and reports a scheduled run if another snapshot already has its name", async () => {
   const sim = new SnapshotSimulation({ cluster });
   const name = `nightly-${Date.parse("2026-03-10T03:00:00Z") / 1_000}`;
   await sim.create(snapshots, name, { spec: { ...spec, clusterRef: { name: "d" } } });

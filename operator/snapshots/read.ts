@@ -122,7 +122,7 @@ export function archiverFactOf({ metadata, spec, status }: Deployment): Archiver
   };
 }
 
-/** `at.name` is the archive's label. */
+/** Returns the running archiver Pods. `at.name` is the value of the archive's label. */
 export function archiverPodsOf(caches: Caches, at: At): readonly ArchiverPod[] {
   const pods: readonly AgentPod[] = labeled(caches.pods(), at);
   return pods

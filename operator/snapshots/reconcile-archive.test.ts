@@ -161,7 +161,7 @@ test("ignores the report of an archiver that still writes to the previous destin
   assert.equal(sim.archive?.archivedUntil, undefined);
 });
 
-test("the archiver may adopt a cluster that was restored in place at once, but only after rejecting it", async () => {
+test("the archiver may switch to a cluster restored in place without a delay, but only after it has rejected the new ID", async () => {
   const sim = await started();
   await sim.run(15, () => sim.written(own));
   sim.becomes("c3");
@@ -185,7 +185,7 @@ test("the archiver may adopt a cluster that was restored in place at once, but o
   assert.equal(sim.adoptableClusterId, undefined, "consent does not carry over to another location");
 });
 
-test("the archiver may adopt a recreated cluster after three minutes without a write or a failure", async () => {
+test("the archiver may switch to a recreated cluster after three minutes without a write or a failure", async () => {
   const sim = await started();
   // The time is old, but the other cluster's clock may be behind.
   const lastMs = sim.nowMs - 86_400_000;
@@ -201,7 +201,7 @@ test("the archiver may adopt a recreated cluster after three minutes without a w
   assert.equal(sim.adoptableClusterId, own);
 });
 
-test("never takes over a location where another cluster was seen writing, even after a restore or a silence", async () => {
+test("never takes over a location where another cluster was seen writing, even after a restore or after the writes stop", async () => {
   const sim = await started();
   await sim.run(600, () => sim.rejecting(own, other, sim.nowMs - (sim.nowMs % 60_000)));
   const lastMs = sim.nowMs;
@@ -213,7 +213,7 @@ test("never takes over a location where another cluster was seen writing, even a
   assert.deepEqual(sim.reasons, ["ArchiveLocationInUse"]);
 });
 
-test("another cluster's history does not count as this one's before the archiver has reached a member", async () => {
+test("does not attribute another cluster's history to this cluster before the archiver has reached a member", async () => {
   const sim = await started();
   await sim.run(15, () => sim.written(other));
   assert.deepEqual([sim.health(), sim.archive?.archivedUntil], ["False NotRestorable false", undefined]);
@@ -222,7 +222,7 @@ test("another cluster's history does not count as this one's before the archiver
   assert.equal(sim.health(), "True Restorable true", "the timeline that is being written counts");
 });
 
-test("damage shows in the status, the condition, the metric and one Event, also after it is healed", async () => {
+test("archive damage shows in the status, the condition, the metric and one Event, even after it is repaired", async () => {
   const sim = await started();
   await sim.run(15, () => sim.written(own));
   assert.equal(sim.health(), "True Restorable true");
@@ -246,7 +246,7 @@ test("damage shows in the status, the condition, the metric and one Event, also 
   assert.equal(sim.health(), "False Lagging true", "an old report does not keep the condition true");
 });
 
-test("a key that cannot decrypt the archive is reported, and never shown", async () => {
+test("reports a key that cannot decrypt the archive, without revealing the key", async () => {
   const [key, oldKey] = [await generateX25519Identity(), await generateX25519Identity()];
   const [recipient, oldRecipient] = [await identityToRecipient(key), await identityToRecipient(oldKey)];
   const sim = await started({

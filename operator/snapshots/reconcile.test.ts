@@ -66,7 +66,7 @@ async function aSchedule(options: Options): Promise<SnapshotSimulation> {
   return sim;
 }
 
-test("reports a missing Secret or PVC at once, and takes the snapshot when it exists", async () => {
+test("reports a missing Secret or PVC immediately, and takes the snapshot once the object exists", async () => {
   const sim = new SnapshotSimulation({ cluster });
   await sim.add("secrets", { metadata: { name: "other" }, data: { accessKey: "YQ==" } });
   const complete = (name: string) => {

@@ -143,7 +143,7 @@ async function actOnSnapshot(
     case "RemoveFinalizer": {
       const others = finalizers.filter((one) => one !== snapshotFinalizer);
       const wanted = action.kind === "AddFinalizer" ? [...others, snapshotFinalizer] : others;
-      // With the resourceVersion, this fails when somebody else has changed the finalizers meanwhile.
+      // The resourceVersion makes this patch fail if another writer has changed the finalizers meanwhile.
       const body = { metadata: { resourceVersion, finalizers: wanted } };
       const path = resourcePath(kinds.snapshot, { namespace, name });
       await ignoreStatuses([404, 409], () =>

@@ -132,7 +132,7 @@ test("sets every password again after a restore, because the snapshot's may be o
   ]);
 });
 
-test("a user cannot get the Secret of root or the operator by its object's name", () => {
+test("an EtcdLikeUser cannot obtain root's or the operator's Secret by choosing a matching name", () => {
   // Their Secrets would have the names of root's and the operator's.
   const users = [userOf("c-root"), userOf("c-operator")];
   const { done, reported, auth } = outcomeOf({ users });

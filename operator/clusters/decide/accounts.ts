@@ -37,9 +37,9 @@ export interface AccountsPlan {
   readonly missing: PasswordRef | undefined;
   /** The changes must be applied in this order. */
   readonly changes: readonly AuthChange[];
-  /** The record to write before the changes. It includes the users and roles that are about to be created. */
+  /** The status.accounts to write before the changes. It includes the users and roles that will be created. */
   readonly record: AccountsRecord | undefined;
-  /** The record to write after the changes. */
+  /** The status.accounts to write after the changes. */
   readonly recordAfter: AccountsRecord | undefined;
   readonly reports: readonly AccountReport[];
   /** Why authentication cannot be enabled, or root's password cannot be updated. */
@@ -53,7 +53,7 @@ export interface PasswordProblem {
   readonly message: string;
 }
 
-/** Further changes wait for the next reconcile, because hashing a password is slow. */
+/** The most changes per reconcile. The rest wait for the next reconcile, because hashing a password is slow. */
 const changesMax = 20;
 
 const known = new WeakMap<Observation, AccountsPlan>();
@@ -81,7 +81,7 @@ type RecordedUser = Omit<AccountsRecord["users"][number], "name">;
 /** The user names, or the role names, that are assigned in one reconcile. */
 interface Names {
   readonly taken: Set<string>;
-  /** Also includes recorded names that are not deleted yet, because the record holds at most `accountsMax`. */
+  /** The taken names plus recorded names that are not deleted yet. status.accounts holds at most `accountsMax`. */
   readonly held: Set<string>;
 }
 
@@ -131,7 +131,7 @@ class Planner {
     const { auth: live, cluster } = this.#observation;
     if (live === undefined) return this.#planWithoutMembers();
     const { enabled } = cluster.spec.auth ?? {};
-    // These come first, so that a user that the operator authenticates as gets its role together with its password.
+    // Root and the operator's user come first, so that they get their role together with their password.
     if (enabled === true) this.#planOwnUsers(live);
     const roles = this.#planRoles(live);
     const mayEnable = enabled === true && this.#problem === undefined;
@@ -190,7 +190,7 @@ class Planner {
     return names.taken;
   }
 
-  /** etcd only replaces the first permission with a given start key. Granting any other one again adds a duplicate. */
+  /** etcd's grant replaces only the first permission with a given start key, and duplicates any later permission. */
   #planPermissions(role: string, found: readonly Permission[], wanted: readonly Permission[]): void {
     const isOn = (a: Permission) => (b: Permission) => a.key === b.key && a.rangeEnd === b.rangeEnd;
     for (const permission of wanted) {
@@ -259,7 +259,7 @@ class Planner {
       const fact = this.#observation.passwords.get(passwordKeyOf(ref));
       if (fact === undefined || fact.problem !== undefined) continue;
       const count = this.#changes.length;
-      // If the operator authenticated as another user, the members rejected its own password.
+      // If the operator authenticated as another user, the members rejected the password of the operator's own user.
       const isRejected =
         ref === own && live.authenticatedAs !== undefined && live.authenticatedAs !== own.user;
       this.#planUser(live, {
@@ -347,7 +347,7 @@ class Planner {
     }
   }
 
-  /** Checks the PVCs and the object's status, because status.accounts is lost after an older operator ran or after a backup. */
+  /** Whether the PVCs or the object's status mark it as managed. Older operators and backups drop status.accounts. */
   #isMarked(kind: "User" | "Role", { status }: User | Role, name: string): boolean {
     if (this.#recordedHashes.has(accountHashOf(kind, name))) return true;
     return status?.clusterId === this.#before.clusterId && status.name === name;

@@ -33,7 +33,7 @@ export type Action = { readonly why: string } & (
   | { readonly kind: "ReleaseCluster"; readonly name: string }
   /** Adopts an object that a previous cluster with this name orphaned. */
   | { readonly kind: "OwnObject"; readonly object: Orphan }
-  /** Restores the labels that lists select the object by. */
+  /** Restores the labels by which the operator lists the object. */
   | {
       readonly kind: "LabelObject";
       readonly object: { readonly kind: string; readonly name: string };
@@ -75,7 +75,7 @@ export type Action = { readonly why: string } & (
       readonly uid: string;
       readonly isReplaced?: true;
     }
-  /** Deletes all Pods at once. Otherwise each reconcile would first wait for probes of the stopped members to time out. */
+  /** Deletes all Pods in one step. Otherwise each reconcile would wait for probes of stopped members to time out. */
   | { readonly kind: "DeletePods"; readonly pods: readonly { readonly name: string; readonly uid: string }[] }
   | { readonly kind: "AddLearner"; readonly member: string; readonly peerUrl: string }
   | { readonly kind: "PromoteMember"; readonly member: string; readonly id: string }
@@ -94,11 +94,11 @@ export type Action = { readonly why: string } & (
   | { readonly kind: "DisarmCorrupt"; readonly id: string }
   /** Creates the Secret with a random password, and never changes an existing one. */
   | { readonly kind: "MakePassword"; readonly ref: PasswordRef }
-  /** Writes the copy with this name from the observation, so that no action holds a password. */
+  /** Writes the cluster's copy of a Secret. The data comes from the observation, so no action holds a password. */
   | { readonly kind: "CopySecret"; readonly name: string }
   /** Removes the Secret's owner so that it outlives the cluster. The write is conditional on `resourceVersion`. */
   | { readonly kind: "KeepPassword"; readonly name: string; readonly resourceVersion: string }
-  /** The entries are rendered when the action runs, so that no action holds a password. */
+  /** Writes a binding Secret. Its entries are rendered when the action runs, so that no action holds a password. */
   | { readonly kind: "WriteBinding"; readonly ref: BindingRef }
   | { readonly kind: "DeleteBinding"; readonly ref: BindingRef; readonly uid: string }
   /** `record` is the value of status.accounts once all changes are applied. */

@@ -16,7 +16,7 @@ export function* stepsToAccounts(view: View): Generator<Step> {
   yield* stepsToChange(view);
 }
 
-/** Yields both steps, so that a rejected change and a Secret that cannot be created do not block each other. */
+/** Yields the auth change and the password Secret as separate steps, so that neither blocks the other if rejected. */
 function* stepsToChange(view: View): Generator<Step> {
   const { observation, hasQuorum } = view;
   // A member release without authentication support exits on the first auth entry in its Raft log.

@@ -41,7 +41,7 @@ export function backupStatusOf({
 }
 
 const lagMsMax = alerts.ArchiveLagging.threshold * 1000;
-/** The limit of the alert EtcdlikeArchiveDamaged. */
+/** How long damage to the archive counts as recent. It matches the alert EtcdlikeArchiveDamaged. */
 const recentDamageMs = 6 * 3_600_000;
 
 export function archiveConditionOf(

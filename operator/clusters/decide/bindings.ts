@@ -1,4 +1,4 @@
-// Keeps the binding Secrets up to date. One that cannot be written blocks nothing else, and BindingsReady reports it.
+// Keeps the binding Secrets up to date. A failed write blocks nothing else, and the BindingsReady condition reports it.
 import type { ClusterStatus } from "../../api/cluster-status.ts";
 import type { ClusterConditionOf } from "../../api/reasons.ts";
 import { canonical } from "../../lib/canonical.ts";
@@ -28,8 +28,8 @@ function stepsOf(observation: Observation, wanted: readonly WantedBinding[]): re
 }
 
 /**
- * Originals are garbage-collected with their owners. Owner references cannot cross namespaces, so the operator deletes the
- * copies.
+ * Deletes unwanted copies of binding Secrets in other namespaces. Kubernetes garbage-collects only the originals,
+ * because owner references cannot cross namespaces.
  */
 function stepsToDeleteCopies(observation: Observation): readonly Step[] {
   const { bindings, cluster, authError } = observation;
@@ -37,7 +37,7 @@ function stepsToDeleteCopies(observation: Observation): readonly Step[] {
   return (bindings?.existing ?? []).flatMap(({ namespace, name, uid }) => {
     const ref = { namespace, name };
     if (namespace === cluster.metadata.namespace || wanted.has(keyOf(ref))) return [];
-    // While users cannot be listed, it is unknown whether this one still exists.
+    // While users cannot be listed, it is unknown whether the user of this binding still exists.
     if (authError !== undefined && name.endsWith(userBindingNameOf({ name: "" }))) return [];
     return act({
       kind: "DeleteBinding",

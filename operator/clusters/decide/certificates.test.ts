@@ -183,7 +183,7 @@ test("clients get caOverlapSeconds both before and after the new CA starts signi
   }
 });
 
-test("rotates a CA while it still outlives a full certificate validity", () => {
+test("rotates a CA while its remaining lifetime still exceeds that of a new leaf certificate", () => {
   const [early, late] = [caSecret("peer", { daysLeft: 91 }), caSecret("peer", { daysLeft: 90 })];
   assert.equal(next(base, early, leaf("peer")), "Idle");
   assert.equal(next(base, late, leaf("peer")), "RotateAuthority peer Introducing");

@@ -78,7 +78,7 @@ function factOf({ secrets }: Observation, name: string): SecretFact | undefined 
   return secrets.find((one) => one.name === name);
 }
 
-/** Yields the steps that issue or renew certificates, wherever the CA allows it. */
+/** Yields the steps that create the CAs for peer and client TLS, and that issue or renew certificates. */
 export function* stepsToCertificates(observation: Observation): Generator<Step> {
   const { cluster } = observation;
   for (const plane of planes) {
@@ -181,7 +181,7 @@ function phaseOf(ca: SecretFact) {
   return ca.annotationSet.phase ?? "Steady";
 }
 
-/** Returns when the phase may end: members have reloaded their files, and clients have had caOverlapSeconds. */
+/** Returns the earliest end time of a CA phase. Members must reload their files, and clients get caOverlapSeconds. */
 function phaseEndMsOf(observation: Observation, plane: Plane, ca: SecretFact): number {
   const written = leavesOf(observation, plane).map((one) => one.fact?.annotationSet.writtenAtMs ?? 0);
   const begunMs = ca.annotationSet.writtenAtMs ?? 0;
@@ -293,7 +293,7 @@ function reportOf(observation: Observation, plane: Plane) {
   return { status, problems, isComplete: leaves.every(({ fact }) => fact !== undefined) };
 }
 
-/** A certificate this close to expiry is reported, because its renewal is failing or is the user's job. */
+/** Returns the Secret's problem. Imminent expiry counts, because renewal is then failing or is the user's job. */
 function problemOf({ name, problem, certificate }: SecretFact, nowMs: number): readonly string[] {
   if (problem !== undefined) return [`Secret ${name}: ${problem}`];
   if (certificate === undefined) return [];

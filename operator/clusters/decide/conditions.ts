@@ -199,7 +199,7 @@ function progressingOf(view: View, step: Step, status: ClusterStatus): ClusterCo
     const reason = migrationOf(view.observation.cluster) === undefined ? "Waiting" : "Migrating";
     return { type, isTrue: true, reason, message: step.message };
   }
-  // The next reconcile follows at once, and may begin the next operation.
+  // The next reconcile follows immediately, and may begin the next operation.
   if (step.kind === "Finish")
     return { type, isTrue: true, reason: "Acting", message: "an operation has finished" };
   if (step.kind === "Act" && isBackgroundAction(step.action)) {
@@ -261,7 +261,7 @@ function degradedOf(view: View, { problems }: CertificatesReport): ClusterCondit
 /** Whether the member is starting for the first time without a problem, which does not degrade the cluster. */
 function isStartingUp(view: View, { name, entry, problem, exitReason }: MemberView): boolean {
   if (problem !== undefined || exitReason !== undefined) return false;
-  // The first of two learners starts during the operation of the second.
+  // When two learners join together, the first learner starts during the operation that adds the second.
   if (entry?.isLearner === true && needsTwoLearners(view)) return true;
   const { operation } = view.observation.cluster.status ?? {};
   const isNew = name === (operation?.type === "Replace" ? operation.replacement : operation?.member);

@@ -198,7 +198,7 @@ test("transfers leadership before the leader's Pod is deleted", () => {
   );
 });
 
-test("retries a rejected Pod update without an operation, once another member leads", () => {
+test("retries a rejected Pod update without starting an operation, after leadership has moved to another member", () => {
   const rejections = [
     { action: "ReplacePod c-0", reason: "QuotaExceeded", message: "exceeded quota" },
   ] as const;
@@ -217,7 +217,7 @@ test("retries a rejected Pod update without an operation, once another member le
   assert.equal(led("c-1"), "DeletePod c-0");
 });
 
-test("ends an operation that would cost the quorum, so that another member is healed first", () => {
+test("ends an operation that would break quorum, so that another member is healed first", () => {
   const exits = { "c-2": { reason: "DATA_LOST", restarts: 1 } } as const;
   for (const type of ["Update", "Remove"] as const) {
     const operation = { type, member: "c-0", reason: "r", startedAt: "2026-01-01T12:00:00Z", holder: "h" };

@@ -117,7 +117,7 @@ function mainStep(view: View, rendered: Rendered, postponed: Postponed): Step {
   if (corrected !== undefined) return corrected;
 
   const operation = status.operation;
-  // A restore supersedes any operation in progress, because that concerns members which are about to stop.
+  // A restore supersedes any operation in progress, because that operation concerns members that are about to stop.
   if (operation?.type === "Restore") {
     const step = stepOf(view, operation, rendered);
     return postponed.firstOf([stepWhilePreparing(view, operation, step)]) ?? step;
@@ -209,7 +209,7 @@ function stepBeforeBootstrap(view: View): Step {
   });
 }
 
-/** Replaces outdated Pods that are not running without waiting for them, because the new spec may fix them. */
+/** Immediately replaces outdated Pods that are not running, because the new spec may fix them. */
 function* stepsToReplaceBrokenPods(
   { observation, members }: View,
   { templateHash }: Rendered,
@@ -218,7 +218,7 @@ function* stepsToReplaceBrokenPods(
   if (spec.updateStrategy.type === "OnDelete" && status?.clusterId !== undefined) return;
   for (const { name, member, pod } of members) {
     if (member === undefined || pod?.isIdle !== true || pod.isTerminating) continue;
-    // A Pod from before the JWT key was copied cannot start again once the original is gone.
+    // A Pod that mounts the original JWT Secret instead of the cluster's copy cannot restart once the original is gone.
     const isCurrent =
       pod.templateHash === templateHash(name) &&
       pod.jwtSecret === jwtKeyRefOf(observation.cluster)?.secretName;
@@ -265,7 +265,7 @@ function stepToRecreatePod(view: View, operation: Operation | undefined): Step |
 
 /** The old members serve until a restore stops them, so their missing Pods are recreated while the restore is blocked. */
 function stepWhilePreparing(view: View, operation: Operation, step: Step): Step | undefined {
-  // The dry run of the new Pod may still reject the stop, after the status has recorded it.
+  // The status may already record the stop, but a rejected dry run of the new Pod can still prevent it.
   const isStopping = step.kind === "Act" && step.action.kind === "DeletePods";
   if ((operation.isPreparing !== true && !isStopping) || view.observation.cluster.spec.replicas === 0)
     return undefined;
@@ -395,7 +395,7 @@ function stepToUpdate(view: View, { templateHash }: Rendered): Step | undefined 
   const { name, pod } = outdated;
   const reason = "its Pod does not match the spec";
   const replaced = act({ kind: "DeletePod", name, uid: pod.uid, isReplaced: true, why: reason });
-  // Retrying a rejected Pod as an operation would start and abandon one each time. Only a leader needs one, to transfer leadership.
+  // A rejected Pod is retried without an operation, which would be abandoned each time, unless leadership must move.
   const skipsOperation =
     rejectionOfStep(view, replaced) !== undefined && !mustTransferLeadership(view, outdated);
   return skipsOperation ? replaced : begin(view.observation, { type: "Update", member: name, reason });

@@ -16,7 +16,7 @@ export interface Decision {
   readonly step: Step;
   /** The statuses for the objects of users and roles. */
   readonly accounts: readonly AccountReport[];
-  /** The delay until the next reconcile if nothing changes; 0 requeues at once. */
+  /** The delay until the next reconcile if nothing changes; 0 requeues immediately. */
   readonly requeueAfterMs: number;
 }
 

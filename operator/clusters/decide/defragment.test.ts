@@ -61,7 +61,7 @@ const inFlight = {
   holder: "h",
 } as const;
 
-test("a rule selects members by free space, by quota usage, or all of them", () => {
+test("a defragmentation rule selects members by free space or quota usage, or selects all members", () => {
   const of = (rule: object, size: number, inUse: number, quota = 1_000) =>
     reasonToSkip(
       { all: false, minReclaim: "32Mi", ...rule },
@@ -85,7 +85,7 @@ test("a rule selects members by free space, by quota usage, or all of them", () 
   );
 });
 
-test("a run starts by recording all members and their sizes", () => {
+test("a defragmentation starts by recording all members and their database sizes", () => {
   const { status } = written({ defrags: [runOf()], sizes: [100, 60, 0], leader: "c-1" });
   assert.equal(status.phase, "Running");
   assert.deepEqual(
@@ -155,7 +155,7 @@ test("marks a member as Failed when its defragmentation times out", () => {
   );
 });
 
-test("a finished run reports the reclaimed space, and disarms NOSPACE if every database is well below its quota", () => {
+test("a finished defragmentation reports the reclaimed space, and disarms NOSPACE if every database is well below its quota", () => {
   const end = (given: Situation, ...states: readonly DefragOutcome["outcome"][]) =>
     written({ defrags: [runOf(outcomes(...states))], ...given });
   const alarms = [{ memberId: "a1", alarm: "NOSPACE" }];
@@ -172,7 +172,7 @@ test("a finished run reports the reclaimed space, and disarms NOSPACE if every d
   assert.deepEqual([failed.status.phase, failed.status.message], ["Failed", "c-0: no space"]);
 });
 
-test("deletes a finished run after its TTL, and keeps it without one", () => {
+test("deletes a finished EtcdLikeDefrag after its TTL, and keeps it if it has no TTL", () => {
   const completedAt = "2026-01-01T11:59:00Z";
   const over = (ttl?: number) =>
     runOf(
@@ -185,7 +185,7 @@ test("deletes a finished run after its TTL, and keeps it without one", () => {
   assert.ok(step.kind === "Act" && step.action.kind === "DeleteDefrag");
 });
 
-test("a run reports once that its cluster does not exist", () => {
+test("an EtcdLikeDefrag reports only once that its cluster does not exist", () => {
   const status = statusWithoutCluster(runOf());
   assert.equal(status?.phase, "Pending");
   assert.match(status?.message ?? "", /EtcdLikeCluster c does not exist in this namespace/);
@@ -196,7 +196,7 @@ test("a run reports once that its cluster does not exist", () => {
   );
 });
 
-test("the policy creates a run when a member exceeds a threshold, at most once per interval", () => {
+test("spec.maintenance.defrag creates an EtcdLikeDefrag when a member exceeds a threshold, at most once per interval", () => {
   const spec = {
     maintenance: { defrag: { quotaUsageAbove: "80%", minReclaim: 10, minIntervalSeconds: 3_600 } },
   };

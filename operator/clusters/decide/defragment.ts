@@ -12,9 +12,9 @@ import { act, begin, type Step, wait } from "./decision.ts";
 import { reasonToSkip } from "./defrag-rule.ts";
 import { compare, type MemberView, mayRestart, type View } from "./view.ts";
 
-/** Runs that spec.maintenance.defrag created are kept this long. */
+/** An EtcdLikeDefrag that spec.maintenance.defrag created is kept this long. */
 const policyTtlSeconds = 86_400;
-// Above this share of the quota, a disarmed NOSPACE alarm would be raised again at once.
+// Above this share of the quota, a disarmed NOSPACE alarm would be raised again immediately.
 const disarmBelow = 0.9;
 
 /** Returns the next step of the existing runs or of spec.maintenance.defrag; undefined if there is nothing to do. */
@@ -160,7 +160,7 @@ function stepToFinish(view: View, run: Defrag, { message: _, ...status }: Defrag
   return write(run, finished, "all members have been processed", disarm);
 }
 
-/** Creates a run when a member exceeds a threshold and minIntervalSeconds have passed since the last one. */
+/** Creates an EtcdLikeDefrag if a member exceeds a threshold and minIntervalSeconds have passed since the last run. */
 function stepOfPolicy(view: View): Step | undefined {
   const { cluster, nowMs } = view.observation;
   const policy = cluster.spec.maintenance.defrag;

@@ -32,7 +32,7 @@ test("truncates a long scheduler message to 256 characters, so that the replacem
   assert.ok((status.operation?.reason.length ?? 0) <= 256);
 });
 
-test("the reason why a member cannot be replaced is stable across reconciles, so it causes one Event", () => {
+test("the reason why a member cannot be replaced is stable across reconciles, so only one Event is emitted", () => {
   const observation = observationOf({
     replicas: 1,
     unreachable: ["c-0"],

@@ -14,7 +14,7 @@ export function reasonToReplace(view: View, one: MemberView): string | undefined
   if (hasLostVolume(one)) return "its volume is lost";
   if (differsFromMajority(view, one)) return "its KV hash differs from the one that a quorum agrees on";
   if (one.health === "Healthy") return undefined;
-  // The alarm alone does not identify the corrupt member. An unreachable one may be replaced if the others' KV hashes agree.
+  // The alarm alone does not prove corruption. An unreachable member may be replaced if the others' KV hashes agree.
   if (one.isCorrupt && (one.probe !== undefined || !hasMajorityHash(view))) return undefined;
   if (one.exitReason !== undefined && remedies[one.exitReason] === "Report") return undefined;
   const unhealthySeconds = (nowMs - one.sinceMs) / 1000;

@@ -6,7 +6,7 @@ import type { View } from "./view.ts";
 
 /** Clients that compact the history do so more often than this. kube-apiserver does it every five minutes. */
 const compactionOverdueMs = 3_600_000;
-/** This many uncompacted revisions beyond one per key cause a warning. The lower limit applies above half the quota. */
+/** A warning needs this many more uncompacted revisions than keys. Above half the quota, `someRevisions` applies. */
 const manyRevisions = 10_000;
 const someRevisions = 100;
 
@@ -48,7 +48,7 @@ export function historyConditionOf(view: View): readonly ClusterConditionOf<"His
   return [{ type, isTrue: false, reason: "NotCompacted", message }];
 }
 
-/** Without a leader the condition stays as it is. */
+/** Returns the previous HistoryCompacted condition, which is kept while there is no leader. */
 function lastConditionOf({ observation }: View): readonly ClusterConditionOf<"HistoryCompacted">[] {
   const type = "HistoryCompacted";
   const last = observation.cluster.status?.conditions?.find((one) => one.type === type);

@@ -1,19 +1,19 @@
-// Handles the loss of the first member's node before the cluster is formed. No client has reached that member, so it holds no new
-// data and can be replaced by another first member. That one has another name, and therefore another cluster ID.
+// Handles the loss of the first member's node before the cluster is formed. No client has reached that member, so it
+// holds no new data and can be replaced. The replacement has another name, and therefore another cluster ID.
 import type { Operation } from "../../api/cluster-status.ts";
 import type { PodFact } from "../../model/observation.ts";
 import { act, begin, type Step } from "./decision.ts";
 import { isStuck, newName } from "./joining.ts";
 import { type MemberView, nameWithNode, type View } from "./view.ts";
 
-/** Limits how often the operator starts over for a volume that no node can mount. */
+/** How long to wait before starting over if no node can mount the volume. This limits the rate of attempts. */
 const unschedulableMaxMs = 120_000;
 
-/** For a Bootstrap or a Restore: replaces the first member if its node is lost, and deletes one that was replaced. */
+/** During a Bootstrap or Restore, replaces the first member if its node is lost, and deletes the replaced member. */
 export function stepAtLostSeed(view: View, operation: Operation): Step | undefined {
   const unformed = view.members.filter((one) => isUnformedSeed(view, one, operation));
   const replaced = unformed.find(({ name }) => name !== operation.member);
-  // Its Pod and PVC are garbage-collected with it.
+  // The member's Pod and PVC are garbage-collected with it.
   if (replaced !== undefined)
     return act({ kind: "DeleteMember", name: replaced.name, why: operation.reason });
   const [seed] = unformed;
@@ -40,7 +40,7 @@ function isUnformedSeed({ observation }: View, { member }: MemberView, { type, r
 function isUnrecoverable(view: View, seed: MemberView): boolean {
   if (isStuck(view, seed)) return true;
   const { member, pod, volume } = seed;
-  // If the Pod also mounts a source PVC, that one may be the obstacle, and it would block every replacement too.
+  // If the Pod also mounts a source PVC, that PVC may be the obstacle, and it would block every replacement too.
   const origin = member?.spec.restoreFrom;
   if (origin?.survivor !== undefined || origin?.source?.pvc !== undefined) return false;
   const isPinned = /volume node affinity conflict|PersistentVolume's node affinity/.test(

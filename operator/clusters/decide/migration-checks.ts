@@ -22,8 +22,8 @@ const passed = (message: string): Result => ({ passed: true, message });
 const failed = (message: string): Result => ({ passed: false, message });
 
 /**
- * The store also indexes the keys, so it can be larger than etcd's database. A member over its quota would stop the source's
- * writes.
+ * etcdlike's store also holds the key index, so it can be larger than etcd's database. A new member that exceeds its
+ * quota would stop the source cluster's writes.
  */
 const sizeFactor = 2;
 const mebibyte = 2 ** 20;

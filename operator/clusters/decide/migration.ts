@@ -171,7 +171,7 @@ function stepToJoin(view: View): Step | undefined {
   return stepToAdd(view);
 }
 
-/** A new member that needs replacing is removed at once, because it lowers the fault tolerance. Another joins afterwards. */
+/** Removes a failed new member first, because it lowers the fault tolerance. Its replacement joins afterwards. */
 function stepToRemoveFailedMember(view: View): Step | undefined {
   for (const one of view.members) {
     const reason = one.entry === undefined ? undefined : reasonToReplace(view, one);
@@ -205,7 +205,7 @@ function stepOfRemoving(view: View, spec: MigrationSpec, migration: Migration): 
     stepToRecordLeft(view, migration) ??
     stepToScaleDown(view, spec, migration);
   if (handOver !== undefined) return handOver;
-  // The highest ordinal leaves first, after members that are down or have re-added themselves, which only lower the fault tolerance.
+  // Down or re-added members leave first, as they only lower fault tolerance. The rest leave by descending ordinal.
   const rankOf = ({ entry }: MemberView) =>
     ordinalOf(spec.takeOver?.statefulSet ?? "", entry?.name ?? "") ?? 0;
   const [next] = sources.toSorted(
@@ -291,7 +291,7 @@ function stepToScaleDown(
   });
 }
 
-/** Members listen at both URLs, so none has to restart for its URL to change. */
+/** Switches members to their final peer URLs. They listen at both URLs, so no member has to restart. */
 function stepOfSecuring(view: View): Step {
   const { observation } = view;
   const handOver = stepToTakeServices(view, { isHeadless: true });

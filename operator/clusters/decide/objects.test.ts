@@ -67,7 +67,7 @@ test("reports an object that drifts again within a minute, instead of reverting 
   assert.equal(conditionOf(observation, "Ready")?.status, "True");
 });
 
-test("keeps the PodDisruptionBudget and NetworkPolicy that have the cluster's plain name", () => {
+test("keeps an existing PodDisruptionBudget and NetworkPolicy that have the cluster's name without a suffix", () => {
   const observation = observationOf({});
   const kinds = ["PodDisruptionBudget", "NetworkPolicy"];
   const renamed = Object.entries(observation.objects).map(([key, fact]) => {

@@ -71,7 +71,7 @@ export function* stepsToObjects(view: View): Generator<Step> {
   yield* stepsToDeleteAliases(view);
 }
 
-/** Records the aliases' addresses, so that a Service that is deleted, as by `helm uninstall`, gets them back. */
+/** Records the addresses of alias Services, so that they can be restored after a deletion, as by `helm uninstall`. */
 export function aliasRecordOf({ observation }: View): Pick<ClusterStatus, "aliases"> {
   const { cluster, crdRevision = takeoverRevision } = observation;
   const aliases = (cluster.spec.services.aliases ?? []).flatMap(

@@ -130,7 +130,7 @@ function stepOfAdd(view: View, operation: Operation): Step {
     if (joiner !== undefined && needsReplacement(joiner)) {
       return { kind: "UpdateOperation", operation: { ...operation, isAbandoned: true } };
     }
-    // It was to be the second learner, but the first one now continues alone.
+    // This member was to be the second learner, but a second learner is no longer needed.
     if (joiner?.entry === undefined && view.learners.length > 0 && !needsTwoLearners(view)) {
       return { kind: "Finish", isUndone: true };
     }
@@ -141,7 +141,7 @@ function stepOfAdd(view: View, operation: Operation): Step {
       return hasCaughtUp(view, joiner) ? { kind: "Finish" } : wait(`waiting for ${name} to catch up`);
     }
   }
-  // The second promotion follows the first at once.
+  // The second learner is promoted immediately after the first.
   const second =
     isVoter && view.voters.length === 2 ? learnersOf(view).find((one) => hasCaughtUp(view, one)) : undefined;
   return stepToPromote(second ?? must(joiner, "a member that joins is known"), why) ?? { kind: "Finish" };
@@ -334,7 +334,7 @@ function slotFor(view: View, old: MemberView | undefined): number {
   return old?.member?.spec.slot ?? freeSlot(view);
 }
 
-/** A learner can only be promoted at 90 % of the leader's index. No member is removed before that. */
+/** Whether the learner has reached 90 % of the leader's index, as promotion requires. No member is removed earlier. */
 function hasCaughtUp(view: View, learner: MemberView): boolean {
   const leaderIndex = view.leader?.probe?.raftIndex;
   return leaderIndex !== undefined && (learner.probe?.raftIndex ?? 0) >= leaderIndex * 0.9;

@@ -17,7 +17,7 @@ import type { View } from "./view.ts";
 export function* stepsToOwnership(view: View): Generator<Step> {
   const { observation, members } = view;
   const { orphans = [], cluster } = observation;
-  // This precedes the PVCs, because the cluster may be deleted at any moment.
+  // Root's Secret is retained before the PVCs are, because the cluster may be deleted at any moment.
   yield* stepsToKeepPassword(observation);
   for (const object of orphans) {
     const why = `${object.kind} ${object.name} was orphaned by a previous cluster with this name`;

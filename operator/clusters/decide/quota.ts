@@ -82,7 +82,7 @@ function largestStoreOf({ members }: View): number {
 export function quotaConditionOf({ observation: { cluster } }: View): ClusterConditionOf<"QuotaFits"> {
   const type = "QuotaFits";
   const { size } = cluster.spec.storage;
-  // Before it is recorded, a new cluster is judged by the quota that it is about to get.
+  // Until its quota is recorded, a new cluster is checked against the quota that it is about to get.
   const unrecorded =
     cluster.status?.clusterId === undefined ? quotaBytesFor(amountOf(size)) : etcdDefaultQuotaBytes;
   const quotaBytes =

@@ -41,7 +41,7 @@ export function protectionRecordOf(
 
 export function* stepsToRecord({ observation, members }: View): Generator<Step> {
   const { clusterId, operation } = observation.cluster.status ?? {};
-  // An adoption may still choose the quota.
+  // The record waits for an Adopt operation, which may still choose the quota.
   if (clusterId === undefined || operation?.type === "Adopt") return;
   const record = volumeRecordOf(observation);
   const text = canonical(record);

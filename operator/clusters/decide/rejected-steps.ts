@@ -54,8 +54,8 @@ export class Postponed {
   }
 
   /**
-   * `tried` is `main`, unless that only waits or was rejected; then it is the least recently rejected step. `reported` is the
-   * step that the status describes. It stays stable between retries, because a status change triggers another reconcile at once.
+   * `tried` is `main`, unless `main` is idle or was rejected; then it is the least recently rejected step. `reported`
+   * is the step that the status describes. It is stable between retries, because a status change triggers a reconcile.
    */
   nextAttempt(main: Step): { readonly tried: Step; readonly reported: Step } {
     if (!this.isFree(main)) return { tried: main, reported: main };

@@ -51,7 +51,7 @@ function seedOfInterruptedRestore({ members }: View): MemberView | undefined {
     .at(-1);
 }
 
-/** Ends an interrupted restore. If it has formed a cluster, that one continues; otherwise the old members do. */
+/** Ends an interrupted restore. If it has formed a new cluster, that cluster continues; otherwise the old members do. */
 function stepToEndInterruptedRestore(view: View): Step | undefined {
   const seed = seedOfInterruptedRestore(view);
   if (seed === undefined) return undefined;
@@ -189,10 +189,10 @@ export function stepOfRestore(view: View, operation: Operation): Step {
 }
 
 const seedTimeoutMs = 60_000;
-/** A PVC that waits for its first consumer stays unbound, but one that cannot be provisioned gets a warning in this time. */
+/** How long to wait for a provisioning warning. Binding is not awaited, as a PVC may wait for its first consumer. */
 const provisioningMs = 5_000;
 
-/** Waits while the new member could not start, or could not be reached, after the old ones have stopped. */
+/** Delays stopping the old members while the new member would fail to start or would reject the operator's login. */
 function stepBeforeStopping(view: View, restore: Restore, { member, volume }: MemberView): Step | undefined {
   const { observation } = view;
   const lockOut = needsCurrentLogin(observation.cluster, restore) ? lockOutOf(observation) : undefined;

@@ -5,7 +5,7 @@ import { retryAfterMs } from "./operations.ts";
 import { hasOtherClass } from "./storage.ts";
 import { compare, hasLeft, isHealthyVoter, type MemberView, mayRemove, type View } from "./view.ts";
 
-/** Removes a learner that is no longer wanted, because it would prevent adding any other. */
+/** Removes a learner that is no longer wanted, because it would prevent adding another learner. */
 export function stepToRemoveUnwantedLearner(view: View): Step | undefined {
   const learner = learnersOf(view).find(
     ({ member }) => member === undefined || member.metadata.deletionTimestamp !== undefined,
@@ -26,7 +26,7 @@ export function stepToCleanUp(view: View): Step | undefined {
   const left = isWaitingForSecond ? unlisted : (unreachable ?? learners[0] ?? unlisted);
   if (left === undefined) return undefined;
   const { name: member, entry } = left;
-  // A member that was never added still has to join. One that was in the member list has been removed.
+  // A member that was never added still has to join. A member that has left the member list counts as removed.
   const isRemoved =
     hasLeft(left) || (entry === undefined && left.member?.metadata.deletionTimestamp !== undefined);
   if (!isRemoved) return begin(view.observation, { type: "Add", member, reason: "it was about to join" });

@@ -1,4 +1,4 @@
-// Decides when the copy of a Secret is updated from its original, and reports required Secrets that are missing.
+// Decides when the cluster's copy of a Secret is updated from the original, and reports missing required Secrets.
 import { operatorUser } from "../../api/group.ts";
 import { credentialsRefOf, passwordKeyOf, rootPasswordRefOf } from "../../model/accounts.ts";
 import type { Observation } from "../../model/observation.ts";
@@ -14,7 +14,7 @@ export function* stepsToCopy(observation: Observation): Generator<Step> {
   }
 }
 
-/** A chart may generate a new password that the members do not know. It must not overwrite the only one that works. */
+/** A Helm chart may generate a password that the members do not know. It must not overwrite the working copy. */
 function mayReplacePassword(observation: Observation): boolean {
   const { cluster, memberList } = observation;
   const { clusterId, accounts } = cluster.status ?? {};

@@ -181,7 +181,7 @@ function withMessage(operation: NonNullable<ClusterStatus["operation"]>, step: S
   };
 }
 
-/** Whether the old members stay down from this step on, because it stops them or starts the new member. */
+/** Whether this restore step stops the old members or starts the new member, after which the old members stay down. */
 function endsPreparation({ member }: NonNullable<ClusterStatus["operation"]>, step: Step): boolean {
   if (step.kind !== "Act") return false;
   const { action } = step;

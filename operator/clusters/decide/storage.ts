@@ -33,8 +33,8 @@ export function stepToExpandVolume(view: View): Step | undefined {
 }
 
 /**
- * Whether the member must be replaced to change its StorageClass. One created for this class never is, even if a webhook changed
- * it.
+ * Whether the member must be replaced to change its StorageClass. A member that was created for the desired class is
+ * never replaced, even if a webhook changed its PVC's class.
  */
 export function hasOtherClass({ observation }: View, { member, volume }: MemberView): boolean {
   const wanted = observation.cluster.spec.storage.storageClassName;

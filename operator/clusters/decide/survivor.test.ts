@@ -51,7 +51,7 @@ function chosen(...given: Parameters<typeof stepFor>): string | undefined {
   return step.kind === "Begin" ? step.operation.survivor : step.kind;
 }
 
-test("chooses the most up-to-date member, and one that is behind only with acceptBehind", () => {
+test("chooses the most up-to-date member, and accepts a lagging member only with acceptBehind", () => {
   assert.equal(chosen({}, { ...left, withoutVolume: ["c-2"] }), "c-1");
   assert.equal(chosen({ member: "c-1" }), "c-1");
   assert.equal(chosen({ member: "c-0" }), "RejectRestore");
@@ -60,7 +60,7 @@ test("chooses the most up-to-date member, and one that is behind only with accep
   assert.equal(chosen({}, { ...left, withoutVolume: ["c-1", "c-2"] }), "c-0");
 });
 
-test("waits a minute for an unreachable member, and never prefers it to one that responds", () => {
+test("waits a minute for an unreachable member, and never prefers it to a member that responds", () => {
   assert.notEqual(chosen({ member: "c-2" }), "c-2");
   assert.notEqual(chosen({ member: "c-2" }), "RejectRestore");
   assert.equal(chosen({ member: "c-2" }, left, 61), "RejectRestore");

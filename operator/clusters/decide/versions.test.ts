@@ -23,12 +23,12 @@ const enablingAuth: Situation = {
   auth: { isEnabled: false, users: new Map(), roles: new Map() },
 };
 
-test("orders versions numerically, with the first build before 0.1.0", () => {
+test("orders versions numerically, and sorts the first build of 0.1.0 before the second", () => {
   const ordered = [firstRelease, "0.1.0", "0.2.0-rc.1", "0.2.0", "0.10.0", "1.0.0"];
   assert.deepEqual(ordered.toReversed().toSorted(compareVersions), ordered);
 });
 
-test("the status has each member's release and the lowest one, also while members are down", () => {
+test("the status shows each member's release and the lowest release, even while members are down", () => {
   const decision = decide(observationOf({ releases: mixed }));
   assert.deepEqual(conditionValuesOf(decision), ["True Compatible", "True Ready"]);
   const { status } = decide(

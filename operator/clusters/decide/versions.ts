@@ -32,7 +32,7 @@ export function releaseOf({ observation }: View, { name, probe }: MemberView): s
   return probe?.release ?? observation.cluster.status?.members?.find((one) => one.name === name)?.release;
 }
 
-/** The status keeps its previous values while no member reports any. */
+/** Returns the members' lowest version and release. The previous values are kept while no member reports any. */
 export function lowestVersionsOf(
   members: readonly MemberStatus[],
   before: ClusterStatus,

@@ -28,7 +28,7 @@ export interface MemberView {
   readonly isLeader: boolean;
   /** Whether a CORRUPT alarm names this member. */
   readonly isCorrupt: boolean;
-  /** spec.fencedMembers names it, and the others are enough for a quorum. */
+  /** Whether spec.fencedMembers names this member, and the other members are enough for a quorum. */
   readonly isFenced: boolean;
   readonly health: MemberStatus["health"];
   readonly reason: string;

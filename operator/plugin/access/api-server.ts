@@ -63,7 +63,7 @@ export async function apiServerOf(given: Arguments, environment: NodeJS.ProcessE
     await config.applyToHTTPSOptions(options);
     const { token, clientCertificateData, clientKeyData } = await credentialOf(options);
     Object.assign(options.headers ?? {}, token && { Authorization: `Bearer ${token}` }, impersonation);
-    // client-node keeps its agent with the first certificate, and its SOCKS agent would verify the name localhost.
+    // client-node's agent would keep the first client certificate, and its SOCKS agent would verify the name localhost.
     const [agent, name] = [options.agent as Agent, cluster["tls-server-name"] ?? hostOf(server)];
     Object.assign(agent.options, {
       ...{ cert: clientCertificateData || options.cert, key: clientKeyData || options.key },

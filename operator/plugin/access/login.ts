@@ -54,7 +54,7 @@ export async function execCredential(exec: Exec, cluster: object, environment: N
   throw new Error(`${command} returned neither a token nor a client certificate with its key`);
 }
 
-/** kubectl refreshes an expired token, because the provider may replace the refresh token, which the kubeconfig must keep. */
+/** Runs kubectl to refresh an expired OIDC token, because a rotated refresh token must be saved in the kubeconfig. */
 export async function oidcCredential(user: Fields, given: Arguments, environment: NodeJS.ProcessEnv) {
   const storedIn = (fields: Fields): Credential => {
     const token = String(fields["auth-provider"]?.config?.["id-token"]);

@@ -1,4 +1,4 @@
-// The commands that run a client through forwarded ports: etcdctl, console and undo.
+// The commands `etcdctl`, `console` and `undo`, which run a client through forwarded ports.
 
 import { createInterface } from "node:readline";
 import type { Readable } from "node:stream";

@@ -1,4 +1,4 @@
-// The commands that change the cluster's spec and wait for the members: restart, fence and unfence.
+// The commands `restart`, `fence` and `unfence`, which change the cluster's spec and wait for the members.
 
 import { isStatus } from "../../kube/client.ts";
 import { kinds } from "../../kube/objects.ts";
@@ -10,7 +10,7 @@ import { commandText } from "../status/facts.ts";
 import { isSettled, progressOf } from "../status/page.ts";
 import { countText } from "../text.ts";
 
-/** The operator's writes to the status conflict with a patch, too. */
+/** A patch is retried, because even the operator's status writes make it conflict. */
 const attemptsMax = 10;
 
 /** Throws an Error if the operator would not act on a request for this cluster. */

@@ -15,7 +15,7 @@ import { fieldsOf } from "../text.ts";
 
 const channels = { data: 0, error: 1 } as const;
 const connectionsMax = 256;
-/** This is many times the size of a member's metrics. */
+/** The limit is many times the size of a member's metrics page. */
 const bodyBytesMax = 4 << 20;
 
 /** Opens one connection to a port of a Pod. Rejects with ApiError if the API server rejects the request. */
@@ -112,7 +112,7 @@ export async function metricsOf(api: Api, pod: string): Promise<string> {
   try {
     const signal = AbortSignal.timeout(api.timeoutMs);
     const request = get({ host: "localhost", path: "/metrics", createConnection: () => tunnel, signal });
-    // An error after the response has begun also ends the response, which reports it.
+    // A later request error can be ignored, because the response stream reports it too.
     const [response] = (await once(
       request.on("error", () => {}),
       "response",

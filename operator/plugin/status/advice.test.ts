@@ -32,7 +32,7 @@ async function migrationIn(phase: "Checked" | "Paused") {
   return { run, old };
 }
 
-test("status shows the checks of a migration dry run without a warning", async () => {
+test("the status command shows the checks of a migration dry run without a warning", async () => {
   const { run, old } = await migrationIn("Checked");
   const { page, summary, text } = statusIn(run);
   assert.deepEqual(summary, ["Paused", "Notice MigrationPaused"], text);
@@ -42,7 +42,7 @@ test("status shows the checks of a migration dry run without a warning", async (
   assert.doesNotMatch(text, /cannot continue|Wait for the first member/);
 });
 
-test("status warns about a failed migration check and names it", async () => {
+test("the status command warns about a failed migration check and names it", async () => {
   const run = new Run({ spec: {} });
   new OldCluster(run).version = "3.4.37";
   await run.runFor(10);
@@ -51,7 +51,7 @@ test("status warns about a failed migration check and names it", async () => {
   assert.match(text, /^Versions +FAILED +.*3\.4\.37/m);
 });
 
-test("status does not warn about a paused or aborted migration, even with a pending update or a waiting archive", async () => {
+test("the status command does not warn about a paused or aborted migration, even with a pending update or a waiting archive", async () => {
   const { run, old } = await migrationIn("Paused");
   run.set({ options: { logLevel: "debug" } });
   await run.runFor(5);
@@ -73,7 +73,7 @@ test("status does not warn about a paused or aborted migration, even with a pend
   assert.deepEqual(aborted.summary, ["Paused", "Notice MigrationPaused"], aborted.text);
 });
 
-test("status never warns during a successful migration, and shows the removal of the source's members", async () => {
+test("the status command never warns during a successful migration, and shows the removal of the source's members", async () => {
   const run = new Run({ spec: {} });
   new OldCluster(run).setGoal("Complete");
   const texts: string[] = [];
@@ -90,7 +90,7 @@ test("status never warns during a successful migration, and shows the removal of
   assert.match(texts.at(-1) ?? "", /State: +Healthy.*Migration: +Completed (?!.*SOURCE MEMBER)/s);
 });
 
-test("status warns about a lost source member, and does not suggest a restore when a migration loses quorum", async () => {
+test("the status command warns about a lost source member, and does not suggest a restore when a migration loses quorum", async () => {
   const { run } = await migrationIn("Paused");
   run.sim.kill(addressOfOld(0));
   await run.runFor(5);
@@ -103,7 +103,7 @@ test("status warns about a lost source member, and does not suggest a restore wh
   assert.doesNotMatch(text, /etcdlike restore|NetworkPolicies/);
 });
 
-test("status suggests force-deleting a Pod during a restore only after its grace period", async () => {
+test("the status command suggests force-deleting a Pod during a restore only after its grace period", async () => {
   const run = new Run({ spec: {} });
   await run.until(() => run.isReady());
   const [lost = ""] = run.sim.podNames();
@@ -118,7 +118,7 @@ test("status suggests force-deleting a Pod during a restore only after its grace
   assert.doesNotMatch(text, /Wait for the restore/);
 });
 
-test("status does not suggest adopting quarantined PVCs", () => {
+test("the status command does not suggest adopting quarantined PVCs", () => {
   const textWith = (...volumes: readonly (readonly [string, boolean])[]) => {
     const observation = observationOf({ members: [], volumes: ["a"], status: { clusterId: undefined } });
     const kept = volumes.flatMap(([clusterId, isQuarantined], i) =>
@@ -143,7 +143,7 @@ test("status does not suggest adopting quarantined PVCs", () => {
 const archived: Situation = { spec: { backup: { continuous: {} } } };
 const down: Situation = { unreachable: ["c-1", "c-2"], hasQuorum: false };
 
-test("status suggests checking the archive's destination only if the archiver runs and the cluster is available", () => {
+test("the status command suggests checking the archive's destination only if the archiver runs and the cluster is available", () => {
   const textWith = (situation: Situation, message: string) => {
     const archive = { uri: "s3://b/a", enabledAt: secondTime(0), message };
     return statusOf(clusterIn({ ...archived, ...situation, status: { archive } })).text;
@@ -157,7 +157,7 @@ test("status suggests checking the archive's destination only if the archiver ru
     assert.doesNotMatch(textWith({}, message), /destination/);
 });
 
-test("status does not point to Job logs for a snapshot that is waiting for the cluster", () => {
+test("the status command does not point to Job logs for a snapshot that is waiting for the cluster", () => {
   const snapshots = [snapshotNamed("s", { ageMinutes: 1, failure: "no member of the cluster is healthy" })];
   assert.match(
     statusOf(clusterIn(down), { snapshots }).text,
@@ -165,13 +165,13 @@ test("status does not point to Job logs for a snapshot that is waiting for the c
   );
 });
 
-test("status does not suggest replacing a member while its Pod is being recreated", () => {
+test("the status command does not suggest replacing a member while its Pod is being recreated", () => {
   const cluster = clusterIn({ withoutPod: ["c-2"] });
   assert.match(statusOf(cluster).text, /^(?!.*(delete elm|--member)).*The operator recreates its Pod/s);
   assert.match(statusOf(cluster, { nowMs: nowMs + 120_000 }).text, /delete elm c-2/);
 });
 
-test("status suggests neither the log of an unschedulable Pod nor recovering a deleted node", () => {
+test("the status command suggests neither reading an unschedulable Pod's log nor recovering a deleted node", () => {
   const pending = clusterIn({ unreachable: ["c-2"], unschedulable: { "c-2": "0/3 nodes are available" } });
   assert.match(statusOf(pending).text, /^(?!.*Read its log).*kubectl describe pod c-2 -n default/s);
   const nodeProblems = new Map([["node-c-2", "no longer exists"]]);
@@ -181,7 +181,7 @@ test("status suggests neither the log of an unschedulable Pod nor recovering a d
   );
 });
 
-test("status gives no advice about nodes when members exit on healthy nodes", () => {
+test("the status command gives no advice about nodes when members exit on healthy nodes", () => {
   const exit = { reason: "DISK_FULL", restarts: 1 } as const;
   const { text } = statusOf(clusterIn({ exits: { "c-1": exit, "c-2": exit }, hasQuorum: false }));
   assert.match(text, /^ {2}- Raise spec.storage.size/m);
@@ -190,7 +190,7 @@ test("status gives no advice about nodes when members exit on healthy nodes", ()
   assert.match(statusOf(clusterIn(down), { nodeProblems }).text, /- Bring back the nodes/);
 });
 
-test("status warns about a missing Secret before any member fails", () => {
+test("the status command warns about a missing Secret before any member fails", () => {
   const observation = {
     ...observationOf({ status: { quotaBackendBytes: 2 ** 28 } }),
     jwtProblem: "Secret key does not exist",

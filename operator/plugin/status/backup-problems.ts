@@ -71,7 +71,7 @@ export function* backupProblems(facts: Facts): Generator<Problem> {
   }
 }
 
-/** An alarm stops writes too, but members can still be read and backed up. */
+/** Whether the cluster cannot be backed up. An alarm does not count, because members still serve reads. */
 function isDown(cluster: Cluster): boolean {
   return ["QuorumLost", "Hibernated", "Bootstrapping"].includes(
     conditionOf(cluster, "Available")?.reason ?? "",

@@ -335,7 +335,7 @@ function* certificateProblems({ cluster, nowMs }: Facts): Generator<Problem> {
   }
 }
 
-/** Other conditions that need manual intervention when false: the advice, then the reasons that need no action. */
+/** Other conditions that need manual intervention when false. Each entry is the advice, then the harmless reasons. */
 const otherConditions: Readonly<Record<string, readonly [advice: string, ...benign: string[]]>> = {
   CertificatesReady: ["Correct the Secret that the cause names.", "Issuing"],
   AuthReady: ["Correct the Secret with root's password.", "Changing", "Disabled", "LoginRefused", "Unknown"],

@@ -43,7 +43,7 @@ function otherClusterAfter({ nowMs, clusterId, before, report }: Reading): Archi
   }
   const { lastRecoverableTime: lastWriteAt = other.lastWriteAt } = report.reported;
   const hasWritten = other.lastWriteAt !== undefined && other.lastWriteAt !== lastWriteAt;
-  // The cluster ID mismatch is one problem. A second problem may hide the other cluster's writes, or prevent them.
+  // The cluster ID mismatch is always reported. Any further problem may hide or prevent the other cluster's writes.
   const isUnchanged = unchangedSince !== undefined && !hasWritten && report.problems.length <= 1;
   return {
     ...(lastWriteAt && { lastWriteAt }),

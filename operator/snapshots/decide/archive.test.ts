@@ -126,7 +126,7 @@ test("a Pod that outlives its grace period is removed, so that the next one can 
   assert.notEqual(did("2026-01-01T12:00:25Z"), "Delete old");
 });
 
-test("the lag grows while the archiver is silent, and another destination starts afresh", () => {
+test("the archive's lag grows while the archiver does not report, and a new destination resets the recovery window", () => {
   const { status } = decided({ pods: [{ ...pod, problem: "Access Denied" }], report: undefined });
   assert.deepEqual(status, { ...known, message: "the archiver does not respond: Access Denied" });
   assert.equal(archiveMetricValues(clusterWith({}, { archive: known }), nowMs)?.lagSeconds, 30);

@@ -33,7 +33,7 @@ export interface ArchiverObservation {
   readonly report: ArchiverReport | undefined;
 }
 
-/** A kubelet has removed a Pod this long after its grace period, unless its node is lost. */
+/** A kubelet removes a Pod within this time after its grace period, unless the node is lost. */
 const overdueMs = 10_000;
 const starting = "starting the archiver";
 
@@ -47,7 +47,7 @@ export function stepOfArchiver(
   const lost = pods.find(({ graceEndsAt }) => graceEndsAt && nowMs - Date.parse(graceEndsAt) > overdueMs);
   if (lost !== undefined) return { action: deletionOf("pod", lost), message: starting };
   const { name, hash, body } = archiverOf(archived, adoptableClusterId);
-  // The hash omits the adoptable cluster ID. Removing the ID would restart the archiver, so it stays until the next update.
+  // The template hash omits the adoptable cluster ID. The ID stays until the next update, to avoid a restart.
   const lacksClusterId =
     adoptableClusterId !== undefined && adoptableClusterId !== deployment?.adoptableClusterId;
   if (deployment?.hash !== hash || !deployment.hasOneReplica || lacksClusterId) {
@@ -59,7 +59,7 @@ export function stepOfArchiver(
     return {
       message: deployment.problem ? `the archiver's Pod is rejected: ${deployment.problem}` : starting,
     };
-  // The Job of 0.2.0 runs until its successor's Pod exists. That Pod also waits for a rehearsal of 0.2.0, which is repeated.
+  // Jobs of 0.2.0 are deleted once the Deployment has a Pod. A running rehearsal would block it, and is rerun later.
   const old =
     jobs.find(
       (job) => dueMsOfJob(archived.cluster, job.name) && pods.some(({ ownerUid }) => ownerUid === job.uid),

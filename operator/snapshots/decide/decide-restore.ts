@@ -155,7 +155,7 @@ function cleanUp(observation: RestoreObservation): RestoreDecision | undefined {
   };
 }
 
-/** The first release's CRDs prune a rejection, so it is inferred: a completed restore would be in the cluster token. */
+/** Infers a rejection, which the first release's CRDs prune: a completed restore's UID would be in the cluster token. */
 function unrecordedRejection({ metadata, spec }: Restore, { status }: Cluster): string | undefined {
   const isFormedByThisRestore = status?.clusterToken?.endsWith(`-${metadata.uid}`) === true;
   if (spec.survivor === undefined || isFormedByThisRestore) return undefined;

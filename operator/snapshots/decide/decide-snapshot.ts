@@ -355,7 +355,7 @@ function decision(
   return {
     status: { ...before, ...change, ...(conditions.length === 0 ? {} : { conditions }) },
     action,
-    // The watch reports what the action changed, usually earlier than this.
+    // This requeue is a fallback. The watch usually reports the action's effect earlier.
     requeueAfterMs: action === undefined ? undefined : waitMs,
   };
 }

@@ -113,7 +113,7 @@ test("verifies the snapshot with a Job before the cluster is touched", () => {
   });
 });
 
-test("a snapshot that cannot be restored fails the restore, and a missing one keeps it pending", () => {
+test("a restore fails if its snapshot cannot be restored, and stays pending if the snapshot is missing", () => {
   const verification = { isSound: false, reason: "DigestDiffers", message: "other bytes" } as const;
   const changed = decided({ jobs: [{ result: { verification } }] });
   assert.deepEqual(
@@ -203,7 +203,7 @@ test("a restore reports the cluster's progress and its own completion", () => {
 
 const verifiedRestore = { phase: "Verifying", conditions: [verified("True")] } as const;
 
-test("the cluster starts the oldest verified restore, even during another operation, and none twice", () => {
+test("the cluster starts the oldest verified restore, even during another operation, and never starts a restore twice", () => {
   const begun = (situation: Situation) => {
     const { step } = decide(observationOf(situation));
     return step.kind === "Begin" ? [step.operation.type, step.operation.runUid] : [step.kind];
@@ -229,7 +229,7 @@ test("the cluster starts the oldest verified restore, even during another operat
   assert.deepEqual(begun({ restores: [...restores, wrong] }), ["Restore", "uid-r"], "it may never come");
 });
 
-test("a restore that a newer one has overtaken fails, and the cluster does not start it", () => {
+test("a restore fails once a newer restore has run, and the cluster does not start it", () => {
   const restores = [restoreOf({ status: verifiedRestore })];
   const ended = (lastRestore: NonNullable<ClusterStatus["lastRestore"]>) => {
     const situation = { status: { lastRestore } };
@@ -248,7 +248,7 @@ test("a restore that a newer one has overtaken fails, and the cluster does not s
   assert.equal(ended({ ...newer, refusal: "it is behind another" }), false);
 });
 
-test("a rejected restore overtakes no other, even if an old CRD pruned the rejection", () => {
+test("a rejected restore does not supersede older restores, even if an old CRD pruned the rejection", () => {
   const other = restoreOf({ spec: { survivor: { member: "c-1" } }, status: { phase: "Failed" } });
   const rejected = { ...other, metadata: { ...other.metadata, name: "refused", uid: "uid-n" } };
   const lastRestore = { name: "refused", uid: "uid-n", completedAt: later };

@@ -8,8 +8,8 @@ export interface Expired {
 }
 
 /**
- * Returns the snapshots to delete, oldest first. It keeps the newest verified snapshot, running snapshots, and newer ones whose
- * repeated verification has no result yet. A failed snapshot expires with the verified ones of its age.
+ * Returns the snapshots to delete, oldest first. It keeps running snapshots, the newest verified snapshot, and newer
+ * snapshots that are being verified again. A failed snapshot expires when a verified snapshot of its age would.
  */
 export function expired(
   snapshots: readonly Snapshot[],

@@ -74,7 +74,7 @@ test("requeues for the time of the next run", () => {
   assert.equal(decide({ now: "03:58:00", status }).requeueAfterMs, 120_000);
 });
 
-test("makes up only the last of several missed runs", () => {
+test("catches up on only the last of several missed runs", () => {
   const status = { lastScheduleTime: "2026-03-09T20:00:00Z" };
   const created = decide({ now: "03:30:00", status });
   assert.deepEqual(created.action, { kind: "CreateSnapshot", name: nameAt("03:00:00") });
@@ -113,7 +113,7 @@ test("applies concurrencyPolicy while a snapshot is running", () => {
   assert.equal(allow.action?.kind, "CreateSnapshot");
 });
 
-test("a suspended schedule starts nothing, and does not make up for it afterwards", () => {
+test("a suspended schedule starts no snapshot, and does not catch up when it is resumed", () => {
   const suspended = decide({ spec: { suspend: true } });
   assert.deepEqual([suspended.action, conditionOf(suspended)], [undefined, "Suspended"]);
   assert.equal(suspended.status.nextScheduleTime, undefined);
@@ -140,7 +140,7 @@ function deletedBy(retention: ScheduleSpec["retention"], snapshots: readonly Sna
   }
 }
 
-test("keeps the last verified snapshots, and deletes failed ones with the verified ones of their age", () => {
+test("keeps the last verified snapshots, and deletes a failed snapshot when a verified snapshot of its age would expire", () => {
   const hours = ["00:00:00", "01:00:00", "02:00:00", "03:00:00"];
   assert.deepEqual(
     deletedBy(
@@ -165,7 +165,7 @@ test("always keeps the newest verified snapshot", () => {
   assert.deepEqual(deletedBy({}, snapshots), []);
 });
 
-test("keeps a snapshot that is being verified again, and the verified one before it, until there is a result", () => {
+test("keeps a snapshot that is being verified again, and the previous verified snapshot, until there is a result", () => {
   const asked = (time: string): Snapshot => {
     const { status = {}, ...rest } = snapshot(time);
     const conditions = status.conditions?.map((condition) => ({ ...condition, status: "Unknown" as const }));
