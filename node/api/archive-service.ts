@@ -1,5 +1,5 @@
-// Serves etcdlikepb.Archive: the committed entries and base snapshots of a continuous archive, and the revision at a time.
-// The member knows nothing of where an archive is stored. Tested end to end in test/e2e/archive.
+// Serves etcdlikepb.Archive. It provides the committed entries and base snapshots for a continuous archive, and maps a
+// time to a revision. The member does not know where an archive is stored. Tested end to end in test/e2e/archive.
 
 import { EntryFeed } from "../core/replica/entry-feed.ts";
 import type { WalEntries, WalSpan } from "../core/replica/log-store.ts";
@@ -23,13 +23,13 @@ import { ApiError, apiError } from "./errors.ts";
 import type { MemberApi } from "./member-api.ts";
 import type { SnapshotService } from "./snapshot-service.ts";
 
-/** Each stream holds a batch of entries, and may keep deleted WAL segments open. */
+/** The limit on concurrent streams, because each holds a batch of entries and may keep deleted WAL segments open. */
 const streamsMax = 8;
 const stallSeconds = 60;
 /** Entries are sent in batches, which costs much less CPU than following each commit. */
 const pollMs = 100;
 const confirmEveryMs = 1_000;
-/** The longest write fence. A client that crashes must not leave the cluster read-only for long. */
+/** The longest time that a client may block writes, so that its crash cannot leave the cluster read-only for long. */
 const fenceSecondsMax = 300;
 /** The field `entries` of EntriesResponse. */
 const entriesField = 3;
@@ -142,7 +142,7 @@ export class ArchiveService {
     while (!call.isCancelled) {
       if (clock.nowMs() >= confirmAtMs) {
         confirmAtMs = Number.POSITIVE_INFINITY;
-        // Without a quorum there are no confirmations, and the client tries another member.
+        // Without a quorum the stream cannot confirm that it is up to date, and the client tries another member.
         void this.#confirm()
           .catch(() => undefined)
           .then((confirmed) => {
@@ -205,7 +205,7 @@ export class ArchiveService {
       entries: emptyBytes,
       marks: api.replica.timeMarks.within(startIndex, startIndex + entries.length),
     });
-    // The entries are sent as a separate piece, so they are not copied again.
+    // The entries are sent as a separate MessagePiece, so they are not copied again.
     const packed = packEntries(entries.map(withoutToken), entriesField);
     const first = new MessagePiece(others, { offset: 0, messageBytes: others.length + packed.length });
     try {
@@ -236,7 +236,7 @@ function withoutToken(entry: Entry): Entry {
   return { ...entry, data: codecs.InternalRaftRequest.encode({ ...request, authenticate }) };
 }
 
-/** This runs for every entry, so it only skips over the fields. */
+/** Says whether an entry is an Authenticate request. This runs for every entry, so it decodes only the field tags. */
 function hasAuthenticate(data: Uint8Array): boolean {
   try {
     for (const reader = new Reader(data); reader.position < reader.end; ) {

@@ -28,7 +28,7 @@ export interface Call {
 export interface TrafficPort {
   /** Records a finished unary RPC, or one request of a stream. `request` is undefined if it was not decoded. */
   request(call: Call, path: string, request: unknown, receivedBytes: number, sentBytes: number): void;
-  /** Records a streamed response, or a piece of one. `request` is set for a server-streaming RPC. */
+  /** Records a streamed response or a MessagePiece. `request` is set for a server-streaming RPC. */
   streamed(call: Call, path: string, request: unknown, sentBytes: number): void;
 }
 

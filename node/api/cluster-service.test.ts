@@ -9,7 +9,7 @@ import { type LeaderCalls, LeaderClient } from "./leader-calls.ts";
 import { FakeCall, ManualClock, memberApiOf } from "./testing/member.ts";
 
 for (const outcome of [{ ok: true }, { ok: false, reason: "leaderChanged" }] satisfies ReadOutcome[]) {
-  test(`a follower confirms a promotion only after its read barrier, here ${JSON.stringify(outcome)}`, async () => {
+  test(`a follower responds to MemberPromote only after its read barrier returns ${JSON.stringify(outcome)}`, async () => {
     const barriers: ReadDone[] = [];
     const replica = {
       isLeader: false,

@@ -91,7 +91,7 @@ export class ClusterService {
   }
 
   async memberUpdate({ ID, peerURLs }: MemberUpdateRequest): Promise<MemberUpdateResponse> {
-    // etcd proposes any URLs, and its members exit when they apply invalid ones to a member that exists.
+    // etcd does not validate these URLs, and etcd members exit when they apply invalid URLs to an existing member.
     if (parsePeerUrls(peerURLs) === undefined) {
       await this.#api.readBarrier();
       const isKnown = this.#api.replica.members.get(nodeId(ID)) !== undefined;
@@ -132,7 +132,7 @@ export class ClusterService {
     })?.id;
   }
 
-  /** Throws an ApiError if the membership is managed and the request lacks the override. Peer requests bypass this. */
+  /** Rejects a change if `--membership-manager` is set and the override header is missing. Peer requests bypass this. */
   #requireManager(change: MembershipChange["kind"], member: string, call: Call): void {
     const { manager = "" } = this.#options;
     if (manager === "" || call.metadata.get(membershipOverride) === "true") return;

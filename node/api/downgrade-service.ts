@@ -1,5 +1,5 @@
 // Lowers the version of the cluster by one minor version, so that older members can join. When a client enables a
-// downgrade, the leader lowers the cluster version. When a client cancels it, the version can rise again.
+// downgrade, the leader lowers the cluster version. When a client cancels the downgrade, the version can rise again.
 
 import { anonymous } from "../core/auth/requester.ts";
 import { formatVersion, isDowngrade, parseVersion, versionOf } from "../core/membership/cluster-version.ts";
@@ -18,7 +18,7 @@ export class DowngradeService {
     switch (action) {
       case DowngradeAction.VALIDATE: {
         const target = targetOf(version);
-        // As in etcd, the response has the version that was current before the check.
+        // As in etcd, the response reports the cluster version from before the validation.
         const versionBefore = this.#version();
         await this.#validate(target);
         return this.#response(versionBefore);

@@ -222,9 +222,7 @@ export function managedMembership(manager: string): ApiError {
   );
 }
 
-/**
- * Returns the text that a Go client prints for an error. A watch's cancel reason has this form, and clients compare it.
- */
+/** Returns the text that a Go client prints for an error. Watch cancel reasons use this form, and clients match it. */
 export function rpcErrorText({ code, message }: ErrorEntry): string {
   return `rpc error: code = ${code} desc = ${message}`;
 }

@@ -94,7 +94,7 @@ for (const [name, request, expected] of txnCases) {
   });
 }
 
-test("--max-txn-ops limits each branch, and a nested transaction gets the remainder", () => {
+test("--max-txn-ops limits each branch, and a parent's operations count against the limit of a nested transaction", () => {
   const puts = (count: number): RequestOp[] => Array.from({ length: count }, (_, i) => put(`k${i}`));
   assert.equal(
     errorOf(() => checkTxn(txn(puts(128), puts(128)), 128)),

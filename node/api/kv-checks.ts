@@ -101,7 +101,7 @@ function changesOf(ops: readonly RequestOp[]): Changes {
     if (request?.case !== "requestDeleteRange") continue;
     const { key, rangeEnd } = request.value;
     const start = sortKeyOf(key);
-    // The end is compared as it was sent, so "\0" does not mean "to the last key" here.
+    // The range end is compared literally, so "\0" does not mean "up to the last key" here.
     if (rangeEnd.length > 0) deletes.add(start, sortKeyOf(rangeEnd));
     else deletes.addKey(start);
   }

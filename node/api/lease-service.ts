@@ -78,7 +78,7 @@ export class LeaseService {
   ): AsyncGenerator<LeaseKeepAliveResponse> {
     for await (const { ID } of requests) {
       if (call.isCancelled) return;
-      // As in etcd, the header is built before the renewal, so its revision may be one that the client has seen.
+      // As in etcd, the header is built before the renewal, so it never reports a revision from after the renewal.
       const header = this.#api.header(this.#api.currentRevision);
       yield { header, ID, TTL: await this.#renew(leaseId(ID), call) };
     }

@@ -134,7 +134,7 @@ export class MemberApi {
     done: (outcome: Outcome) => void,
     who: Requester,
   ): void {
-    // The archiver may have to authenticate again while it catches up.
+    // Authenticate passes the write fence, because the archiver may have to authenticate again while it catches up.
     if (this.isFenced && operation.authenticate === undefined) {
       done(rejected("stopped"));
       return;

@@ -46,7 +46,7 @@ test("a transaction whose revisions exist needs no read barrier", () => {
   assert.equal(needsPrecheck(member.api, txnOf([read(3), read(4), write]), anonymous), false);
 });
 
-test("a revision guard reads at the lowest and the highest revision of its branch", () => {
+test("a branch that reads at explicit revisions gets a guard that checks the lowest and the highest revision", () => {
   const ops = [read(10), write, read(0), read(9), read(200), read(30)];
   const guard = { request: { case: "requestTxn", value: txnOf([read(9, true), read(200, true)]) } } as const;
   assert.deepEqual(withRevisionGuards(txnOf([write], ops)), txnOf([write], [...ops, guard]));

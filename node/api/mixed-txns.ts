@@ -3,10 +3,10 @@
 // An etcd 3.5 or 3.6 member removes the top-level ranges from a transaction that another member proposed, before it
 // checks their revisions and permissions. It then applies the writes of a transaction that fails everywhere else. Older
 // patch releases also skip the permissions of nested transactions, and those for a put's lease and previous value.
-// Every release panics on a put that keeps the value or lease of a key which the transaction has deleted. `checkTxn`
-// rejects such overlaps, but like etcd it misses those of a deletion up to the last key.
+// Every etcd release panics on a put with ignoreValue or ignoreLease whose key the transaction has deleted. `checkTxn`
+// rejects such overlaps, but like etcd it misses them if the delete's range has no upper bound.
 //
-// Nothing here changes how an entry is applied. test/e2e/mixed/equal-outcomes.test.ts runs it with each etcd release.
+// This file does not change how entries are applied. test/e2e/mixed/equal-outcomes.test.ts tests each etcd release.
 
 import { validateRange } from "../core/apply/txn.ts";
 import type { Requester } from "../core/auth/requester.ts";
@@ -44,9 +44,9 @@ export async function precheck(api: MemberApi, txn: TxnRequest, who: Requester, 
 }
 
 /**
- * Returns the transaction to propose. A compaction, or a write that changes a compare, can overtake any check. So a
- * branch that reads at revisions ends with a nested transaction that counts one key at the lowest and the highest of
- * them. etcd keeps nested ranges, and they fail exactly if one of the removed ranges would.
+ * Returns the transaction to propose. A compaction, or a write that flips a compare, can commit after the precheck. So
+ * a branch with ranges at explicit revisions gets a revision guard: a nested transaction that counts one key at the
+ * lowest and the highest of those revisions. etcd keeps nested ranges, so the guard fails if a removed range would.
  */
 export function withRevisionGuards(txn: TxnRequest): TxnRequest {
   if (!hasOp(txn, readsAtRevision)) return txn;

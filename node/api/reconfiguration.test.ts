@@ -23,7 +23,7 @@ function errorOf(
   return new Reconfiguration(options).checkAdd({ isLearner });
 }
 
-test("adds a voter or learner only if the cluster keeps its quorum should the new member never start, as in etcd", () => {
+test("adds a voter or learner only if the cluster would keep its quorum with the new member down, as in etcd", () => {
   for (const isLearner of [false, true]) {
     const rejected = [
       { voters: 1, down: 0 },

@@ -19,7 +19,7 @@ export interface ReconfigurationOptions {
   readonly replica: Replica;
   readonly nowMs: () => number;
   readonly isStrict: boolean;
-  /** True if a new learner also needs one voter more than the quorum, as with etcd. */
+  /** True if the quorum check for a new learner counts the learner as a voter that is down, as etcd does. */
   readonly isStrictWithLearners: boolean;
 }
 

@@ -5,8 +5,8 @@ import type { SnapshotSource } from "../core/replica/snapshot/snapshot-source.ts
 
 export interface SnapshotFiles {
   /**
-   * Starts the file for the content of the source, which was flushed and stays open. Resolves when the size of the file
-   * is known, or with undefined if the call was cancelled meanwhile. Rejects when the store cannot be read.
+   * Opens the snapshot file for a source that has been flushed and stays open. Resolves when the size of the file is
+   * known, or with undefined if the call was cancelled meanwhile. Rejects when the store cannot be read.
    */
   open(
     source: Pick<SnapshotSource, "small" | "keyEnd">,

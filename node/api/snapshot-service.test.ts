@@ -87,7 +87,7 @@ test("aborts a snapshot whose client reads nothing for 60 s", async () => {
   assert.equal(clock.timers.size, 0);
 });
 
-test("aborts a snapshot whose client reads one chunk every 10 s only while a compaction is waiting", async () => {
+test("aborts a slow snapshot client (one chunk every 10 s) only if a compaction is waiting", async () => {
   const { service, clock, compaction, open } = setUp({ pieces: [new Uint8Array(1000 * chunkBytes)] });
   let nowMs = 0;
   clock.nowMs = () => nowMs;

@@ -1,6 +1,6 @@
 // The Snapshot RPC: sends the whole store as an etcd snapshot file in chunks, followed by the file's SHA-256.
 //
-// The file is built while it is sent, as fast as the client reads it. Compactions do not remove records until then.
+// The file is built while it is sent, as fast as the client reads it. Compactions remove no records in the meantime.
 
 import type { SnapshotSource } from "../core/replica/snapshot/snapshot-source.ts";
 import type { Logger } from "../lib/log.ts";
@@ -16,7 +16,7 @@ import type { MemberApi } from "./member-api.ts";
 import { openSnapshot } from "./open-snapshot.ts";
 import type { SnapshotFile, SnapshotFiles } from "./snapshot-port.ts";
 
-/** etcd's chunks have 32 KiB, but Go's gRPC client clears a 1 MiB buffer for every message above that size. */
+/** Larger than etcd's 32 KiB chunks, because Go's gRPC client clears a 1 MiB buffer for every message above 32 KiB. */
 export const chunkBytes = 256 * 1024;
 /** The maximum number of concurrent snapshots. Each needs a thread. */
 const runningMax = 4;
@@ -88,7 +88,7 @@ export class SnapshotService {
       const text = `etcdserver: the client took ${amount} of the snapshot for ${stallSeconds}s`;
       call.abort(new ApiError("Aborted", text));
     };
-    // Only the time spent at a yield is the client's delay. The rest is the member's.
+    // Only the time spent at a `yield` counts against the client. The remaining time is the member's own work.
     let period = { start: 0, waitedMs: 0 };
     // The transports encode a response before they ask for the next one, so the memory of a block can be reused.
     for (let block = await file.next(); block !== undefined; block = await file.next(true)) {

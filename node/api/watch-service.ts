@@ -102,7 +102,7 @@ export class WatchService {
     }
   }
 
-  /** Returns the beginning of a message with the events of the response: all fields but `events`, which is the last. */
+  /** Encodes the first piece of a large message: every field except `events`, which comes last on the wire. */
   #firstPiece(response: WatchResponse): MessagePiece {
     const isWhole = response.totalBytes > 0;
     const fragment = response.fragment && !isWhole;
@@ -111,7 +111,7 @@ export class WatchService {
     return new MessagePiece(bytes, { offset: 0, messageBytes: bytes.length + eventBytes });
   }
 
-  /** etcd's Go client does not pass a cancel reason on, so an operator would not learn of it otherwise. */
+  /** Logs the cancel reason, because etcd's Go client does not expose it and an administrator would never see it. */
   #logTooLarge({ watchId, cancelReason }: WatchResponse, { peer }: Call): void {
     const fields = { "watch-id": String(watchId), remote: peer?.address, reason: cancelReason };
     this.#api.options.log.warn("canceled a watch", fields);
@@ -190,7 +190,7 @@ export class WatchService {
   }
 }
 
-/** Clients open a new stream after this code, and resume each watch after its last complete response. */
+/** Returns an Unavailable error. Clients then open a new stream and resume each watch after its last whole response. */
 function interrupted({ compactRevision }: WatchResponse): ApiError {
   return new ApiError(
     "Unavailable",
@@ -198,7 +198,7 @@ function interrupted({ compactRevision }: WatchResponse): ApiError {
   );
 }
 
-/** Only these reasons are sent to the client. As in etcd, any other one is reported as a missing permission. */
+/** Only these errors are sent to the client as they are. As in etcd, any other error becomes "permission denied". */
 const exposedErrors = [apiErrors.invalidAuthToken, apiErrors.authOldRevision, apiErrors.userEmpty] as const;
 
 /** Wakes the sender when a response is ready, and the request reader when a response was sent. */

@@ -76,7 +76,7 @@ for (const [name, held, granted, expected, entries] of [
   ["widening takes one entry and adds a duplicate, as in etcd", [READ], READWRITE, [READ, READWRITE], 1],
   ["an unchanged grant takes one entry and adds a duplicate, as in etcd", [READ], READ, [READ, READ], 1],
 ] as const) {
-  test(`with another permission at the same key, ${name}`, async () => {
+  test(`when another permission starts at the same key, ${name}`, async () => {
     await addRoleWithDuplicates(name, held);
     const { appliedIndex } = member.api.replica;
     await grant(name, granted);

@@ -151,7 +151,7 @@ export class AuthService {
     request: AuthUserChangePasswordRequest,
     call: Call,
   ): Promise<AuthUserChangePasswordResponse> {
-    // A client that sends no password may send its own hash.
+    // A client may send a password hash instead of the password.
     const hashed =
       request.password === ""
         ? request
@@ -188,9 +188,9 @@ export class AuthService {
   }
 
   /**
-   * Grants a permission. A grant replaces only the first of the permissions that start at its key. Otherwise it adds a
-   * duplicate, and the old permission stays in effect. All members must apply entries as etcd does, so further entries
-   * revoke the duplicates and grant the permission again.
+   * Grants a permission. As in etcd, applying a grant updates only the first permission that starts at the same key. If
+   * that permission has another range end, the grant is added, possibly as a duplicate of a wider permission. In that
+   * case this method proposes two more entries, which revoke the duplicates and grant the permission again.
    */
   async roleGrantPermission(
     request: AuthRoleGrantPermissionRequest,
@@ -218,7 +218,7 @@ export class AuthService {
     const authRoleRevokePermission = { role: name, key: perm.key, rangeEnd: perm.rangeEnd };
     for (let attempt = 0; attempt < replaceAttemptsMax; attempt++) {
       await this.#api.propose({ authRoleRevokePermission }, "authChange", who).catch((error: Error) => {
-        // A concurrent request may have revoked it first.
+        // A concurrent request may have revoked the permission first.
         if (error.message !== apiErrors.permissionNotGranted.message) throw error;
       });
       await this.#api.propose({ authRoleGrantPermission: { name, perm } }, "authChange", who);

@@ -98,7 +98,7 @@ export class Callers {
   /** Throws ApiError if the caller lacks permission for a request that is served directly from this member's state. */
   require(request: Partial<InternalRaftRequest>, caller: Caller): Requester {
     const who = this.requirePermission(request, caller);
-    // A token from before a restore can have a revision above the store's, and would outlive a change of password.
+    // A token from before a restore can have an auth revision above the store's, and would survive a password change.
     if (request.range !== undefined || request.txn !== undefined) this.requireUnchanged(who);
     return who;
   }

@@ -90,7 +90,7 @@ test("a large request is not overtaken by later ones that would fit", async () =
   assert.deepEqual([admission.budgets.encoded.bytes, clock.timers.size], [0, 0]);
 });
 
-test("small requests bypass the queue by using the reserve, and do not delay queued requests", async () => {
+test("small requests bypass the queue by using their reserved memory, and do not delay queued requests", async () => {
   const { send, after } = harness({ reserveBytes: 8 * mebibyte });
   const requests = [send(150), send(160), send(5), send(5)];
   assert.equal(await after(0, ...requests), "sending waiting sending waiting");
@@ -110,7 +110,7 @@ for (const [bytesPerSecond, expected] of [
   [50_000, "evicted sending"],
   [250_000, "sending waiting"],
 ] as const) {
-  test(`while one client reads 90 MiB at ${bytesPerSecond} bytes/s and another waits, their states become: ${expected}`, async () => {
+  test(`when a client reads 90 MiB at ${bytesPerSecond} bytes/s and a second request waits, the two end up as: ${expected}`, async () => {
     const { send, after } = harness();
     const requests = [send(90), send(90)] as const;
     requests[0].readBytesPerSecond = bytesPerSecond;

@@ -47,9 +47,9 @@ type Client = ClientConnection | Call;
 
 /** The memory overhead of a queued call, in addition to its request. */
 const callBytes = 1024;
-/** Waiting requests are decoded and can take many times their size, so the queue stays well below the budget. */
+/** The queue's size limit is well below the budget, because a decoded request can take many times its encoded size. */
 const queueBytes = { min: 8 * 1024 * 1024, max: 32 * 1024 * 1024 } as const;
-/** How long a response may be stalled while other clients wait, and while only its own connection does. */
+/** How long a stalled response may block other connections, or only its own connection, before it is evicted. */
 const stallSeconds = { others: 5, own: 30 } as const;
 
 export class Admission {
@@ -60,7 +60,7 @@ export class Admission {
   /** In round-robin order. No lane is empty. */
   readonly #lanes = new Map<Client, Lane>();
   #queueBytes = 0;
-  /** The request being attempted. Only one runs at a time, because only its response shows how much memory is left. */
+  /** The queued request that is running. Only one runs at a time, because its response size is not known in advance. */
   #serving: Waiter | undefined;
 
   constructor(budgets: ResponseBudgets, { clock, log }: { readonly clock: Clock; readonly log: Logger }) {
@@ -83,7 +83,7 @@ export class Admission {
     });
   }
 
-  /** Queues the request until it is next and `fits`. Fails it with "too many requests" if the queue is full. */
+  /** Queues the request until its turn comes and `fits` returns true. A full queue fails it with "too many requests". */
   enqueue<Response>(work: Retryable<Response>, reply: Reply<Response>, fits = always): void {
     const { call } = work;
     const lane = this.#lanes.get(clientOf(call)) ?? { waiters: new Set(), bytes: 0 };

@@ -1,5 +1,5 @@
-// Snapshots and hashes of the whole store pause a compaction while they run. If they kept overlapping, it would never
-// finish. So a compaction that was already paused has priority, and new snapshots and hashes wait for it.
+// Snapshots and hashes of the whole store pause a compaction while they run. If they kept overlapping, the compaction
+// would never finish. So new snapshots and hashes wait for a compaction that has already been paused.
 
 import type { Call } from "../call.ts";
 import { apiError } from "../errors.ts";

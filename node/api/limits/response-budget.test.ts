@@ -21,7 +21,7 @@ test("the total size of responses is limited to the pool, and released memory ca
   assert.equal(budget.bytes, 0);
 });
 
-test("a response that is alone may exceed the pool, up to a limit that the error names", () => {
+test("a single response may exceed the pool size, up to a limit that the error message reports", () => {
   const budget = new ResponseBudget({ poolBytes: 100, loneBytesMax: 2_000, reserveBytes: 0 });
   const alone = budget.open(all);
   alone.resize(1_000);
@@ -30,7 +30,7 @@ test("a response that is alone may exceed the pool, up to a limit that the error
   assert.throws(() => alone.resize(2_001), { code: "ResourceExhausted", message: /more than 2000 bytes/ });
 });
 
-test("small responses use the reserve, and neither wait for an oversized response nor block its growth", () => {
+test("small responses use their reserved memory, and neither wait for an oversized response nor block its growth", () => {
   const budget = new ResponseBudget({ poolBytes: 100, loneBytesMax: 1_000, reserveBytes: 10 });
   const [large, small] = [budget.open(all), budget.open(() => "reserve")];
   large.resize(5);
@@ -44,7 +44,7 @@ test("small responses use the reserve, and neither wait for an oversized respons
   assert.equal(budget.bytes, 0);
 });
 
-test("the response to an applied write may overdraw the pool, but not without limit", () => {
+test("the response to an applied write may exceed the pool size, but only up to a limit", () => {
   const mebibyte = 1 << 20;
   const budget = new ResponseBudget({ poolBytes: mebibyte, loneBytesMax: 3 * mebibyte, reserveBytes: 0 });
   budget.open(all).resize(mebibyte);

@@ -34,7 +34,7 @@ export interface Reservation {
    * response can never fit. The response must then be dropped.
    */
   resize(bytes: number): void;
-  /** Sets the size of a response that cannot wait, because its write was applied. Returns false if it must be dropped. */
+  /** Like `resize`, for an applied write, which cannot wait. Returns false if the response must be dropped. */
   overdraw(bytes: number): boolean;
   release(): void;
 }
@@ -124,7 +124,7 @@ export class ResponseBudget {
 
 /** The request has to wait for memory. If it cannot be queued, the client receives "too many requests". */
 export class OverBudget extends ApiError {
-  /** Returns true if the size that the response had reached fits now. The complete response may need more. */
+  /** Returns true once the budget has space for the part of the response that was read. The rest may need more. */
   readonly fits: () => boolean;
 
   constructor(budget: ResponseBudget, bytes: number) {

@@ -41,7 +41,7 @@ export class ResponseSize {
   readonly #view: FixedView;
   readonly #ops: readonly SizedOp[];
   #next = 0;
-  /** The puts before the next operation. */
+  /** The transaction's puts that precede the next operation. */
   readonly #puts: PutRequest[] = [];
   #job: RangeJob | undefined;
   #bytes = 0;

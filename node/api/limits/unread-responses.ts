@@ -28,7 +28,7 @@ interface Unread<Client> {
   readBytes: number;
 }
 
-/** The least that counts as progress. Otherwise a client could hold memory forever by reading a few bytes at a time. */
+/** The minimum read that counts as progress, so that a client cannot hold memory forever by reading very slowly. */
 const progressMin = { bytes: 64 * 1024, share: 0.01 } as const;
 
 export class UnreadResponses<Client> {

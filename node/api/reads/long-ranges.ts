@@ -1,6 +1,6 @@
 // Reads ranges that take more than one slice. Requests for the same range at the same revision share one response while
-// it is being read or sent. So however many clients list a prefix concurrently, it is read and held in memory only
-// once. Such requests rarely arrive at the same instant, so the last response is cached briefly unless it is large.
+// it is being read or sent. So however many clients list a prefix concurrently, the prefix is read and held in memory
+// only once. Such requests rarely arrive together, so the last response is cached briefly unless it is large.
 
 import type { RangeJob, SliceLimits } from "../../core/mvcc/range/range.ts";
 import { equalBytes } from "../../lib/bytes.ts";
@@ -21,7 +21,7 @@ export interface Subscriber {
 
 const cacheMs = 1000;
 const smallSlice: SliceLimits = { recordsMax: 100, bytesMax: 64 * 1024 };
-/** Smaller slices while writes are running: a write takes 2 or 3 event loop iterations, and waits for a slice in each. */
+/** Slices are smaller during writes, because a write waits for one slice in each of its 2 or 3 event loop iterations. */
 const sliceDuringWrites: SliceLimits = { recordsMax: 400, bytesMax: 384 * 1024 };
 /** Slices return to their full size after this many slices without a write. */
 const quietSlicesMin = 16;
@@ -246,7 +246,7 @@ export class LongRange {
   }
 }
 
-/** Wraps `fn` so that it runs once and is then dropped. Otherwise a queued request would retain the data it had read. */
+/** Wraps `fn` so that it runs once and is then released. Otherwise its closure would keep the read data in memory. */
 function once(fn: (() => void) | undefined): () => void {
   return () => {
     const due = fn;

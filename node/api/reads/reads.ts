@@ -233,7 +233,7 @@ export class Reads {
     if (!job.isDone) this.#respondShared(this.#longRanges.read(job, request), read, who);
   }
 
-  /** Triggers minor GCs: many requests may drop a large response in one event loop iteration, where V8 collects nothing. */
+  /** Admits a response. Dropped responses trigger minor GCs, since V8 lets them pile up within an event loop iteration. */
   #admitWhole(call: Call, bytes: number): (() => void) | undefined {
     try {
       return this.#admission.admitWhole(call, bytes);

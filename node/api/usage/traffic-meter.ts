@@ -51,7 +51,7 @@ const keyOfPath: ReadonlyMap<string, KeyOf> = new Map<string, KeyOf>([
 export class TrafficMeter implements TrafficPort {
   readonly #usage: RecentUsage;
   readonly #callers: Callers;
-  /** A stream can outlive its token, and reading a token extends its life. So a stream's user is looked up once. */
+  /** A stream's user is looked up once: the stream can outlive its token, and each lookup resets the token's TTL. */
   readonly #streamClients = new WeakMap<Call, StreamClient>();
 
   constructor(usage: RecentUsage, callers: Callers) {

@@ -28,11 +28,11 @@ import { topOf } from "./top.ts";
 
 const pageLimits = { usual: 100, max: 1000 };
 const largestKeysMax = 20;
-/** Key bytes per list. Two lists, each ending with a key of the default maximum size, nearly fit gRPC's 4 MiB limit. */
+/** The key bytes per result list. A list may exceed this by one key; two such lists nearly fit gRPC's 4 MiB limit. */
 const keyBytesMax = 256 * 1024;
 /** Searching this many entries takes a few tenths of a second. */
 const searchEntriesMax = 250_000;
-/** The records of a page are scattered over the store, so each can cost a page read. */
+/** The most versions measured for one response. Their records are scattered, so each can cost a disk read. */
 const pageVersionsMax = 25_000;
 /** Matching the longest pattern with a key of a megabyte takes some tens of milliseconds. */
 const patternBytesMax = 256;
@@ -108,7 +108,7 @@ export class UsageService {
   async top(request: TopRequest, call: Call): Promise<TopResponse> {
     const limit = limitOf(request.limit, topLimits);
     const { callers, replica, options } = this.#api;
-    // Merging full tables takes a few milliseconds, so concurrent requests are limited and yield first.
+    // Merging the usage counters can take a few milliseconds, so concurrent requests are limited and yield first.
     const release = await this.#otherSlots.take(call);
     try {
       await this.#api.yieldToLoop();

@@ -95,7 +95,7 @@ test("spreads the permission check of a large lease over several event loop iter
   assert.ok(turns >= 3, `${turns} turns`);
 });
 
-test("the sliced check of a large lease finds a forbidden key at any position", () => {
+test("the incremental permission check of a large lease finds a forbidden key at any position", () => {
   for (const foreignAt of [undefined, 0, 1500, 2999]) {
     const harness = new Harness();
     for (let i = 0; i < 3000; i++) {

@@ -1,7 +1,7 @@
 // Authorizes requests. This is the only place that maps a request to the keys it touches and the permissions it needs,
 // both for applied entries and for reads that bypass the Raft log. It looks only at the request itself, in the form in
-// which it will be executed. api/auth/access-rules.ts has the rules for RPCs that are not entries. The matrix of all
-// RPCs there tests both.
+// which it will be executed. api/auth/access-rules.ts has the rules for RPCs that are not entries. One test covers both
+// files by calling every RPC as every kind of client.
 
 import { type LeaseId, noLease } from "../../lib/ids.ts";
 import type {
@@ -19,7 +19,7 @@ import type { Members } from "../membership/members.ts";
 type Operation = Exclude<keyof InternalRaftRequest, "ID" | "header">;
 type Request = Partial<Pick<InternalRaftRequest, Operation>>;
 
-/** Operations that require root. A user who can change users and roles could become root, and their names are private. */
+/** Operations that require root: changing users or roles could grant root, and user and role names are private. */
 const rootOperations: readonly Operation[] = [
   "authEnable",
   "authDisable",
@@ -48,8 +48,8 @@ export class Access {
   readonly #lessor: Lessor;
   readonly #members: Pick<Members, "isAt37">;
   /**
-   * The position up to which a user's permission on a lease's keys has been verified, by user, action, lease and auth
-   * revision. New keys are attached after that position, so each key of a large lease is checked only once.
+   * Caches how far a lease's key list has been checked for permission, by user, action, lease and auth revision. New
+   * keys are attached at the end of the list, so each key of a large lease is checked only once.
    */
   readonly #checked = new Map<string, Uint8Array>();
 

@@ -83,7 +83,7 @@ test("a plain put checks its lease first, while a put in a transaction checks it
   assert.equal(rejectionOf(apply({ txn: codecs.TxnRequest.create({ success }) })), "keyNotFound");
 });
 
-test("a transaction that cannot run as a whole changes nothing", () => {
+test("a transaction changes nothing if one of its operations is rejected", () => {
   const { apply, store, read } = setup();
   apply({ put: putOf("a", "1") });
   const cases: readonly [RequestOp, string][] = [
@@ -305,7 +305,7 @@ test("read-only entries and etcd's DowngradeVersionTest entry change nothing", (
   assert.equal(store.currentRevision, 1);
 });
 
-test("requests that read large values yield after a few values", () => {
+test("requests that read large values yield to the event loop after a few values", () => {
   const value = "v".repeat(600_000);
   const all = { key: utf8("k"), rangeEnd: utf8("l") };
   const requests: Partial<InternalRaftRequest>[] = [

@@ -31,14 +31,14 @@ const attributes = v2({
   Val: '{"name":"a","clientURLs":["http://127.0.0.1:2379"]}',
 });
 
-test("a put is read with its request id", () => {
+test("decodes a put with its request ID", () => {
   const put = codecs.PutRequest.create({ key: utf8("k"), value: utf8("v") });
   const request = read(encode({ put }));
   assert.deepEqual([request.idLow, request.idHigh], [7, 0]);
   assert.equal(textOf(request.put?.key ?? utf8("")), "k");
 });
 
-test("decodes the v2 requests in which 3.5 members publish attributes and version, bare or wrapped", () => {
+test("decodes the v2 requests with which 3.5 members publish attributes and version, with or without an InternalRaftRequest wrapper", () => {
   for (const data of [codecs.Request.encode(attributes), encode({ v2: attributes })]) {
     const request = read(data);
     assert.deepEqual([request.idLow, request.idHigh], [9, 0]);
@@ -128,7 +128,7 @@ test("an enabled downgrade must have a valid target version", () => {
   assert.equal(fatalMessageOf(encode({ downgradeInfoSet: { enabled: true, ver: "3.5.0" } })), "read");
 });
 
-test("the entry that etcd's own tests inject is read", () => {
+test("decodes the entry that etcd's own tests inject", () => {
   assert.equal(
     fatalMessageOf(encode({ downgradeVersionTest: codecs.DowngradeVersionTestRequest.create() })),
     "read",

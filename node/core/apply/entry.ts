@@ -25,8 +25,8 @@ const v2VersionPath = "/0/version";
 export type ReadEntry = EntryHead & Partial<InternalRaftRequest>;
 
 /**
- * Decodes a normal entry that is not empty. Throws FatalError UNKNOWN_ENTRY, which names what is unknown and where.
- * This runs for every entry, so for a put or a transaction it creates no other objects.
+ * Decodes a non-empty EntryNormal. Throws FatalError UNKNOWN_ENTRY with the unknown part and the entry's index. This
+ * runs for every entry, so a put or a transaction is decoded without intermediate objects.
  */
 export function readEntry(entry: Pick<Entry, "index" | "data">): ReadEntry {
   const { index, data } = entry;
@@ -81,9 +81,9 @@ function orUndefined<T>(decode: (bytes: Uint8Array) => T, data: Uint8Array): T |
 }
 
 /**
- * Converts a request for the v2 store. Two kinds concern the cluster. The others come from v2 clients and health checks
- * of a 3.5 member with --enable-v2. They cannot change the v3 store, so they stay as they are, and applying them does
- * nothing.
+ * Converts a request for the v2 store. Only member attributes and the cluster version have a v3 equivalent. Other
+ * requests come from v2 clients and health checks of a 3.5 member with --enable-v2. They cannot change the v3 store, so
+ * they stay as they are, and applying them does nothing.
  */
 function fromV2(v2: Request): InternalRaftRequest {
   const { ID, Method, Path, Val } = v2;

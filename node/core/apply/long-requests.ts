@@ -67,14 +67,14 @@ export interface LongRequestsParts {
 /** A request's events stay in memory for this many event loop iterations. After that, watchers read them from history. */
 const bufferedTurnsMax = 2;
 /**
- * A lease's keys are deleted in key order but stored in revision order, so they are sorted in batches. A batch is at
- * most this many iterations' budget of keys, and at most `sortedBytesMax`. Each batch rereads all remaining keys.
+ * A lease's keys are deleted in key order but stored in revision order, so they are sorted in batches. A batch has at
+ * most this many times `recordsMax` keys, and at most `sortedBytesMax` bytes. Each batch rereads all remaining keys.
  */
 const sortBatchTurns = 20;
 const sortedBytesMax = 4 * 1024 * 1024;
 /**
- * The keys of a lease are read at most this many times. For a larger lease, the revocation walks the index, which is
- * already in key order, but also has all other keys.
+ * The limit on sort batches, and so on rereads of a lease's keys. A larger lease is revoked by scanning the key index,
+ * which is already in key order but also contains every other key of the store.
  */
 const leaseReadsMax = 10;
 /** A transaction with more operations and compares than this may take too long for one event loop iteration. */
@@ -324,8 +324,8 @@ export class LongRequests {
   ): Generator<undefined, OutgoingResponseOp, undefined> {
     const job = txn.startRange(request);
     yield* this.#inSlices(txn, step, {
-      // A range keeps counting after its limit, and sorts after its scan. So every slice but the last is charged the
-      // whole budget.
+      // The work of a slice is unknown, because a range also counts and sorts keys that it does not return. So every
+      // slice but the last is charged the whole budget.
       get touched() {
         return job.isDone ? job.result().kvs.length : Number.POSITIVE_INFINITY;
       },
@@ -366,7 +366,7 @@ export class LongRequests {
     }
   }
 
-  /** Counts one record that was read before anything was written. */
+  /** Charges the budget for one record that was read before the first write, and yields first if the budget is spent. */
   *#spend(): Generator<undefined, void, undefined> {
     const { budget } = this.#parts;
     if (budget.isSpent) yield;
@@ -383,7 +383,7 @@ export class LongRequests {
     }
   }
 
-  /** Prepares to yield: stores the transaction's progress, and drops its buffered events if it has run for long. */
+  /** Prepares to yield: stores the transaction's progress and, after a few slices, drops its buffered watch events. */
   #pause(txn: WriteTxn | undefined, steps: number): undefined {
     // Watchers are only notified of a request that creates a revision.
     if (txn === undefined || txn.changes === 0) return;

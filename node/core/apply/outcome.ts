@@ -1,5 +1,5 @@
-// The outcome of applying an entry. Every member computes the same one, but only the member that got the request from a
-// client sends the response.
+// The outcome of applying an entry. Every member computes the same outcome, but only the member that got the request
+// from a client sends the response.
 
 import type { LeaseId } from "../../lib/ids.ts";
 import type {

@@ -11,7 +11,7 @@ export function returnsFewRecords(request: TxnRequest, countMax: number): boolea
   return recordsLeft(request, countMax) >= 0;
 }
 
-/** Returns how many further records the response may hold, or a number below zero when it may hold more. */
+/** Returns `countMax` minus the most records that the response can hold. A negative result means too many records. */
 function recordsLeft({ success, failure }: TxnRequest, countMax: number): number {
   let left = countMax;
   for (const ops of [success, failure]) {

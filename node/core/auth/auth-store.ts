@@ -77,7 +77,7 @@ export class AuthStore {
   restored(): void {
     this.#isEnabled = this.records.isEnabled;
     this.#revision = this.records.revision;
-    // The revision is part of the hash over everything, so a store without one starts at 1 as in etcd.
+    // The Hash RPC covers the auth revision, so a new store must start at auth revision 1, as in etcd.
     if (this.#revision === 0) this.#bumpRevision();
     this.#cache.clear();
   }
@@ -277,7 +277,7 @@ export class AuthStore {
     const role = this.records.role(name);
     if (role === undefined) return "roleNotFound";
     const permissions = [...role.keyPermission];
-    // As in etcd, only the first of several ranges that start at the same key is compared.
+    // As in etcd, the grant is compared only with the first permission that starts at the same key.
     const position = permissions.findIndex(({ key }) => compareBytes(key, perm.key) >= 0);
     const known = permissions[position];
     if (known !== undefined && isSameRange(known, perm)) {

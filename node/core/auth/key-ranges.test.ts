@@ -39,7 +39,7 @@ test("a grant covers exactly its key range", () => {
   assert.ok(!new KeyRanges([]).covers(utf8("a"), emptyBytes));
 });
 
-test("a range that ends before it starts is covered when its first key is", () => {
+test("a range whose end is below its start is permitted if its start key is permitted", () => {
   for (const granted of [named("b", "d"), named("b", fromKey)]) {
     assert.ok(covers([granted], "b", "a") && covers([granted], "c", "a") && covers([granted], "c", "b"));
     assert.ok(!covers([granted], "a", "A"));
@@ -53,7 +53,7 @@ test("adjacent grants cover a request together, but grants with a gap do not", (
   assert.ok(!covers([named("a", "b"), named("b\0", "e")], "a", "e"));
 });
 
-test("a range is covered when every key in it is", () => {
+test("a range is permitted when every key in it is permitted", () => {
   const random = new SeededRandom(3);
   const letters = "abcdefgh";
   const draw = (): NamedRange => {

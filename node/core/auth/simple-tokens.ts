@@ -20,7 +20,7 @@ export class SimpleTokens {
    * stays bounded without a full scan.
    */
   readonly #sessions = new Map<string, Session>();
-  /** The most recently used token, which need not be moved. Clients send bursts, and a move costs 10% of a read. */
+  /** The most recently used token. It is not moved in the map again, because each move adds 10% to the cost of a read. */
   #newest: Session | undefined;
 
   constructor(options: SimpleTokensOptions) {

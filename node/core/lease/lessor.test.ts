@@ -36,7 +36,7 @@ function keysOf(lessor: Lessor, id: LeaseId): string[] {
 const one = leaseId(1);
 const two = leaseId(2);
 
-test("grants are checked and their TTL is raised to the minimum", () => {
+test("validates grants, and raises a short TTL to the minimum", () => {
   const table = [
     { id: 1n, ttl: 10, outcome: { ok: true, ttlSeconds: 10 } },
     { id: 1n, ttl: 0, outcome: { ok: true, ttlSeconds: 2 } },
@@ -74,7 +74,7 @@ test("leases are stored in etcd's encoding", () => {
   assert.deepEqual(stored, Uint8Array.of(0x08, 0xac, 0x02, 0x10, 0xd8, 0x04, 0x18, 0x05));
 });
 
-test("lease records survive the round trip, whatever the id", () => {
+test("lease records survive an encoding round trip for any lease ID", () => {
   for (const id of [1n, -1n, -(2n ** 63n), 2n ** 63n - 1n]) {
     const record = { id: leaseId(id), ttlSeconds: 9_000_000_000, remainingTtlSeconds: 0 };
     assert.deepEqual(decodeLease(encodeLease(record)), record);
@@ -93,7 +93,7 @@ test("lists attached keys in revision order, and revoking removes the lease", ()
   assert.deepEqual(lessor.expired(1e9, 10), []);
 });
 
-test("a lease without keys has none to revoke", () => {
+test("a new lease has no attached keys", () => {
   const { lessor } = setup();
   lessor.grant(one, 10, 0);
   assert.deepEqual(lessor.keysOf(one), []);
@@ -223,7 +223,7 @@ test("a rejected renewal reports its reason", () => {
   assert.deepEqual(lessor.renew(one, 10_000), { ok: false, reason: "not found" });
 });
 
-test("an expired lease is reported again until it is revoked", () => {
+test("an expired lease is reported as expired repeatedly until it is revoked", () => {
   const { lessor } = setup({ expiredRetryMs: 3_000 });
   lessor.grant(one, 10, 0);
   assert.deepEqual(lessor.expired(10_000, 10), [one]);
@@ -245,7 +245,7 @@ test("reports expired leases in expiry order, up to the requested count", () => 
   );
 });
 
-test("a demoted lessor expires nothing, even leases that it reported before", () => {
+test("a demoted lessor expires no lease, not even a lease that it had already reported as expired", () => {
   const { lessor } = setup();
   lessor.grant(one, 10, 0);
   assert.deepEqual(lessor.expired(10_000, 10), [one]);
@@ -310,7 +310,7 @@ test("checkpoints record the remaining TTL of long leases once per interval", ()
   assert.deepEqual(lessor.checkpointsDue(1_300_000), [], "less than an interval is left");
 });
 
-test("a renewal shortens a deadline that a promotion had extended", () => {
+test("a renewal removes the extra time that a leader change had added to the deadline", () => {
   const { lessor } = setup({ isPrimary: false });
   lessor.grant(one, 10, 0);
   lessor.promote(0, 5_000);

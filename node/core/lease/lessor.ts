@@ -268,10 +268,7 @@ export class Lessor {
     }
   }
 
-  /**
-   * Says whether the lease has expired. Always false unless this lessor is the primary, even for a lease that it
-   * reported before.
-   */
+  /** Says whether the lease has expired. Always false after a demotion, even for a lease that `expired` has returned. */
   isExpired(id: LeaseId, memberNowMs: number): boolean {
     const lease = this.#leases.get(id);
     return lease !== undefined && lease.expiryMs <= this.clock.at(memberNowMs);
@@ -295,8 +292,8 @@ export class Lessor {
   }
 
   /**
-   * Applies a checkpoint. Returns false if the lease is gone. `isPersisted` depends on cluster version and flag, and is
-   * the same on all members.
+   * Applies a checkpoint. Returns false if the lease no longer exists. `isPersisted` depends on the cluster version and
+   * on a flag, and is the same on all members.
    */
   applyCheckpoint({ id, remainingTtlSeconds }: LeaseCheckpoint, isPersisted: boolean): boolean {
     const lease = this.#leases.get(id);

@@ -14,7 +14,7 @@ export class LowestKeys {
   readonly #limits: LowestKeysLimits;
   #kept: SortKey[] = [];
   #keptBytes = 0;
-  /** Keys at or above this bound cannot be among the lowest. */
+  /** Keys at or above this key are dropped, because they cannot be among the lowest. */
   #end: SortKey | undefined;
   #count = 0;
 

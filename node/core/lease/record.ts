@@ -41,7 +41,7 @@ export function attachmentKey(id: LeaseId, revision: Uint8Array): Uint8Array {
   return key;
 }
 
-/** The reverse of `attachmentKey`. The revision is a view of the key. */
+/** The inverse of `attachmentKey`. The returned revision shares its memory with `key`. */
 export function partsOfAttachmentKey(key: Uint8Array): {
   readonly id: LeaseId;
   readonly revision: Uint8Array;

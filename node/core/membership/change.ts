@@ -10,7 +10,7 @@ import { decodeMember, encodeMember, type Member } from "./member.ts";
 import type { Members } from "./members.ts";
 
 export type MembershipChange =
-  /** `learnersMax` is the proposer's `--max-learners`. Entries of etcd and of 0.1.0 do not carry it. */
+  /** `learnersMax` is the proposer's `--max-learners`. Entries from etcd and from etcdlike 0.1.0 do not carry it. */
   | { readonly kind: "add"; readonly member: Member; readonly learnersMax?: number }
   | { readonly kind: "promote"; readonly id: NodeId }
   | { readonly kind: "remove"; readonly id: NodeId }
@@ -78,7 +78,7 @@ export function confChangeOf(change: MembershipChange, id: bigint): ConfChange {
     case "add": {
       const { member, learnersMax } = change;
       const type = member.isLearner ? "ConfChangeAddLearnerNode" : "ConfChangeAddNode";
-      // etcd ignores a field that it does not know.
+      // etcd members ignore the additional field `maxLearners`.
       const limit = learnersMax === undefined ? "" : `,"maxLearners":${learnersMax}`;
       return { id, type, nodeId: member.id, context: contextOf(member, limit) };
     }
@@ -104,7 +104,7 @@ export function confChangeOf(change: MembershipChange, id: bigint): ConfChange {
   }
 }
 
-/** Decodes what `confChangeOf` and etcd write. Throws an Error with the context when it is not a member. */
+/** Decodes a ConfChange from `confChangeOf` or from etcd. Throws an Error that quotes the context if it is invalid. */
 export function changeOf({ type, nodeId, context }: ConfChange): MembershipChange {
   if (type === "ConfChangeRemoveNode") return { kind: "remove", id: nodeId };
   const { isPromote, ...member } = decodeMember(textOf(context));

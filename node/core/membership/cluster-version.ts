@@ -34,7 +34,7 @@ export function compareVersions(a: ClusterVersion, b: ClusterVersion): number {
   return a.major - b.major || a.minor - b.minor;
 }
 
-/** Says whether the store of a cluster at this version records its storage version. Those of 3.5 do not. */
+/** Says whether a store at this cluster version records its storage version. A 3.5 store does not. */
 export function hasStorageVersion(clusterVersion: string | undefined): boolean {
   return (
     clusterVersion === undefined || compareVersions(versionOf(clusterVersion), { major: 3, minor: 6 }) >= 0

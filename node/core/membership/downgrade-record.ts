@@ -9,7 +9,7 @@ export function encodeDowngrade(downgrade: Downgrade): string {
   return `{"target-version":${jsonString(target)},"enabled":${downgrade.isEnabled}}`;
 }
 
-/** Throws an Error with the text when the text is not a downgrade. */
+/** Decodes a stored downgrade. Throws an Error that quotes the text if it is invalid. */
 export function decodeDowngrade(text: string): Downgrade {
   const value: unknown = JSON.parse(text);
   const fields = (typeof value === "object" && value !== null ? value : {}) as Readonly<

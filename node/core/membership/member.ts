@@ -43,7 +43,7 @@ export function encodeAttributes(attributes: MemberAttributes): string {
   return `{${fields.join(",")}}`;
 }
 
-/** Decodes what `encodeAttributes` writes. Throws an Error with the text when it is something else. */
+/** Decodes what `encodeAttributes` writes. Throws an Error that quotes the text if it is invalid. */
 export function decodeAttributes(text: string): MemberAttributes {
   const raw: unknown = parseLossless(text);
   if (typeof raw !== "object" || raw === null) throw notAMember(text, "an object");
@@ -56,10 +56,7 @@ export interface MemberChange extends Member {
   readonly isPromote: boolean;
 }
 
-/**
- * Decodes a member without loss: a JSON number above 2^53 keeps all its digits. Throws an Error with the text when it
- * is not a member.
- */
+/** Decodes a member, keeping all digits of an ID above 2^53. Throws an Error that quotes the text if it is invalid. */
 export function decodeMember(text: string): MemberChange {
   return memberOf(parseLossless(text), text);
 }
@@ -69,7 +66,7 @@ export function encodeMembers(members: readonly Member[]): string {
   return `[${members.map(encodeMember).join(",")}]`;
 }
 
-/** Decodes what `encodeMembers` writes. Throws an Error with the text when it is not a list of members. */
+/** Decodes what `encodeMembers` writes. Throws an Error that quotes the text if it is invalid. */
 export function decodeMembers(text: string): readonly Member[] {
   const raw = parseLossless(text);
   if (!Array.isArray(raw)) throw notAMember(text, "a list");

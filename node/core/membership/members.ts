@@ -1,5 +1,5 @@
-// Keeps the members and the version of the cluster. The store holds the membership, and this class has a copy of it in
-// memory. It does not know Raft, sockets or time. It is tested by tables beside this file.
+// Keeps the members and the version of the cluster. The store holds the membership, and this class caches it in memory.
+// It does not know Raft, sockets or time. It is covered by the table tests in this directory.
 
 import { assert } from "../../lib/assert.ts";
 import type { Backend } from "../../lib/backend.ts";

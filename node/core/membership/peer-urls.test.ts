@@ -8,7 +8,7 @@ test("peer URLs are trimmed and sorted, and their schemes are in lower case", ()
   assert.deepEqual(parsePeerUrls(given), stored);
 });
 
-test("one invalid URL, or none at all, makes the list invalid", () => {
+test("rejects an empty list of peer URLs, and a list with an invalid URL", () => {
   assert.equal(parsePeerUrls([]), undefined);
   for (const url of [
     "",

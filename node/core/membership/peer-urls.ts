@@ -17,7 +17,7 @@ export function parsePeerUrls(texts: readonly string[]): readonly string[] | und
 
 /** The host may be empty, or an IPv6 address with a zone. */
 const authority = String.raw`(?:[\w.~!$&'()*+,;=:%-]*@)?(?:\[[\da-fA-F:.]+(?:%25[\w.-]+)?\]|[\w.~!$&'()*+,;=-]*)`;
-/** It needs a port and must not have a path. */
+/** An http or https URL needs a port and must not have a path. */
 const tcpUrl = new RegExp(String.raw`^https?://${authority}:\d*(?:[?#][!-~]*)?$`);
 /** Everything after the scheme is the path of a socket file. */
 const unixUrl = new RegExp(

@@ -41,8 +41,8 @@ const neverCompacted: Revision = -1;
 /** The number of hashes that are kept, which is the same as in etcd. */
 const hashesMax = 10;
 /**
- * The number of older versions read per batch below a version that is kept. There is usually at most one; only an
- * interrupted compaction leaves more.
+ * The batch size for removing the versions that are older than a key's kept version. There is usually at most one such
+ * version; only an interrupted compaction leaves more.
  */
 const olderMax = 16;
 
@@ -164,7 +164,7 @@ export class Compaction {
       revision,
       scheduled: this.#scheduled,
     });
-    // A hash is only kept when all removals before it were complete.
+    // The compaction computes a hash only if the previous compaction has finished.
     const hashFrom = this.#computesHashes && this.#finished === this.#scheduled ? this.#scheduled : undefined;
     this.#scheduled = revision;
     this.#backend.put("meta", scheduledKey, revisionValue(revision));
@@ -208,7 +208,7 @@ export class Compaction {
             revision: target,
             isForCompaction: true,
           });
-    // Tombstones at exactly the revision of the last compaction still exist, so this one starts at that revision.
+    // The previous compaction kept the tombstones at exactly its revision, so this compaction starts at that revision.
     const from = Math.max(this.#finished, 0);
     return { target, from, hash, finishedHash: undefined, next: recordKey(from, 0, false), wasHeld: false };
   }

@@ -1,8 +1,8 @@
 // Computes the checksum for the Hash RPC: CRC-32C over all of etcd's buckets in name order, each as its name followed
 // by its keys and values. Three keys of `meta` are left out, because they differ between members with equal data.
 //
-// All buckets are read in slices. The buckets other than `key` come first, because their frozen reader buffers
-// concurrent changes in memory. Each bucket therefore has a separate checksum, and these are combined at the end.
+// All buckets are read in slices. The buckets other than `key` come first, because their point-in-time view uses memory
+// for each concurrent change. Each bucket therefore has a separate checksum, and these are combined at the end.
 
 import { assert, must } from "../../lib/assert.ts";
 import { type Backend, type Bucket, etcdBucketsByName } from "../../lib/backend.ts";

@@ -48,8 +48,8 @@ export class RecordImport {
   }
 
   /**
-   * Adds a record, and keeps both arrays. Throws an Error for a malformed record key, and a WireError for a value that
-   * is not a KeyValue.
+   * Adds a record, and retains `recordKey` and `value`. Throws an Error for a malformed record key, and a WireError for
+   * a value that is not a KeyValue.
    */
   add(recordKey: Uint8Array, value: Uint8Array): void {
     this.index(recordKey, value);

@@ -24,9 +24,7 @@ export function keyOfRecord(record: Uint8Array): Uint8Array {
   return new KeyValueScan(record).key;
 }
 
-/**
- * Returns the KeyValue in the event of a delete. It has a revision, while the tombstone's record holds only the key.
- */
+/** Returns the KeyValue for a delete event. Unlike the stored tombstone, it includes the mod revision. */
 export function deleteEventKv(key: Uint8Array, modRevision: Revision): Uint8Array {
   return encodeKeyValue({
     key,

@@ -6,7 +6,7 @@ import { emptyBytes, successor } from "../../lib/bytes.ts";
 import { etcdRecordsOf } from "../../lib/named-records.ts";
 import type { SliceLimits } from "./range/range.ts";
 
-/** The visitor may keep both arrays but must not change them. */
+/** The visitor may retain `key` and `value`, but must not change them. */
 export type RecordVisitor = (bucket: Bucket, key: Uint8Array, value: Uint8Array) => void;
 
 export class SmallBuckets {

@@ -364,7 +364,7 @@ test("a compaction removes versions that an earlier compaction left behind", () 
   assert.equal(harness.overlay.get("key", recordKey(2, 0, false)), undefined);
 });
 
-test("a later compaction replaces a pending one, and notifies the waiters of both", () => {
+test("a later compaction replaces a pending compaction, and notifies the callers of both", () => {
   const harness = new Harness();
   for (let i = 0; i < 9; i++) harness.txn(put("a"));
   const release = harness.store.holdRemovals();

@@ -307,8 +307,8 @@ export class Store {
   }
 
   /**
-   * Returns the current revision from disk. A compaction may have removed the newest records. Its own revision is then
-   * at least as high as theirs.
+   * Returns the current revision from disk. A compaction may have removed the newest records, but then the compact
+   * revision is at least as high as their revision.
    */
   #storedRevision(): Revision {
     const unfinished = readUnfinished(this.#backend);

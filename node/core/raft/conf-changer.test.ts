@@ -79,7 +79,7 @@ test("the transition and the number of changes determine whether a change is sim
   assert.equal(outcome("ConfChangeTransitionAuto", []), "can't leave a non-joint config");
 });
 
-test("members and voters of a joint configuration are those of both halves", () => {
+test("a joint configuration includes the members and voters of both the incoming and the outgoing configuration", () => {
   const ids = (...list: number[]): NodeId[] => list.map(nodeId);
   const config = canonicalConfState({
     voters: ids(4, 1),

@@ -1,6 +1,6 @@
 // Computes the sizes that byte limits are compared with. They equal the size of an entry in the protobuf encoding of
 // the etcd-io/raft 3.7 module: term and index are always present, type only when it is not EntryNormal, data only when
-// it is not empty. So a member cuts its log into messages of the same length as etcd members do.
+// it is not empty. So this member splits its entries into messages exactly as etcd members do.
 
 import type { Entry } from "../../wire/raft.ts";
 

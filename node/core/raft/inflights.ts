@@ -22,9 +22,7 @@ export class Inflights {
     return this.#count;
   }
 
-  /**
-   * The bytes are compared before a message is added, so a message larger than the whole window is still sent, alone.
-   */
+  /** The byte limit is checked before a message is added, so a single message above the limit is still sent. */
   get isFull(): boolean {
     return this.#count === this.#countMax || this.#bytes >= this.#bytesMax;
   }

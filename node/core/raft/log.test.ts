@@ -92,7 +92,7 @@ test("a leader's entry that conflicts with a committed entry fails an assertion"
   assert.throws(() => log.commitTo(4), AssertionFailure);
 });
 
-test("a conflict hint skips the terms that the other side cannot have", () => {
+test("a conflict hint skips entries whose term is too high to match the other member's log", () => {
   const log = newLog();
   log.append([...entries(1, 1, 4), ...entries(4, 4, 7)]);
   assert.deepEqual(log.findConflictByTerm(6, 3), { index: 3, term: 1 });

@@ -117,9 +117,7 @@ export class RaftLog {
     return lastMatching;
   }
 
-  /**
-   * Returns the position in `entries` of the first entry that the log does not have, or their count when it has all.
-   */
+  /** Returns the position in `entries` of the first entry that the log lacks, or `entries.length` if it lacks none. */
   #findConflict(entries: readonly Entry[]): number {
     for (let i = 0; i < entries.length; i++) {
       const entry = entries[i] as Entry;
@@ -137,8 +135,8 @@ export class RaftLog {
 
   /**
    * Returns the largest index up to `index` whose term is at most `term`, and that entry's term, or zero if it is not
-   * known. No entry after it and up to `index` can equal the other member's. So one round trip skips whole terms of a
-   * log that differs.
+   * known. The entries after that index, up to `index`, cannot match the other member's log. So one round trip skips
+   * whole terms of a diverged log.
    */
   findConflictByTerm(index: number, term: number): { readonly index: number; readonly term: number } {
     for (let at = index; at > 0; at--) {
@@ -188,8 +186,8 @@ export class RaftLog {
     });
     this.#applying = index;
     this.#applyingBytes += bytes;
-    // A batch that the limit cut short also pauses applying, because the next entry alone may exceed the rest of the
-    // limit.
+    // Applying also pauses if the size limit truncated the batch, because the next entry alone may exceed the bytes
+    // that are left.
     this.#applyingPaused =
       this.#applyingBytes >= this.#applyingBytesMax || index < this.#appliableIndex(allowUnstable);
   }
@@ -306,7 +304,7 @@ export class RaftLog {
     const bytesLeft = bytesMax - encodedBytesOf(stable);
     if (bytesLeft <= 0) return stable;
     const tail = this.#unstable.slice(offset, end, bytesLeft);
-    // `slice` returns at least one entry of any size. Here others come before it, so one that is too large is left out.
+    // `slice` returns at least one entry, even if it is too large. That entry is dropped, since `stable` is not empty.
     if (tail.length === 1 && encodedBytesOf(tail) > bytesLeft) return stable;
     return stable.concat(tail);
   }

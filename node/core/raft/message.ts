@@ -13,9 +13,7 @@ export function isStorageThread(id: NodeId): boolean {
   return id === appendThread || id === applyThread;
 }
 
-/**
- * Says whether only the member itself and its storage threads produce this type. From a peer it is an attack or a bug.
- */
+/** Says whether a message type is local to this member and its storage threads. A peer must never send such a type. */
 export function isLocalType(type: MessageType): boolean {
   switch (type) {
     case "MsgHup":

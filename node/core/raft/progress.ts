@@ -97,7 +97,7 @@ export class Progress {
   }
 
   becomeProbe(): void {
-    // After a snapshot the member has all entries up to it, if it was installed. If it was not, the probe finds out.
+    // Assume that the member installed the snapshot, and probe right after it. If it did not, it rejects the probe.
     const from = this.state === "StateSnapshot" ? Math.max(this.#match, this.#pendingSnapshot) : this.#match;
     this.#enter("StateProbe");
     this.#moveNext(from + 1);

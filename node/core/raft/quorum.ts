@@ -6,7 +6,7 @@ import { hexId, type NodeId } from "../../lib/ids.ts";
 
 export type VoteResult = "VotePending" | "VoteLost" | "VoteWon";
 
-/** Tells what the voters have acknowledged. */
+/** Looks up the log index that each voter has acknowledged. */
 export interface AckedIndexer {
   /** Returns the highest index the voter has acknowledged, or undefined if it never acknowledged any. */
   ackedIndex(voter: NodeId): number | undefined;

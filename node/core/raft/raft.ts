@@ -235,10 +235,7 @@ export class Raft {
     return this.log.matches(this.log.committed, this.term);
   }
 
-  /**
-   * Says whether this member may become leader: it is a voter, and no snapshot waits to be installed, as that could be
-   * lost.
-   */
+  /** Says whether this member may become leader: it is a voter, and has no pending snapshot, which could still be lost. */
   isPromotable(): boolean {
     const own = this.tracker.progress(this.id);
     return own !== undefined && !own.isLearner && !this.log.hasSnapshot();

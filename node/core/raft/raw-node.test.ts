@@ -321,7 +321,7 @@ test("proposals are dropped without a leader, forwarded with one, and not forwar
   assert.equal(strict.node.propose(utf8("x")), "proposalDropped");
 });
 
-test("a leader drops proposals beyond its limit of uncommitted bytes, but never the first", () => {
+test("a leader drops proposals above the uncommitted size limit, but accepts one of any size while nothing is uncommitted", () => {
   const member = lead([one, two, three], { uncommittedBytesMax: 100 });
   acknowledge(member, two, 2);
   assert.equal(member.node.propose(new Uint8Array(500)), "accepted");
@@ -333,7 +333,7 @@ test("a leader drops proposals beyond its limit of uncommitted bytes, but never 
   assert.equal(member.node.propose(new Uint8Array(60)), "proposalDropped");
 });
 
-test("append messages are cut to the size limit and the window", () => {
+test("append messages respect the message size limit and the inflight window", () => {
   const member = lead([one, two], { messageBytesMax: 40, inflightMessagesMax: 2 });
   acknowledge(member, two, 2);
   member.sent.length = 0;
@@ -367,7 +367,7 @@ test("a repeated probe omits its entries, which are sent once the follower respo
   assert.deepEqual(counts(), [1, 0, 0, 3]);
 });
 
-test("a follower that received a newer snapshot than the MsgSnap named is not sent entries that it covers", () => {
+test("if the snapshot sent was newer than the MsgSnap's index, the leader does not resend the entries in that snapshot", () => {
   const member = lead([one, two, three]);
   member.node.proposeAll(["a", "b", "c", "d"].map(utf8));
   run(member);

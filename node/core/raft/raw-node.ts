@@ -337,9 +337,7 @@ export class RawNode {
     return term !== reported.term || vote !== reported.vote || log.committed !== reported.commit;
   }
 
-  /**
-   * Says whether the write must be durable. A commit index may be lost: the entries and the other members restore it.
-   */
+  /** Says whether the write must be synced. A lost commit index is harmless, because Raft learns it again. */
   #mustSync(entryCount: number): boolean {
     const { term, vote } = this.#raft;
     return entryCount > 0 || vote !== this.#hardState.vote || term !== this.#hardState.term;
@@ -367,9 +365,9 @@ function storageAppend(raft: Raft, round: Round): Message {
 }
 
 /**
- * Says whether the append message needs a response. It does while there are unstable entries, even if it carries none
- * itself: responses of an older term are ignored, so after a change of term the next one must acknowledge the entries
- * again.
+ * Says whether the MsgStorageAppend needs a response. It does while there are unstable entries, even if the message
+ * carries no entries: responses from an older term are ignored, so after a term change the next response must
+ * acknowledge those entries again.
  */
 function hasAppendResponse(raft: Raft, round: Round): boolean {
   return raft.log.hasUnstable() || round.snapshot !== undefined;

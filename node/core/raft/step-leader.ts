@@ -149,8 +149,8 @@ function onAppendRejected(raft: Raft, message: Message, from: Progress): void {
     `${name} received MsgAppResp(rejected, hint: (index ${message.rejectHint}, term ${message.logTerm})) ` +
       `from ${sender} for index ${message.index}`,
   );
-  // Up to its hint, the follower has no entry with a term above logTerm. So the logs can only be equal up to our last
-  // entry there whose term is not above it either.
+  // The follower's entries up to the hint have terms of at most logTerm. So the logs can match only up to the leader's
+  // last entry that is at or below the hint and has such a term.
   const hint =
     message.logTerm > 0
       ? raft.log.findConflictByTerm(message.rejectHint, message.logTerm).index

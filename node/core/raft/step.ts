@@ -104,20 +104,20 @@ function stepOldTerm(raft: Raft, message: Message): void {
   const { type, from, term } = message;
   const { checkQuorum, preVote } = raft.config;
   if ((checkQuorum || preVote) && (type === "MsgHeartbeat" || type === "MsgApp")) {
-    // The sender is a leader that missed an election. With these options, followers do not raise the leader's term by
-    // campaigning. This response carries the current term and does it instead; otherwise a member with a higher term
-    // could be stuck forever.
+    // The sender is a leader that missed an election. With checkQuorum or preVote, this member's campaigns do not raise
+    // that leader's term, so this response tells it the current term. Otherwise a member with a higher term could be
+    // stuck forever.
     raft.send({ type: "MsgAppResp", to: from });
   } else if (type === "MsgPreVote" || type === "MsgVote") {
-    // The request gets a response for the same reason: if it were dropped, members with different terms could block
-    // each other. Without pre-votes, a voter that campaigned alone for long may stay ahead of the member that needs its
-    // vote.
+    // A stale vote request is rejected instead of dropped, or members with different terms could block each other.
+    // Without pre-vote, a voter that campaigned while partitioned may keep a higher term than the candidate that needs
+    // its vote.
     raft.logger.info(`${describeVoter(raft)} rejected ${describeRequest(message)} at term ${raft.term}`);
     raft.send({ type: responseTo(type), to: from, term: raft.term, reject: true });
   } else if (type === "MsgStorageAppendResp") {
     // Entries written in an older term may have been overwritten since by entries with the same indexes, in the log or
     // on disk. Only the response to a write of the current term tells what is on disk. A snapshot cannot be
-    // overwritten, so it counts.
+    // overwritten, so it is accepted from any term.
     if (message.index !== 0) {
       raft.logger.info(
         `${raft.name} [term: ${raft.term}] ignored entry appends from a ${type} message with lower term [term: ${term}]`,

@@ -36,9 +36,7 @@ export class Tracker implements AckedIndexer {
     return this.#progress.get(id);
   }
 
-  /**
-   * Says whether this member is the only voter. This is false for a removed leader that left one other voter behind.
-   */
+  /** Says whether this member is the only voter. It is false on a removed leader, even if only one voter remains. */
   isAlone(id: NodeId): boolean {
     const { voters, votersOutgoing } = this.#config;
     return voters.length === 1 && voters[0] === id && votersOutgoing.length === 0;

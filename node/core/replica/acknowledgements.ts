@@ -35,7 +35,7 @@ export class Acknowledgements {
    * message after the next heartbeat, with the same commit index.
    */
   withoutSync(responses: readonly Message[], hasCommitMoved: boolean): void {
-    // MsgStorageAppendResp is dropped: the append that carries the in-flight entries reports them, in this term.
+    // MsgStorageAppendResp is dropped: the append that writes the unstable entries reports them as stable, in this term.
     const due = responses.filter(
       (one) => one.type === "MsgAppResp" && (this.#recordIfNew(one) || !hasCommitMoved),
     );

@@ -76,11 +76,11 @@ function pausesOf(compactionPauseMs: number | undefined, { hasWrites }: { readon
   return [reading, removing].map((some) => [...new Set(some.map(({ ms }) => ms))]);
 }
 
-test("a compaction uses the configured pause after removing, and pauses no longer than the slice took after hashing", () => {
+test("a compaction uses the configured pause after a slice that removes records, but not after a slice that only hashes", () => {
   assert.deepEqual(pausesOf(pauseMs, { hasWrites: true }), [[3], [pauseMs]]);
 });
 
-test("by default a compaction leaves half of the time to writers, and pauses less when there are none", () => {
+test("by default a compaction pauses as long as its last slice took, and for less time when there are no writes", () => {
   assert.deepEqual(pausesOf(undefined, { hasWrites: true }), [[3], [3]]);
   assert.deepEqual(pausesOf(undefined, { hasWrites: false }), [[3, 0.75], [0.75]]);
 });

@@ -101,8 +101,8 @@ export class Background {
   }
 
   /**
-   * Returns the pause after a slice. A compaction leaves half of the time to clients that write. A user-configured
-   * pause always applies after removals, because it is meant to spare the disk.
+   * Returns the pause after a slice. By default it is at most as long as the slice, which leaves half of the time to
+   * client writes. A configured pause always applies in full after removals, because it is meant to limit disk load.
    */
   #pauseAfter(progress: CompactionProgress | "store full", tookMs: number): number {
     const { store, compactionPauseMs } = this.#options;
@@ -147,7 +147,7 @@ export class Background {
     });
   }
 
-  /** Runs at most one counting loop. If a transaction interrupts the loop, the next tick restarts it. */
+  /** Counts the store's keys in slices, one loop at a time. If a transaction interrupts it, the next tick restarts it. */
   #countKeys(): void {
     if (this.#isStopped || this.#isCounting || !this.#options.store.stepCounts()) return;
     this.#isCounting = true;
@@ -157,7 +157,7 @@ export class Background {
     });
   }
 
-  /** Runs at most one sync loop. A loop may last for minutes, so starting one per tick would flood the event loop. */
+  /** Catches up unsynced watchers, one loop at a time. A loop may last minutes, so one per tick would pile up. */
   #syncWatchers(): void {
     if (this.#isStopped || this.#isSyncing || !this.#options.hub.syncStep()) return;
     this.#isSyncing = true;

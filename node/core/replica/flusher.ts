@@ -1,7 +1,7 @@
-// Decides when the overlay (the write buffer) is flushed to the engine. A flush is cut at applied index i, and passed
-// to the engine only after the WAL has synced every entry up to i and a HardState with commit >= i, so after a power
-// loss the WAL is never behind the store. The cut itself does not wait, so applying continues meanwhile. A flush in the
-// middle of a long entry records the index before that entry, plus the store's marker of the entry's progress.
+// Decides when the overlay (the write buffer) is flushed to the engine. The buffer is sealed at applied index i, and
+// written only after the WAL has synced every entry up to i and a HardState with commit >= i, so after a power loss the
+// WAL is never behind the store. Applying continues into a new buffer meanwhile. A flush in the middle of a long entry
+// stores the previous entry's index, and how many steps of the long entry are done (mvcc/unfinished.ts).
 
 import { assert } from "../../lib/assert.ts";
 import type { Clock, Timer } from "../../lib/clock.ts";
@@ -24,7 +24,7 @@ export interface FlusherOptions {
   readonly whenSynced: (index: number, done: () => void) => void;
   /** Called when a flush is durable. */
   readonly onFlushed: (state: AppliedState) => void;
-  /** Called before the overlay is cut, so the flush includes what this callback writes. */
+  /** Called before the write buffer is sealed, so the flush includes what this callback writes. */
   readonly beforeCut?: () => void;
   readonly observeSeconds?: (seconds: number) => void;
 }
@@ -62,7 +62,7 @@ export class Flusher {
     return this.#flushedState;
   }
 
-  /** True while both layers are full: no entry may be applied until a flush has finished. */
+  /** True while the write buffer is full and a flush is pending. No entry may be applied until that flush finishes. */
   get isFull(): boolean {
     const { overlay, layerBytesMax } = this.#options;
     return !this.#isIdle && overlay.activeBytes >= layerBytesMax;

@@ -1,6 +1,6 @@
-// Passes messages from other members to Raft, or rejects them. Without peer certificates, anyone can post a message in
-// a member's name. So a heartbeat about entries that this member acknowledged and lost makes it exit (DATA_LOST) only
-// when the sender is verified, as on a stream that this member opened to its leader.
+// Passes messages from other members to Raft, or rejects them. Without peer certificates, anyone can send a message in
+// a member's name. So a heartbeat that shows that this member lost acknowledged entries is fatal (DATA_LOST) only when
+// the sender is verified, as on a stream that this member opened to its leader.
 
 import { FatalError } from "../../lib/fatal.ts";
 import { hexId } from "../../lib/ids.ts";

@@ -341,7 +341,7 @@ export class RaftLoop {
     this.#parts.onLeaderFound();
   }
 
-  /** Logs leader changes in the lines that people and tools search for to find elections. */
+  /** Logs leader changes with the messages that administrators and tools search for to find elections. */
   #logLeader(before: NodeId, lead: NodeId): void {
     if (lead === before) return;
     const { nodeId, logger } = this.#options;
@@ -395,7 +395,7 @@ function createRawNode(options: ReplicaOptions, storage: MemoryStorage, applied:
     logger: raftLogger(logger),
     applied,
     asyncStorageWrites: true,
-    // A member whose disk stalls keeps serving what the others commit. Flushes wait for the WAL (flusher.ts).
+    // A member with a stalled disk still applies what the others commit. Only flushes wait for the WAL (flusher.ts).
     appliesUnstable: true,
     messageBytesMax,
     uncommittedBytesMax,

@@ -120,7 +120,7 @@ test("a full barrier rejects reads immediately", () => {
   assert.deepEqual(outcomes, [{ ok: false, reason: "tooManyRequests" }]);
 });
 
-test("a problem with a round is reported once, regardless of the number of its reads", () => {
+test("a slow or failed ReadIndex round is reported once, however many reads wait for it", () => {
   const { barrier, reported, add, advance, round } = setup();
   add();
   add();

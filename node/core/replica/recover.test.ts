@@ -98,7 +98,7 @@ test("after recovery only the Raft log references the entries, so that compactin
   assert.deepEqual(log.entries, []);
 });
 
-test("entries whose data were omitted are never sent to a follower", () => {
+test("entries that were loaded from the WAL without their data are never sent to a follower", () => {
   const log = { ...contents({ snapshotIndex: 10, lastIndex: 20, commit: 20 }), omittedIndex: 15 };
   const { storage } = recover(log, [], { index: 15, term: 3, confState });
   assert.deepEqual(

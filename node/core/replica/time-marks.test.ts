@@ -16,7 +16,7 @@ function marksWithClock() {
   return { clock, marks, note };
 }
 
-test("the state at every whole second stays exact for hours, with bounded memory", () => {
+test("the applied state at every whole second can be looked up for hours, with bounded memory", () => {
   const random = new SeededRandom(1);
   const { marks, note } = marksWithClock();
   const all: { timeMs: number; index: number; revision: number }[] = [];
@@ -43,7 +43,7 @@ test("the state at every whole second stays exact for hours, with bounded memory
   );
 });
 
-test("an entry keeps the time at which it was applied", () => {
+test("reports the time at which an entry was applied", () => {
   const { marks, note } = marksWithClock();
   note(1_010, 1);
   note(1_020, 2);

@@ -5,11 +5,11 @@
 
 import type { TimeMark } from "../../wire/rpc.ts";
 
-/** Under constant writes, these cover 10 minutes and 4 hours, in about 500 kB. */
+/** Under constant writes, the fine marks cover 10 minutes and the coarse marks 4 hours, in about 500 kB. */
 const fine = { intervalMs: 100, countMax: 6_000 };
 const coarse = { intervalMs: 1_000, countMax: 14_400 };
 
-/** A clock has jumped if it has moved this much more or less than the monotonic clock. */
+/** The wall clock has jumped if it has moved this much more or less than the monotonic clock. */
 export const jumpMsMin = 1_000;
 
 export class TimeMarks {
@@ -25,7 +25,7 @@ export class TimeMarks {
     this.#clocks = { wallMs, monotonicMs };
   }
 
-  /** Times are comparable only as long as this number stays the same. */
+  /** The number of resets so far. Times from before and after a reset cannot be compared. */
   get resetCount(): number {
     return this.#resetCount;
   }
@@ -36,7 +36,7 @@ export class TimeMarks {
     return (one?.index ?? 0) <= (other?.index ?? 0) ? one : other;
   }
 
-  /** Returns Unix time. If the clock has jumped, forgets all marks, because either side of the jump may be the wrong one. */
+  /** Returns Unix time. A clock jump discards all marks, because it is unknown whether the old or new time is correct. */
   nowMs(): number {
     const timeMs = this.#clocks.wallMs();
     const offsetMs = timeMs - this.#clocks.monotonicMs();
@@ -72,7 +72,7 @@ export class TimeMarks {
     return this.#fine.at(timeMs) ?? this.#coarse.at(timeMs);
   }
 
-  /** Returns the time of the first mark that includes a revision, or undefined if the oldest mark does. */
+  /** Returns the time of the first mark at or above a revision, or undefined if that is the oldest mark or none exists. */
   timeOf(revision: number): number | undefined {
     return this.#fine.timeOf(revision) ?? this.#coarse.timeOf(revision);
   }

@@ -20,7 +20,7 @@ const periodMs = 1000;
 export const keptKeyBytes = 512;
 /** Messages from this size on are always counted, because a few of them can make up most of the bytes. */
 const largeMessageBytes = 32 * 1024;
-/** Values from this size on are always candidates for the largest. Looking up every key would cost 3 % of a small put. */
+/** Values of this size or more bypass sampling for `largeWrites`. Checking every write would slow small puts by 3%. */
 const largeValueBytes = 4096;
 
 export interface KeyRow {
@@ -48,7 +48,7 @@ class Window {
   readonly startMs: number;
   /** Samples of all writes, by key. */
   readonly writes = new Tally<KeyRow>((row) => row.writeCount);
-  /** Samples and large writes whose values are above the table's floor, by key. */
+  /** The sampled or large writes whose value size exceeds `Tally.floor`, by key. */
   readonly largeWrites = new Tally<KeyRow>((row) => row.largestValueBytes);
   readonly prefixes = new Tally<PrefixRow>((row) => loadOf(row.traffic));
   readonly clients = new Tally<ClientRow>((row) => loadOf(row.traffic));

@@ -89,7 +89,7 @@ export class CatchUp {
     this.large.fillReader();
   }
 
-  /** Cancels the watchers whose next revision was compacted, unless their streams delay the compaction. */
+  /** Cancels the watchers whose next revision was compacted, unless a compaction hold protects their stream. */
   compacted(): void {
     this.holds.compacted(this.#canceledUpTo);
     this.cancelAllCompacted();

@@ -109,7 +109,7 @@ test("an unsynced watcher survives a compaction once the large revision is being
   assert.equal(eventsOf(readAll(harness, stream)).length, 2 * keys.length);
 });
 
-test("a compaction hold does not expose compacted history to new watchers", () => {
+test("new watchers cannot read compacted history that is retained for a slow stream", () => {
   const harness = filledHarness();
   const [held, late] = [open(harness), open(harness)];
   held.create(createRequest("k", { ...all, prevKv: true }));
@@ -180,7 +180,7 @@ test("a compaction does not wait for a consumer that was already idle", () => {
   assert.deepEqual(drain(stream), ["0@2 created", "0@0 canceled compacted 4"]);
 });
 
-test("a later hold does not delay an earlier compaction", () => {
+test("retaining history for a slow stream at a later compaction does not delay an earlier compaction", () => {
   const harness = filledHarness();
   deleteInSlices(harness);
   harness.compact(3);
@@ -191,7 +191,7 @@ test("a later hold does not delay an earlier compaction", () => {
   assert.equal(harness.history.holds.lowest(), 3);
 });
 
-test("the watch is canceled if a message's previous values are compacted halfway through", () => {
+test("a watch is canceled if its prev_kv values are compacted while a large response is being sent", () => {
   const harness = filledHarness();
   const stream = open(harness);
   stream.create(createRequest("k", { ...all, prevKv: true }));

@@ -4,7 +4,7 @@ import { EventChain, eventCost } from "./event-chain.ts";
 
 const [a, b, c] = [Uint8Array.of(1), Uint8Array.of(2, 2), Uint8Array.of(3, 3, 3)];
 
-test("appending the same events to the same chain returns a shared chain and list", () => {
+test("appending the same events to an EventChain twice returns the same chain and the same list", () => {
   const first = new EventChain(a);
   const one = first.with(b).with(c);
   const other = first.with(b).with(c);

@@ -1,6 +1,5 @@
 // Collects the events of one response. When the same event is added to the same chain again, the result is the same
-// object. So a thousand watchers of one range share one chain, its list, and everything that is computed from that
-// list.
+// object. So 1,000 watchers of one range share one chain, its list, and everything that is computed from that list.
 //
 //   first = new EventChain(a)      chains grow at their end and never change
 //   first.with(b) === first.with(b)

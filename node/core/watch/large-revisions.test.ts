@@ -49,7 +49,7 @@ test("many watchers that each match a few events of a large revision share the h
   assert.ok(history.records <= 3 * keys, `${history.records} records were read for ${keys} events`);
 });
 
-test("a sync step reads one part, however many consumers are waiting", () => {
+test("a sync step reads only one part of a large revision, however many consumers are waiting", () => {
   const history = new CountingHistory();
   const harness = watchHarness(options, history);
   harness.commit(...Array.from({ length: keys }, (_, i) => [name(i), "1"] as const));
@@ -94,7 +94,7 @@ function harnessWithRevision(more: Partial<WatchHubOptions>): WatchHarness {
   return harness;
 }
 
-test("without fragments, every part carries the total size of the single message that they form", () => {
+test("without fragments, every part of a large revision carries the total size of the message that the parts form", () => {
   const parts = responsesOf(harnessWithRevision({ batchBytesMax: 500 }), {});
   const events = parts.flatMap((part) => part.events);
   assert.equal(events.length, keys);
@@ -106,7 +106,7 @@ test("without fragments, every part carries the total size of the single message
   );
 });
 
-test("with fragments, each part is a separate message within the request limit", () => {
+test("with fragments, each part of a large revision is a separate message within the request size limit", () => {
   const parts = responsesOf(harnessWithRevision({ fragmentBytesMax: 500, messageBytesMax: 500 }), {
     fragment: true,
   });

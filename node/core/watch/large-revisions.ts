@@ -75,7 +75,7 @@ export class LargeRevisions {
     const pass = this.#pass;
     if (pass === undefined) return;
     const { partLimits, isLagging, deliver } = this.#parts;
-    // A compaction may have canceled all of them, and the events no longer exist.
+    // A compaction may have canceled all watchers of the pass, and removed its events.
     const isWanted = some(pass.watchers, isLagging);
     if (isWanted && !pass.step(partLimits)) return;
     this.#pass = undefined;

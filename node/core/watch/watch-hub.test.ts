@@ -234,7 +234,7 @@ test("events are merged into an unread response, but never overtake a later prog
   assert.deepEqual(drain(stream), ["0@7: PUT a=6", "1@7: PUT a=6"]);
 });
 
-test("a response grows to 256 events, and watchers of one range share the list", () => {
+test("a queued response grows to 256 events, and watchers of one range share its event list", () => {
   const harness = watchHarness();
   const streams = [open(harness), open(harness)];
   for (const stream of streams) {

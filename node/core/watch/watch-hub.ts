@@ -4,10 +4,10 @@
 // are merged into one response, which watchers of the same range share. Each stream has a byte budget, which shrinks
 // while all streams together exceed `queuedBytesMax`.
 //
-// The events of a revision that was written in slices are not kept in memory. Its watchers read it from history in one pass
-// for all (revision-pass.ts). A watcher that needs more than 50,000 events or 16 MiB of it gets it in parts, which are read
-// as the client takes them (revision-reader.ts). With `fragment`, each part is a response. Without it, the parts are pieces
-// of one gRPC message or JSON line, and the revision is read twice, because a message begins with its length.
+// The events of a revision that was written in slices are not kept in memory. They are read from history, once for all
+// watchers (revision-pass.ts). A watcher that matches more than 50,000 events or 16 MiB gets them in parts, which are
+// read as the client takes them (revision-reader.ts). With `fragment`, each part is a response. Otherwise the parts
+// form one gRPC message or JSON line, and the revision is read twice, because a message begins with its length.
 //
 // The hub does not know sockets, permissions or clocks. It is tested by a table of etcd's rules, and by random
 // histories with slow consumers and compactions against the nine guarantees of etcd's watch.
@@ -163,9 +163,7 @@ export class WatchHub {
     this.#announce();
   }
 
-  /**
-   * Continues after a snapshot replaced the store. The watchers read the revisions that they missed from its history.
-   */
+  /** Continues after a snapshot replaced the store. Watchers read the revisions that they missed from the new store. */
   restored(): void {
     const previous = this.#revision;
     this.#revision = this.#history.currentRevision();

@@ -70,7 +70,7 @@ export interface QueuedEvents {
   readonly watcher: Watcher;
   revision: number;
   events: EventChain;
-  /** The stream's epoch when the events were queued. While it is unchanged, only events were queued after them. */
+  /** The stream's `#epoch` at the time of queuing. The epoch changes when a response of another kind is queued. */
   readonly epoch: number;
 }
 
@@ -294,7 +294,7 @@ export class WatchStream {
     return this.#queuedBytes;
   }
 
-  /** Returns the watcher whose events are the first in the queue, and a revision that it has not been sent yet. */
+  /** Returns the watcher of the oldest queued events, and a revision that this watcher has not been sent yet. */
   oldestWaiting(): { readonly watcher: Watcher; readonly revision: number } | undefined {
     const end = Math.min(this.#queue.length, this.#head + waitingSearchMax);
     for (let at = this.#head; at < end; at++) {
@@ -304,7 +304,7 @@ export class WatchStream {
       if (watcher === undefined) continue;
       const { revision } =
         "response" in queued ? queued.response : "reader" in queued ? queued.reader : queued;
-      // A response from history has the revision of the store, however old its events are.
+      // A catch-up response carries the store's current revision, however old its events are.
       return { watcher, revision: watcher.isSynced ? revision : Math.min(revision, watcher.nextRevision) };
     }
     return undefined;

@@ -100,8 +100,8 @@ export class KeyCounts {
   }
 
   /**
-   * Returns the whole segments inside a range, as far as they are built, or undefined when there are none. The revision of
-   * the range must be the current one.
+   * Returns the span of the built segments that lie entirely inside a range, or undefined when there are none. The
+   * range must be at the current revision.
    */
   spanWithin({ start, end, revision }: WalkRange): CountedSpan | undefined {
     const segments = this.#segments;

@@ -8,7 +8,7 @@ import { bytesOfSortKey, type SortKey, sortKeyOf } from "../../../lib/collection
 import { type Revision, readUint64, writeUint64 } from "../revision.ts";
 import { VersionWalk } from "./version-walk.ts";
 
-/** The key of the stored count in `index_chunks`, after the other metadata and the batches, and before all tables. */
+/** The key of the stored count in `index_chunks`. It sorts after the postponed batches and before all index tables. */
 const countKey = new Uint8Array([0, 0, 0, 0, 0, 0, 0, 0, 3]);
 /** The index entries that one slice visits. */
 const sliceEntries = 1000;

@@ -104,7 +104,7 @@ test("postponed index changes are readable, survive crashes, and are eventually 
   assert.ok(settledTimes > (5 * seeds) / 6, `all changes were merged ${settledTimes} times`);
 });
 
-test("index changes that share pages are not postponed", () => {
+test("index changes that fall on the same disk pages are not postponed", () => {
   class OnePage extends MemoryEngine {
     override sharePage(): boolean {
       return true;
@@ -145,7 +145,7 @@ function batchBytes(engine: MemoryEngine): number {
   return bytes;
 }
 
-test("the postponed batches stay bounded for every key order, even with a crash every few flushes", () => {
+test("the batches of postponed changes stay bounded in size for every key order, even with a crash every few flushes", () => {
   const small = { changesMin: 3, roundBytes: 20_000 };
   for (const [name, keyOf] of Object.entries(orders)) {
     for (const flushesPerCrash of [Number.POSITIVE_INFINITY, 7]) {

@@ -7,18 +7,18 @@
 // sweep over the whole key space), the oldest batches are no longer needed. When writes slow down, the remaining
 // changes are merged too, and the store is as if nothing had ever been postponed.
 //
-// Rounds alone do not bound the batches: a round lasts for as long as keys are written ahead of its position, and a
-// crash restarts it. So when the batches exceed twice `roundBytes`, a flush also merges what is left of the oldest
-// batches, and deletes them. That does not depend on the round, and its progress survives a crash.
+// Rounds alone do not bound the size of the batches: a round lasts as long as keys are written ahead of its position,
+// and a crash restarts it. So when the batches exceed twice `roundBytes`, a flush also merges the remaining changes of
+// the oldest batches, and deletes those batches. This cleanup does not depend on the round, and survives a crash.
 //
 // Invariants after each flush:
 // - The newest change of a key is merged, or it is pending and in a batch. If any batch has the key, the newest of
 //   these batches has its newest change. So as long as there are batches, every change is written to one, and only the
 //   oldest batch is ever deleted.
-// - The batches are no larger than two rounds, or than the changes of this flush if those are more. A store that had more
-//   loses at least `surplusBytes` with each flush. The changes in memory are a part of those in the batches.
+// - The batches total at most twice `roundBytes`, or the size of this flush's changes if that is larger. Above that,
+//   each flush shrinks them by at least `surplusBytes`. The changes in memory are a subset of those in the batches.
 //
-// A store with such batches has another format, because a program that does not know them would read old versions.
+// A store with batches has a different format version, because a release that ignores them would read stale data.
 // This file is tested with the overlay, and by the simulator, which crashes members between any two flushes.
 
 import { must } from "../../../lib/assert.ts";
@@ -44,17 +44,17 @@ type SharePage = (one: Uint8Array, other: Uint8Array) => boolean;
 
 /** Changes count as scattered when a flush has fewer than this many for each page that it would write. */
 const changesPerPage = 4;
-/** The number of adjacent pairs of changes that are sampled to estimate that ratio. */
+/** The number of pairs of adjacent changes that are sampled to estimate the changes per page. */
 const pairsSampled = 32;
-/** The approximate memory overhead of a change: its header and its share of the free space in its page. */
+/** The approximate memory overhead of a change: its header and its share of the free space in a PackedMap page. */
 const changeOverheadBytes = 20;
 /** Under a light write load, one round of changes is merged in about this many flushes. */
 const idleFlushes = 512;
 /** A flush merges at most this many more changes than it writes. The extra changes touch at most 64 MiB of pages. */
 const extraChangesMax = 8192;
 /**
- * A flush merges at most this multiple of an average flush's changes. Each change may cost a page of memory, which LMDB
- * keeps, so a large flush after a disk stall leaves part of its share to later flushes.
+ * A flush merges at most this multiple of an average flush's changes. Each change may dirty a page, whose memory LMDB
+ * keeps, so a large flush after a disk stall leaves part of its merging to later flushes.
  */
 const burstFactor = 1.25;
 /** The newest flush has the weight 1/N in the moving average of flush sizes, where N is this number. */
@@ -66,7 +66,7 @@ const mergedMin = 64;
 /** A batch fills four pages, including their headers. */
 const batchBytesMax = 32_000;
 
-/** The batches are in `index_chunks`, after the marker of an unfinished revision and before all tables. */
+/** The key prefix of the batches in `index_chunks`. It sorts after the marker of unfinished.ts and before all tables. */
 const batchesStart = new Uint8Array([0, 0, 0, 0, 0, 0, 0, 0, 2]);
 const batches: KeyRange = { start: batchesStart, end: new Uint8Array([0, 0, 0, 0, 0, 0, 0, 0, 3]) };
 
@@ -157,7 +157,7 @@ export class PostponedIndex {
 
   /**
    * Takes the index changes out of a layer that is about to be flushed, and replaces them with the changes that are due
-   * to be merged. `sharePage` is the engine's check for the bucket `index`. All earlier flushes must have finished.
+   * to be merged. `sharePage` says whether two index keys share a disk page. All earlier flushes must have finished.
    */
   exchange(layer: Layer, sharePage: SharePage): void {
     const written = layer.changes("index");
@@ -191,9 +191,9 @@ export class PostponedIndex {
   }
 
   /**
-   * With keys in random order, the next part of a round has twice the average density of changes, since it has waited
-   * longest. So once about half a round's changes are pending, this merges as many changes as were written. When writes
-   * are no longer scattered, it merges a few more than were written, so that eventually none are left.
+   * Returns how many changes to merge. With random keys, the keys just ahead of the round's position have waited
+   * longest and have twice the average density of changes. So once half of `roundBytes` is pending, as many changes are
+   * merged as written. When writes are no longer scattered, a few more are merged than written, until none are left.
    */
   #countToMerge(written: Amount, isScattered: boolean): number {
     const countMax = written.count + extraChangesMax;
@@ -292,8 +292,8 @@ export class PostponedIndex {
 
   /**
    * Deletes the oldest batches whose changes were all merged or superseded by later batches. While the batches are too
-   * large, it first merges what is left of the oldest batch. `stored` limits the reads for that: to the batches that
-   * are already in the store, and to a number of bytes.
+   * large, it first merges the remaining changes of the oldest batch. For that it reads only the first `stored.count`
+   * batches, which are already in the store, and about `stored.bytes` bytes.
    */
   #dropBatches(layer: Layer, merged: Changes, stored: Amount): void {
     let count = 0;

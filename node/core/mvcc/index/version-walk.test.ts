@@ -73,7 +73,7 @@ function awkwardKeys(random: SeededRandom, count: number): Uint8Array[] {
   return keys;
 }
 
-test("a walk visits keys of any length and content in the same order as a sorted array", () => {
+test("an index walk visits keys of any length and content in the same order as a sorted array", () => {
   for (let seed = 1; seed <= 5; seed++) {
     const random = new SeededRandom(seed);
     const harness = new Harness();
@@ -103,7 +103,7 @@ test("a walk visits keys of any length and content in the same order as a sorted
   }
 });
 
-test("a walk at an old revision finds the right version under many newer versions", () => {
+test("an index walk at an old revision finds the right version despite many newer versions", () => {
   const harness = new Harness();
   const key = Uint8Array.of(1);
   for (let main = 2; main <= 100; main++) {
@@ -123,7 +123,7 @@ test("a walk at an old revision finds the right version under many newer version
   }
 });
 
-test("a paused walk resumes after its current key, despite writes in between", () => {
+test("a paused index walk resumes after its current key, despite writes in between", () => {
   const harness = new Harness();
   for (const byte of [1, 3, 5]) harness.push(Uint8Array.of(byte), 2);
   const walk = new VersionWalk(harness.overlay, { start: new Uint8Array(0), end: undefined, revision: 2 });

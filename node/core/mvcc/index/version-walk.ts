@@ -29,7 +29,7 @@ export interface WalkRange {
 /** A range whose walk visits every key of the index with its newest version, also if that is a tombstone. */
 type HeadsRange = Omit<WalkRange, "revision"> & { readonly revision: "any" };
 
-/** A walk within one table. `start` and `end` are the bounds without the prefix that leads to this table. */
+/** The state of the walk in one index table. `start` and `end` omit the key prefix that leads to this table. */
 interface Frame {
   readonly table: Table;
   /**
@@ -39,7 +39,7 @@ interface Frame {
   readonly chunk: Uint8Array;
   readonly start: Uint8Array;
   readonly end: Uint8Array | undefined;
-  /** The links to the tables in which the start and end bounds continue, for bounds longer than one chunk. */
+  /** If the range's start or end key is longer than one chunk, the link to the table that holds the rest of that key. */
   readonly startLink: Uint8Array | undefined;
   readonly endLink: Uint8Array | undefined;
   readonly cursor: Cursor;

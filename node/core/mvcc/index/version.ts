@@ -1,7 +1,7 @@
-// One version of a key as the index stores it. It holds what a put or a filter needs, so that they need not read the
-// record. The record itself is not in the index: with values of 256 bytes in it, LMDB took twice as long for a put, and
-// only a third less for a range. Format: flags, main, and then the fields that the flags announce: sub, create revision
-// and version as varints, lease as 8 bytes.
+// One version of a key as the index stores it. It holds the fields that puts and filters need, so that they need not
+// read the record. The record itself is not in the index: storing 256-byte values there doubled LMDB's time for a put,
+// and saved only a third for a range. Format: flags, main revision, and then the fields that the flags select: sub
+// revision, create revision and version as varints, lease as 8 bytes.
 
 import { Scratch } from "../../../lib/collections/slab.ts";
 import { type LeaseId, leaseId, noLease } from "../../../lib/ids.ts";

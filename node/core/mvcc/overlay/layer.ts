@@ -187,7 +187,7 @@ export class Changes {
       return;
     }
     this.#unsorted.push(position);
-    // The remembered key is dropped. Otherwise `#sortPending` could replace a newer change of that key by this older one.
+    // Forget the last read key, or its next change could bypass `#unsorted` and be overwritten by this older change.
     this.#lastReadKey = undefined;
   }
 
@@ -263,8 +263,8 @@ export class Changes {
   }
 
   /**
-   * Sorts all changes in bulk, when no key was read before, and turns them into a list again. Descending keys, such as
-   * those of the older versions of one key, cost one pass.
+   * Sorts all changes in bulk into `#ascending`, when no key has been read yet. Keys in descending order, such as the
+   * older versions of one key, are sorted in a single pass.
    */
   #sortAll(): readonly number[] {
     const { arena } = this;

@@ -82,7 +82,7 @@ test("reads match a plain map while flushes start and complete at random points"
   }
 });
 
-test("a frozen reader sees the small buckets unchanged despite later writes and flushes", () => {
+test("a point-in-time view of the buckets other than key is unaffected by later writes and flushes", () => {
   for (let seed = 1; seed <= (isFull ? 30 : 6); seed++) {
     const random = new SeededRandom(seed);
     const { overlay, finishing } = open();
@@ -280,7 +280,7 @@ test("a synchronous engine flush is no longer in progress when its callback runs
   assert.deepEqual(overlay.get("key", utf8("a")), utf8("1"));
 });
 
-test("a flush writes only the changes made before cut(), even if it starts later", () => {
+test("a flush writes only the changes made before the layer was sealed, even if the flush starts later", () => {
   const { overlay, engine, finishing } = open();
   overlay.put("key", utf8("a"), utf8("before"));
   overlay.cut();

@@ -19,9 +19,9 @@ import { PostponedIndex, type PostponingOptions } from "../index/postponed-index
 import { type ChangesCursor, Layer } from "./layer.ts";
 import type { PackedCursor } from "./packed-map.ts";
 
-/** For each lookup that missed, this many stored keys are added to the index filter, which costs about as much. */
+/** Each missed lookup pays for adding this many stored keys to the index filter, which takes about the same time. */
 const walkedPerMiss = 8;
-/** The most keys added to the index filter per flush. This many take a few milliseconds. */
+/** The most keys added to the index filter per flush. Adding them takes a few milliseconds. */
 const walkedMax = 32_768;
 
 export class Overlay implements Backend {
@@ -36,7 +36,7 @@ export class Overlay implements Backend {
   #indexFilter: IndexFilter | undefined;
   /** The number of index lookups in the engine that missed since the last flush. */
   #indexMisses = 0;
-  /** For each frozen reader, the former values of the records that have changed since. */
+  /** For each point-in-time view (see `freeze`), the former values of the records that changed since it was opened. */
   readonly #former = new Set<Layer>();
 
   /** Without `postponing`, flushes write index changes directly, and also merge any that were postponed before. */
@@ -97,7 +97,7 @@ export class Overlay implements Backend {
     return layered(this.#active, bucket, range, layered(this.#flushing, bucket, range, lower));
   }
 
-  /** A record of the bucket `key` never changes, so the layers cannot have a newer one than the engine. */
+  /** Returns a record's size from the engine alone. The layers are skipped, because records in `key` never change. */
   recordBytes(key: Uint8Array): number | undefined {
     return this.#engine.recordBytes?.(key);
   }
@@ -136,10 +136,7 @@ export class Overlay implements Backend {
     this.#postponed = new PostponedIndex(this.#engine, this.#postponing);
   }
 
-  /**
-   * Closes the active layer, so that the next flush holds what was written up to now. At most one closed layer may
-   * wait.
-   */
+  /** Seals the active layer for the next flush, and starts a new layer. At most one sealed layer may exist. */
   cut(): void {
     assert(this.#flushing === undefined, "a layer was closed while another one waits for its flush");
     this.#flushing = this.#active;
@@ -147,8 +144,8 @@ export class Overlay implements Backend {
   }
 
   /**
-   * Writes the closed layer to the engine, or everything written so far when none was closed. Later writes go to a new
-   * layer. `done` runs when the flush is durable. Only one flush may run at a time.
+   * Writes the sealed layer to the engine, and seals the active layer first if `cut` was not called. Later writes go to
+   * a new layer. `done` runs when the flush is durable. Only one flush may run at a time.
    */
   flush(done: () => void): void {
     assert(!this.#isSubmitted, "a flush began before the last one ended");
@@ -160,7 +157,7 @@ export class Overlay implements Backend {
     this.#advanceIndexFilter();
     this.#engine.flush(layer, () => {
       assert(this.#flushing === layer, "a flush ended that was not running");
-      // The engine's reads have included this flush since just before this callback, so every read finds the changes in
+      // The flushed changes became visible in the engine just before this callback, so every read finds them either in
       // the flushing layer or in the engine.
       this.#flushing = undefined;
       this.#isSubmitted = false;
@@ -188,7 +185,7 @@ export class Overlay implements Backend {
     this.#indexFilter?.walk(this, Math.min(walkedMax, misses * walkedPerMiss));
   }
 
-  /** Saves a record's value before a write, for the frozen readers that have not saved it yet. */
+  /** Saves a record's value before a write, for each point-in-time view that has not saved it yet. */
   #saveFormer(bucket: Bucket, key: Uint8Array): void {
     if (!smallBuckets.has(bucket)) return;
     // The layers may retain the key, but it belongs to the caller.

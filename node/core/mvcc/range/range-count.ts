@@ -9,7 +9,7 @@ import type { CountedSpan } from "../index/key-counts.ts";
 import { VersionWalk, type WalkRange } from "../index/version-walk.ts";
 import { isTombstoneKey, recordKey } from "../revision.ts";
 
-/** Reading a change costs as much as visiting this many keys of the index, and one more for each `bytesPerKey` of it. */
+/** Reading a change costs as much as visiting this many index keys, plus one key per `bytesPerKey` of its record. */
 const keysPerChange = 2;
 const bytesPerKey = 512;
 
@@ -78,7 +78,7 @@ export class RangeCount {
     return compareBytes(key, start) >= 0 && (end === undefined || compareBytes(key, end) < 0);
   }
 
-  /** Counts the span key by key, because so much has changed that this costs less. */
+  /** Falls back to counting the span key by key, because undoing this many changes would cost more. */
   #visitSpan(): void {
     this.#nextChange = undefined;
     this.#spanCount = 0;

@@ -109,7 +109,7 @@ export class RangeJob {
   readonly #isFiltered: boolean;
   /** True when the response has the keys in descending order, which needs no comparisons. */
   readonly #isReversed: boolean;
-  /** The keys to sort, in key order until then. Undefined when the response is in key order. */
+  /** The keys to sort, collected in key order. Undefined when the response is in key order. */
   readonly #candidates: Candidate[] | undefined;
   /** Set when all candidates are collected. */
   #sort: GoSort<Candidate> | undefined;
@@ -310,7 +310,7 @@ export class RangeJob {
     this.#kvsBytes += kv.length + recordOverheadBytes;
   }
 
-  /** Called when the page is full. Returns true when the remaining keys can be counted without the walk. */
+  /** Called when the limit is reached. Returns true if the remaining keys can be counted without visiting each one. */
   #startCountingRest(): boolean {
     if (this.#isFiltered || this.#candidates !== undefined || this.#request.countOnly) return false;
     const { key, rangeEnd } = this.#request;

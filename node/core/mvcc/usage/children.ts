@@ -24,8 +24,8 @@ export interface SizeScanOptions extends ScanOptions {
 }
 
 /**
- * Returns the first page of the children in key order. It reads no further than the page reaches. The page also ends with
- * the child at which it covers `pageVersionsMax` versions.
+ * Returns the first result page of children in key order, and reads no keys beyond it. The page ends early, after the
+ * current child, once it covers `pageVersionsMax` versions.
  */
 export function* scanByKey(
   parent: Parent,
@@ -76,7 +76,7 @@ export function* scanBySize(
   };
 }
 
-/** Receives the sums in key order. `sample` is one of the summed versions. The sizes change after the call. */
+/** Receives the sums in key order. `sample` is one of the summed versions. `sizes` is reused after the call. */
 interface SumReceiver {
   /** Called with the first key of each child, and the number of versions before it. Returning false ends the scan there. */
   begins(key: Uint8Array, versionCount: number): boolean;
@@ -101,7 +101,7 @@ function* sum(parent: Parent, options: SizeScanOptions, receiver: SumReceiver): 
     const versions = new StoredVersions(view, span, collector);
     for (let isDone = false; !isDone; yield) {
       isDone = versions.step(sliceEntries);
-      // A slice adds at most two versions more than it has entries.
+      // One slice adds at most `sliceEntries + 2` versions to the batch.
       if (batch.count + sliceEntries + 2 > batchVersionsMax) yield* sumBatch();
     }
     if (collector.isEnded) break;
@@ -117,7 +117,7 @@ class Collector implements VersionVisitor {
   readonly #parent: Parent;
   readonly #batch: VersionBatch;
   readonly #receiver: SumReceiver;
-  /** The first key of the current child, and the length of the child if it is a prefix, or else 0. */
+  /** The first key of the current child. `#childBytes` is the child's length if the child is a prefix, or else 0. */
   #first: Uint8Array = new Uint8Array(0);
   #childBytes = 0;
   #mark = 0;

@@ -30,7 +30,7 @@ export interface ScanOptions {
   readonly sliceEntries: number;
   /** The maximum number of items in the result. */
   readonly limit: number;
-  /** A result list is cut off after the item at which the total size of its keys reaches this limit. */
+  /** A result list ends after the item at which the total size of its keys reaches this limit. */
   readonly keyBytesMax: number;
 }
 
@@ -44,7 +44,7 @@ export function walkOf({ reader, currentRevision }: ScanView, span: KeySpan): Ve
   return new VersionWalk(reader, { ...span, revision: currentRevision });
 }
 
-/** The keys directly below `prefix`, and the longer prefixes up to and including the next separator, are its children. */
+/** The children of a prefix are the keys directly below it, and the longer prefixes that end at the next separator. */
 export interface Parent {
   readonly prefix: Uint8Array;
   readonly separator: number;

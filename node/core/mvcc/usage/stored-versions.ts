@@ -2,8 +2,8 @@
 // versions of a key newest first. Versions that a running compaction has not removed yet are skipped, so the result is
 // the same on all members.
 //
-// Heads and older versions are in different buckets with the same order. So one cursor follows the walk over the heads
-// through the older versions, and a key costs no seek.
+// The newest and the older versions are in different buckets with the same key order. So one cursor over the older
+// versions advances together with the walk over the newest versions, and no key needs a seek.
 
 import type { Cursor } from "../../../lib/backend.ts";
 import { successor } from "../../../lib/bytes.ts";
@@ -28,11 +28,11 @@ export class StoredVersions {
   #hasOlder = false;
   /** The index table whose older versions the cursor is currently reading. */
   #olderTable: Table | undefined;
-  /** The current key. It is visited once it turns out to have a version. */
+  /** The current key, until it is passed to the visitor. That happens only if one of its versions is visited. */
   #key: Uint8Array | undefined;
-  /** True when a version of the current key at or below the view's revision was passed. */
+  /** True once the walk has seen a version of the current key at or below the view's revision. */
   #hasNewest = false;
-  /** True when a version of the current key at or below the compact revision was passed. */
+  /** True once the walk has seen a version of the current key at or below the compact revision. */
   #isCompacted = false;
   /** Where the next slice starts, if the last one ended among the older versions of a key. */
   #paused: { readonly location: KeyLocation; readonly start: Uint8Array } | undefined;

@@ -45,12 +45,12 @@ function advanced(situation: Situation): readonly { readonly ticks: number; read
   return advances;
 }
 
-test("fast-forwards once to two ticks before the election timeout when two peers are connected", () => {
+test("fast-forwards the election timer to two ticks before its timeout when two peers are connected, and only once", () => {
   assert.deepEqual(advanced({}), [{ ticks: 8, poll: 1 }]);
   assert.deepEqual(advanced({ peersAtPoll: 7 }), [{ ticks: 8, poll: 7 }]);
 });
 
-test("does not fast-forward with only one peer, with a leader, after a stop, or after five seconds", () => {
+test("does not fast-forward the election timer with only one peer, with a leader, after a stop, or after 5 s", () => {
   const cases: Situation[] = [
     { peers: 1 },
     { peersAtPoll: 3, leaderAtPoll: 2 },

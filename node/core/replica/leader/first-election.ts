@@ -22,7 +22,7 @@ export interface FirstElectionOptions {
 const pollIntervalMs = 50;
 const pollsMax = 100;
 const activePeersMin = 2;
-/** This many ticks are left before the election timeout: a leader sends a heartbeat every tick. */
+/** The ticks left until the election timeout after fast-forwarding. An existing leader sends a heartbeat every tick. */
 const ticksLeft = 2;
 
 export function advanceFirstElection(options: FirstElectionOptions): void {

@@ -1,14 +1,14 @@
-// Ties lease expiry to the leader's ability to serve renewals. A renewal waits for a read barrier, which blocks while
-// the leader cannot reach a quorum or cannot apply (a stalled disk, a long entry). Other renewals then queue unseen
-// behind it in the client's stream, so no lease may expire: each Raft tick lets the lease clock run a little further,
-// unless a renewal from before an earlier tick is still waiting. A blocked or paused process has no ticks, so its lease
-// clock stops as well. Tested by the simulator (rule `renewedLeases`).
+// Keeps leases from expiring while the leader cannot serve renewals. A renewal waits for a read barrier, which blocks
+// while the leader cannot reach a quorum or cannot apply (a stalled disk, a long entry). Later renewals then wait
+// unread in the client's stream, so no lease may expire. Each Raft tick therefore lets the lease clock run a little
+// further, unless a renewal has been waiting since before the previous tick. A blocked or paused process has no ticks,
+// so its lease clock stops as well. Tested by the simulator (rule `renewedLeases`).
 
 import type { Lessor } from "../../lease/lessor.ts";
 import { electionTimeoutMs, type ReplicaOptions } from "../options.ts";
 import type { ReadDone } from "../read-barrier.ts";
 
-/** A tick may be this late before lease time stops. It is a tenth of the shortest TTL with default timeouts. */
+/** A tick may be this late before the lease clock stops. It is a tenth of the minimum TTL with default timeouts. */
 const graceMs = 200;
 
 export interface RenewalsParts {
@@ -20,7 +20,7 @@ export interface RenewalsParts {
 export class Renewals {
   readonly #options: ReplicaOptions;
   readonly #parts: RenewalsParts;
-  /** The waiting renewals by number, oldest first. The read barrier bounds them. */
+  /** The waiting renewals by sequence number, oldest first. The read barrier limits how many there are. */
   readonly #waiting = new Map<number, ReadDone>();
   #lastNumber = 0;
   /** The lease clock is extended once the renewals up to this number have finished. */
@@ -55,8 +55,8 @@ export class Renewals {
   }
 
   /**
-   * Starts the lease deadlines on a new leader. When the first entry of its term is applied, so are all earlier terms.
-   * A membership change that Raft drops also leaves an empty entry, which must not restart the deadlines.
+   * Starts the lease deadlines on a new leader, once its term's empty entry and so all earlier entries are applied. A
+   * membership change that Raft drops also leaves an empty entry, which must not restart the deadlines.
    */
   onTermBegins(): void {
     const { lessor, isLeader } = this.#parts;
@@ -66,7 +66,7 @@ export class Renewals {
     lessor.promote(this.#options.clock.nowMs(), electionTimeoutMs(this.#options));
   }
 
-  /** Releases the waiting renewals, which have to reach the next leader before its deadlines pass. */
+  /** Fails the waiting renewals immediately, so that they can reach the next leader before their leases expire there. */
   onDemoted(): void {
     this.#parts.lessor.demote();
     const waiting = [...this.#waiting.values()];

@@ -13,7 +13,7 @@ export interface StalledLeaderOptions {
   readonly logger: Logger;
 }
 
-/** The others have committed without this member while `committed` is above `synced`. */
+/** While `committed` is above `synced`, the followers have committed entries that this leader's WAL has not synced. */
 export interface LogIndexes {
   readonly committed: number;
   readonly synced: number;
@@ -24,7 +24,7 @@ const stalledTimeoutsMax = 2;
 
 export class StalledLeader {
   readonly #options: StalledLeaderOptions;
-  /** An index that was committed `#ticks` ago. */
+  /** The commit index of `#ticks` ticks ago, which the WAL has yet to sync. */
   #awaited = 0;
   #ticks = 0;
 

@@ -8,7 +8,7 @@ import { readEntry } from "../../apply/entry.ts";
 /** Returns why the entries must not be appended at `index`, or undefined if they are valid. */
 export function problemOfProposal(entries: readonly Entry[], index: number): string | undefined {
   for (const { type, data } of entries) {
-    // Members forward membership changes over a peer stream, never in a single request.
+    // Members forward membership changes only over a peer stream, whose sender is verified.
     if (type !== "EntryNormal") return "a change of the membership in a request";
     const problem = data.length === 0 ? "an empty entry" : problemOfEntry(data, index);
     if (problem !== undefined) return problem;

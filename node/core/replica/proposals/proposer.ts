@@ -158,7 +158,7 @@ export class Proposer {
     if (request !== undefined) this.#appliedChanges.push({ request, outcome });
   }
 
-  /** Completes applied membership changes once Raft knows that they are applied; until then it drops the next change. */
+  /** Responds to applied membership changes. Raft must know that they are applied, or it would drop the next change. */
   completeChanges(): void {
     if (this.#appliedChanges.length === 0) return;
     const applied = this.#appliedChanges;

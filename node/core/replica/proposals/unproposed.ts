@@ -1,5 +1,5 @@
 // A byte-bounded queue of encoded requests that wait for the end of the event loop iteration or for a leader. A request
-// that times out here is never proposed, because its client was told that it was not.
+// that times out here must never be proposed, because its client gets the error `notProposed`.
 
 export class Unproposed {
   readonly #bytesMax: number;

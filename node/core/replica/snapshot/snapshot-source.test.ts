@@ -76,7 +76,7 @@ function contentOf(backend: Backend, bucket: "key" | "lease"): readonly string[]
   return records;
 }
 
-test("a snapshot holds the state at its opening, despite writes and compactions while it is read", () => {
+test("a snapshot holds the state from when it was opened, despite writes and compactions while it is read", () => {
   const { store, backend, lessor } = newStore();
   for (let i = 0; i < 30; i++) put(store, `key${i % 7}`, `value${i}`);
   assert.ok(store.compact(10).ok);

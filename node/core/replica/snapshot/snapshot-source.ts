@@ -1,7 +1,7 @@
 // The content of a member's snapshot, taken between two entries: etcd's buckets with the index, term and configuration
-// at that point. The buckets other than `key` are copied in slices from a frozen view. In the bucket `key`, nothing at
-// or below the current revision changes while compaction is paused, so the writer of the snapshot file reads those
-// records later from the flushed store, while new records are appended after them.
+// at that point. The buckets other than `key` are copied in slices from a point-in-time view. In the bucket `key`,
+// nothing at or below the current revision changes while compaction is paused, so the writer of the snapshot file reads
+// those records later from the flushed store, while new records are appended after them.
 
 import { must } from "../../../lib/assert.ts";
 import { type Backend, type BackendReader, type Bucket, smallBucketsByName } from "../../../lib/backend.ts";
@@ -39,7 +39,7 @@ export class SnapshotSource {
     });
   }
 
-  /** Copies the next slice of the small buckets. Returns true when it was the last one. */
+  /** Copies the next slice of the buckets other than `key`. Returns true after the last slice. */
   step(limits: SliceLimits): boolean {
     return this.#buckets.step(limits);
   }

@@ -63,7 +63,7 @@ class Fixture {
   }
 }
 
-test("small entries are retained by count", () => {
+test("small Raft log entries are retained up to the entry count limit", () => {
   const fixture = new Fixture();
   fixture.grow(1000, 10);
   assert.equal(fixture.saved.length, 0);
@@ -76,7 +76,7 @@ test("small entries are retained by count", () => {
   assert.equal(fixture.storage.firstIndex(), 502);
 });
 
-test("large entries are retained by size, and trigger the next snapshot early", () => {
+test("large Raft log entries are retained up to the byte limit, and trigger the next snapshot early", () => {
   const fixture = new Fixture();
   let bytesMax = 0;
   for (let index = 1; index <= 500; index++) {
@@ -166,7 +166,7 @@ test("entries are not released until Raft knows that they are applied", () => {
   assert.equal(fixture.storage.firstIndex(), 4);
 });
 
-test("between snapshots, entries beyond the catch-up entries are released unless a follower lacks them", () => {
+test("between snapshots, entries older than the catch-up window are released unless a follower still needs them", () => {
   let match = 100;
   const fixture = new Fixture({ matchIndexes: () => [900, match] });
   fixture.grow(900, 10);
@@ -188,7 +188,7 @@ test("released entries still count towards the next snapshot, because a restart 
   assert.equal(fixture.saved.length, 10);
 });
 
-test("a single-member cluster retains 4 MiB of entries", () => {
+test("a single-member cluster retains 4 MiB of Raft log entries", () => {
   const fixture = new Fixture({ matchIndexes: () => [], catchupBytesMax: 64 << 20 });
   fixture.members = [{ id: nodeId(1), name: "a", peerUrls: [], clientUrls: [], isLearner: false }];
   fixture.grow(10, 1 << 20);

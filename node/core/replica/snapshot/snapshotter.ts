@@ -56,8 +56,8 @@ export class Snapshotter {
   readonly #options: SnapshotterOptions;
   #snapshotIndex: number;
   /**
-   * The bytes in memory that the last snapshot retained, minus those released since. The bytes in memory exceed it by
-   * the entries after that snapshot, which a restart must read. At startup, all entries are after the snapshot.
+   * The bytes of the entries that stayed in memory at the last snapshot, minus the bytes released since. So
+   * `storage.bytes - #keptBytes` is the size of the entries after that snapshot, which a restart must read.
    */
   #keptBytes = 0;
   #isSaving = false;
@@ -95,7 +95,7 @@ export class Snapshotter {
   onFlushed(state: AppliedState): void {
     const { nodeId, log, storage, logger, snapshotCount } = this.#options;
     if (this.#isSaving) return;
-    // A member of the lower version exits when it replays the entry that set the higher one, so no replay may include it.
+    // A downgrade forces a snapshot: an older release exits if it replays the entry that set the higher version.
     const { downgradeCount = 0 } = state;
     const isForced = downgradeCount > this.#savedDowngradeCount && state.index > this.#snapshotIndex;
     this.#savedDowngradeCount = downgradeCount;

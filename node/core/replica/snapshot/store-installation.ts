@@ -88,7 +88,7 @@ export class StoreInstallation {
 
   /**
    * Installs the snapshot of this MsgStorageAppend, and then sends its responses and `votes`. This order is crash-safe:
-   * first the store is completely received and announced (see StoreGeneration), then the WAL restarts after the
+   * first the received store is durable and marked as pending (see StoreGeneration), then the WAL restarts after the
    * snapshot, and then the new store replaces the old one, between two entries.
    */
   install(message: Message, hardState: HardState, votes: readonly Message[]): void {
