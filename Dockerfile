@@ -10,7 +10,7 @@ FROM gcr.io/etcd-development/etcd:v3.6.17 AS etcd
 FROM docker.io/library/node:24.21.0-bookworm-slim AS build
 WORKDIR /opt/etcdlike
 COPY package.json package-lock.json .npmrc ./
-# Native parts come prebuilt for this platform, so no install script has to run.
+# Native addons come prebuilt for this platform, so no install script has to run.
 RUN npm ci --ignore-scripts
 COPY tsconfig.json ./
 COPY proto proto
@@ -18,45 +18,45 @@ COPY node node
 COPY operator operator
 # The console shows the runbooks.
 COPY charts/etcdlike/runbooks charts/etcdlike/runbooks
-# Node would run the TypeScript as it is, but every thread would then hold a compiler: 110 MB more in memory.
+# Node could run the TypeScript directly, but every thread would then load a compiler, which costs 110 MB of memory.
 RUN npm run build
-# The build takes in all packages but those with native parts, which a member finds beside it.
+# The bundle includes all packages except those with native addons, so only those stay in node_modules.
 RUN npm query ':not(#lmdb, #lmdb *, [name^="@koromix/"], [name^="@node-rs/"])' \
   | node --print 'JSON.parse(fs.readFileSync(0)).map(({ location }) => location).filter(Boolean).join("\n")' \
   | xargs rm -rf \
   && rm -rf node_modules/.bin node_modules/.cache node_modules/.package-lock.json \
   && find node_modules -type f \( -name '*.d.ts' -o -name '*.d.cts' -o -name '*.map' \) -delete \
   && find node_modules -type d -empty -delete
-# Modes are set here, since those of the checkout depend on its umask. `COPY --chmod` is no way to set them: BuildKit
+# File modes are set here, because those of the checkout depend on its umask. `COPY --chmod` does not work: BuildKit
 # gives the same mode to the directories that it creates.
 COPY LICENSE ./
 RUN chmod -R a+rX package.json LICENSE dist node_modules && chmod 755 dist/node/bin.mjs node/image/entrypoint.sh
 
-# Node's own image brings npm and yarn. Debian's has the C++ library, which is all that the program file needs.
+# The official Node image includes npm and yarn. Debian's has libstdc++, which is all that the node binary needs.
 FROM docker.io/library/debian:bookworm-slim AS runtime
 COPY --from=build /usr/local/bin/node /usr/local/bin/node
 RUN install --directory --mode=755 /opt/etcdlike
 COPY --from=build /opt/etcdlike/package.json /opt/etcdlike/LICENSE /opt/etcdlike/
-# The programs ignore SIGUSR1 once they run. This covers the moment before, in which it would open Node's inspector.
+# The programs ignore SIGUSR1 once they run. This covers startup, when the signal would open Node's inspector.
 ENV NODE_OPTIONS=--disable-sigusr1
 
 FROM runtime AS node
 COPY --from=etcd /usr/local/bin/etcdctl /usr/local/bin/etcdctl
 COPY --from=build /opt/etcdlike/node/image/entrypoint.sh /usr/local/bin/entrypoint.sh
-# `etcd` is there for commands that name it. A new named volume gets the owner of the directory that it is mounted on,
-# so the data directories that are usual with etcd's image exist, too.
+# `etcd` exists for commands that invoke it by name. A new named volume inherits the owner of its mount point,
+# so the data directories that are commonly used with etcd's image are created too.
 RUN ln -s /opt/etcdlike/node/bin.mjs /usr/local/bin/etcdlike \
   && ln -s etcdlike /usr/local/bin/etcd \
   && install --directory --owner=65532 --group=65532 /var/lib/etcdlike /var/lib/etcd /var/etcd /etcd-data
 COPY --from=build /opt/etcdlike/node_modules /opt/etcdlike/node_modules
 COPY --from=build /opt/etcdlike/dist/node /opt/etcdlike/node
-# A first run leaves V8's code cache, in a folder whose name ends with the user. On another kind of processor, or as another
+# A first run fills V8's code cache, in a directory whose name ends with the user ID. On another CPU type, or as another
 # user, the member compiles its code at every start.
 RUN etcdlike --version && cd /opt/etcdlike/node_modules/.cache/etcdlike \
   && for folder in *-0; do mv "$folder" "${folder%-0}-65532"; done && chmod -R a+rX ..
 USER 65532:65532
 # The data directory's default is NAME.etcd in the working directory. ETCD_DATA_DIR stays unset, because a
-# variable and a flag for the same setting are refused.
+# variable and a flag for the same setting are rejected.
 WORKDIR /var/lib/etcdlike
 VOLUME /var/lib/etcdlike
 EXPOSE 2379 2380

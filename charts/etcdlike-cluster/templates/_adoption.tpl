@@ -1,7 +1,7 @@
 {{/*
 Helm adopts an existing object by comparing the new manifest with itself. With client-side apply, it therefore writes nothing
 and reports success, and a chart cannot tell which kind of apply is in use. So until a revision of the release has recorded
-the object, the chart fails unless kubectl has written these very values to it. Takes the root context with Live and Wanted.
+the object, the chart fails unless kubectl has written exactly these values to it. Takes the root context with Live and Wanted.
 */}}
 {{- define "etcdlike-cluster.checkAdoption" -}}
 {{- $notes := .Live.metadata.annotations | default dict -}}
@@ -26,7 +26,7 @@ the object, the chart fails unless kubectl has written these very values to it. 
 {{- end -}}
 {{- end -}}
 
-{{/* Gives a line for each change that would lock clients out, lower the fault tolerance or replace members. */}}
+{{/* Returns a line for each change that would lock clients out, lower the fault tolerance or replace members. */}}
 {{- define "etcdlike-cluster.harmfulChanges" -}}
 {{- $live := .Live.spec }}{{ $wanted := .Wanted.spec }}{{ $name := .Live.metadata.name -}}
 {{- $login := dig "auth" "credentialsSecretRef" (dig "bootstrap" "migrateFrom" "credentialsSecretRef" dict $live) $live -}}

@@ -31,7 +31,7 @@ startFromSnapshot.enabled: "false"
 volumePermissions.enabled: "false"
 {{- end -}}
 
-{{/* Gives a line for each value below `values` that the chart cannot apply. It never prints a value, which may be a password. */}}
+{{/* Returns a line for each value below `values` that the chart cannot apply. It never prints a value, which may be a password. */}}
 {{- define "etcdlike-cluster.unsupported" -}}
 {{- range $key, $value := .values -}}
 {{- $path := printf "%s%s" $.prefix $key -}}
@@ -46,7 +46,7 @@ volumePermissions.enabled: "false"
 {{- end -}}
 {{- end -}}
 
-{{/* Gives a line for each supported value that has a content which the chart cannot apply. */}}
+{{/* Returns a line for each supported value whose content the chart cannot apply. */}}
 {{- define "etcdlike-cluster.invalid" -}}
 {{- $replicas := include "etcdlike-cluster.text" .Values.replicaCount | default "0" -}}
 {{- if not (regexMatch "^[013579]$" $replicas) }}

@@ -19,7 +19,7 @@ labels: {{ merge (dict "app.kubernetes.io/managed-by" .Release.Service) $values.
 annotations: {{ toJson $values.commonAnnotations }}
 {{- end -}}
 
-{{/* Gives the values as JSON, after rendering those that Bitnami's chart treats as templates. Each may also be a string of YAML. */}}
+{{/* Returns the values as JSON, after rendering those that Bitnami's chart treats as templates. Each may also be a string of YAML. */}}
 {{- define "etcdlike-cluster.values" -}}
 {{- $all := toJson .Values | fromJson -}}
 {{- range $key := list "commonLabels" "commonAnnotations" }}{{ if or (has $key $all.ignoredValues) (not (get $all $key)) }}{{ $_ := set $all $key dict }}{{ end }}{{ end -}}
@@ -37,13 +37,13 @@ annotations: {{ toJson $values.commonAnnotations }}
 {{- toJson $all -}}
 {{- end -}}
 
-{{/* Takes the root context, a Secret's name and a key. Gives the value in base64, or nothing. */}}
+{{/* Takes the root context, a Secret's name and a key. Returns the value in base64, or nothing. */}}
 {{- define "etcdlike-cluster.stored" -}}
 {{- $root := index . 0 -}}
 {{- lookup "v1" "Secret" $root.Release.Namespace (index . 1) | dig "data" (index . 2) "" -}}
 {{- end -}}
 
-{{/* Gives "true" if there is a Secret with the password of root. The operator needs it to turn authentication off, too. */}}
+{{/* Returns "true" if there is a Secret with the password of root. The operator needs it to turn authentication off, too. */}}
 {{- define "etcdlike-cluster.hasPassword" -}}
 {{- $rbac := .Values.auth.rbac -}}
 {{- $stored := include "etcdlike-cluster.stored" (list . (include "etcdlike-cluster.fullname" .) "etcd-root-password") -}}

@@ -16,7 +16,7 @@
 {{ include "etcdlike.fullname" . }}-operator
 {{- end }}
 
-{{/* For objects outside of the release's namespace, where a release of the same name may have its own. */}}
+{{/* A name for objects outside the release's namespace, where another release of the same name could collide. */}}
 {{- define "etcdlike.withNamespace" -}}
 {{ .name }}.{{ .root.Release.Namespace }}
 {{- end }}
@@ -70,7 +70,7 @@ seccompProfile:
   type: RuntimeDefault
 {{- end }}
 
-{{/* What the operator does in the namespaces it looks after; test/k8s/rbac.test.ts holds it to what it uses. */}}
+{{/* The operator's RBAC rules in the namespaces that it manages. test/k8s/rbac.test.ts checks them against what it uses. */}}
 {{- define "etcdlike.rules" -}}
 - apiGroups: [etcdlike.io]
   resources: [etcdlikeclusters]
@@ -114,7 +114,7 @@ seccompProfile:
 - apiGroups: [""]
   resources: [pods, persistentvolumeclaims]
   verbs: [list, watch, create, patch, delete]
-# Certificates and passwords that the operator makes, and Secrets that clusters and users name. It deletes only its
+# Certificates and passwords that the operator creates, and Secrets that clusters and users reference. It deletes only its
 # copies of binding Secrets.
 - apiGroups: [""]
   resources: [secrets]

@@ -1,5 +1,5 @@
 {{- if .Values.monitoring.dashboard.enabled }}
-# Grafana's sidecar takes dashboards from ConfigMaps with this label.
+# Grafana's sidecar loads dashboards from ConfigMaps with this label.
 apiVersion: v1
 kind: ConfigMap
 metadata:

@@ -22,7 +22,7 @@ spec:
       serviceAccountName: {{ include "etcdlike.serviceAccountName" . }}
       automountServiceAccountToken: true
       enableServiceLinks: false
-      # Longer than finishing a step and releasing the Lease takes.
+      # Long enough for the operator to finish its current step and release the Lease.
       terminationGracePeriodSeconds: 30
       securityContext: {{- include "etcdlike.podSecurityContext" . | nindent 8 }}
       {{- with .Values.image.pullSecrets }}

@@ -6,8 +6,8 @@
 {{- $isThere = not (empty (lookup "etcdlike.io/v1alpha1" "EtcdLikeCluster" $namespace .name)) }}
 {{- end }}
 {{- if not $isThere }}
-# A hook, so that it comes after the definitions and is no part of the release: neither an upgrade nor an uninstall
-# touches it. No policy deletes it, which Helm's default would do before it makes it anew.
+# This is a hook, so that it is created after the CRDs and is not part of the release: neither an upgrade nor an uninstall
+# touches it. The delete policy replaces Helm's default, which would delete an existing cluster and recreate it.
 apiVersion: etcdlike.io/v1alpha1
 kind: EtcdLikeCluster
 metadata:

@@ -1,5 +1,5 @@
 {{- if .Values.monitoring.podMonitor.enabled }}
-# The operator's own metrics; its labels namespace and cluster are those of the clusters it tells about.
+# Scrapes the operator. The namespace and cluster labels of its metrics identify the cluster that a metric describes.
 apiVersion: monitoring.coreos.com/v1
 kind: PodMonitor
 metadata:
@@ -19,7 +19,7 @@ spec:
       honorLabels: true
       interval: {{ .Values.monitoring.podMonitor.interval }}
 ---
-# The members of all clusters that the operator looks after.
+# Scrapes the members of all clusters that the operator manages.
 apiVersion: monitoring.coreos.com/v1
 kind: PodMonitor
 metadata:
@@ -44,7 +44,7 @@ spec:
     matchExpressions:
       - key: etcdlike.io/member
         operator: Exists
-      # Of clusters whose spec.monitoring.scrape asks for something else.
+      # Excludes clusters whose spec.monitoring.scrape selects another method.
       - key: etcdlike.io/scrape
         operator: NotIn
         values: ["false"]

@@ -48,7 +48,7 @@ roleRef:
 subjects: {{- $subject | nindent 2 }}
 {{- end }}
 ---
-# The operator refuses to act on definitions older than itself, so it reads these.
+# The operator reads the CRDs, because it does not reconcile while they are older than itself.
 apiVersion: rbac.authorization.k8s.io/v1
 kind: ClusterRole
 metadata:

@@ -1,5 +1,5 @@
 {{- if and .Values.crds.enabled (not .Values.crds.keep) .Values.rbac.create }}
-{{- /* Helm deletes the operator before the definitions, and then nobody lets clusters go. So they go before. */}}
+{{- /* Helm deletes the operator before the CRDs, and then nothing removes the clusters' finalizers. So this hook deletes the clusters first. */}}
 {{- $name := printf "%s-remove-all" (include "etcdlike.fullname" .) }}
 {{- $roleName := include "etcdlike.withNamespace" (dict "name" $name "root" .) }}
 {{- $labels := printf "app.kubernetes.io/name: %s-remove-all\napp.kubernetes.io/instance: %s" (include "etcdlike.name" .) .Release.Name }}
