@@ -56,11 +56,11 @@ test("every link points to an existing file and heading", () => {
       if (/^[a-z]+:/.test(target)) continue;
       const [file = "", anchor] = target.split("#");
       const place = file === "" ? path : relative(root, join(root, dirname(path), file));
-      const isThere = existsSync(join(root, place));
+      const exists = existsSync(join(root, place));
       const leadsToHeading =
         anchor === undefined ||
-        (isThere && statSync(join(root, place)).isFile() && anchorsOf(pages.get(place) ?? "").has(anchor));
-      if (!isThere || !leadsToHeading) broken.push(`${path}: ${target}`);
+        (exists && statSync(join(root, place)).isFile() && anchorsOf(pages.get(place) ?? "").has(anchor));
+      if (!exists || !leadsToHeading) broken.push(`${path}: ${target}`);
     }
   }
   assert.deepEqual(broken, []);
@@ -137,7 +137,7 @@ test("the chart has every value that a page sets", () => {
   );
   assert.ok(set.length > 3);
   for (const { page, path } of set) {
-    // That page sets values of the chart that runs the source.
+    // The migration page sets values of the source cluster's etcd chart.
     const chart = page === "docs/kubernetes/migration.md" ? "test/nodes/etcd-chart" : "charts/etcdlike";
     let at: unknown = parse(readFileSync(join(root, chart, "values.yaml"), "utf8"));
     for (const part of path.split(".")) at = (at as Record<string, unknown> | undefined)?.[part];

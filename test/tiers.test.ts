@@ -107,7 +107,7 @@ function repository(t: TestContext) {
     const print = (line: string) => lines.push(line);
     const hasPassed = await runSuites(two, {
       checkout: dir,
-      folder: join(dir, "results"),
+      directory: join(dir, "results"),
       reusesResults,
       print,
     });
@@ -158,7 +158,7 @@ test("two light suites run together, and the next suite waits for both", async (
   });
   const lines: string[] = [];
   const print = (line: string) => lines.push(line);
-  await runSuites(three, { checkout: dir, folder: join(dir, "results"), reusesResults: false, print });
+  await runSuites(three, { checkout: dir, directory: join(dir, "results"), reusesResults: false, print });
   assert.equal(lines.at(-1), "3 passed, 0 failed", lines.join("\n"));
 });
 

@@ -37,14 +37,14 @@ export function checkUnpublished(release: Release): void {
 
 /** Packages the chart with the release's images as its defaults. Returns the file's path. */
 export function packageChart({ registry, version, out, scratch }: Release): string {
-  const folder = join(scratch, name);
-  cpSync(join(checkout, "charts", name), folder, { recursive: true });
-  const valuesFile = join(folder, "values.yaml");
+  const directory = join(scratch, name);
+  cpSync(join(checkout, "charts", name), directory, { recursive: true });
+  const valuesFile = join(directory, "values.yaml");
   const values = parseDocument(readFileSync(valuesFile, "utf8"));
   values.setIn(["image", "repository"], `${registry}/${imageNames.operator}`);
   values.setIn(["memberImage", "repository"], `${registry}/${imageNames.node}`);
   writeFileSync(valuesFile, values.toString({ lineWidth: 0 }));
-  capture(["helm", "package", folder, `--destination=${scratch}`]);
+  capture(["helm", "package", directory, `--destination=${scratch}`]);
   // Helm's name for the file is that of the npm package.
   const file = join(out, `${name}-chart-${version}.tgz`);
   cpSync(join(scratch, `${name}-${version}.tgz`), file);

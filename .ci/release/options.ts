@@ -26,7 +26,10 @@ export interface Options {
 
 /** The platforms that the pinned Node and the native packages exist for. */
 const supportedPlatforms = ["linux/amd64", "linux/arm64"];
-/** Without a dot or a port, docker takes the first part for a path on its default registry, while helm takes it for a host. */
+/**
+ * Without a dot or a port, docker treats the first part as a path on its default registry, while helm treats it as a
+ * host.
+ */
 const hostPattern = /^(localhost(:\d+)?|[a-z0-9-]+(\.[a-z0-9-]+)+(:\d+)?|[a-z0-9-]+:\d+)$/;
 const pathPartPattern = /^[a-z0-9]+(([._]|__|-+)[a-z0-9]+)*$/;
 

@@ -1,4 +1,4 @@
-// What is released, and the checks that come before anything is built or pushed.
+// Describes a release, and runs the checks that precede any build or push.
 import { existsSync, readdirSync } from "node:fs";
 import { packageVersion } from "../../test/release/version.ts";
 import type { Options } from "./options.ts";
@@ -7,7 +7,7 @@ import { attempt, capture, ReleaseError } from "./run.ts";
 export interface Release extends Options {
   readonly version: string;
   readonly commit: string;
-  /** A folder for intermediate files. */
+  /** A directory for intermediate files. */
   readonly scratch: string;
 }
 
@@ -17,7 +17,7 @@ const tools = [
   ["syft", "--version"],
 ] as const;
 
-/** Throws a ReleaseError when the release must not or cannot be made. */
+/** Throws a ReleaseError if the output directory is not empty, the checkout is dirty, or a tool is missing. */
 export function checkedRelease(options: Options, scratch: string): Release {
   if (existsSync(options.out) && readdirSync(options.out).length > 0) {
     throw new ReleaseError(`${options.out} is not empty: remove it, or choose another folder with --out`);

@@ -7,7 +7,7 @@ export const checkout = join(import.meta.dirname, "..", "..");
 /** An error that the user can fix. It is printed without a stack trace. */
 export class ReleaseError extends Error {}
 
-/** Runs a command in the checkout, with its output on ours. Throws a ReleaseError when it fails. */
+/** Runs a command in the checkout, with inherited stdout and stderr. Throws a ReleaseError when it fails. */
 export function run([program = "", ...args]: readonly string[], env: NodeJS.ProcessEnv = {}): void {
   const { status, signal, error } = spawnSync(program, args, {
     cwd: checkout,
@@ -36,7 +36,7 @@ export function attempt([program = "", ...args]: readonly string[]): Outcome {
   return { isOk: status === 0, stdout: stdout ?? "", stderr: error?.message ?? stderr };
 }
 
-/** As `attempt`, but throws a ReleaseError when the command fails. */
+/** Like `attempt`, but throws a ReleaseError when the command fails. */
 export function capture(command: readonly string[]): Outcome {
   const outcome = attempt(command);
   if (!outcome.isOk) throw new ReleaseError(`${command.join(" ")} failed: ${outcome.stderr.trim()}`);

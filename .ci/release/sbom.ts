@@ -3,7 +3,7 @@ import { join } from "node:path";
 import type { Release } from "./release.ts";
 import { run } from "./run.ts";
 
-/** `image` is REPOSITORY@DIGEST, and `name` begins the names of the files. */
+/** `image` is REPOSITORY@DIGEST, and `name` is the prefix of the SBOM file names. */
 export function writeImageSboms(release: Release, { name, image }: { name: string; image: string }): void {
   for (const platform of release.platforms) {
     scan(release, `${name}-image-${release.version}-${platform.replace("/", "-")}`, [

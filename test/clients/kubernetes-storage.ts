@@ -2,8 +2,8 @@
 //
 //   npm run test:kubernetes-storage -- [--etcd] [PART...]
 //
-// Runs every test whose name contains one of the parts (all without any), each in a process of its own. It needs Go, and
-// root for a network namespace.
+// Runs every test whose name contains a PART (all tests by default), each in a separate process. It needs Go, and root
+// for a network namespace.
 import { execFileSync } from "node:child_process";
 import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { availableParallelism, tmpdir } from "node:os";
@@ -14,13 +14,13 @@ import { diesWithParent } from "../tools/network.ts";
 import { isChosen, isolate, kind, runProgram } from "./programs.ts";
 import { Report } from "./report.ts";
 
-/** After this time a test ends itself and prints where it was. Some start dozens of members, one after the other. */
+/** After this timeout, a test aborts and prints its stack traces. Some tests start dozens of members in sequence. */
 const limitMs = 600_000;
 const graceMs = 10_000;
 /** Most tests spend more time on timeouts than on the CPU. */
-const testsAtOnce = availableParallelism() + 1;
-/** A test chooses free ports before its member listens on them, so each test has a network of its own. */
-const alone = ["unshare", "--net", "sh", "-c", 'ip link set lo up && exec "$0" "$@"'];
+const concurrency = availableParallelism() + 1;
+/** A test chooses free ports before its member listens on them, so each test gets a separate network namespace. */
+const isolationPrefix = ["unshare", "--net", "sh", "-c", 'ip link set lo up && exec "$0" "$@"'];
 
 /**
  * This test fails when it runs alone, also with etcd: it has no server, and relies on an earlier test of its package to
@@ -47,7 +47,7 @@ const queue = programs
   .filter(({ name }) => isChosen(name))
   .values();
 await Promise.all(
-  Array.from({ length: testsAtOnce }, async () => {
+  Array.from({ length: concurrency }, async () => {
     for (const { program, test, name } of queue) await report.run(name, () => runTest(program, test));
   }),
 );
@@ -56,7 +56,15 @@ report.end();
 
 async function runTest(program: string, test: string) {
   const pattern = `^(${predecessors[test] ?? test}|${test})$`;
-  const command = [...alone, program, "-test.v", "-test.run", pattern, "-test.timeout", `${limitMs}ms`];
+  const command = [
+    ...isolationPrefix,
+    program,
+    "-test.v",
+    "-test.run",
+    pattern,
+    "-test.timeout",
+    `${limitMs}ms`,
+  ];
   const { isSuccess, output } = await runProgram(command, { timeoutMs: limitMs + graceMs, env });
   if (isSuccess && output.includes(`--- PASS: ${test} `)) return { outcome: "passed", output } as const;
   if (isSuccess && output.includes(`--- SKIP: ${test} `)) return { outcome: "skipped", output } as const;

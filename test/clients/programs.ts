@@ -1,4 +1,4 @@
-// What the suites of this folder share: their arguments, a network of their own, and running a test program.
+// Shared code of the suites in this directory: argument parsing, network isolation, and running a test program.
 import { execFileSync, spawn } from "node:child_process";
 import { once } from "node:events";
 import { text } from "node:stream/consumers";
@@ -27,7 +27,7 @@ export async function isolate(): Promise<void> {
   execFileSync("ip", ["link", "set", "lo", "up"]);
 }
 
-/** Runs a program to its end, or kills it after `timeoutMs`. */
+/** Runs a program until it exits, or kills it after `timeoutMs`. */
 export async function runProgram(
   command: readonly string[],
   { timeoutMs, env }: { readonly timeoutMs: number; readonly env?: NodeJS.ProcessEnv },

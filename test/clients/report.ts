@@ -1,4 +1,4 @@
-// Prints the results of another project's tests: one line a test, the failures once more, and the totals.
+// Prints the results of another project's tests: one line per test, a summary of the failures, and the totals.
 import { exitProcess } from "../../node/lib/exit-process.ts";
 
 export type Outcome = "passed" | "failed" | "skipped";

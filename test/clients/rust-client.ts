@@ -2,7 +2,7 @@
 //
 //   npm run test:rust-client -- [--etcd] [PART...]
 //
-// Runs every test whose name contains one of the parts (all without any), also those that the crate ignores by default.
+// Runs every test whose name contains a PART (all tests by default), including those that the crate marks as ignored.
 // The servers are set up as in the crate's Justfile. It needs Rust, and root for a network namespace, because the tests
 // connect to localhost:2379.
 import { execFileSync } from "node:child_process";
@@ -38,7 +38,7 @@ for (const test of tests.filter(({ name }) => isChosen(name))) {
 }
 report.end();
 
-/** Each test has a member of its own, so a failure leaves no authentication or alarm to the next. */
+/** Each test gets a new member, so that a failed test cannot leave authentication enabled or an alarm active. */
 async function runOnOneMember(test: Test) {
   // A small request limit makes the member split a range stream.
   const limit = test.test.startsWith("test_get_stream") ? ["--max-request-bytes=10240"] : [];
@@ -56,17 +56,17 @@ async function runOnOneMember(test: Test) {
 
 /** The test adds a learner at http://node4:2380 to three members, waits until it can be promoted, and removes it. */
 async function runOnCluster(test: Test) {
-  nameHosts();
+  replaceHostsFile();
   const members = await Promise.all([1, 2, 3].map((number) => start(clusterMember(number))));
   const client = new TestClient(`127.0.0.1:${ports.client}`);
   try {
     await delay(settleMs);
-    let isOver = false;
+    let isDone = false;
     const result = runTest(test).finally(() => {
-      isOver = true;
+      isDone = true;
     });
-    while (!isOver && (await memberCount(client)) === 3) await delay(100);
-    if (!isOver) members.push(await start(clusterMember(4)));
+    while (!isDone && (await memberCount(client)) === 3) await delay(100);
+    if (!isDone) members.push(await start(clusterMember(4)));
     return await result;
   } finally {
     client.close();
@@ -82,17 +82,17 @@ function clusterMember(number: number): MemberOptions {
     ...["--name", `node${number}`, "--initial-advertise-peer-urls", urlOf(number)],
     ...["--initial-cluster", cluster.join(","), "--initial-cluster-state", isJoining ? "existing" : "new"],
   ];
-  // The test may remove the new member before that has logged that it is ready.
+  // The test may remove the new member before the member logs that it is ready.
   return { kind, ports, host: `127.0.0.${number}`, flags, ...(isJoining ? { readyText: "{" } : {}) };
 }
 
 /** Replaces /etc/hosts, which only affects the mount namespace of this suite. */
-function nameHosts(): void {
-  const folder = mkdtempSync(join(tmpdir(), "rust-client-"));
+function replaceHostsFile(): void {
+  const directory = mkdtempSync(join(tmpdir(), "rust-client-"));
   const lines = ["127.0.0.1 localhost", ...[1, 2, 3, 4].map((i) => `127.0.0.${i} node${i}`), ""];
-  writeFileSync(join(folder, "hosts"), lines.join("\n"));
-  execFileSync("mount", ["--bind", join(folder, "hosts"), "/etc/hosts"]);
-  rmSync(folder, { recursive: true });
+  writeFileSync(join(directory, "hosts"), lines.join("\n"));
+  execFileSync("mount", ["--bind", join(directory, "hosts"), "/etc/hosts"]);
+  rmSync(directory, { recursive: true });
 }
 
 async function memberCount(client: TestClient): Promise<number> {

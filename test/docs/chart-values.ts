@@ -23,7 +23,7 @@ themselves are configured through [custom resources](custom-resources.md).`,
 
 interface Value {
   readonly name: string;
-  /** The default as JSON. It is empty for a group, whose keys follow as values of their own. */
+  /** The default as JSON. It is empty for a group, whose keys are listed as separate values. */
   readonly default: string;
   readonly description: string;
 }

@@ -23,7 +23,7 @@ export async function commandsPage(): Promise<Page> {
   });
 }
 
-/** Returns the help of a program and of each of its commands, by the words that name them. */
+/** Returns the help text of a program and of each of its commands, keyed by the full command name. */
 export async function helpTexts(of: Program): Promise<ReadonlyMap<string, string>> {
   const helps = ["", ...Object.keys(of.commands)].map(
     async (topic) => [`${of.name} ${topic}`.trim(), await helpText(of, topic)] as const,

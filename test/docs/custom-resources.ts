@@ -14,20 +14,20 @@ Kubernetes types, such as conditions, tolerations and affinity, are not expanded
 patterns and length limits of strings.`;
 
 /** The part of a CRD that is read here. The operator serves one version. */
-interface DefinitionSpec {
+interface CrdSpec {
   readonly names: { readonly kind: string; readonly plural: string; readonly shortNames: readonly string[] };
   readonly versions: readonly [{ readonly schema: { readonly openAPIV3Schema: SchemaNode } }];
 }
 
 interface Kind {
-  readonly names: DefinitionSpec["names"];
+  readonly names: CrdSpec["names"];
   readonly root: SchemaNode;
   readonly spec: readonly Field[];
   readonly status: readonly Field[];
 }
 
 export function customResourcesPage(): Page {
-  const kinds = customResourceDefinitions().map(({ spec }) => kindOf(spec as unknown as DefinitionSpec));
+  const kinds = customResourceDefinitions().map(({ spec }) => kindOf(spec as unknown as CrdSpec));
   const index = kinds.map(({ names, root }) => [
     `[${names.kind}](#${names.kind.toLowerCase()})`,
     names.shortNames.map(code).join(", "),
@@ -51,7 +51,7 @@ export function customResourcesPage(): Page {
   });
 }
 
-function kindOf({ names, versions }: DefinitionSpec): Kind {
+function kindOf({ names, versions }: CrdSpec): Kind {
   const root = versions[0].schema.openAPIV3Schema;
   const fields = (part: string) => fieldsOf(root.properties?.[part] ?? {}, part);
   return { names, root, spec: fields("spec"), status: fields("status") };
@@ -98,7 +98,7 @@ function allowedValues(schema: SchemaNode): string {
   return maximum === undefined ? `${minimum} or more` : `${minimum} to ${maximum}`;
 }
 
-/** The items of a list without fields have no rows, so their description follows that of the field. */
+/** List items that have no fields get no table rows, so their description is appended to the list field's. */
 function describe(schema: SchemaNode): string {
   const item = schema.items ?? schema.additionalProperties;
   const rules = [...rulesOf(schema), ...rulesOf(item)];

@@ -38,7 +38,7 @@ export function operatorMetricsPage(): Page {
   });
 }
 
-/** Registers what operator/operator.ts does. The sources are only read during a scrape, so they can be empty. */
+/** Registers the same metrics as operator/operator.ts. The sources are only read during a scrape, so they can be empty. */
 function registeredMetrics(): readonly Metric[] {
   const none = () => [];
   const { registry } = createMetrics({

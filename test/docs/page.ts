@@ -1,4 +1,4 @@
-// The frame that all generated pages share.
+// The layout that all generated pages share.
 
 export interface Page {
   readonly text: string;

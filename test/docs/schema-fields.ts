@@ -27,7 +27,7 @@ export interface Field {
   readonly schema: SchemaNode;
 }
 
-/** Returns the fields below `parent`, each followed by its own. Kubernetes' types are not expanded. */
+/** Returns the fields below `parent`, each followed by its subfields. Kubernetes' types are not expanded. */
 export function fieldsOf(parent: SchemaNode, path: string): readonly Field[] {
   if (parent === condition.json) return [];
   if (parent.items !== undefined) return fieldsOf(parent.items, `${path}[]`);

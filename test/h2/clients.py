@@ -1,4 +1,4 @@
-"""What a client of grpcio relies on, against a running member: one JSON line for each check.
+"""Checks the server behaviour that a grpcio client relies on. Prints one JSON line for each check.
 
 Messages are written and read by hand, so that no generated code is needed.
 """
@@ -58,7 +58,7 @@ def unary(channel):
     assert b"one" in get(channel, b"py/a")
 
 
-def many_at_once(channel):
+def concurrent_requests(channel):
     call = channel.unary_unary("/etcdserverpb.KV/Put", **IDENTITY)
     calls = [call.future(field(1, b"py/many/%d" % i) + field(2, b"x" * 100), timeout=60) for i in range(2000)]
     for one in calls:
@@ -119,8 +119,8 @@ def half_close(channel):
     grant = channel.unary_unary("/etcdserverpb.Lease/LeaseGrant", **IDENTITY)
     grant(number(1, 60) + number(2, 4711), timeout=30)
     alive = channel.stream_stream("/etcdserverpb.Lease/LeaseKeepAlive", **IDENTITY)
-    answers = list(alive(iter([number(1, 4711)] * 50), timeout=30))
-    assert len(answers) == 50, len(answers)
+    responses = list(alive(iter([number(1, 4711)] * 50), timeout=30))
+    assert len(responses) == 50, len(responses)
 
 
 def server_stream(channel):
@@ -171,7 +171,7 @@ def many_channels(_):
 
 CHECKS = [
     unary,
-    many_at_once,
+    concurrent_requests,
     large_messages,
     exact_errors,
     compression,
@@ -189,6 +189,6 @@ with grpc.insecure_channel(endpoint, options=UNLIMITED) as shared:
         error = None
         try:
             check(shared)
-        except Exception as problem:  # Every kind of failure is a line of the report.
+        except Exception as problem:  # Any failure becomes a line of the report.
             error = f"{type(problem).__name__}: {problem}"
         print(json.dumps({"name": check.__name__.replace("_", " "), "error": error}), flush=True)

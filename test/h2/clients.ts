@@ -29,7 +29,7 @@ export async function runClients(report: Report): Promise<void> {
       report(`grpc-js: ${name}`, await problemOf(() => check(member.endpoint)));
     }
     report(
-      "the member stops while clients watch, and tells them",
+      "watches fail with UNAVAILABLE when the member stops",
       await problemOf(() => stopUnderWatch(member)),
     );
   } finally {

@@ -1,4 +1,4 @@
-// What a client of grpc-js relies on.
+// Checks the server behaviour that a grpc-js client relies on.
 import assert from "node:assert/strict";
 import { Client, type ClientDuplexStream, credentials, Metadata, type ServiceError } from "@grpc/grpc-js";
 import { leaseId } from "../../node/lib/ids.ts";
@@ -6,7 +6,7 @@ import { services } from "../../node/wire/services.ts";
 
 type Check = (endpoint: string) => Promise<void>;
 
-const pass = (bytes: Buffer): Buffer => bytes;
+const identity = (bytes: Buffer): Buffer => bytes;
 const bytes = (text: string): Uint8Array => Buffer.from(text);
 const { range, put } = services.kv;
 const { watch } = services.watch;
@@ -34,8 +34,8 @@ function call(client: Client, path: string, message: Uint8Array, deadlineMs = 30
     const options = { deadline: Date.now() + deadlineMs };
     client.makeUnaryRequest(
       path,
-      pass,
-      pass,
+      identity,
+      identity,
       Buffer.from(message),
       new Metadata(),
       options,
@@ -54,7 +54,7 @@ async function count(client: Client, prefix: string): Promise<number> {
 }
 
 function openWatch(client: Client, prefix: string): ClientDuplexStream<Buffer, Buffer> {
-  const stream = client.makeBidiStreamRequest(watch.path, pass, pass);
+  const stream = client.makeBidiStreamRequest(watch.path, identity, identity);
   const create = watch.request.create({
     requestUnion: {
       case: "createRequest",
@@ -69,12 +69,12 @@ function openWatch(client: Client, prefix: string): ClientDuplexStream<Buffer, B
 }
 
 export const grpcJsChecks: Readonly<Record<string, Check>> = {
-  "a thousand calls at once": (endpoint) =>
+  "serves 1,000 concurrent requests": (endpoint) =>
     withClient(endpoint, async (client) => {
       await Promise.all(Array.from({ length: 1000 }, (_, i) => putOne(client, `js/many/${i}`, bytes("x"))));
       assert.equal(await count(client, "js/many/"), 1000);
     }),
-  "compressed calls": (endpoint) =>
+  "accepts compressed requests": (endpoint) =>
     withClient(
       endpoint,
       async (client) => {
@@ -83,20 +83,20 @@ export const grpcJsChecks: Readonly<Record<string, Check>> = {
       },
       { "grpc.default_compression_algorithm": 2 },
     ),
-  "a large answer": (endpoint) =>
+  "sends a large response": (endpoint) =>
     withClient(endpoint, async (client) => {
       const value = Buffer.alloc(1024 * 1024, "v");
       for (let i = 0; i < 20; i++) await putOne(client, `js/large/${i}`, value);
       assert.equal(await count(client, "js/large/"), 20);
     }),
-  "an error": (endpoint) =>
+  "returns an error's code and message": (endpoint) =>
     withClient(endpoint, async (client) => {
       await assert.rejects(putOne(client, "", bytes("x")), {
         code: 3,
         details: "etcdserver: key is not provided",
       });
     }),
-  "a watch that sees every event": (endpoint) =>
+  "delivers every event to a watch": (endpoint) =>
     withClient(endpoint, async (client) => {
       const stream = openWatch(client, "js/w/");
       let seen = 0;
@@ -110,18 +110,18 @@ export const grpcJsChecks: Readonly<Record<string, Check>> = {
       for (let i = 0; i < 500; i++) await putOne(client, `js/w/${i}`, bytes("x"));
       await done;
     }),
-  "keepalives until the client is done": (endpoint) =>
+  "responds to every lease keepalive until the client half-closes": (endpoint) =>
     withClient(endpoint, async (client) => {
       const ID = leaseId(8_011n);
       await call(client, leaseGrant.path, leaseGrant.request.encode({ ID, TTL: 60 }));
-      const stream = client.makeBidiStreamRequest(leaseKeepAlive.path, pass, pass);
+      const stream = client.makeBidiStreamRequest(leaseKeepAlive.path, identity, identity);
       for (let i = 0; i < 100; i++) stream.write(Buffer.from(leaseKeepAlive.request.encode({ ID })));
       stream.end();
-      let answers = 0;
-      for await (const _ of stream) answers += 1;
-      assert.equal(answers, 100);
+      let responses = 0;
+      for await (const _ of stream) responses += 1;
+      assert.equal(responses, 100);
     }),
-  "pings of a client with calls": (endpoint) =>
+  "accepts keepalive pings from a client with an open stream": (endpoint) =>
     withClient(
       endpoint,
       async (client) => {
@@ -136,7 +136,7 @@ export const grpcJsChecks: Readonly<Record<string, Check>> = {
     ),
 };
 
-/** A watch that goes on until the server ends it. */
+/** Opens a watch that runs until the server closes it. */
 export function watchUntilEnd(endpoint: string): {
   readonly isWatching: Promise<void>;
   readonly failure: Promise<string>;

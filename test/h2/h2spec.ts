@@ -1,4 +1,4 @@
-// h2spec against a real member in clear text, on a path of the HTTP routes and on one of gRPC, and over TLS.
+// Runs h2spec against a real member: in plaintext on an HTTP path and on a gRPC path, and over TLS.
 import { spawn } from "node:child_process";
 import { start } from "../tools/member.ts";
 import { secureListener } from "../tools/secure.ts";
@@ -6,8 +6,8 @@ import { toolPath } from "../tools/toolchain.ts";
 import type { Report } from "./main.ts";
 
 const testCount = 145;
-/** How long h2spec waits for what must come. */
-const answerSeconds = 5;
+/** How long h2spec waits for an expected frame. */
+const responseTimeoutSeconds = 5;
 const runMsMax = 400_000;
 
 export async function runH2spec(report: Report): Promise<void> {
@@ -16,7 +16,7 @@ export async function runH2spec(report: Report): Promise<void> {
   const member = await start({
     kind: "etcdlike",
     ports: secure.ports,
-    // One test opens a stream more than allowed.
+    // One h2spec test opens one more stream than this limit allows.
     flags: [...secure.flags, "--max-concurrent-streams", "100"],
   });
   const clear = ["-p", String(member.ports.client)];
@@ -33,7 +33,13 @@ export async function runH2spec(report: Report): Promise<void> {
 }
 
 async function h2spec(program: string, args: readonly string[]): Promise<string | undefined> {
-  const output = await outputOf(program, ["-h", "127.0.0.1", "--timeout", String(answerSeconds), ...args]);
+  const output = await outputOf(program, [
+    "-h",
+    "127.0.0.1",
+    "--timeout",
+    String(responseTimeoutSeconds),
+    ...args,
+  ]);
   const summary = /(\d+) tests, (\d+) passed, (\d+) skipped, (\d+) failed/.exec(output);
   const [all, passed] = [Number(summary?.[1]), Number(summary?.[2])];
   if (all === testCount && passed === testCount) return undefined;

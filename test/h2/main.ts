@@ -1,9 +1,9 @@
-// The HTTP/2 side of a real member: h2spec in full, clients in three languages, the fuzzer.
+// Tests a real member's HTTP/2 server with all of h2spec, with clients in three languages, and with a fuzzer.
 //
 //   npm run test:h2 -- [--fuzz-seconds N] [--merge-corpus] [PART...]
 //
-// Parts: h2spec, clients, fuzz. What the fuzzer finds new stays in the user's cache folder from run to run;
-// --merge-corpus makes it part of fuzz/corpus.txt, to be committed:
+// The parts are h2spec, clients and fuzz. The fuzzer keeps new inputs in the user's cache directory between runs.
+// --merge-corpus merges them into fuzz/corpus.txt, which you then commit:
 //
 //   npm run test:h2 -- --fuzz-seconds 600 --merge-corpus fuzz
 
@@ -29,7 +29,7 @@ const parts: Readonly<Record<string, (report: Report) => Promise<void>>> = {
   fuzz: (report) => runFuzz(report, fuzz),
 };
 
-/** `problem` is undefined for what passed. */
+/** `problem` is undefined if the check passed. */
 export type Report = (name: string, problem: string | undefined) => void;
 
 const counts = { passed: 0, failed: 0 };

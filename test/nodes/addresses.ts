@@ -1,22 +1,22 @@
-// The addresses of the bed: of its nodes, Pods and Services, in IPv4, in IPv6 alone, or in both.
+// The addresses of the test harness's nodes, Pods and Services: IPv4, IPv6-only or dual-stack.
 
-/** `dual` has both, IPv4 first. */
+/** `dual` is dual-stack, with IPv4 as the primary family. */
 export type Addressing = "ipv4" | "ipv6" | "dual";
 
-/** The bed in one of the families. */
+/** The harness's addresses and settings for one IP family. */
 export interface Family {
-  /** For `ip`. */
+  /** The option that selects this family in the `ip` command. */
   readonly flag: "-4" | "-6";
-  /** Of this machine on the bridge, where the control plane and the name server are. */
+  /** The host's address on the bridge, where the control plane and the DNS server listen. */
   readonly gateway: string;
   readonly prefixBits: number;
   readonly pods: string;
   readonly services: string;
-  /** Any address. */
-  readonly everywhere: string;
-  /** What `ip` needs to use an address at once. */
+  /** The CIDR that matches every address. */
+  readonly anyCidr: string;
+  /** Options for `ip addr add` that make the address usable immediately. */
   readonly addressOptions: readonly string[];
-  /** The setting of a namespace that makes a router of it. */
+  /** The sysctl file that enables IP forwarding in a network namespace. */
   readonly forwarding: string;
   nodeAddress(index: number): string;
   nodePods(index: number): string;
@@ -28,7 +28,7 @@ const ipv4: Family = {
   prefixBits: 24,
   pods: "10.244.0.0/16",
   services: "10.96.0.0/16",
-  everywhere: "0.0.0.0/0",
+  anyCidr: "0.0.0.0/0",
   addressOptions: [],
   forwarding: "/proc/sys/net/ipv4/ip_forward",
   nodeAddress: (index) => `172.30.0.${10 + index}`,
@@ -41,8 +41,8 @@ const ipv6: Family = {
   prefixBits: 64,
   pods: "fd00:10:244::/48",
   services: "fd00:10:96::/112",
-  everywhere: "::/0",
-  // Nobody else has it, which the kernel would take a second to find out.
+  anyCidr: "::/0",
+  // Skip duplicate address detection, which takes a second. The addresses are unique.
   addressOptions: ["nodad"],
   forwarding: "/proc/sys/net/ipv6/conf/all/forwarding",
   nodeAddress: (index) => `fd00:172:30::${10 + index}`,
@@ -59,7 +59,7 @@ export function families(addressing: Addressing): readonly [Family, ...Family[]]
   return familiesOf[addressing];
 }
 
-/** Of this machine, for Pods: in the first family. */
+/** Returns the address at which Pods reach the host, in the primary IP family. */
 export function gatewayOf(addressing: Addressing): string {
   return familiesOf[addressing][0].gateway;
 }
@@ -67,11 +67,11 @@ export function gatewayOf(addressing: Addressing): string {
 export function addressingOf(text: string): Addressing {
   if (Object.hasOwn(familiesOf, text)) return text as Addressing;
   throw new Error(
-    `the bed's addresses must be ${Object.keys(familiesOf).join(", ")}, got ${JSON.stringify(text)}`,
+    `the test cluster's addresses must be ${Object.keys(familiesOf).join(", ")}, got ${JSON.stringify(text)}`,
   );
 }
 
-/** An address as URLs have it. */
+/** Formats an address for a URL, with brackets around an IPv6 address. */
 export function inUrl(address: string): string {
   return address.includes(":") ? `[${address}]` : address;
 }

@@ -1,4 +1,4 @@
-// Admission policies with which a test holds the operator at a step, so that the test does not race it.
+// Admission policies that pause the operator at a chosen step, so that a test does not race it.
 
 /** A policy and its binding, which reject the requests that match `rule` unless the CEL expression is true. */
 export function admissionPolicy(name: string, rule: object, expression: string): readonly object[] {

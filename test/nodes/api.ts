@@ -3,17 +3,17 @@ import assert from "node:assert/strict";
 import { readFile } from "node:fs/promises";
 import { Agent, get } from "node:https";
 import { text } from "node:stream/consumers";
-import { adminKubeconfig } from "./bed.ts";
+import { adminKubeconfig } from "./harness.ts";
 
 const core = "api/v1";
-const ours = "apis/etcdlike.io/v1alpha1";
+const etcdlikeApi = "apis/etcdlike.io/v1alpha1";
 /** The API group and the plural, by the names that kubectl accepts. */
 const resources: Readonly<Record<string, readonly [string, string]>> = {
-  elc: [ours, "etcdlikeclusters"],
-  eld: [ours, "etcdlikedefrags"],
-  elm: [ours, "etcdlikemembers"],
-  elr: [ours, "etcdlikerestores"],
-  els: [ours, "etcdlikesnapshots"],
+  elc: [etcdlikeApi, "etcdlikeclusters"],
+  eld: [etcdlikeApi, "etcdlikedefrags"],
+  elm: [etcdlikeApi, "etcdlikemembers"],
+  elr: [etcdlikeApi, "etcdlikerestores"],
+  els: [etcdlikeApi, "etcdlikesnapshots"],
   endpointslices: ["apis/discovery.k8s.io/v1", "endpointslices"],
   leases: ["apis/coordination.k8s.io/v1", "leases"],
   pods: [core, "pods"],

@@ -1,5 +1,5 @@
-// Point-in-time recovery on three real nodes with a real S3 server, members that demand certificates and an encrypted archive:
-// a numbered writer, killed leaders, and then the loss of all volumes.
+// Point-in-time recovery on three real nodes, with a real S3 server, mutual TLS and an encrypted archive. While a
+// client writes numbered keys, leaders are killed, and then all volumes are lost.
 import assert from "node:assert/strict";
 import { after, before, test } from "node:test";
 import { newIdentity } from "../../node/lib/age.ts";
@@ -8,7 +8,7 @@ import { type Minio, startMinio } from "../tools/minio.ts";
 import { gatewayOf } from "./addresses.ts";
 import { archiverPod } from "./archiver.ts";
 import {
-  access,
+  applyObjects,
   condition,
   endpoints,
   etcdctl,
@@ -17,10 +17,10 @@ import {
   hasRestarted,
   killProcess,
   kubectl,
-  make,
   memberNames,
   patchSpec,
   pods,
+  readTlsCredentials,
   resource,
   status,
   untilReady,
@@ -53,7 +53,7 @@ const destination = () => ({
     credentialsSecretRef: { name: "keys" },
   },
 });
-const packing = {
+const fileFormat = {
   compression: "Zstd",
   encryption: { recipients: [recipient], identitySecretRef: { name: "age" } },
 };
@@ -64,7 +64,9 @@ const secret = (name: string, stringData: object) => ({
   stringData,
 });
 const restore = (name: string, source: object) =>
-  make(resource("EtcdLikeRestore", name, { clusterRef: { name: "first" }, consent: "first", ...source }));
+  applyObjects(
+    resource("EtcdLikeRestore", name, { clusterRef: { name: "first" }, consent: "first", ...source }),
+  );
 const waitFor = (what: string, type: string) =>
   kubectl("wait", `--for=condition=${type}`, what, "-n", namespace, "--timeout=8m");
 
@@ -82,7 +84,7 @@ async function untilArchive(
   }
 }
 
-/** Returns how many of the acknowledged writes the cluster has, after checking that they are the first ones. */
+/** Returns how many acknowledged writes the cluster has, after checking that they are a prefix of all writes. */
 async function restoredCount(...flags: readonly string[]): Promise<number> {
   const cluster = flags.length === 0 ? "first" : "second";
   const keys = new Set(
@@ -94,14 +96,18 @@ async function restoredCount(...flags: readonly string[]): Promise<number> {
 }
 
 test("turning the archive on restarts no member, and the status says what can be restored", async (t) => {
-  await make(secret("age", { identity }), firstCluster({ tls: { client: { mode: "Mutual" } } }));
+  await applyObjects(secret("age", { identity }), firstCluster({ tls: { client: { mode: "Mutual" } } }));
   await untilReady(t, "three members", performance.now());
   const before = (await pods()).map(({ metadata }) => metadata.uid);
   await patchSpec({
-    backup: { continuous: { destination: destination(), ...packing, rehearsal: { schedule: "* * * * *" } } },
+    backup: {
+      continuous: { destination: destination(), ...fileFormat, rehearsal: { schedule: "* * * * *" } },
+    },
   });
   await untilArchive("first", "message", (message) => message.includes("keys"));
-  await make(secret("keys", { AWS_ACCESS_KEY_ID: minio.accessKey, AWS_SECRET_ACCESS_KEY: minio.secretKey }));
+  await applyObjects(
+    secret("keys", { AWS_ACCESS_KEY_ID: minio.accessKey, AWS_SECRET_ACCESS_KEY: minio.secretKey }),
+  );
   await untilArchive("first", "firstRecoverableTime", Boolean);
   assert.deepEqual(
     (await pods()).map(({ metadata }) => metadata.uid),
@@ -110,14 +116,14 @@ test("turning the archive on restarts no member, and the status says what can be
   assert.doesNotMatch(JSON.stringify((await archiverPod()).spec), /AGE_IDENTITY/);
 });
 
-test("a rehearsal under writes finds the cluster's hash", async (t) => {
-  load = await ClientLoad.start(endpoints, access);
+test("a rehearsal under write load restores data that matches the cluster's KV hash", async (t) => {
+  load = await ClientLoad.start(endpoints, readTlsCredentials);
   await untilArchive("first", "rehearsal.message", (message) => /revision \d\d+ was restored/.test(message));
   t.diagnostic(await status("archive.rehearsal.message"));
   await patchSpec({ backup: { continuous: { rehearsal: null } } });
 });
 
-test("after killed leaders and the loss of all volumes, the latest state comes back", async (t) => {
+test("restores the latest state after leaders are killed and all volumes are lost", async (t) => {
   for (let i = 0; i < (isFull ? 3 : 2); i++) {
     const name = await status("leader");
     const leader = (await pods()).find(({ metadata }) => metadata.name === name);
@@ -129,8 +135,8 @@ test("after killed leaders and the loss of all volumes, the latest state comes b
   await untilArchive("first", "lastRecoverableTime", (time) => Date.parse(time) > chosenMs);
   assert.equal(await status("archive.lastGapAt"), "");
   const [archiver, members, names] = [await archiverPod(), await pods(), await memberNames()];
-  const promisedMs = Date.parse(await status("archive.archivedUntil"));
-  // The archiver dies in the same moment, so the entries in its memory are lost too.
+  const archivedUntilMs = Date.parse(await status("archive.archivedUntil"));
+  // The archiver is killed at the same time, so the entries in its memory are lost too.
   await Promise.all([archiver, ...members].map(killProcess).concat(wipeDisks(names)));
   await load.stop();
   await poll("the quorum is lost", async () => (await condition("Available", "reason")) === "QuorumLost");
@@ -141,7 +147,7 @@ test("after killed leaders and the loss of all volumes, the latest state comes b
   await untilReady(t, "three members again", sinceMs, async () => (await status("votingMembers")) === "3");
   const count = await restoredCount();
   const lost = load.acknowledged.slice(count);
-  assert.ok(count > 0 && lost.every(({ acknowledgedMs }) => acknowledgedMs >= promisedMs));
+  assert.ok(count > 0 && lost.every(({ acknowledgedMs }) => acknowledgedMs >= archivedUntilMs));
   const lostMs = (lost.at(-1)?.acknowledgedMs ?? 0) - (lost[0]?.sentMs ?? 0);
   t.diagnostic(
     `${count} writes restored, and ${lost.length} lost: those of the last ${(lostMs / 1000).toFixed(1)} s`,
@@ -149,10 +155,10 @@ test("after killed leaders and the loss of all volumes, the latest state comes b
   await untilArchive("first", "timeline", (timeline) => timeline === "2");
 });
 
-test("a time outside the archive stops no member, and a chosen second has the writes up to it", async (t) => {
+test("a restore to a time outside the archive stops no member, and one to a valid time has the writes up to that time", async (t) => {
   const members = (await pods()).map(({ metadata }) => metadata.uid);
   await restore("too-early", { toTime: "2020-01-01T00:00:00Z" });
-  await poll("it fails", async () => (await get("elr/too-early", ".status.phase")) === "Failed");
+  await poll("the restore fails", async () => (await get("elr/too-early", ".status.phase")) === "Failed");
   assert.match(await get("elr/too-early", ".status.conditions"), /does not hold the time 2020/);
   assert.deepEqual(
     (await pods()).map(({ metadata }) => metadata.uid),
@@ -181,10 +187,10 @@ test("an encrypted snapshot is verified without the private key", async () => {
   const spec = {
     clusterRef: { name: "first" },
     destination: destination(),
-    ...packing,
+    ...fileFormat,
     encryption: { recipients: [recipient] },
   };
-  await make(resource("EtcdLikeSnapshot", "sealed", spec));
+  await applyObjects(resource("EtcdLikeSnapshot", "sealed", spec));
   await waitFor("els/sealed", "Verified");
   const bytes = await minio.get(
     (await get("els/sealed", ".status.artifact.uri")).replace(`s3://${minio.bucket}/`, ""),
@@ -192,7 +198,7 @@ test("an encrypted snapshot is verified without the private key", async () => {
   assert.equal(Buffer.from(bytes).toString("latin1", 0, 21), "age-encryption.org/v1");
 });
 
-test("a new cluster with authentication begins from the bucket alone, and is archived itself", async () => {
+test("a new cluster with authentication bootstraps from the bucket alone, and gets an archive too", async () => {
   const revision = Number(await get("elr/second", ".status.revision"));
   const wanted = await restoredCount();
   await kubectl("delete", "elc", "first", "-n", namespace);
@@ -202,7 +208,7 @@ test("a new cluster with authentication begins from the bucket alone, and is arc
     identitySecretRef: { name: "age" },
   };
   const backup = { continuous: { destination: destination() } };
-  await make(
+  await applyObjects(
     resource("EtcdLikeCluster", "second", {
       replicas: 1,
       storage: { size: "1Gi" },

@@ -9,15 +9,15 @@ import { start } from "../tools/member.ts";
 import { type Minio, minioKmsKeyId, startMinio } from "../tools/minio.ts";
 import { gatewayOf } from "./addresses.ts";
 import { archiverPod, archiverPods, watchArchivers } from "./archiver.ts";
+import { ClusterUnderTest } from "./cluster-under-test.ts";
 import { deleteCluster } from "./first-cluster.ts";
 import { installOperator } from "./install.ts";
 import { namespace } from "./namespaces.ts";
 import { assertFails, installPlugin, plugin } from "./plugin-user.ts";
-import { Subject } from "./subject.ts";
 
-const [first, twin] = [new Subject(namespace, "first"), new Subject(namespace, "twin")];
+const [first, twin] = [new ClusterUnderTest(namespace, "first"), new ClusterUnderTest(namespace, "twin")];
 const { identity, recipient } = await newIdentity();
-const folder = `${namespace}.first.archive/`;
+const directory = `${namespace}.first.archive/`;
 
 let minio: Minio;
 let s3: object;
@@ -29,21 +29,19 @@ before(async () => {
 });
 after(() => minio?.stop());
 
-function declare(subject: Subject): Promise<void> {
+function applyCluster(target: ClusterUnderTest): Promise<void> {
   const serverSideEncryption = { algorithm: "aws:kms", kmsKeyId: minioKmsKeyId };
   const encryption = { recipients: [recipient], identitySecretRef: { name: "age" } };
-  return subject.apply("EtcdLikeCluster", subject.name, {
+  return target.apply("EtcdLikeCluster", target.name, {
     replicas: 1,
     storage: { size: "1Gi", reclaimPolicy: "Delete" },
     backup: { continuous: { destination: { s3: { ...s3, serverSideEncryption } }, encryption } },
   });
 }
 
-const archiveOf = async (subject: Subject) => (await subject.cluster()).status?.archive;
-const untilHealth = (subject: Subject, wanted: RegExp) =>
-  subject.until(`ArchiveReady is ${wanted}`, async () =>
-    wanted.test(await subject.condition("ArchiveReady")),
-  );
+const archiveOf = async (target: ClusterUnderTest) => (await target.cluster()).status?.archive;
+const untilHealth = (target: ClusterUnderTest, wanted: RegExp) =>
+  target.until(`ArchiveReady is ${wanted}`, async () => wanted.test(await target.condition("ArchiveReady")));
 const eventsOf = (reason: string) =>
   first.kubectl("get", "events", `--field-selector=reason=${reason}`, "-o", "jsonpath={.items[*].message}");
 
@@ -57,12 +55,12 @@ async function putAndArchive(key: string): Promise<void> {
 
 test("a wrong key is reported until the Secret is corrected, and files get the SSE header", async () => {
   await first.applySecret("age", { identity: (await newIdentity()).identity });
-  await declare(first);
+  await applyCluster(first);
   await untilHealth(first, /^False KeyUnfit: .* matches none of encryption.recipients/);
   await first.applySecret("age", { identity });
   await untilHealth(first, /^True Restorable/);
   assert.match(await eventsOf("ArchiveKeyUnfit"), /Secret age/);
-  const files = await minio.versions(`${folder}bases/`);
+  const files = await minio.versions(`${directory}bases/`);
   assert.ok(files.length > 0);
   for (const { key } of files) {
     const head = await minio.client.send(new HeadObjectCommand({ Bucket: minio.bucket, Key: key }));
@@ -97,7 +95,7 @@ test("a deleted Pod is replaced only after it has exited, and a restart picks up
 });
 
 test("a deleted base snapshot is reported and healed", async (t) => {
-  const deleted = await minio.expire(Number.POSITIVE_INFINITY, `${folder}bases/`);
+  const deleted = await minio.expire(Number.POSITIVE_INFINITY, `${directory}bases/`);
   assert.ok(deleted.length > 0);
   await untilHealth(first, /^True Healed/);
   t.diagnostic(await first.condition("ArchiveReady"));
@@ -106,19 +104,19 @@ test("a deleted base snapshot is reported and healed", async (t) => {
   await putAndArchive("c");
 });
 
-test("a cluster that is declared again gets consent, and a live cluster keeps its location", async (t) => {
+test("a recreated cluster takes over its predecessor's archive location, but not that of a running cluster", async (t) => {
   const owner = await start({ kind: "etcdlike" });
   t.after(() => owner.stop());
-  const place = [
+  const locationArgs = [
     `s3://${minio.bucket}/${namespace}.twin.archive`,
     `--s3-endpoint=${minio.endpoint}`,
     "--s3-path-style",
   ];
   const keys = { AWS_ACCESS_KEY_ID: minio.accessKey, AWS_SECRET_ACCESS_KEY: minio.secretKey };
-  startArchiver(t, [...place, `--endpoints=${owner.clientUrl}`], keys);
-  await untilArchived(place, 1, keys);
+  startArchiver(t, [...locationArgs, `--endpoints=${owner.clientUrl}`], keys);
+  await untilArchived(locationArgs, 1, keys);
   await deleteCluster();
-  for (const subject of [twin, first]) await declare(subject);
+  for (const target of [twin, first]) await applyCluster(target);
   await untilHealth(first, /^False LocationInUse: .* is taken over after/);
   await untilHealth(twin, /^False LocationInUse: another cluster writes/);
   await untilHealth(first, /^True/);
@@ -128,7 +126,7 @@ test("a cluster that is declared again gets consent, and a live cluster keeps it
   await twin.kubectl("delete", "elc/twin");
 });
 
-test("the timeline of the deleted cluster is restored by its number, and the empty one is deleted", async (t) => {
+test("restores the deleted cluster's timeline by its number, and deletes the empty timeline", async (t) => {
   const list = await plugin("backups first");
   t.diagnostic(list);
   assert.match(list, /^TIMELINE .*^1 +- .*^2 +- /ms);

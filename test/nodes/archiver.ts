@@ -1,12 +1,12 @@
-// The archiver's Pods of the cluster named first.
+// Finds and watches the archiver Pods of the cluster named "first".
 
 import assert from "node:assert/strict";
 import type { TestContext } from "node:test";
 import { Running } from "../e2e/support/command.ts";
 import { kubernetesTool } from "../tools/kubectl-helm.ts";
 import { list } from "./api.ts";
-import { adminKubeconfig } from "./bed.ts";
 import type { Pod } from "./first-cluster.ts";
+import { adminKubeconfig } from "./harness.ts";
 import { namespace } from "./namespaces.ts";
 import { minutes } from "./poll.ts";
 
@@ -23,7 +23,10 @@ export async function archiverPod(): Promise<Pod> {
   return pod;
 }
 
-/** Watches the Pods. The returned function asserts that no two were on nodes at once, and returns how many have been. */
+/**
+ * Watches the archiver Pods. The returned function asserts that no two were scheduled at the same time, and returns how
+ * many were scheduled in total.
+ */
 export async function watchArchivers(t: TestContext): Promise<() => number> {
   const format =
     'jsonpath={.type},{.object.metadata.name},{.object.status.phase},{.object.spec.nodeName}{"\\n"}';

@@ -1,21 +1,21 @@
-// What people do to a cluster on purpose, on real nodes: it changes its size and its Pods under a client
-// that writes all the time, and no write fails.
+// Planned changes to a cluster on real nodes: scaling and rolling updates under continuous write load, without a failed
+// write.
 import assert from "node:assert/strict";
 import { before, test } from "node:test";
 import { isFull } from "../../node/lib/testing/mode.ts";
-import { importImage, isNextMember, nodes } from "./bed.ts";
 import {
+  applyObjects,
   firstCluster,
   get,
   kubectl,
-  make,
   patchSpec,
   pods,
   startLoad,
   status,
   untilReady,
-  verifiedLoad,
+  verifyLoad,
 } from "./first-cluster.ts";
+import { importImage, isNextMember, nodes } from "./harness.ts";
 import { buildImages, images, memberVersions } from "./images.ts";
 import { installOperator } from "./install.ts";
 import { namespace } from "./namespaces.ts";
@@ -26,13 +26,13 @@ before(async () => {
     for (const node of nodes) await importImage(node, archive);
 });
 
-test("three members", async (t) => {
+test("a cluster of three members becomes Ready", async (t) => {
   const sinceMs = performance.now();
-  await make(firstCluster());
+  await applyObjects(firstCluster());
   await untilReady(t, "three members", sinceMs);
 });
 
-test("from three members to five, three, one and three, and no write fails", async (t) => {
+test("scales from 3 members to 5, 3, 1 and 3 without a failed write", async (t) => {
   const load = await startLoad(t);
   for (const replicas of [5, 3, 1, 3]) {
     const sinceMs = performance.now();
@@ -42,23 +42,29 @@ test("from three members to five, three, one and three, and no write fails", asy
       return voters === String(replicas) && count === String(replicas);
     });
   }
-  assert.equal(await verifiedLoad(t, load), 0);
+  assert.equal(await verifyLoad(t, load), 0);
 });
 
-test("other resources, the next version and the one before reach every member, and no write fails", async (t) => {
+test("rolls out a change of resources, an upgrade and a downgrade without a failed write", async (t) => {
   const load = await startLoad(t);
   const versionOf = (image: string) => image.slice(image.lastIndexOf(":") + 1);
   const resources = (cpu: string) => ({ template: { resources: { requests: { cpu } } } });
   const changes = [
-    ...(isFull ? [{ what: "other resources", spec: resources("60m"), tells: memberVersions.member }] : []),
+    ...(isFull
+      ? [{ what: "changed resources", spec: resources("60m"), reportedVersion: memberVersions.member }]
+      : []),
     {
       what: "the next version",
       spec: { version: versionOf(images.nextMember), ...resources("70m") },
-      tells: memberVersions.nextMember,
+      reportedVersion: memberVersions.nextMember,
     },
-    { what: "the version before", spec: { version: versionOf(images.member) }, tells: memberVersions.member },
+    {
+      what: "the previous version",
+      spec: { version: versionOf(images.member) },
+      reportedVersion: memberVersions.member,
+    },
   ];
-  for (const { what, spec, tells } of changes) {
+  for (const { what, spec, reportedVersion } of changes) {
     const before = new Map((await pods()).map((pod) => [pod.metadata.name, pod.metadata.uid]));
     const sinceMs = performance.now();
     await patchSpec(spec);
@@ -66,8 +72,11 @@ test("other resources, the next version and the one before reach every member, a
       const now = await pods();
       return now.length === 3 && now.every((pod) => before.get(pod.metadata.name) !== pod.metadata.uid);
     });
-    assert.equal(await status("members[*].version"), [tells, tells, tells].join(" "));
+    assert.equal(
+      await status("members[*].version"),
+      [reportedVersion, reportedVersion, reportedVersion].join(" "),
+    );
   }
   assert.equal(await get("pods", ".items[*].spec.containers[*].resources.requests.cpu"), "70m 70m 70m");
-  assert.equal(await verifiedLoad(t, load), 0);
+  assert.equal(await verifyLoad(t, load), 0);
 });

@@ -1,7 +1,7 @@
 // Removes what a test file has left in Kubernetes, whether it passed, failed or crashed.
 import { kubectlFor } from "../k8s/support/kubectl.ts";
-import { adminKubeconfig, nodes, restoreNode } from "./bed.ts";
 import { kubectl } from "./first-cluster.ts";
+import { adminKubeconfig, nodes, restoreNode } from "./harness.ts";
 import { ownerLabel } from "./namespaces.ts";
 import { poll } from "./poll.ts";
 
@@ -9,22 +9,22 @@ async function namesOf(...what: readonly string[]): Promise<string[]> {
   return (await kubectl("get", ...what, "-o", "name")).split("\n").filter(Boolean);
 }
 
-/** Deletes the operator together with its clusters, so their finalizers are removed here. */
+/** Deleting the namespaces also deletes the operator, so this function removes the finalizers itself. */
 async function deleteNamespaces(names: readonly string[]): Promise<void> {
   if (names.length === 0) return;
   const cli = await kubectlFor(adminKubeconfig);
   await cli("delete", ...names, "--wait=false");
   await poll(`${names.join()} are deleted`, async () => {
     const left = await namesOf(...names, "--ignore-not-found");
-    for (const name of left) await empty(name.replace("namespace/", ""));
+    for (const name of left) await emptyNamespace(name.replace("namespace/", ""));
     return (await cli.attempt("wait", "--for=delete", ...names, "--timeout=30s")).code === 0;
   });
 }
 
-async function empty(namespace: string): Promise<void> {
+async function emptyNamespace(namespace: string): Promise<void> {
   const cli = await kubectlFor(adminKubeconfig);
   await cli.attempt("delete", "pods", "--all", "-n", namespace, "--grace-period=1", "--wait=false");
-  // This fails where there are no CRDs.
+  // This fails if the CRDs are not installed.
   const { stdout } = await cli.attempt("get", "elc,elm,els", "-n", namespace, "-o", "name");
   const objects = stdout.split("\n").filter(Boolean);
   if (objects.length === 0) return;
@@ -43,11 +43,14 @@ export async function deleteNamespacesOf(file: string): Promise<void> {
   await deleteNamespaces(await namesOf("namespaces", "-l", `${ownerLabel}=${file}`));
 }
 
-/** For a file that had Kubernetes to itself: restores the nodes, and deletes every operator and cluster. */
+/**
+ * Cleans up after a test file that had exclusive use of Kubernetes: restores the nodes, and deletes every operator and
+ * cluster.
+ */
 export async function reset(): Promise<void> {
   for (const node of nodes) await restoreNode(node);
   await deleteNamespaces((await namesOf("namespaces")).filter((name) => !/\/(default|kube-.*)$/.test(name)));
-  await empty("default");
+  await emptyNamespace("default");
   await kubectl("delete", "clusterroles,clusterrolebindings", "-l", "app.kubernetes.io/name=etcdlike");
 }
 

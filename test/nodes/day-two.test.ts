@@ -1,15 +1,15 @@
-// What comes after the first day, on real nodes: defragmenting under a client that writes, a cluster that is declared
-// again on the volumes it left, and disks lost beyond the quorum.
+// Day-2 operations on real nodes: defragmentation under write load, recreating a cluster on its retained volumes, and
+// the loss of a majority of the disks.
 import assert from "node:assert/strict";
 import { before, test } from "node:test";
 import {
+  applyObjects,
   condition,
   etcdctl,
   firstCluster,
   get,
   isGone,
   kubectl,
-  make,
   memberIds,
   patchSpec,
   podNames,
@@ -18,7 +18,7 @@ import {
   startLoad,
   status,
   untilReady,
-  verifiedLoad,
+  verifyLoad,
   wipeDisks,
 } from "./first-cluster.ts";
 import { installOperator } from "./install.ts";
@@ -47,17 +47,24 @@ interface RunStatus {
   }[];
 }
 
-test("a run defragments every member while a client writes", async (t) => {
+test("an EtcdLikeDefrag defragments every member while a client writes", async (t) => {
   const sinceMs = performance.now();
-  await make(firstCluster());
+  await applyObjects(firstCluster());
   await untilReady(t, "three members", sinceMs);
   const load = await startLoad(t);
   for (let i = 0; i < 10; i++) await etcdctl(["put", `big/${i}`], { input: "x".repeat(1_000_000) });
   await etcdctl(["del", "big/", "--prefix"]);
-  const answer = JSON.parse(await etcdctl(["get", "big/", "-w", "json"])) as { header: { revision: number } };
-  await etcdctl(["compact", "--physical", String(answer.header.revision)]);
-  await make(resource("EtcdLikeDefrag", "now", { clusterRef: { name: "first" }, rule: { all: true } }));
-  await poll("the run is over", async () => (await get("eld/now", ".status.completedAt")) !== "");
+  const response = JSON.parse(await etcdctl(["get", "big/", "-w", "json"])) as {
+    header: { revision: number };
+  };
+  await etcdctl(["compact", "--physical", String(response.header.revision)]);
+  await applyObjects(
+    resource("EtcdLikeDefrag", "now", { clusterRef: { name: "first" }, rule: { all: true } }),
+  );
+  await poll(
+    "the defragmentation is complete",
+    async () => (await get("eld/now", ".status.completedAt")) !== "",
+  );
   const text = await get("eld/now", ".status");
   t.diagnostic(text);
   const { phase, members } = JSON.parse(text) as RunStatus;
@@ -67,15 +74,15 @@ test("a run defragments every member while a client writes", async (t) => {
     ["Defragmented", "Defragmented", "Defragmented"],
   );
   assert.ok(members.every((member) => member.dbSizeBytesAfter < member.dbSizeBytesBefore));
-  assert.equal(await verifiedLoad(t, load), 0);
+  assert.equal(await verifyLoad(t, load), 0);
 });
 
-test("all objects deleted and declared again: no second cluster, and the old one on request", async (t) => {
+test("a recreated cluster does not bootstrap over retained PVCs, and adopts them when adoptFrom is set", async (t) => {
   const [ids, clusterId, count] = [await memberIds(), await status("clusterId"), await loadKeyCount()];
   await kubectl("delete", "elc", "first", "-n", namespace);
   await poll("its members are gone", () => isGone("first", "elm", "pods"));
-  await make(firstCluster());
-  await poll("it says how the volumes are taken over", async () =>
+  await applyObjects(firstCluster());
+  await poll("the status explains how to adopt the PVCs", async () =>
     (await condition("Progressing", "message")).includes(`spec.bootstrap.adoptFrom.clusterId: ${clusterId}`),
   );
   assert.match(await condition("Progressing", "message"), /PVCs of a previous cluster with this name exist/);
@@ -90,17 +97,17 @@ test("all objects deleted and declared again: no second cluster, and the old one
   assert.equal(await loadKeyCount(), count);
 });
 
-test("two of three disks are lost: the status says so, and nothing is taken away", async (t) => {
+test("reports QuorumLost and removes no member or PVC when two of three disks are lost", async (t) => {
   const before = { volumes: await volumes(), members: await status("members[*].id") };
   const [survivor, ...victims] = podNames(await pods());
   await patchSpec({ healing: { replaceAfterSeconds: 10 } });
   const sinceMs = performance.now();
   await wipeDisks(victims);
-  await poll("the loss is told", async () => (await condition("Available", "reason")) === "QuorumLost");
-  t.diagnostic(`told after ${((performance.now() - sinceMs) / 1_000).toFixed(1)} s`);
+  await poll("QuorumLost is reported", async () => (await condition("Available", "reason")) === "QuorumLost");
+  t.diagnostic(`reported after ${((performance.now() - sinceMs) / 1_000).toFixed(1)} s`);
   await poll("the operator has seen both members exit several times", async () => {
     const crashing = (await pods()).filter(
-      ({ status: at }) => (at.containerStatuses?.[0]?.restartCount ?? 0) >= 3,
+      ({ status: podStatus }) => (podStatus.containerStatuses?.[0]?.restartCount ?? 0) >= 3,
     );
     return crashing.length === 2;
   });

@@ -8,16 +8,16 @@ import type { Restore, Snapshot } from "../../operator/model/snapshot-objects.ts
 import { binPath, nodePath } from "../e2e/support/command.ts";
 import { type Minio, startMinio } from "../tools/minio.ts";
 import { gatewayOf } from "./addresses.ts";
-import { kubectl, make } from "./first-cluster.ts";
+import { ClusterUnderTest } from "./cluster-under-test.ts";
+import { applyObjects, kubectl } from "./first-cluster.ts";
 import { createNamespaces, grantAllNamespaces, installOperator, setValues } from "./install.ts";
 import { manifestsOf } from "./manual.ts";
 import { namespace, operatorNamespace } from "./namespaces.ts";
-import { Subject } from "./subject.ts";
 
 let minio: Minio;
 let s3: object;
 let revokeAllNamespaces: () => Promise<unknown>;
-const restored = new Subject(namespace, "example");
+const restored = new ClusterUnderTest(namespace, "example");
 const clusterRef = { name: "example" };
 
 before(async () => {
@@ -40,8 +40,8 @@ async function listSnapshots(): Promise<string> {
   return (await promisify(execFile)(nodePath, [binPath, ...args], { env })).stdout;
 }
 
-test("a cluster with authentication comes back from the bucket alone", async (t) => {
-  const lost = new Subject(namespace, "example");
+test("a cluster with authentication is restored from the bucket alone", async (t) => {
+  const lost = new ClusterUnderTest(namespace, "example");
   s3 = await lost.useBucket(minio);
   await lost.apply("EtcdLikeCluster", "example", {
     replicas: 1,
@@ -74,7 +74,7 @@ test("a cluster with authentication comes back from the bucket alone", async (t)
   );
   await createNamespaces();
   await restored.useBucket(minio);
-  await make(...manifestsOf("disaster-recovery.md", namespace, minio));
+  await applyObjects(...manifestsOf("disaster-recovery.md", namespace, minio));
   await restored.apply("EtcdLikeSnapshot", "monday", { clusterRef, destination: { s3 } });
   await restored.ready();
   assert.deepEqual(await restored.keys(), ["monday", "tuesday"]);
@@ -83,29 +83,29 @@ test("a cluster with authentication comes back from the bucket alone", async (t)
   await restored.waitFor("elu/shop");
 });
 
-test("a snapshot that Git brings back with its cluster finds its file", async () => {
+test("an EtcdLikeSnapshot that is reapplied from Git together with its cluster finds its existing file", async () => {
   await restored.waitFor("els/monday", "Verified");
   const { status } = await restored.read<Snapshot>("els/monday");
   assert.equal(status?.totalKeys, 1, "it holds the data of Monday");
 });
 
 /** Deletes the namespace, keeps its volumes, and creates its objects again as Velero does. */
-async function moveNamespace(subject: Subject): Promise<void> {
+async function moveNamespace(target: ClusterUnderTest): Promise<void> {
   interface Item {
     readonly kind: string;
     readonly metadata: Readonly<Record<string, unknown>> & { readonly annotations?: Record<string, string> };
     readonly spec?: Record<string, unknown>;
   }
   const kinds = "pvc,secret,pods,svc,pdb,netpol,elc,elm,elr,els,elu,etcdlikeroles";
-  const { items } = JSON.parse(await subject.kubectl("get", kinds, "-o", "json")) as { items: Item[] };
+  const { items } = JSON.parse(await target.kubectl("get", kinds, "-o", "json")) as { items: Item[] };
   const volumes = items.flatMap(({ kind, spec }) =>
     kind === "PersistentVolumeClaim" ? [`pv/${spec?.["volumeName"]}`] : [],
   );
   await kubectl("patch", ...volumes, "-p", '{"spec":{"persistentVolumeReclaimPolicy":"Retain"}}');
-  await kubectl("delete", "namespace", subject.namespace);
+  await kubectl("delete", "namespace", target.namespace);
   await kubectl("patch", ...volumes, "--type=json", "-p", '[{"op":"remove","path":"/spec/claimRef"}]');
   await createNamespaces();
-  await make(
+  await applyObjects(
     ...items.map(({ metadata: { name, namespace, labels, annotations = {}, finalizers }, ...item }) => {
       const kept = Object.entries(annotations).filter(
         ([key]) => !/^(pv|kubectl)\.kubernetes\.io\//.test(key),
@@ -139,15 +139,15 @@ test("a moved namespace repeats neither a restore nor a snapshot, and keeps its 
   await restored.waitFor("elu/shop");
   assert.deepEqual(await recorded(), before);
 
-  // Git has no annotation.
+  // A manifest that is reapplied from Git lacks the annotation.
   await restored.kubectl("delete", "elr", "last-year");
   await restored.apply("EtcdLikeRestore", "last-year", restore);
   const reason = async () => (await restored.read<Restore>("elr/last-year")).status?.conditions?.[0]?.reason;
-  await restored.until("it is rejected", async () => (await reason()) === "AlreadyRestored");
+  await restored.until("the restore is rejected", async () => (await reason()) === "AlreadyRestored");
   assert.deepEqual(await restored.keys(), ["monday", "since", "tuesday"]);
 });
 
-test("a deleted namespace of the operator's scope affects no other, also after the operator restarts", async () => {
+test("deleting a namespace in the operator's scope affects no other namespace, even after the operator restarts", async () => {
   // This creates the Role of the moved namespace again.
   await setValues();
   await revokeAllNamespaces();

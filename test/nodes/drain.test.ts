@@ -1,20 +1,20 @@
-// Nodes without zones are drained under a client that writes all the time, and no write fails.
+// Drains nodes that have no zone labels while a client writes continuously. No write may fail.
 import assert from "node:assert/strict";
 import { before, test } from "node:test";
 import { isFull } from "../../node/lib/testing/mode.ts";
 import { kubectlFor, type Outcome } from "../k8s/support/kubectl.ts";
-import { adminKubeconfig, nodes } from "./bed.ts";
 import {
+  applyObjects,
   firstCluster,
   kubectl,
-  make,
   nodeOf,
   pods,
   startLoad,
   status,
   untilReady,
-  verifiedLoad,
+  verifyLoad,
 } from "./first-cluster.ts";
+import { adminKubeconfig, nodes } from "./harness.ts";
 import { assertReplaced } from "./healing.ts";
 import { installOperator } from "./install.ts";
 import { namespace } from "./namespaces.ts";
@@ -34,35 +34,35 @@ async function podOf(member: string) {
   return (await pods()).find(({ metadata }) => metadata.name === member);
 }
 
-test("without zones, a new member also goes to a node that has no other", async (t) => {
-  await make(firstCluster());
+test("without zone labels, a replacement member is still scheduled on a node that has no other member", async (t) => {
+  await applyObjects(firstCluster());
   await untilReady(t, "three members", performance.now());
   await assertReplaced(t, "a deleted Pod and volume", ({ metadata: { name } }) =>
     kubectl("delete", `pvc/data-${name}`, `pod/${name}`, "-n", namespace, "--wait=false"),
   );
 });
 
-test("draining nodes in turn waits for the quorum, and no write fails", async (t) => {
+test("draining the nodes one after another preserves quorum, and no write fails", async (t) => {
   const load = await startLoad(t);
   const leader = await podOf(await status("leader"));
   assert.ok(leader);
-  // The leader's own node comes first: later ones may have none of the members of before.
-  const ofLeader = nodeOf(leader);
-  for (const node of [ofLeader, ...(isFull ? nodes.filter((one) => one !== ofLeader) : [])]) {
+  // Drain the leader's node first, because a later node may no longer host any of the original members.
+  const leaderNode = nodeOf(leader);
+  for (const node of [leaderNode, ...(isFull ? nodes.filter((one) => one !== leaderNode) : [])]) {
     const sinceMs = performance.now();
     const { code, stderr } = await drain(node.name, 600);
     assert.equal(code, 0, stderr);
     const drainedMs = performance.now();
     t.diagnostic(`drain of ${node.name}: ${((drainedMs - sinceMs) / 1000).toFixed(1)} s`);
-    if (node === ofLeader)
+    if (node === leaderNode)
       assert.notEqual((await podOf(leader.metadata.name))?.metadata.uid, leader.metadata.uid);
     await kubectl("uncordon", node.name);
     await untilReady(t, `${node.name} in use again`, drainedMs);
   }
-  assert.equal(await verifiedLoad(t, load), 0);
+  assert.equal(await verifyLoad(t, load), 0);
 });
 
-test("while a member is down no other is evicted; once it is back the drain goes through", async (t) => {
+test("blocks the eviction of a second member while one is down, and the drain succeeds once it is back", async (t) => {
   const load = await startLoad(t);
   const [down, other] = await pods();
   assert.ok(down && other);
@@ -73,9 +73,9 @@ test("while a member is down no other is evicted; once it is back the drain goes
     return now !== undefined && now.metadata.uid !== down.metadata.uid && now.spec.nodeName === undefined;
   });
   const node = nodeOf(other).name;
-  const refused = await drain(node, 4);
-  assert.notEqual(refused.code, 0);
-  assert.match(refused.stderr, /violate the pod's disruption budget/);
+  const blocked = await drain(node, 4);
+  assert.notEqual(blocked.code, 0);
+  assert.match(blocked.stderr, /violate the pod's disruption budget/);
   assert.equal((await podOf(other.metadata.name))?.metadata.uid, other.metadata.uid);
 
   const sinceMs = performance.now();
@@ -86,5 +86,5 @@ test("while a member is down no other is evicted; once it is back the drain goes
   await kubectl("uncordon", node);
   await untilReady(t, "both evicted and back", sinceMs);
   assert.notEqual((await podOf(other.metadata.name))?.metadata.uid, other.metadata.uid);
-  assert.equal(await verifiedLoad(t, load), 0);
+  assert.equal(await verifyLoad(t, load), 0);
 });

@@ -1,4 +1,4 @@
-// Nodes, Pods and Services that have IPv4 and IPv6, IPv4 first.
-import { testWholeWay } from "./whole-way.ts";
+// Runs the address family tests on a dual-stack Kubernetes cluster, with IPv4 as the primary family.
+import { testAddressFamily } from "./address-family.ts";
 
-testWholeWay("dual");
+testAddressFamily("dual");

@@ -8,16 +8,16 @@ import { chown, mkdir, readFile } from "node:fs/promises";
 import { join } from "node:path";
 import { TestCa } from "../../node/network/tls/testing/test-ca.ts";
 import { helmFor } from "../k8s/support/kubectl.ts";
-import { adminKubeconfig, bedFolder } from "./bed.ts";
-import { make, type Pod } from "./first-cluster.ts";
+import type { ClusterUnderTest } from "./cluster-under-test.ts";
+import { applyObjects, type Pod } from "./first-cluster.ts";
+import { adminKubeconfig, harnessDir } from "./harness.ts";
 import { images } from "./images.ts";
-import type { Subject } from "./subject.ts";
 
 export interface ChartOptions {
   readonly version: "3.5" | "3.6" | "3.7";
   /** With `OwnCa`, peers need certificates and the client port has TLS, too. */
   readonly tls: "None" | "OwnCa" | "SelfSignedPeers";
-  /** Whether the Raft log is cut, so that a new member gets a snapshot. */
+  /** Whether the Raft log is compacted, so that a new member gets a snapshot. */
   readonly isLogCompacted: boolean;
   /** Helm 4 if unset. */
   readonly helm?: "helm" | "helm-3";
@@ -29,7 +29,7 @@ export interface ApplicationReport {
   /** The lowest number of voters in any member list that the application has read. */
   readonly fewestVoters: number;
   readonly problems: readonly string[];
-  /** Who responds at the Service and at each host name; an error text where nobody does. */
+  /** The ID of the member that responds at the Service and at each host name, or an error message if none responds. */
   readonly memberIds: readonly string[];
 }
 
@@ -46,13 +46,13 @@ const securityContext = {
 };
 const restricted = { allowPrivilegeEscalation: false, capabilities: { drop: ["ALL"] } };
 
-/** It has the name and the namespace of `subject`. */
+/** The release's objects have the name and the namespace of `target`. */
 export class EtcdChart {
-  readonly #subject: Subject;
+  readonly #target: ClusterUnderTest;
   readonly options: ChartOptions;
 
-  constructor(subject: Subject, options: ChartOptions) {
-    this.#subject = subject;
+  constructor(target: ClusterUnderTest, options: ChartOptions) {
+    this.#target = target;
     this.options = options;
   }
 
@@ -61,14 +61,14 @@ export class EtcdChart {
   }
 
   get serviceUrl(): string {
-    return `${this.#scheme}://${this.#subject.name}.${this.#subject.namespace}.svc.cluster.local:2379`;
+    return `${this.#scheme}://${this.#target.name}.${this.#target.namespace}.svc.cluster.local:2379`;
   }
 
   /** Takes Helm flags such as --set. Resolves when the members require root's password and the application runs. */
   async install(...flags: readonly string[]): Promise<void> {
-    const { name } = this.#subject;
+    const { name } = this.#target;
     const { version, tls, isLogCompacted } = this.options;
-    await this.#subject.applySecret(`${name}-tls`, await this.#certificate());
+    await this.#target.applySecret(`${name}-tls`, await this.#certificate());
     for (const i of ordinals) await this.#provideVolume(`data-${name}-${i}`);
     const global = JSON.stringify({ image: images.etcd, version, tls, isLogCompacted });
     await this.helm(
@@ -78,15 +78,15 @@ export class EtcdChart {
       `--set-json=global=${global}`,
       ...flags,
     );
-    await this.#subject.kubectl("rollout", "status", `statefulset/${name}`, "--timeout=5m");
-    const password = (await this.#subject.entriesOf(name))["etcd-root-password"];
+    await this.#target.kubectl("rollout", "status", `statefulset/${name}`, "--timeout=5m");
+    const password = (await this.#target.entriesOf(name))["etcd-root-password"];
     for (const words of [
       ["user", "add", `root:${password}`],
       ["user", "grant-role", "root", "root"],
       ["auth", "enable"],
     ]) {
-      const at = [`--endpoints=${this.#scheme}://localhost:2379`, ...this.#etcdctlFlags];
-      await this.#subject.kubectl("exec", `${name}-0`, "--", "etcdctl", ...at, ...words);
+      const endpointFlags = [`--endpoints=${this.#scheme}://localhost:2379`, ...this.#etcdctlFlags];
+      await this.#target.kubectl("exec", `${name}-0`, "--", "etcdctl", ...endpointFlags, ...words);
     }
     await this.startApplication();
   }
@@ -98,14 +98,14 @@ export class EtcdChart {
 
   /** The application reads root's password from the Secret N. */
   async startApplication(): Promise<void> {
-    await make(this.#application());
-    await this.#subject.waitFor(`pod/${this.#subject.name}-application`);
+    await applyObjects(this.#application());
+    await this.#target.waitFor(`pod/${this.#target.name}-application`);
   }
 
   /** Runs a command of Helm on the release, whose name is N without "-etcd". */
   async helm(command: string, ...args: readonly string[]): Promise<string> {
-    const { name, namespace } = this.#subject;
-    return (await helmFor(adminKubeconfig, bedFolder, this.options.helm))(
+    const { name, namespace } = this.#target;
+    return (await helmFor(adminKubeconfig, harnessDir, this.options.helm))(
       command,
       name.replace(/-etcd$/, ""),
       ...args,
@@ -117,9 +117,9 @@ export class EtcdChart {
   etcdctl(...args: readonly string[]): Promise<string> {
     const asRoot = ["sh", "-c", 'exec etcdctl --user="root:$PASSWORD" "$@"', "sh"];
     const flags = [`--endpoints=${this.serviceUrl}`, ...this.#etcdctlFlags];
-    return this.#subject.kubectl(
+    return this.#target.kubectl(
       "exec",
-      `${this.#subject.name}-application`,
+      `${this.#target.name}-application`,
       "--",
       ...asRoot,
       ...flags,
@@ -127,33 +127,33 @@ export class EtcdChart {
     );
   }
 
-  /** `token` says whether the application asks for `memberIds` with the token of its first login. */
+  /** `token` selects whether the application fetches `memberIds` with the token of its first login or with a new one. */
   async report(token: "first" | "new" = "first"): Promise<ApplicationReport> {
-    const address = (await this.#subject.read<Pod>(`pod/${this.#subject.name}-application`)).status.podIP;
+    const address = (await this.#target.read<Pod>(`pod/${this.#target.name}-application`)).status.podIP;
     return (await (await fetch(`http://${address}:8080?token=${token}`)).json()) as ApplicationReport;
   }
 
   /** One certificate serves the old members and the new ones, for peers and for clients. */
   async #certificate(): Promise<Record<string, string>> {
-    const { name, namespace } = this.#subject;
-    const folder = join(bedFolder, `${namespace}-${name}-tls`);
-    await mkdir(folder);
-    const authority = await TestCa.create(folder);
+    const { name, namespace } = this.#target;
+    const directory = join(harnessDir, `${namespace}-${name}-tls`);
+    await mkdir(directory);
+    const testCa = await TestCa.create(directory);
     const domains = [`*.${name}-headless`, `*.${name}-peer`, name].map(
       (start) => `${start}.${namespace}.svc`,
     );
     const hosts = ["localhost", ...domains.flatMap((one) => [one, `${one}.cluster.local`])];
-    const pair = await authority.issue({ name: "etcd", hosts });
+    const pair = await testCa.issue({ name: "etcd", hosts });
     const [ca = "", cert = "", key = ""] = await Promise.all(
-      [authority.caFile, pair.certFile, pair.keyFile].map((file) => readFile(file, "utf8")),
+      [testCa.caFile, pair.certFile, pair.keyFile].map((file) => readFile(file, "utf8")),
     );
     return { "ca.crt": ca, "tls.crt": cert, "tls.key": key };
   }
 
-  /** The cluster's own provisioner hands its volumes to the uid of etcdlike. */
+  /** Creates a PV for etcd's uid, because the harness's provisioner gives its volumes to etcdlike's uid. */
   async #provideVolume(claim: string): Promise<void> {
-    const name = `${this.#subject.namespace}-${claim}`;
-    const path = join(bedFolder, name);
+    const name = `${this.#target.namespace}-${claim}`;
+    const path = join(harnessDir, name);
     await mkdir(path);
     await chown(path, uid, uid);
     const spec = {
@@ -163,13 +163,13 @@ export class EtcdChart {
         storageClassName: "",
         hostPath: { path },
       },
-      claimRef: { namespace: this.#subject.namespace, name: claim },
+      claimRef: { namespace: this.#target.namespace, name: claim },
     };
-    await make({ apiVersion: "v1", kind: "PersistentVolume", metadata: { name }, spec });
+    await applyObjects({ apiVersion: "v1", kind: "PersistentVolume", metadata: { name }, spec });
   }
 
   #application(): object {
-    const { name, namespace } = this.#subject;
+    const { name, namespace } = this.#target;
     const members = ordinals.map(
       (i) => `${this.#scheme}://${name}-${i}.${name}-headless.${namespace}.svc.cluster.local:2379`,
     );

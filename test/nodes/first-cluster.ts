@@ -1,4 +1,4 @@
-// The cluster named first in the test file's namespace.
+// Helpers for the EtcdLikeCluster named "first" in the test file's namespace.
 
 import assert from "node:assert/strict";
 import { writeFile } from "node:fs/promises";
@@ -9,8 +9,8 @@ import { apply, kubectlFor } from "../k8s/support/kubectl.ts";
 import { toolPath } from "../tools/toolchain.ts";
 import { inUrl } from "./addresses.ts";
 import { list, read, select } from "./api.ts";
-import { adminKubeconfig, type BedNode, bedFolder, killContainer, nodes } from "./bed.ts";
-import { type Access, ClientLoad } from "./load.ts";
+import { adminKubeconfig, harnessDir, type KubeNode, killContainer, nodes } from "./harness.ts";
+import { ClientLoad, type TlsCredentials } from "./load.ts";
 import { namespace, operatorNamespace } from "./namespaces.ts";
 import { poll } from "./poll.ts";
 import { run, runWithInput } from "./shell.ts";
@@ -19,22 +19,22 @@ export async function kubectl(...args: readonly string[]): Promise<string> {
   return (await kubectlFor(adminKubeconfig))(...args);
 }
 
-export async function make(...objects: readonly object[]): Promise<void> {
+export async function applyObjects(...objects: readonly object[]): Promise<void> {
   const { code, stderr } = await apply(await kubectlFor(adminKubeconfig), ...objects);
   assert.equal(code, 0, stderr);
 }
 
-/** One of our custom resources in the file's namespace, to be given to `make`. */
+/** Builds the manifest of an etcdlike custom resource in the test file's namespace, for `applyObjects`. */
 export function resource(kind: string, name: string, spec: object): object {
   return { apiVersion: "etcdlike.io/v1alpha1", kind, metadata: { name, namespace: namespace }, spec };
 }
 
-/** Three members and 1 GiB if the spec says nothing else. */
+/** Builds the cluster's manifest. The defaults are 3 members and 1 GiB of storage. */
 export function firstCluster(spec: object = {}): object {
   return resource("EtcdLikeCluster", "first", { replicas: 3, storage: { size: "1Gi" }, ...spec });
 }
 
-/** A part of an object in the file's namespace, such as `.status.phase`. */
+/** Returns a field, such as `.status.phase`, of an object in the test file's namespace. */
 export async function get(what: string, path: string): Promise<string> {
   return select(await read(namespace, what), path);
 }
@@ -91,39 +91,40 @@ function endpointsOf(some: readonly Pod[]): readonly string[] {
   return some.flatMap(({ status: { podIP } }) => (podIP === undefined ? [] : [`${inUrl(podIP)}:2379`]));
 }
 
-export function nodeOf(pod: Pod): BedNode {
+export function nodeOf(pod: Pod): KubeNode {
   const node = nodes.find(({ name }) => name === pod.spec.nodeName);
   assert.ok(node, `${pod.metadata.name} is on a node`);
   return node;
 }
 
-/** SIGKILL to the process of a Pod, which the kubelet starts again. */
+/** Sends SIGKILL to the Pod's process. The kubelet restarts the container. */
 export async function killProcess(pod: Pod): Promise<void> {
   const id = pod.status.containerStatuses?.[0]?.containerID;
   assert.ok(id !== undefined, `${pod.metadata.name} has a container`);
   await killContainer(nodeOf(pod), id.replace("containerd://", ""));
 }
 
-/** Whether its container has started again since `pod` was read. */
+/** Whether the Pod's container has restarted since the given Pod object was read. */
 export async function hasRestarted({ metadata, status: { containerStatuses } }: Pod): Promise<boolean> {
   const now = (await pods()).find((one) => one.metadata.uid === metadata.uid)?.status.containerStatuses?.[0];
   return (now?.restartCount ?? 0) > (containerStatuses?.[0]?.restartCount ?? 0);
 }
 
-/** Where the files of a claim are on this machine. */
-export async function folderOf(claim: string, within = namespace): Promise<string> {
-  const volume = select(await read(within, `pvc/${claim}`), ".spec.volumeName");
+/** Returns the host directory that backs a PVC. */
+export async function hostPathOf(claim: string, inNamespace = namespace): Promise<string> {
+  const volume = select(await read(inNamespace, `pvc/${claim}`), ".spec.volumeName");
   return kubectl("get", "pv", volume, "-o", "jsonpath={.spec.hostPath.path}");
 }
 
-/** Empties the disks of members, whose Pods then go. */
+/** Empties the members' volumes, and then deletes their Pods. */
 export async function wipeDisks(members: readonly string[]): Promise<void> {
-  for (const name of members) await run("find", await folderOf(`data-${name}`), "-mindepth", "1", "-delete");
+  for (const name of members)
+    await run("find", await hostPathOf(`data-${name}`), "-mindepth", "1", "-delete");
   await kubectl("delete", "pods", ...members, "-n", namespace, "--wait=false", "--grace-period=1");
 }
 
-/** What clients mount, or another Secret. */
-export async function access(secret = "first-client-tls"): Promise<Access> {
+/** Reads the TLS credentials from a Secret, by default the one that clients mount. */
+export async function readTlsCredentials(secret = "first-client-tls"): Promise<TlsCredentials> {
   const { data } = await read<{ data: Record<string, string> }>(namespace, `secret/${secret}`);
   const file = (name: string) => Buffer.from(data[name] ?? "", "base64").toString("utf8");
   return {
@@ -134,10 +135,10 @@ export async function access(secret = "first-client-tls"): Promise<Access> {
   };
 }
 
-/** Where etcdctl and others find the certificates of clients, as files of now. */
-export async function accessFiles(cluster = "first"): Promise<{ ca: string; cert: string; key: string }> {
-  const { caPem, certPem, keyPem } = await access(`${cluster}-client-tls`);
-  const file = (name: string) => join(bedFolder, `${namespace}-${cluster}-client-${name}`);
+/** Writes the current client certificates to files for etcdctl and other programs, and returns their paths. */
+export async function clientTlsFiles(cluster = "first"): Promise<{ ca: string; cert: string; key: string }> {
+  const { caPem, certPem, keyPem } = await readTlsCredentials(`${cluster}-client-tls`);
+  const file = (name: string) => join(harnessDir, `${namespace}-${cluster}-client-${name}`);
   const files = { ca: file("ca.crt"), cert: file("tls.crt"), key: file("tls.key") };
   await writeFile(files.ca, caPem);
   await writeFile(files.cert, certPem);
@@ -145,7 +146,7 @@ export async function accessFiles(cluster = "first"): Promise<{ ca: string; cert
   return files;
 }
 
-/** Asks the voters of a cluster, with its clients' certificate where they demand one. */
+/** Runs etcdctl against the cluster's voters, with the client certificate if they require one. */
 export async function etcdctl(
   args: readonly string[],
   { cluster = "first", input = "" }: { readonly cluster?: string; readonly input?: string } = {},
@@ -157,8 +158,8 @@ export async function etcdctl(
   const urls = endpointsOf(voters).map((endpoint) => `${isMutual ? "https" : "http"}://${endpoint}`);
   const flags = [`--endpoints=${urls.join()}`, "--command-timeout=30s"];
   if (isMutual) {
-    const { ca, cert, key } = await accessFiles(cluster);
-    // Pods are asked by their addresses, which no certificate carries.
+    const { ca, cert, key } = await clientTlsFiles(cluster);
+    // The endpoints are Pod IPs, which are not in any certificate.
     flags.push(`--cacert=${ca}`, `--cert=${cert}`, `--key=${key}`, "--insecure-skip-tls-verify");
   }
   return runWithInput(input, await toolPath("etcdctl"), ...flags, ...args);
@@ -184,25 +185,25 @@ export async function memberNames(): Promise<string[]> {
   return (await status("members[*].name")).split(" ");
 }
 
-/** Ready, and what else is waited for has come; the time it took is told. */
+/** Waits until `isDone` holds and the cluster is Ready, and reports the elapsed time. */
 export async function untilReady(
   t: TestContext,
   what: string,
   sinceMs: number,
-  isOver: () => Promise<boolean> = async () => true,
+  isDone: () => Promise<boolean> = async () => true,
 ): Promise<void> {
   try {
-    const ask = async () => (await isOver()) && (await condition("Ready")) === "True";
-    await poll(`${what}: Ready`, ask);
+    const check = async () => (await isDone()) && (await condition("Ready")) === "True";
+    await poll(`${what}: Ready`, check);
   } catch (cause) {
-    // Nothing of it is left after the test.
-    throw new Error(`${what}\n${await situation()}`, { cause });
+    // Capture the state now, because the namespace is deleted after the test.
+    throw new Error(`${what}\n${await describeState()}`, { cause });
   }
   t.diagnostic(`${what}: Ready after ${((performance.now() - sinceMs) / 1000).toFixed(1)} s`);
 }
 
-/** What somebody would look at first. */
-export async function situation(): Promise<string> {
+/** Returns the nodes, the cluster's objects and the end of the operator's log, for a failure message. */
+export async function describeState(): Promise<string> {
   const cli = await kubectlFor(adminKubeconfig);
   const parts = [
     ["get", "nodes"],
@@ -217,15 +218,18 @@ export async function situation(): Promise<string> {
   return (await Promise.all(parts)).join("\n");
 }
 
-/** A client that writes to the cluster until its report is asked for, or the test ends. */
-export async function startLoad(t: TestContext, accessNow?: () => Promise<Access>): Promise<ClientLoad> {
-  const load = await ClientLoad.start(endpoints, accessNow);
+/** Starts a client that writes to the cluster until it is verified or the test ends. */
+export async function startLoad(
+  t: TestContext,
+  readCredentials?: () => Promise<TlsCredentials>,
+): Promise<ClientLoad> {
+  const load = await ClientLoad.start(endpoints, readCredentials);
   t.after(() => load.stop());
   return load;
 }
 
-/** Nothing acknowledged may be missing; the figures are told. Returns how many writes failed. */
-export async function verifiedLoad(t: TestContext, load: ClientLoad | undefined): Promise<number> {
+/** Asserts that no acknowledged write is missing, and reports the statistics. Returns the number of failed writes. */
+export async function verifyLoad(t: TestContext, load: ClientLoad | undefined): Promise<number> {
   assert.ok(load);
   const { acknowledged, retried, failed, failures, longestGapMs, missing } = await load.verify();
   t.diagnostic(

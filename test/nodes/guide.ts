@@ -8,10 +8,10 @@ import { dirname, join } from "node:path";
 import { promisify } from "node:util";
 import { checkout } from "../release/version.ts";
 import { kubernetesTool } from "../tools/kubectl-helm.ts";
-import { adminKubeconfig } from "./bed.ts";
+import { adminKubeconfig } from "./harness.ts";
 
 const execute = promisify(execFile);
-/** Only tells a hang from slowness. The pages' own timeouts are longer. */
+/** This only detects a hang. The pages' own timeouts are longer. */
 const blockTimeout = "20m";
 
 export interface Section {
@@ -22,7 +22,7 @@ export interface Section {
 /** What differs between the page's example and the test. */
 export interface Reader {
   /** The shell's working directory. */
-  readonly folder: string;
+  readonly directory: string;
   readonly helm: "helm" | "helm-3";
   readonly substitute: (text: string) => string;
   /** Stops a command that still runs when the test ends. */
@@ -57,23 +57,23 @@ export class Guide {
     for (const [, indent = "", language, block = ""] of step.matchAll(/^( *)```(\w+)\n([\s\S]*?)^ *```$/gm)) {
       const text = block.replaceAll(new RegExp(`^${indent}`, "gm"), "");
       if (language === "sh") output = await this.#run(text);
-      else if (language === "yaml") await writeFile(join(this.#reader.folder, fileNameIn(step)), text);
+      else if (language === "yaml") await writeFile(join(this.#reader.directory, fileNameIn(step)), text);
       else assert.match(output, patternOf(text));
     }
     this.#followed.add(number);
   }
 
   async #run(script: string): Promise<string> {
-    const { folder, helm, signal } = this.#reader;
+    const { directory, helm, signal } = this.#reader;
     const tools = [await kubernetesTool("kubectl"), await kubernetesTool(helm)].map(dirname);
     const env = {
       PATH: [...tools, process.env["PATH"]].join(":"),
-      HOME: folder,
+      HOME: directory,
       KUBECONFIG: adminKubeconfig,
     };
     // `timeout` passes a signal on to the shell's children.
     const command = [blockTimeout, "bash", "-e", "-o", "pipefail", "-c", script];
-    return (await execute("timeout", command, { cwd: folder, env, signal })).stdout;
+    return (await execute("timeout", command, { cwd: directory, env, signal })).stdout;
   }
 }
 
@@ -83,7 +83,7 @@ function fileNameIn(step: string): string {
   return name;
 }
 
-/** In the expected output, "..." stands for any text, and on a line of its own for any lines. */
+/** In the expected output, "..." matches any text within a line, or any number of lines if it is alone on its line. */
 function patternOf(expected: string): RegExp {
   const source = expected
     .replaceAll(/[\\^$.*+?()[\]{}|]/g, "\\$&")

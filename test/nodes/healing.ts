@@ -1,4 +1,4 @@
-// A member of the cluster named first fails under a client that writes all the time.
+// Helpers that make a member of the cluster named "first" fail while a client writes continuously.
 import assert from "node:assert/strict";
 import type { TestContext } from "node:test";
 import {
@@ -8,28 +8,28 @@ import {
   pods,
   startLoad,
   untilReady,
-  verifiedLoad,
+  verifyLoad,
 } from "./first-cluster.ts";
 import { Observer } from "./observer.ts";
 
-/** Under a client that writes: something fails, and without anybody's help the cluster is whole again. */
-export async function heals(
+/** Injects a failure under write load, and asserts that the cluster recovers without intervention or a failed write. */
+export async function assertHeals(
   t: TestContext,
   what: string,
   fail: (victim: Pod) => Promise<unknown>,
-  isOver: (victim: Pod) => Promise<boolean>,
+  isDone: (victim: Pod) => Promise<boolean>,
 ): Promise<Pod> {
   const [victim] = await pods();
   assert.ok(victim);
   const load = await startLoad(t);
   const sinceMs = performance.now();
   await fail(victim);
-  await untilReady(t, what, sinceMs, () => isOver(victim));
-  assert.equal(await verifiedLoad(t, load), 0);
+  await untilReady(t, what, sinceMs, () => isDone(victim));
+  assert.equal(await verifyLoad(t, load), 0);
   return victim;
 }
 
-/** Another member is there under an identity of its own, and had joined as a learner before the lost one left. */
+/** Asserts that a member with a new ID replaces the failed one, and joins as a learner before the failed one is removed. */
 export async function assertReplaced(
   t: TestContext,
   what: string,
@@ -40,11 +40,15 @@ export async function assertReplaced(
   observer.start();
   try {
     const isGone = async ({ metadata }: Pod) => !(await memberNames()).includes(metadata.name);
-    const victim = await heals(t, what, fail, isGone);
+    const victim = await assertHeals(t, what, fail, isGone);
     const now = await memberIds();
-    assert.deepEqual([now.length, now.filter((id) => before.includes(id)).length], [3, 2], "one is new");
+    assert.deepEqual(
+      [now.length, now.filter((id) => before.includes(id)).length],
+      [3, 2],
+      "one member is new",
+    );
     assert.ok(
-      observer.besideLearners.has(victim.metadata.name),
+      observer.votersSeenWithLearner.has(victim.metadata.name),
       "the new member came before the old one left",
     );
     const others = (await pods()).filter(({ metadata }) => metadata.name !== victim.metadata.name);

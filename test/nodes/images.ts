@@ -1,4 +1,5 @@
-// Images without a registry: the Dockerfile as users build it, on bases made here under the names it uses.
+// Builds the images from the unchanged Dockerfile without a registry. Local stand-ins are tagged with the base images'
+// names.
 import { createHash } from "node:crypto";
 import {
   access,
@@ -28,7 +29,7 @@ export const images = {
   operator: `localhost/etcdlike-operator:${buildVersion}`,
   /** etcd 3.7 as /bin/etcd, 3.5 to 3.7 as /bin/etcd-VERSION, etcdctl, and the application of `go/`. kubeadm reads the tag. */
   etcd: "localhost/etcdlike-bed/etcd:3.7.4",
-  /** A member that tells another version of itself. */
+  /** The member image, patched to report a different version. */
   nextMember: `localhost/etcdlike:${nextPatchVersion}`,
 } as const;
 export const memberVersions = { member: compatibleVersion, nextMember: `${compatibleVersion}1` } as const;
@@ -40,7 +41,7 @@ const debianBase = "docker.io/library/debian:bookworm-slim";
 /** The stand-ins for the Dockerfile's base images. */
 export const baseImages = [debianBase, nodeBase, etcdBase] as const;
 
-/** Builds what changed; returns the archives' paths. */
+/** Builds the images if their sources changed. Returns the archives' paths. */
 export async function buildImages(): Promise<readonly string[]> {
   await prepareBases();
   return exclusively("images", build);
@@ -53,8 +54,8 @@ export async function prepareBases(): Promise<void> {
 }
 
 async function build(): Promise<readonly string[]> {
-  const folder = join(toolCache, `images-${await sourceKey()}`);
-  if (await exists(join(folder, "complete"))) return archivesIn(folder);
+  const directory = join(toolCache, `images-${await sourceKey()}`);
+  if (await exists(join(directory, "complete"))) return archivesIn(directory);
   const building = await mkdtemp(join(toolCache, ".building-images-"));
   try {
     for (const [target, image] of [
@@ -76,12 +77,12 @@ async function build(): Promise<readonly string[]> {
     await buildah("commit", "--rm", pause, images.pause);
     await archive(images.pause, join(building, "pause.tar"));
     await writeFile(join(building, "complete"), "");
-    await rename(building, folder);
+    await rename(building, directory);
   } finally {
     await rm(building, { recursive: true, force: true });
   }
   await removeOld();
-  return archivesIn(folder);
+  return archivesIn(directory);
 }
 
 /** Builds both images of a released commit from git history, once. Returns the archives' paths. */
@@ -90,9 +91,9 @@ export async function releasedImages({
   version,
 }: (typeof releases)[number]): Promise<readonly string[]> {
   await prepareBases();
-  const folder = join(toolCache, `released-images-${commit}`);
+  const directory = join(toolCache, `released-images-${commit}`);
   await exclusively("images", async () => {
-    if (await exists(folder)) return;
+    if (await exists(directory)) return;
     const building = await mkdtemp(join(toolCache, ".building-images-"));
     try {
       await run("git", "-C", root, "archive", "--output", join(building, "source"), commit);
@@ -108,12 +109,12 @@ export async function releasedImages({
         await buildTarget({ context: building, target, image });
         await archive(image, join(building, "archives", `${target}.tar`));
       }
-      await rename(join(building, "archives"), folder);
+      await rename(join(building, "archives"), directory);
     } finally {
       await rm(building, { recursive: true, force: true });
     }
   });
-  return archivesIn(folder);
+  return archivesIn(directory);
 }
 
 /** Builds `images.etcd` into a docker-archive file. */
@@ -151,19 +152,21 @@ export async function buildTarget({ context, target, image }: Target): Promise<v
   );
 }
 
-/** Archives take most of a GiB for every state of the sources; some stay for other checkouts. */
+/** Each version of the sources takes almost 1 GiB of archives. The newest few are kept for other checkouts. */
 async function removeOld(): Promise<void> {
-  const folders = (await readdir(toolCache)).filter((name) => name.startsWith("images-"));
+  const directories = (await readdir(toolCache)).filter((name) => name.startsWith("images-"));
   const aged = await Promise.all(
-    folders.map(async (name) => ({ name, builtMs: (await stat(join(toolCache, name))).mtimeMs })),
+    directories.map(async (name) => ({ name, builtMs: (await stat(join(toolCache, name))).mtimeMs })),
   );
   for (const { name } of aged.toSorted((a, b) => b.builtMs - a.builtMs).slice(keptMax)) {
     await rm(join(toolCache, name), { recursive: true, force: true });
   }
 }
 
-async function archivesIn(folder: string): Promise<readonly string[]> {
-  return (await readdir(folder)).filter((name) => name.endsWith(".tar")).map((name) => join(folder, name));
+async function archivesIn(directory: string): Promise<readonly string[]> {
+  return (await readdir(directory))
+    .filter((name) => name.endsWith(".tar"))
+    .map((name) => join(directory, name));
 }
 
 async function archive(image: string, file: string): Promise<void> {
@@ -176,7 +179,10 @@ async function buildah(...args: readonly string[]): Promise<string> {
   return run("buildah", command, ...isolation, ...rest);
 }
 
-/** Debian by debootstrap; on it the Node of npm's platform package, npm, and this machine's certificates. */
+/**
+ * Builds Debian with debootstrap. The Node base adds Node from npm's platform package, npm, and this machine's CA
+ * certificates.
+ */
 async function buildBases(): Promise<void> {
   const present = await run("buildah", "images", "--format", "{{.Name}}:{{.Tag}}");
   if (!present.includes(debianBase)) await buildDebianBase();
@@ -184,7 +190,7 @@ async function buildBases(): Promise<void> {
   if (!present.includes(etcdBase)) await buildEtcdBase();
 }
 
-/** Has etcdctl, built from etcd's sources, where etcd's official image has it. */
+/** The image holds an etcdctl built from etcd's sources, at the same path as in etcd's official image. */
 async function buildEtcdBase(): Promise<void> {
   const container = (await run("buildah", "from", "scratch")).trim();
   await run("buildah", "copy", "--quiet", container, await toolPath("etcdctl"), "/usr/local/bin/etcdctl");
@@ -221,22 +227,22 @@ async function buildNodeBase(): Promise<void> {
     (name) => `ln -sf ../lib/node_modules/npm/bin/${name}-cli.js /usr/local/bin/${name}`,
   );
   await run("buildah", "run", "--isolation", "chroot", container, "sh", "-c", links.join(" && "));
-  // Of this base alone: inside the build npm goes through what this machine goes through.
+  // Only this stand-in has these settings: during the build, npm uses the same registry and CA as this machine.
   const settings = [`NPM_CONFIG_REGISTRY=${(await run("npm", "config", "get", "registry")).trim()}`];
-  const authority = process.env["NODE_EXTRA_CA_CERTS"];
-  if (authority !== undefined) {
-    await run("buildah", "copy", "--quiet", container, authority, "/etc/ssl/certs/bed.pem");
+  const caFile = process.env["NODE_EXTRA_CA_CERTS"];
+  if (caFile !== undefined) {
+    await run("buildah", "copy", "--quiet", container, caFile, "/etc/ssl/certs/bed.pem");
     settings.push("NODE_EXTRA_CA_CERTS=/etc/ssl/certs/bed.pem");
   }
   await commit(container, nodeBase, settings);
 }
 
 async function commit(container: string, name: string, env: readonly string[]): Promise<void> {
-  await run("buildah", "config", ...env.flatMap((one) => ["--env", one]), container);
+  await run("buildah", "config", ...env.flatMap((setting) => ["--env", setting]), container);
   await run("buildah", "commit", "--quiet", "--rm", container, name);
 }
 
-/** Of everything that decides the images' bytes. */
+/** Returns a hash of all files that determine the images' contents. */
 async function sourceKey(): Promise<string> {
   const tracked = (await run("git", "-C", root, "ls-files", "-co", "--exclude-standard"))
     .split("\n")

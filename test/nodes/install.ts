@@ -1,5 +1,5 @@
-// Our chart with our images. Every test file has a release of its own, so that it may kill, upgrade or reconfigure its
-// operator while other files run. The runner installs the CRDs.
+// Installs our chart with our images. Each test file has a separate Helm release, so that it can kill, upgrade or
+// reconfigure its operator while other files run. The runner installs the CRDs.
 import assert from "node:assert/strict";
 import { existsSync } from "node:fs";
 import { writeFile } from "node:fs/promises";
@@ -8,8 +8,8 @@ import { parseAllDocuments } from "yaml";
 import { helmFor } from "../k8s/support/kubectl.ts";
 import { exclusively } from "../tools/lock.ts";
 import { list } from "./api.ts";
-import { adminKubeconfig, bedFolder, importImage, nodes } from "./bed.ts";
-import { kubectl, make, type Pod } from "./first-cluster.ts";
+import { applyObjects, kubectl, type Pod } from "./first-cluster.ts";
+import { adminKubeconfig, harnessDir, importImage, nodes } from "./harness.ts";
 import { buildEtcdImage, images } from "./images.ts";
 import { namespace, namespaceObjects, operatorNamespace } from "./namespaces.ts";
 
@@ -17,16 +17,16 @@ export const chart = join(import.meta.dirname, "..", "..", "charts", "etcdlike")
 
 export const clusterChart = `${chart}-cluster`;
 
-/** Creates the file's two namespaces, which admit only restricted Pods, and the others. */
+/** Creates the test file's two namespaces, which admit only restricted Pods, and the namespaces in `others`. */
 export function createNamespaces(others: readonly string[] = []): Promise<void> {
   const restricted = { "pod-security.kubernetes.io/enforce": "restricted" };
-  return make(
+  return applyObjects(
     ...[namespace, operatorNamespace].flatMap((name) => namespaceObjects(name, restricted)),
     ...others.flatMap((name) => namespaceObjects(name)),
   );
 }
 
-/** Installs an operator for the file's namespace and the others. Takes Helm flags such as --set. */
+/** Installs an operator for the test file's namespace and those in `others`. Takes Helm flags such as --set. */
 export async function installOperator(
   others: readonly string[] = [],
   ...flags: readonly string[]
@@ -43,13 +43,13 @@ export async function installOperator(
 }
 
 /** Runs helm in the operator's namespace. */
-async function helmAtOnce(...args: readonly string[]): Promise<string> {
-  return (await helmFor(adminKubeconfig, bedFolder))(...args, `--namespace=${operatorNamespace}`);
+async function helmWithoutWait(...args: readonly string[]): Promise<string> {
+  return (await helmFor(adminKubeconfig, harnessDir))(...args, `--namespace=${operatorNamespace}`);
 }
 
-/** Runs helm in the operator's namespace, and waits for what it changes. */
+/** Runs helm in the operator's namespace, and waits until the changed resources are ready. */
 export function helm(...args: readonly string[]): Promise<string> {
-  return helmAtOnce(...args, "--wait", "--timeout=10m");
+  return helmWithoutWait(...args, "--wait", "--timeout=10m");
 }
 
 /** Changes values of the installed release, with flags such as --set. */
@@ -58,16 +58,16 @@ export async function setValues(...flags: readonly string[]): Promise<void> {
 }
 
 /**
- * Gives the operator the RBAC permissions that the chart gives one without `scope.namespaces`, which outlast the deletion
- * of a namespace. Returns a function that revokes them.
+ * Grants the operator the cluster-wide RBAC permissions of an install without `scope.namespaces`, which survive the
+ * deletion of a namespace. Returns a function that revokes them.
  */
 export async function grantAllNamespaces(): Promise<() => Promise<unknown>> {
-  const rendered = await helmAtOnce("template", "one", chart, "--show-only=templates/rbac.yaml");
+  const rendered = await helmWithoutWait("template", "one", chart, "--show-only=templates/rbac.yaml");
   const objects = parseAllDocuments(rendered).map((document) => document.toJS());
   const [role, binding] = ["ClusterRole", "ClusterRoleBinding"].map((wanted) =>
     objects.find(({ kind, metadata }) => kind === wanted && !metadata.name.includes("definitions")),
   );
-  await make(role, binding);
+  await applyObjects(role, binding);
   return () => kubectl("delete", "clusterrolebinding", binding.metadata.name);
 }
 
@@ -77,7 +77,7 @@ export function operatorPods(): Promise<readonly Pod[]> {
 
 /** Gives every node `images.etcd`, unless another test file has done so. */
 export function importEtcdImage(): Promise<void> {
-  const [archive, marker] = [join(bedFolder, "etcd.tar"), join(bedFolder, "etcd.imported")];
+  const [archive, marker] = [join(harnessDir, "etcd.tar"), join(harnessDir, "etcd.imported")];
   return exclusively("etcd-image", async () => {
     if (existsSync(marker)) return;
     await buildEtcdImage(archive);
@@ -87,5 +87,5 @@ export function importEtcdImage(): Promise<void> {
 }
 
 export async function assertHelmTestPasses(): Promise<void> {
-  assert.match(await helmAtOnce("test", "one", "--timeout=10m"), /Phase:\s+Succeeded/);
+  assert.match(await helmWithoutWait("test", "one", "--timeout=10m"), /Phase:\s+Succeeded/);
 }

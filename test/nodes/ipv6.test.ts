@@ -1,4 +1,4 @@
-// Nodes, Pods and Services that have IPv6 alone.
-import { testWholeWay } from "./whole-way.ts";
+// Runs the address family tests on an IPv6-only Kubernetes cluster.
+import { testAddressFamily } from "./address-family.ts";
 
-testWholeWay("ipv6");
+testAddressFamily("ipv6");

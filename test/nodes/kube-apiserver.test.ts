@@ -1,5 +1,5 @@
-// A Kubernetes API server keeps its objects in a cluster of ours, over mutual TLS: many of them, its own
-// compaction of their histories, and a member that is killed meanwhile.
+// Runs a kube-apiserver on an etcdlike cluster over mutual TLS. It stores many objects and compacts their history,
+// while members are killed.
 import assert from "node:assert/strict";
 import { mkdtemp, readFile, rm } from "node:fs/promises";
 import { Agent, request } from "node:https";
@@ -13,12 +13,12 @@ import { type Background, startInBackground } from "../tools/background.ts";
 import { kubernetesTool } from "../tools/kubectl-helm.ts";
 import { gatewayOf } from "./addresses.ts";
 import {
-  accessFiles,
+  applyObjects,
+  clientTlsFiles,
   etcdctl,
   firstCluster,
   hasRestarted,
   killProcess,
-  make,
   pods,
   status,
   untilReady,
@@ -33,7 +33,7 @@ const compactionIntervalSeconds = 5;
 const configMaps = "/api/v1/namespaces/default/configmaps";
 
 let kubernetes: ControlPlane;
-let folder: string;
+let directory: string;
 let token = "";
 let watch: Background;
 let retried = 0;
@@ -41,20 +41,20 @@ const agent = new Agent({ keepAlive: true, maxSockets: inFlight });
 
 before(async () => {
   await installOperator();
-  folder = await mkdtemp(join(tmpdir(), "etcdlike-kube-apiserver-"));
+  directory = await mkdtemp(join(tmpdir(), "etcdlike-kube-apiserver-"));
 });
 after(async () => {
   agent.destroy();
   await watch?.kill();
   await kubernetes?.stop();
-  if (folder !== undefined) await rm(folder, { recursive: true, force: true });
+  if (directory !== undefined) await rm(directory, { recursive: true, force: true });
 });
 
-/** An answer of 2xx, however many attempts it takes. */
+/** Retries a request until it gets a 2xx response, and returns the body. */
 async function api(method: string, path: string, body?: object): Promise<string> {
   return eventually(`${method} ${path}`, async () => {
     const { code, text } = await attempt(method, path, body);
-    // Of an attempt before, whose answer was lost.
+    // These codes mean that an earlier attempt succeeded but its response was lost.
     const isDone = (method === "POST" && code === 409) || (method === "DELETE" && code === 404);
     if ((code >= 200 && code < 300) || isDone) return text;
     retried++;
@@ -67,23 +67,27 @@ function attempt(method: string, path: string, body?: object): Promise<{ code: n
   return new Promise((resolve) => {
     const failed = (error: Error) => resolve({ code: 0, text: error.message });
     const url = `${kubernetes.server}${path}`;
-    const call = request(url, { method, ca: kubernetes.ca, headers, agent, timeout: 60_000 }, (response) => {
-      const chunks: Buffer[] = [];
-      response.on("data", (chunk: Buffer) => chunks.push(chunk));
-      response.on("error", failed);
-      response.on("end", () =>
-        resolve({ code: response.statusCode ?? 0, text: Buffer.concat(chunks).toString("utf8") }),
-      );
-    });
-    call.on("timeout", () => call.destroy(new Error("no answer within a minute")));
-    call.on("error", failed);
-    call.end(body === undefined ? undefined : JSON.stringify(body));
+    const httpRequest = request(
+      url,
+      { method, ca: kubernetes.ca, headers, agent, timeout: 60_000 },
+      (response) => {
+        const chunks: Buffer[] = [];
+        response.on("data", (chunk: Buffer) => chunks.push(chunk));
+        response.on("error", failed);
+        response.on("end", () =>
+          resolve({ code: response.statusCode ?? 0, text: Buffer.concat(chunks).toString("utf8") }),
+        );
+      },
+    );
+    httpRequest.on("timeout", () => httpRequest.destroy(new Error("no response within a minute")));
+    httpRequest.on("error", failed);
+    httpRequest.end(body === undefined ? undefined : JSON.stringify(body));
   });
 }
 
-/** One call for every object, some of them at a time; `halfway` happens when half of them are through. */
+/** Runs the callback for every object, with bounded concurrency. `halfway` runs when half of the objects are reached. */
 async function forEachObject(
-  one: (index: number) => Promise<unknown>,
+  action: (index: number) => Promise<unknown>,
   halfway: () => Promise<void>,
 ): Promise<void> {
   let next = 0;
@@ -92,14 +96,14 @@ async function forEachObject(
     while (next < objectCount) {
       const index = next++;
       if (index === objectCount / 2) killing = halfway();
-      await one(index);
+      await action(index);
     }
   };
   await Promise.all(Array.from({ length: inFlight }, work));
   await killing;
 }
 
-/** The leader's process or another's; it runs again afterwards. */
+/** Kills the process of the leader or of a follower, and waits until it has restarted. */
 async function killMember(role: "leader" | "follower"): Promise<void> {
   const leader = await status("leader");
   const victim = (await pods()).find((pod) => (pod.metadata.name === leader) === (role === "leader"));
@@ -116,9 +120,9 @@ async function objectKeyCount(): Promise<number> {
 
 test("kube-apiserver is ready on a cluster of three members with mutual TLS", async (t) => {
   const sinceMs = performance.now();
-  await make(firstCluster({ tls: { client: { mode: "Mutual" } } }));
+  await applyObjects(firstCluster({ tls: { client: { mode: "Mutual" } } }));
   await untilReady(t, "three members", sinceMs);
-  const { ca, cert, key } = await accessFiles();
+  const { ca, cert, key } = await clientTlsFiles();
   const hosts = (await pods()).map((pod) => `${pod.metadata.name}.first-peer.${namespace}.svc.cluster.local`);
   const startedMs = performance.now();
   kubernetes = await startControlPlane({
@@ -138,12 +142,12 @@ test("kube-apiserver is ready on a cluster of three members with mutual TLS", as
   token = config.users[0]?.user.token ?? "";
 });
 
-test("objects are created and seen by list and watch, and the leader is killed meanwhile", async (t) => {
+test("list and watch see every created object although the leader is killed meanwhile", async (t) => {
   const what = ["get", "configmaps", "-l", "made=here", "--watch", "--output-watch-events", "--no-headers"];
   watch = startInBackground(
     await kubernetesTool("kubectl"),
     ["--kubeconfig", kubernetes.adminKubeconfig, ...what],
-    { logFile: join(folder, "watch") },
+    { logFile: join(directory, "watch") },
   );
   const sinceMs = performance.now();
   await forEachObject(
@@ -160,7 +164,7 @@ test("objects are created and seen by list and watch, and the leader is killed m
   const list = JSON.parse(await api("GET", `${configMaps}?labelSelector=made%3Dhere`)) as { items: object[] };
   assert.equal(list.items.length, objectCount);
   assert.equal(await objectKeyCount(), objectCount);
-  await seen("ADDED");
+  await assertWatchSaw("ADDED");
 });
 
 test("kube-apiserver's compaction runs", async (t) => {
@@ -174,7 +178,7 @@ test("kube-apiserver's compaction runs", async (t) => {
   t.diagnostic(compacted.slice(compacted.lastIndexOf("etcdserver:")).trim());
 });
 
-test("they are all deleted, the watch saw every one, and another member is killed meanwhile", async (t) => {
+test("the watch sees the deletion of every object although a follower is killed meanwhile", async (t) => {
   retried = 0;
   const sinceMs = performance.now();
   await forEachObject(
@@ -184,19 +188,19 @@ test("they are all deleted, the watch saw every one, and another member is kille
   t.diagnostic(
     `${objectCount} deleted in ${((performance.now() - sinceMs) / 1000).toFixed(1)} s, ${retried} attempts failed`,
   );
-  await seen("DELETED");
+  await assertWatchSaw("DELETED");
   assert.equal(await objectKeyCount(), 0);
-  await untilReady(t, "all members after it", performance.now());
+  await untilReady(t, "all members after the deletions", performance.now());
 });
 
-/** The watch told it of every object, exactly once. */
-async function seen(event: "ADDED" | "DELETED"): Promise<void> {
+/** Asserts that the watch reported this event exactly once for every object. */
+async function assertWatchSaw(event: "ADDED" | "DELETED"): Promise<void> {
   const names = async () =>
     (await readFile(watch.logFile, "utf8"))
       .split("\n")
       .map((line) => line.split(/\s+/))
       .flatMap(([type, name]) => (type === event && name !== undefined ? [name] : []));
   await eventually(`${event} of all`, async () => (await names()).length >= objectCount);
-  const told = await names();
-  assert.deepEqual([told.length, new Set(told).size], [objectCount, objectCount]);
+  const reported = await names();
+  assert.deepEqual([reported.length, new Set(reported).size], [objectCount, objectCount]);
 }

@@ -1,5 +1,5 @@
-// The procedure of docs/guides/kube-apiserver.md: the static Pods that kubeadm writes for etcd 3.7 get our image node by node, and
-// then etcd's again, while the newest kube-apiserver keeps writing to them. The bed's own control plane is not involved.
+// Follows docs/guides/kube-apiserver.md: switches kubeadm's static Pods for etcd 3.7 to our image node by node, and
+// then back, while the newest kube-apiserver keeps writing to them. The harness's control plane is not involved.
 
 import assert from "node:assert/strict";
 import { copyFile, cp, mkdir, readFile, rename, rm, stat, writeFile } from "node:fs/promises";
@@ -14,8 +14,8 @@ import { etcdctl as etcdctlAt } from "../tools/etcdctl.ts";
 import { kubernetesVersions, toolPath } from "../tools/toolchain.ts";
 import { families } from "./addresses.ts";
 import { read, select } from "./api.ts";
-import { type BedNode, inside, nodes } from "./bed.ts";
 import { kubectl, type Pod } from "./first-cluster.ts";
+import { inNodeNetwork, type KubeNode, nodes } from "./harness.ts";
 import { images } from "./images.ts";
 import { importEtcdImage } from "./install.ts";
 import { poll } from "./poll.ts";
@@ -24,11 +24,11 @@ import { attempt, run } from "./shell.ts";
 const guide = join(import.meta.dirname, "..", "..", "docs", "guides", "kube-apiserver.md");
 const configMaps = "/api/v1/namespaces/default/configmaps";
 
-const addressOf = ({ index }: BedNode) => families("ipv4")[0].nodeAddress(index);
-const manifestOf = ({ folder }: BedNode) => join(folder, "manifests", "etcd.yaml");
-const originalOf = ({ folder }: BedNode) => join(folder, "etcd-original.yaml");
-const dataOf = ({ folder }: BedNode) => join(folder, "etcd");
-const pki = join(nodes[0]?.folder ?? "", "pki");
+const addressOf = ({ index }: KubeNode) => families("ipv4")[0].nodeAddress(index);
+const manifestOf = ({ directory }: KubeNode) => join(directory, "manifests", "etcd.yaml");
+const originalOf = ({ directory }: KubeNode) => join(directory, "etcd-original.yaml");
+const dataOf = ({ directory }: KubeNode) => join(directory, "etcd");
+const pki = join(nodes[0]?.directory ?? "", "pki");
 const endpoints = nodes.map((node) => `https://${addressOf(node)}:2379`).join();
 
 let plane: ControlPlane | undefined;
@@ -42,9 +42,12 @@ after(async () => {
   for (const node of nodes) await rm(manifestOf(node), { force: true });
 });
 
-/** The nodes share a file system, so each gets its own paths, and kubeadm writes below a root folder from which they are copied. */
-async function runKubeadm(node: BedNode): Promise<void> {
-  const root = join(node.folder, "root");
+/**
+ * The nodes share a file system, so each gets separate paths. kubeadm writes below a root directory, from which the
+ * files are copied.
+ */
+async function runKubeadm(node: KubeNode): Promise<void> {
+  const root = join(node.directory, "root");
   const [imageRepository, imageTag] = images.etcd.split("/etcd:");
   const initialCluster = nodes.map((one) => `${one.name}=https://${addressOf(one)}:2380`).join();
   const apiVersion = "kubeadm.k8s.io/v1beta4";
@@ -60,7 +63,7 @@ async function runKubeadm(node: BedNode): Promise<void> {
         apiVersion,
         kind: "ClusterConfiguration",
         kubernetesVersion: `v${kubernetesVersions.newest}`,
-        certificatesDir: join(node.folder, "pki"),
+        certificatesDir: join(node.directory, "pki"),
       },
       etcd: {
         local: {
@@ -72,11 +75,11 @@ async function runKubeadm(node: BedNode): Promise<void> {
       },
     },
   ];
-  const authority = join(root, node.folder, "pki", "etcd");
-  await mkdir(authority, { recursive: true });
+  const caDir = join(root, node.directory, "pki", "etcd");
+  await mkdir(caDir, { recursive: true });
   await writeFile(join(root, "kubeadm.yaml"), config.map((one) => stringify(one)).join("---\n"));
   if (node.index > 1)
-    for (const name of ["ca.crt", "ca.key"]) await copyFile(join(pki, "etcd", name), join(authority, name));
+    for (const name of ["ca.crt", "ca.key"]) await copyFile(join(pki, "etcd", name), join(caDir, name));
   const certificates = [
     "etcd-ca",
     "etcd-server",
@@ -94,7 +97,7 @@ async function runKubeadm(node: BedNode): Promise<void> {
       "--config=/kubeadm.yaml",
     );
   }
-  await run("cp", "--archive", `${join(root, node.folder)}/.`, node.folder);
+  await run("cp", "--archive", `${join(root, node.directory)}/.`, node.directory);
   await cp(join(root, "etc", "kubernetes", "manifests", "etcd.yaml"), originalOf(node));
   await copyFile(originalOf(node), manifestOf(node));
 }
@@ -104,16 +107,17 @@ function etcdctl(...args: readonly string[]): Promise<string> {
   return etcdctlAt(endpoints, `--cacert=${ca}`, `--cert=${pair}.crt`, `--key=${pair}.key`, ...args);
 }
 
-async function programOn(node: BedNode): Promise<"etcd" | "etcdlike" | "none"> {
-  const script = 'fetch("http://127.0.0.1:2381/metrics").then((answer) => answer.text()).then(console.log)';
-  const [command, args] = inside(node, process.execPath, ["--eval", script]);
+async function programOn(node: KubeNode): Promise<"etcd" | "etcdlike" | "none"> {
+  const script =
+    'fetch("http://127.0.0.1:2381/metrics").then((response) => response.text()).then(console.log)';
+  const [command, args] = inNodeNetwork(node, process.execPath, ["--eval", script]);
   const metrics = await attempt(command, ...args);
   if (metrics === "") return "none";
   return metrics.includes("\netcdlike_build_info") ? "etcdlike" : "etcd";
 }
 
 /** Waits until the kubelet's probes pass and all members are healthy, and compares their hashes. */
-async function untilRunning(node: BedNode, program: "etcd" | "etcdlike"): Promise<void> {
+async function untilRunning(node: KubeNode, program: "etcd" | "etcdlike"): Promise<void> {
   const podState = async () => {
     const { spec, status } = await read<Pod>("kube-system", `pod/etcd-${node.name}`);
     return `${spec.containers[0]?.image} ${select(status, ".containerStatuses[*].ready")}`;
@@ -136,11 +140,11 @@ async function untilRunning(node: BedNode, program: "etcd" | "etcdlike"): Promis
   assert.equal(new Set(await hashes()).size, 1);
 }
 
-async function switchToEtcdlike(node: BedNode): Promise<void> {
+async function switchToEtcdlike(node: KubeNode): Promise<void> {
   const patch = /^ {3}spec:\n[^`]*/m
     .exec(await readFile(guide, "utf8"))?.[0]
     .replace(/REGISTRY\S+/, images.member);
-  const patched = join(node.folder, "etcd-patched.yaml");
+  const patched = join(node.directory, "etcd-patched.yaml");
   await writeFile(
     patched,
     await kubectl(
@@ -155,7 +159,7 @@ async function switchToEtcdlike(node: BedNode): Promise<void> {
   await untilRunning(node, "etcdlike");
 }
 
-async function switchToEtcd(node: BedNode): Promise<void> {
+async function switchToEtcd(node: KubeNode): Promise<void> {
   const data = dataOf(node);
   await rm(manifestOf(node));
   await poll("the data is exported once the member has stopped", async () => {
@@ -208,7 +212,7 @@ test("kubeadm's static Pods change to our image and back, and kube-apiserver los
       for (const node of nodes) {
         await change(node);
         const count = created.length;
-        await poll("writes go on", async () => created.length > count + 4);
+        await poll("writes continue", async () => created.length > count + 4);
       }
       assert.equal(
         (await etcdctl("endpoint", "status", "-w", "json")).match(/"version":"3\.7\./g)?.length,

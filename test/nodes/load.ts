@@ -1,4 +1,4 @@
-// A client that writes one key after the other through whichever member answers, and knows what was acknowledged.
+// A client that writes keys sequentially through any member that responds, and records which writes were acknowledged.
 
 import { setTimeout as sleep } from "node:timers/promises";
 import { create, fromBinary, toBinary } from "@bufbuild/protobuf";
@@ -15,23 +15,23 @@ export interface LoadReport {
   readonly retried: number;
   /** Writes not acknowledged within five seconds of attempts. */
   readonly failed: number;
-  /** When the first of these were given up, and what each attempt came to. */
+  /** For the first few failed writes: the time of the failure and the error of each attempt. */
   readonly failures: readonly string[];
-  /** Between two acknowledgements. */
+  /** The longest time between two acknowledgements. */
   readonly longestGapMs: number;
-  /** Acknowledged keys that are not there. */
+  /** Acknowledged keys that the cluster does not have. */
   readonly missing: readonly string[];
 }
 
-/** How it speaks to members whose clients use TLS; it verifies that they carry `serverName`. */
-export interface Access {
+/** A client's TLS credentials. The client verifies that a member's certificate is valid for `serverName`. */
+export interface TlsCredentials {
   readonly caPem: string;
   readonly certPem: string;
   readonly keyPem: string;
   readonly serverName: string;
 }
 
-interface Call {
+interface UnaryRequest {
   readonly path: string;
   readonly request: Uint8Array;
   /** In Unix time. */
@@ -47,24 +47,24 @@ let loadsStarted = 0;
 
 export class ClientLoad {
   readonly #endpoints: () => Promise<readonly string[]>;
-  readonly #access: () => Promise<Access | undefined>;
-  /** Each load has keys of its own, so that those of an earlier one cannot hide a lost write. */
+  readonly #readTls: () => Promise<TlsCredentials | undefined>;
+  /** Each load has a separate key prefix, so that the keys of an earlier load cannot hide a lost write. */
   readonly #prefix = `load/${loadsStarted++}/`;
-  #used: Access | undefined;
+  #credentials: TlsCredentials | undefined;
   /** In the order in which they were written. The times are Unix time. */
   readonly acknowledged: {
     readonly key: string;
     readonly sentMs: number;
     readonly acknowledgedMs: number;
   }[] = [];
-  #known: readonly string[] = [];
-  /** Where in that list the next call begins. */
+  #knownEndpoints: readonly string[] = [];
+  /** The index of the endpoint that the next request tries first. */
   #next = 0;
   readonly #clients = new Map<string, Client>();
   #retried = 0;
   #failed = 0;
   readonly #failures: string[] = [];
-  /** What the attempts at the write under way came to. */
+  /** The errors of the attempts of the current write. */
   #attempts: string[] = [];
   #longestGapMs = 0;
   #isStopping = false;
@@ -72,20 +72,20 @@ export class ClientLoad {
 
   private constructor(
     endpoints: () => Promise<readonly string[]>,
-    access: () => Promise<Access | undefined>,
+    tls: () => Promise<TlsCredentials | undefined>,
   ) {
     this.#endpoints = endpoints;
-    this.#access = access;
+    this.#readTls = tls;
   }
 
-  /** Without `access` in clear text; both are asked for again and again, as they change. */
+  /** Connects in plaintext if there are no credentials. Both callbacks are polled, because their results change. */
   static async start(
     endpoints: () => Promise<readonly string[]>,
-    access: () => Promise<Access | undefined> = async () => undefined,
+    tls: () => Promise<TlsCredentials | undefined> = async () => undefined,
   ): Promise<ClientLoad> {
-    const load = new ClientLoad(endpoints, access);
-    load.#known = await endpoints();
-    load.#used = await access();
+    const load = new ClientLoad(endpoints, tls);
+    load.#knownEndpoints = await endpoints();
+    load.#credentials = await tls();
     load.#running = Promise.all([load.#write(), load.#refresh()]).then(() => {});
     return load;
   }
@@ -101,13 +101,13 @@ export class ClientLoad {
   async verify(): Promise<LoadReport> {
     this.#isStopping = true;
     await this.#running;
-    this.#known = await this.#endpoints();
+    this.#knownEndpoints = await this.#endpoints();
     const [key, rangeEnd] = [Buffer.from(this.#prefix), Buffer.from(this.#prefix.replace(/\/$/, "0"))];
     const request = toBinary(
       RangeRequestSchema,
       create(RangeRequestSchema, { key, rangeEnd, keysOnly: true }),
     );
-    const response = await this.#somehow("/etcdserverpb.KV/Range", request, 60_000);
+    const response = await this.#sendToAnyMember("/etcdserverpb.KV/Range", request, 60_000);
     if (response === undefined) throw new Error(`no member served a read: ${this.#attempts.at(-1)}`);
     const stored = new Set(
       fromBinary(RangeResponseSchema, response).kvs.map((kv) => Buffer.from(kv.key).toString()),
@@ -126,11 +126,11 @@ export class ClientLoad {
   async #refresh(): Promise<void> {
     while (!this.#isStopping) {
       await sleep(500);
-      this.#known = await this.#endpoints().catch(() => this.#known);
-      const access = await this.#access().catch(() => this.#used);
-      if (JSON.stringify(access) === JSON.stringify(this.#used)) continue;
-      this.#used = access;
-      // Calls under way on the connections before are let finish.
+      this.#knownEndpoints = await this.#endpoints().catch(() => this.#knownEndpoints);
+      const tls = await this.#readTls().catch(() => this.#credentials);
+      if (JSON.stringify(tls) === JSON.stringify(this.#credentials)) continue;
+      this.#credentials = tls;
+      // Requests in flight on the old connections still complete.
       for (const client of this.#clients.values()) client.close();
       this.#clients.clear();
     }
@@ -143,12 +143,12 @@ export class ClientLoad {
       const request = create(PutRequestSchema, { key: Buffer.from(key), value: Buffer.from(String(i)) });
       this.#attempts = [];
       const sentMs = Date.now();
-      const answer = await this.#somehow(
+      const response = await this.#sendToAnyMember(
         "/etcdserverpb.KV/Put",
         toBinary(PutRequestSchema, request),
         writeTimeoutMs,
       );
-      if (answer === undefined) {
+      if (response === undefined) {
         this.#failed++;
         const text = `${new Date().toISOString()}: ${this.#attempts.join(", ")}`;
         if (this.#failures.length < failuresMax) this.#failures.push(text);
@@ -165,16 +165,20 @@ export class ClientLoad {
    * Tries one member after the other, first the one that responded last. A slow attempt stays open while the next starts, so
    * that a busy machine does not look like an outage. Resolves to undefined when no member responded in time.
    */
-  async #somehow(path: string, request: Uint8Array, timeoutMs: number): Promise<Uint8Array | undefined> {
+  async #sendToAnyMember(
+    path: string,
+    request: Uint8Array,
+    timeoutMs: number,
+  ): Promise<Uint8Array | undefined> {
     const deadlineMs = Date.now() + timeoutMs;
     const first = this.#next;
     let response: Uint8Array | undefined;
     for (let attempt = 0; response === undefined && Date.now() < deadlineMs; attempt++) {
-      const index = (first + attempt) % Math.max(1, this.#known.length);
-      const endpoint = this.#known[index];
+      const index = (first + attempt) % Math.max(1, this.#knownEndpoints.length);
+      const endpoint = this.#knownEndpoints[index];
       if (attempt === 1) this.#retried++;
       if (endpoint !== undefined) {
-        const call = this.#call(endpoint, { path, request, deadlineMs }).then((result) => {
+        const call = this.#send(endpoint, { path, request, deadlineMs }).then((result) => {
           if (response === undefined && result !== undefined) [response, this.#next] = [result, index];
         });
         await Promise.race([call, sleep(nextAttemptMs, undefined, { ref: false })]);
@@ -184,12 +188,12 @@ export class ClientLoad {
     return response;
   }
 
-  #call(endpoint: string, { path, request, deadlineMs }: Call): Promise<Uint8Array | undefined> {
-    const access = this.#used;
+  #send(endpoint: string, { path, request, deadlineMs }: UnaryRequest): Promise<Uint8Array | undefined> {
+    const tls = this.#credentials;
     const client =
       this.#clients.get(endpoint) ??
-      new Client(endpoint, credentialsOf(access), {
-        ...(access === undefined ? {} : { "grpc.ssl_target_name_override": access.serverName }),
+      new Client(endpoint, credentialsOf(tls), {
+        ...(tls === undefined ? {} : { "grpc.ssl_target_name_override": tls.serverName }),
         "grpc.enable_retries": 0,
         "grpc.max_reconnect_backoff_ms": 500,
         "grpc.initial_reconnect_backoff_ms": 100,
@@ -202,20 +206,16 @@ export class ClientLoad {
         (bytes: Buffer) => bytes as Uint8Array,
         Buffer.from(request),
         { deadline: deadlineMs },
-        (error, answer?: Uint8Array) => {
+        (error, response?: Uint8Array) => {
           if (error !== null) this.#attempts.push(`${endpoint} ${error.message}`);
-          resolve(error === null ? answer : undefined);
+          resolve(error === null ? response : undefined);
         },
       );
     });
   }
 }
 
-function credentialsOf(access: Access | undefined) {
-  if (access === undefined) return credentials.createInsecure();
-  return credentials.createSsl(
-    Buffer.from(access.caPem),
-    Buffer.from(access.keyPem),
-    Buffer.from(access.certPem),
-  );
+function credentialsOf(tls: TlsCredentials | undefined) {
+  if (tls === undefined) return credentials.createInsecure();
+  return credentials.createSsl(Buffer.from(tls.caPem), Buffer.from(tls.keyPem), Buffer.from(tls.certPem));
 }

@@ -1,5 +1,5 @@
-// charts/local-install.sh on the three nodes. kind needs a Docker engine, which this test cannot count on, so two small
-// scripts stand in for them: `docker build` builds with buildah, and `kind load` imports into the nodes' containerd.
+// Tests charts/local-install.sh on the three nodes. kind needs a Docker engine, which may be unavailable, so two small
+// scripts replace both: `docker build` builds with buildah, and `kind load` imports into the nodes' containerd.
 import assert from "node:assert/strict";
 import { copyFile, writeFile } from "node:fs/promises";
 import { dirname, join } from "node:path";
@@ -7,10 +7,10 @@ import { test } from "node:test";
 import { scratchDir } from "../../node/lib/testing/scratch.ts";
 import { checkout } from "../release/version.ts";
 import { kubernetesTool } from "../tools/kubectl-helm.ts";
-import { adminKubeconfig, ctrFlags, nodes } from "./bed.ts";
+import { adminKubeconfig, ctrFlags, nodes } from "./harness.ts";
 import { run } from "./shell.ts";
 
-test("one command gives a Ready cluster, twice, and the commands that it prints work", async (t) => {
+test("the script creates a Ready cluster, can be run again, and prints commands that work", async (t) => {
   const bin = scratchDir(t);
   const archive = join(bin, "image.tar");
   const programs = {

@@ -1,29 +1,38 @@
-// One node is lost with a member of two clusters, an archiver and the first member of a restore on it. Then another is lost.
+// Fails a node that hosts a member of each of two clusters, an archiver, and the seed member of a restore. Then fails a
+// second node.
 import assert from "node:assert/strict";
 import { after, before, test } from "node:test";
 import { type Minio, startMinio } from "../tools/minio.ts";
 import { gatewayOf } from "./addresses.ts";
 import { archiverPod, archiverPods } from "./archiver.ts";
-import { type BedNode, loseNode, nodes } from "./bed.ts";
-import { endpoints, firstCluster, kubectl, make, nodeOf, type Pod, verifiedLoad } from "./first-cluster.ts";
+import { ClusterUnderTest } from "./cluster-under-test.ts";
+import {
+  applyObjects,
+  endpoints,
+  firstCluster,
+  kubectl,
+  nodeOf,
+  type Pod,
+  verifyLoad,
+} from "./first-cluster.ts";
+import { type KubeNode, loseNode, nodes } from "./harness.ts";
 import { installOperator, operatorPods } from "./install.ts";
 import { ClientLoad } from "./load.ts";
 import { namespace } from "./namespaces.ts";
 import { Observer } from "./observer.ts";
 import { installPlugin, plugin, report, untilProblem } from "./plugin-user.ts";
 import { poll } from "./poll.ts";
-import { Subject } from "./subject.ts";
 
-/** It has a continuous archive, and keeps its lost member for the default 15 minutes. */
-const first = new Subject(namespace, "first");
-const healed = new Subject(namespace, "healed");
-const restored = new Subject(namespace, "restored");
+/** This cluster has a continuous archive, and keeps its lost member for the default 15 minutes. */
+const first = new ClusterUnderTest(namespace, "first");
+const healed = new ClusterUnderTest(namespace, "healed");
+const restored = new ClusterUnderTest(namespace, "restored");
 const observer = new Observer("healed");
 
 let minio: Minio;
 let load: ClientLoad | undefined;
-let lostNode: BedNode;
-let nextLostNode: BedNode;
+let lostNode: KubeNode;
+let nextLostNode: KubeNode;
 let seed: Pod;
 let lostMember = "";
 
@@ -58,7 +67,7 @@ async function createClusters(): Promise<void> {
   const destination = { s3: await first.useBucket(minio) };
   const spread = { mode: "Required", topologyKeys: ["kubernetes.io/hostname"] };
   const storage = { size: "1Gi" };
-  await make(firstCluster({ spread, backup: { continuous: { destination } } }));
+  await applyObjects(firstCluster({ spread, backup: { continuous: { destination } } }));
   await healed.apply("EtcdLikeCluster", "healed", {
     storage,
     healing: { replaceAfterSeconds: 30 },
@@ -70,7 +79,7 @@ async function createClusters(): Promise<void> {
   await restored.apply("EtcdLikeSnapshot", "one", { clusterRef: { name: "restored" }, destination });
   await restored.waitFor("els/one", "Verified");
   await restored.put("later");
-  for (const subject of [first, healed]) await subject.ready();
+  for (const target of [first, healed]) await target.ready();
 }
 
 /** Returns the restore's first member, which cannot finish while the object storage is paused. */
@@ -95,14 +104,14 @@ async function putAndArchive(key: string): Promise<void> {
   });
 }
 
-async function podOn(subject: Subject, node: BedNode): Promise<Pod> {
-  const pod = (await subject.pods()).find(({ spec }) => spec.nodeName === node.name);
-  assert.ok(pod, `${subject.name} has a member on ${node.name}`);
+async function podOn(target: ClusterUnderTest, node: KubeNode): Promise<Pod> {
+  const pod = (await target.pods()).find(({ spec }) => spec.nodeName === node.name);
+  assert.ok(pod, `${target.name} has a member on ${node.name}`);
   return pod;
 }
 
-/** A pattern for what `status` says about the member on a lost node. */
-async function lostOn(node: BedNode): Promise<string> {
+/** Returns a pattern for what the plugin's `status` prints about the member on a lost node. */
+async function lostOn(node: KubeNode): Promise<string> {
   return `${(await podOn(first, node)).metadata.name}.*its node ${node.name} is not ready`;
 }
 
@@ -129,10 +138,10 @@ test("a lost member is replaced, and no write fails", async (t) => {
   });
   await healed.ready();
   await observer.stop();
-  assert.ok(observer.besideLearners.has(lostMember), "the new member came before the old one left");
+  assert.ok(observer.votersSeenWithLearner.has(lostMember), "the new member came before the old one left");
   const others = (await healed.pods()).filter(({ metadata }) => metadata.name !== lostMember);
   assert.equal(new Set(others.map(({ spec }) => spec.nodeName)).size, 2, "members use both nodes");
-  assert.equal(await verifiedLoad(t, load), 0);
+  assert.equal(await verifyLoad(t, load), 0);
 });
 
 test("the restore starts over on another node", async () => {

@@ -1,30 +1,31 @@
-// The bed of three nodes for a person to use, `npm run k8s:up -- [ipv4|ipv6|dual]` and `npm run k8s:down`, and the tests
-// on it, `npm run test:nodes -- [PART...]`. `npm run k8s:prepare` makes what they need ahead of them. Needs root, and
-// Debian for what apt-get installs. The runner starts each test file with `main.ts file NAME`.
+// The entry point of the three-node test harness. `npm run k8s:up -- [ipv4|ipv6|dual]` and `npm run k8s:down` start and
+// stop it for manual use, `npm run test:nodes -- [PART...]` runs the tests, and `npm run k8s:prepare` builds the tools
+// and images in advance. It needs root, and Debian for apt-get. The runner starts each test file with `main.ts file
+// NAME`.
 import { readdirSync } from "node:fs";
 import { dirname } from "node:path";
 import { exitProcess } from "../../node/lib/exit-process.ts";
 import { kubernetesTool } from "../tools/kubectl-helm.ts";
 import { runSuite } from "../tools/suite.ts";
 import { addressingOf } from "./addresses.ts";
-import { adminKubeconfig, bedDown, bedUp, nodes, prepareBed } from "./bed.ts";
+import { adminKubeconfig, nodes, prepareHarness, startHarness, stopHarness } from "./harness.ts";
 import { images } from "./images.ts";
 import { runStages } from "./runner.ts";
 
 if (process.argv[2] === "up") {
   const started = performance.now();
-  await bedUp(addressingOf(process.argv[3] ?? "ipv4"));
+  await startHarness(addressingOf(process.argv[3] ?? "ipv4"));
   console.log(`${nodes.length} nodes after ${((performance.now() - started) / 1000).toFixed(1)} s
 export KUBECONFIG=${adminKubeconfig}
 export PATH=$PATH:${dirname(await kubernetesTool("kubectl"))}:${dirname(await kubernetesTool("helm"))}
 helm install etcdlike charts/etcdlike --namespace etcdlike --create-namespace \\
   --set image.repository=${images.operator.split(":")[0]},memberImage.repository=${images.member.split(":")[0]}`);
 } else if (process.argv[2] === "down") {
-  await bedDown();
+  await stopHarness();
 } else if (process.argv[2] === "prepare") {
-  await prepareBed();
+  await prepareHarness();
 } else if (process.argv[2] === "test") {
-  await prepareBed();
+  await prepareHarness();
   exitProcess(await runStages(process.argv.slice(3)));
 } else if (process.argv[2] === "file") {
   const file = `${process.argv[3]}.test.ts`;

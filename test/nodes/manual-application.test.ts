@@ -1,11 +1,12 @@
-// The first day of an application: its Secret as in applications.md, a new password, TLS, another storage class, a fence.
+// Follows applications.md to connect an application and rotate its password. Also tests enabling TLS, changing the
+// storage class, and fencing.
 import assert from "node:assert/strict";
 import { before, test } from "node:test";
-import { endpoints, firstCluster, kubectl, make, startLoad, verifiedLoad } from "./first-cluster.ts";
+import { ClusterUnderTest } from "./cluster-under-test.ts";
+import { applyObjects, endpoints, firstCluster, kubectl, startLoad, verifyLoad } from "./first-cluster.ts";
 import { grantAllNamespaces, installOperator } from "./install.ts";
-import { follow, type Manifest, manifestsOf } from "./manual.ts";
+import { applyAndWait, type Manifest, manifestsOf } from "./manual.ts";
 import { namespace } from "./namespaces.ts";
-import { Subject } from "./subject.ts";
 
 before(async () => {
   await installOperator(["db", "shop"]);
@@ -13,23 +14,23 @@ before(async () => {
 });
 
 test("an application in another namespace connects with one Secret, and changes its password without an error", async (t) => {
-  const [db, shop] = [new Subject("db", "example"), new Subject("shop", "none")];
+  const [db, shop] = [new ClusterUnderTest("db", "example"), new ClusterUnderTest("shop", "none")];
   const manifests = manifestsOf("applications.md", "db");
   const isApplication = ({ kind }: Manifest) => kind === "Deployment";
-  await follow(
+  await applyAndWait(
     db,
     manifests.filter((one) => !isApplication(one)),
   );
-  await follow(shop, manifestsOf("applications.md", "shop").filter(isApplication));
+  await applyAndWait(shop, manifestsOf("applications.md", "shop").filter(isApplication));
   const logs = () => shop.kubectl("logs", "-l", "app=shop", "--tail=-1");
-  await shop.until("it writes", async () => (await logs()).includes("OK"));
+  await shop.until("the application writes", async () => (await logs()).includes("OK"));
 
   await db.apply("EtcdLikeUser", "shop-2", { clusterRef: { name: "example" }, roles: ["orders"] });
   await db.patch({ binding: { deliverTo: ["shop", "shop-2"].map((user) => ({ namespace: "shop", user })) } });
   await db.waitFor("elc/example", "BindingsReady");
   const oldLog = await logs();
   const deployment = await shop.kubectl("get", "deployment/shop", "-o", "json");
-  await make(JSON.parse(deployment.replaceAll("db.shop-user-binding", "db.shop-2-user-binding")));
+  await applyObjects(JSON.parse(deployment.replaceAll("db.shop-user-binding", "db.shop-2-user-binding")));
   await shop.kubectl("rollout", "status", "deployment/shop", "--timeout=5m");
   await shop.until(
     "the old Pod is gone",
@@ -43,7 +44,7 @@ test("an application in another namespace connects with one Secret, and changes 
     async () => (await secrets()) === "secret/db.shop-2-user-binding\n",
   );
   const count = (await logs()).length;
-  await shop.until("it goes on writing", async () => (await logs()).length > count);
+  await shop.until("the application keeps writing", async () => (await logs()).length > count);
   const lines = `${oldLog}${await logs()}`.trim().split("\n");
   t.diagnostic(`${lines.length} writes`);
   assert.deepEqual([...new Set(lines)], ["OK"]);
@@ -52,9 +53,9 @@ test("an application in another namespace connects with one Secret, and changes 
   await kubectl("delete", "namespace", "shop", "--wait=false");
 });
 
-test("under a writer: another storage class, client TLS, a fence", async (t) => {
-  const first = new Subject(namespace, "first");
-  await make(firstCluster(), {
+test("changes the storage class, enables client TLS and fences the leader without a failed write", async (t) => {
+  const first = new ClusterUnderTest(namespace, "first");
+  await applyObjects(firstCluster(), {
     ...{ apiVersion: "storage.k8s.io/v1", kind: "StorageClass", metadata: { name: "fast" } },
     provisioner: "kubernetes.io/host-path",
   });
@@ -87,7 +88,7 @@ test("under a writer: another storage class, client TLS, a fence", async (t) => 
   await first.patch({ fencedMembers: null });
   await first.ready();
   assert.ok((await first.pods()).some(({ metadata }) => metadata.name === leader));
-  assert.equal(await verifiedLoad(t, load), 0);
+  assert.equal(await verifyLoad(t, load), 0);
 
   await first.patch({ tls: { client: { allowPlaintext: false } } });
   await first.ready();

@@ -1,4 +1,5 @@
-// Applies every manifest of the documentation, each page in a namespace of its own, and waits until it works.
+// Applies every manifest of the documentation, with a separate namespace for each page, and waits until the objects are
+// ready.
 import assert from "node:assert/strict";
 import { readdirSync } from "node:fs";
 import { join } from "node:path";
@@ -7,27 +8,27 @@ import { isFull } from "../../node/lib/testing/mode.ts";
 import { checkout } from "../release/version.ts";
 import { startMinio } from "../tools/minio.ts";
 import { gatewayOf } from "./addresses.ts";
-import { kubectl, make } from "./first-cluster.ts";
+import { ClusterUnderTest } from "./cluster-under-test.ts";
+import { applyObjects, kubectl } from "./first-cluster.ts";
 import { grantAllNamespaces, installOperator } from "./install.ts";
-import { follow, type Manifest, manifestsOf } from "./manual.ts";
+import { applyAndWait, type Manifest, manifestsOf } from "./manual.ts";
 import { namespace } from "./namespaces.ts";
-import { Subject } from "./subject.ts";
 
 const minio = await startMinio(gatewayOf("ipv4"));
 after(() => minio.stop());
 
-/** Creates what the text of a page tells the reader to have. */
-async function prepare(subject: Subject, page: string): Promise<void> {
-  await subject.applySecret("example-login", { username: "root", password: "by hand" });
-  await subject.kubectl("create", "serviceaccount", "db");
+/** Creates the prerequisites that a page's text lists. */
+async function prepare(target: ClusterUnderTest, page: string): Promise<void> {
+  await target.applySecret("example-login", { username: "root", password: "by hand" });
+  await target.kubectl("create", "serviceaccount", "db");
   if (page === "scheduling-and-storage.md") {
-    await make({
+    await applyObjects({
       ...{ apiVersion: "storage.k8s.io/v1", kind: "StorageClass", metadata: { name: "fast-ssd" } },
       provisioner: "kubernetes.io/host-path",
     });
     // The page also taints the nodes. That would keep the other pages' Pods off them.
     await kubectl("label", "nodes", "--all", "example.com/pool=etcd");
-    await make({
+    await applyObjects({
       apiVersion: "scheduling.k8s.io/v1",
       kind: "PriorityClass",
       metadata: { name: "etcd-critical" },
@@ -35,15 +36,18 @@ async function prepare(subject: Subject, page: string): Promise<void> {
     });
   }
   if (page !== "backup-and-restore.md") return;
-  const destination = { s3: await subject.useBucket(minio) };
-  await subject.apply("EtcdLikeCluster", "example", { replicas: 1 });
-  await subject.apply("EtcdLikeSnapshot", "nightly-1773111600", {
+  const destination = { s3: await target.useBucket(minio) };
+  await target.apply("EtcdLikeCluster", "example", { replicas: 1 });
+  await target.apply("EtcdLikeSnapshot", "nightly-1773111600", {
     clusterRef: { name: "example" },
     destination,
   });
 }
 
-/** The first two need a lost cluster or a running etcd, and have test files of their own. The next test and manual-application.test.ts follow the others. */
+/**
+ * The first two pages need a lost cluster or a running etcd, and have separate test files. The last test below and
+ * manual-application.test.ts cover the other two.
+ */
 const followedElsewhere = [
   "disaster-recovery.md",
   "migration.md",
@@ -61,11 +65,11 @@ before(async () => {
   await grantAllNamespaces();
 });
 
-/** In the short form, clusters have one member, except on the page about where members run. */
-function sizedManifestsOf(page: string, within: string): readonly Manifest[] {
-  const isWhole = isFull || page === "scheduling-and-storage.md";
-  return manifestsOf(page, within, minio).map((manifest) =>
-    isWhole || manifest.kind !== "EtcdLikeCluster"
+/** In the short form, clusters have one member, except on the page about scheduling. */
+function sizedManifestsOf(page: string, inNamespace: string): readonly Manifest[] {
+  const isFullSize = isFull || page === "scheduling-and-storage.md";
+  return manifestsOf(page, inNamespace, minio).map((manifest) =>
+    isFullSize || manifest.kind !== "EtcdLikeCluster"
       ? manifest
       : { ...manifest, spec: { ...manifest.spec, replicas: 1 } },
   );
@@ -73,33 +77,33 @@ function sizedManifestsOf(page: string, within: string): readonly Manifest[] {
 
 test("every manifest of the documentation works", { concurrency: 2 }, async (t) => {
   assert.ok(pages.length >= 6);
-  const follows = pages.map((page) =>
+  const subtests = pages.map((page) =>
     t.test(page, async (each) => {
-      const subject = new Subject(namespaceOf(page), "example");
-      each.after(() => kubectl("delete", "namespace", subject.namespace, "--wait=false"));
-      await prepare(subject, page);
-      await follow(subject, sizedManifestsOf(page, subject.namespace));
+      const target = new ClusterUnderTest(namespaceOf(page), "example");
+      each.after(() => kubectl("delete", "namespace", target.namespace, "--wait=false"));
+      await prepare(target, page);
+      await applyAndWait(target, sizedManifestsOf(page, target.namespace));
     }),
   );
-  await Promise.all(follows);
+  await Promise.all(subtests);
 });
 
 test("an archived cluster is restored to a time, in place and as a new cluster", async () => {
-  const subject = new Subject(namespace, "example");
-  await subject.useBucket(minio);
+  const target = new ClusterUnderTest(namespace, "example");
+  await target.useBucket(minio);
   const [cluster, ...restores] = sizedManifestsOf("point-in-time-recovery.md", namespace);
   assert.ok(cluster);
-  await follow(subject, [cluster]);
-  const first = async () => (await subject.cluster()).status?.archive?.firstRecoverableTime;
-  await subject.until("there is a base snapshot", async () => (await first()) !== undefined);
-  await subject.put("after the base");
-  await subject.until("its first second can be restored", async () => {
+  await applyAndWait(target, [cluster]);
+  const first = async () => (await target.cluster()).status?.archive?.firstRecoverableTime;
+  await target.until("there is a base snapshot", async () => (await first()) !== undefined);
+  await target.put("after the base");
+  await target.until("its first second can be restored", async () => {
     const { firstRecoverableTime = "", lastRecoverableTime = "" } =
-      (await subject.cluster()).status?.archive ?? {};
+      (await target.cluster()).status?.archive ?? {};
     return lastRecoverableTime >= firstRecoverableTime;
   });
   const text = JSON.stringify(restores)
     .replaceAll("2026-03-10T14:29:00Z", (await first()) ?? "")
-    .replaceAll("default/example", `${subject.namespace}/example`);
-  await follow(subject, JSON.parse(text));
+    .replaceAll("default/example", `${target.namespace}/example`);
+  await applyAndWait(target, JSON.parse(text));
 });

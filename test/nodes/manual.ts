@@ -5,9 +5,9 @@ import { join } from "node:path";
 import { parseAllDocuments } from "yaml";
 import { checkout } from "../release/version.ts";
 import type { Minio } from "../tools/minio.ts";
-import { make } from "./first-cluster.ts";
+import type { ClusterUnderTest } from "./cluster-under-test.ts";
+import { applyObjects } from "./first-cluster.ts";
 import { images } from "./images.ts";
-import type { Subject } from "./subject.ts";
 
 export interface Manifest {
   readonly kind: string;
@@ -26,7 +26,7 @@ export function manifestsOf(page: string, namespace: string, minio?: Minio): rea
     .map((manifest) => ({ ...manifest, metadata: { ...manifest.metadata, namespace } }));
 }
 
-const awaited: Readonly<Record<string, string>> = {
+const successConditions: Readonly<Record<string, string>> = {
   EtcdLikeCluster: "Ready",
   EtcdLikeUser: "Ready",
   EtcdLikeRole: "Ready",
@@ -36,12 +36,12 @@ const awaited: Readonly<Record<string, string>> = {
   Deployment: "Available",
 };
 
-/** Applies the manifests one after the other, and waits until each works. */
-export async function follow(subject: Subject, manifests: readonly Manifest[]): Promise<void> {
+/** Applies the manifests in order, and waits for each object's success condition. */
+export async function applyAndWait(target: ClusterUnderTest, manifests: readonly Manifest[]): Promise<void> {
   for (const manifest of manifests) {
-    await make(manifest);
-    const condition = awaited[manifest.kind];
+    await applyObjects(manifest);
+    const condition = successConditions[manifest.kind];
     assert.ok(condition, `what to wait for is known for a ${manifest.kind}`);
-    await subject.waitFor(`${manifest.kind}/${manifest.metadata.name}`, condition);
+    await target.waitFor(`${manifest.kind}/${manifest.metadata.name}`, condition);
   }
 }

@@ -1,9 +1,9 @@
-// Settings of clusters, chosen so that every pair of values of two settings occurs in some row.
+// A pairwise matrix of cluster settings: for any two settings, every combination of their values occurs in some row.
 
 export const factors = {
   hasAuth: [true, false],
   client: ["None", "Server", "Mutual"],
-  /** Counts only with client TLS. */
+  /** Only relevant with client TLS. */
   clientSource: ["Auto", "Secret"],
   peer: ["Auto", "Secret", "None"],
   access: ["OwnNamespace", "Listed", "Anywhere"],
@@ -37,5 +37,8 @@ export const rows: readonly Row[] = table.map(
   }),
 );
 
-/** For each family and scope one row, and another for the values that no other test has on real nodes. */
+/**
+ * The rows of the short form: one for each IP family and operator scope, and one for values that no other test
+ * covers on real nodes.
+ */
 export const shortRows = rows.filter((_, index) => [0, 2, 4, 7, 8].includes(index));

@@ -21,14 +21,14 @@ async function takeOver(takeover: Takeover): Promise<void> {
   await takeover.until("the hook check fails", ({ migration }) =>
     (migration?.checks ?? []).some(({ name, passed }) => name === "UpgradeHook" && !passed),
   );
-  const { migration } = (await takeover.subject.cluster()).status ?? {};
+  const { migration } = (await takeover.target.cluster()).status ?? {};
   assert.equal(migration?.phase, "Checking");
   const check = migration.checks?.find(({ name }) => name === "UpgradeHook");
   assert.match(check?.message ?? "", /preUpgradeJob\.enabled=false/);
   assert.equal(await takeover.sourceState(), source);
 
   const oldPods = () =>
-    takeover.subject.kubectl(
+    takeover.target.kubectl(
       "get",
       "pods",
       "-l",
@@ -47,13 +47,13 @@ async function takeOver(takeover: Takeover): Promise<void> {
   await Promise.all([takeover.follow(4), whileJoining()]);
   await takeover.upgradeIn("Paused");
   assert.equal(await oldPods(), podsBefore);
-  assert.match(await takeover.subject.condition("Degraded"), /^False /);
+  assert.match(await takeover.target.condition("Degraded"), /^False /);
   const whileRemoving = async () => {
     await takeover.upgradeIn("Removing", ({ migration }) =>
       (migration?.members ?? []).some(({ leftAt }) => leftAt),
     );
     await takeover.until("phase Securing", ({ migration }) => migration?.phase === "Securing");
-    const replicas = await takeover.subject.kubectl(
+    const replicas = await takeover.target.kubectl(
       "get",
       "statefulset/shop-etcd",
       "-o",
@@ -64,17 +64,18 @@ async function takeOver(takeover: Takeover): Promise<void> {
   };
   await Promise.all([takeover.follow(5), whileRemoving()]);
   await takeover.upgradeIn("Completed");
-  await takeover.subject.until("an old Pod is rejected", async () =>
+  await takeover.target.until("an old Pod is rejected", async () =>
     /--blocked-peer-urls lists it|membership is managed by/.test(
-      await takeover.subject
-        .kubectl("logs", "-l", "app.kubernetes.io/name=etcd", "--tail=20")
-        .catch(() => ""),
+      await takeover.target.kubectl("logs", "-l", "app.kubernetes.io/name=etcd", "--tail=20").catch(() => ""),
     ),
   );
   await takeover.expectServing();
 }
 
-/** Turns the hook on again. The old names lead it to the new members, which reject its removals. */
+/**
+ * Enables the pre-upgrade hook again. The old Service names resolve to the new members, which reject its member
+ * removals.
+ */
 async function expectHookRejected(takeover: Takeover): Promise<void> {
   const members = await takeover.chart.etcdctl("member", "list");
   await assert.rejects(
@@ -82,7 +83,7 @@ async function expectHookRejected(takeover: Takeover): Promise<void> {
     /BackoffLimitExceeded|Job Failed/,
   );
   assert.match(
-    await takeover.subject.kubectl("logs", "job/shop-etcd-pre-upgrade"),
+    await takeover.target.kubectl("logs", "job/shop-etcd-pre-upgrade"),
     /membership is managed by/,
   );
   assert.equal(await takeover.chart.etcdctl("member", "list"), members);
@@ -90,26 +91,27 @@ async function expectHookRejected(takeover: Takeover): Promise<void> {
 
 /** Follows step 7, and then shows that the cluster needs nothing of the old release. */
 async function cleanUp(takeover: Takeover): Promise<void> {
-  const { subject } = takeover;
+  const { target } = takeover;
   await takeover.follow(7);
   const kinds = "all,secrets,pvc,configmaps,serviceaccounts,poddisruptionbudgets,networkpolicies";
-  const left = () => subject.kubectl("get", kinds, "-l", "app.kubernetes.io/name=etcd", "-o", "name");
-  await subject.until("only Services, Secrets and PVCs of the old chart are left", async () =>
+  const left = () => target.kubectl("get", kinds, "-l", "app.kubernetes.io/name=etcd", "-o", "name");
+  await target.until("only Services, Secrets and PVCs of the old chart are left", async () =>
     /^((service|secret|persistentvolumeclaim)\/.*\n)+$/.test(await left()),
   );
-  for (const i of [0, 1, 2]) await subject.read(`pvc/data-shop-etcd-${i}`);
+  for (const i of [0, 1, 2]) await target.read(`pvc/data-shop-etcd-${i}`);
   await takeover.expectSameSecrets();
   await takeover.expectServing();
-  assert.deepEqual((await subject.cluster()).status?.replacedAt ?? [], []);
+  assert.deepEqual((await target.cluster()).status?.replacedAt ?? [], []);
 
-  // The last test ends in the same way.
+  // The file's last test runs the same final checks, so the short form skips them here.
   if (!isFull) return;
-  await subject.kubectl("delete", "secrets", "shop-etcd", "shop-etcd-jwt-token");
+  await target.kubectl("delete", "secrets", "shop-etcd", "shop-etcd-jwt-token");
   await takeover.deleteEachPod();
   await takeover.backUpAndRestore();
 }
 
-// One at a time: on two cores, concurrent runs starve the source until the application's leases expire.
+// The tests run sequentially: on two cores, concurrent runs starve the source cluster until the application's leases
+// expire.
 describe("the steps of migration.md", () => {
   for (const version of isFull ? [3, 4] : [4]) {
     const helm = version === 3 ? "helm-3" : "helm";
@@ -131,7 +133,7 @@ describe("the steps of migration.md", () => {
       const section = { page: "cluster-chart.md", heading: "Replace Bitnami's chart in an existing release" };
       const replacement = takeover.guideTo(section, clusterChart);
       for (const step of replacement.remaining) await takeover.follow(step, replacement);
-      assert.equal((await takeover.subject.cluster()).spec.auth?.enabled, true);
+      assert.equal((await takeover.target.cluster()).spec.auth?.enabled, true);
       // With that setting the operator adds its own user, and any change of users invalidates the JWTs.
       takeover.token = "new";
       await cleanUp(takeover);
@@ -139,12 +141,12 @@ describe("the steps of migration.md", () => {
 
   test("deleting the cluster while Paused aborts, and an uninstall without the resource policy loses nothing", async (t) => {
     const takeover = new Takeover(t, { namespace: "unprepared", helm: isFull ? "helm" : "helm-3" });
-    const { subject, chart } = takeover;
+    const { target, chart } = takeover;
     await takeover.install("--set=preUpgradeJob.enabled=false");
     const source = await takeover.sourceState();
     for (const step of [2, 3, 4]) await takeover.follow(step);
-    await subject.described("the deletion", () =>
-      subject.kubectl("delete", "elc/shop-etcd", "--timeout=12m"),
+    await target.withDiagnostics("the deletion", () =>
+      target.kubectl("delete", "elc/shop-etcd", "--timeout=12m"),
     );
     assert.equal(await takeover.sourceState(), source);
     await takeover.expectSameSecrets();
@@ -152,11 +154,11 @@ describe("the steps of migration.md", () => {
 
     for (const step of [2, 3, 4, 5]) await takeover.follow(step);
     await chart.helm("uninstall");
-    await assert.rejects(subject.read("secret/shop-etcd"), /NotFound/);
-    await assert.rejects(subject.read("secret/shop-etcd-jwt-token"), /NotFound/);
-    await subject.until("Events report both Services", async () => {
+    await assert.rejects(target.read("secret/shop-etcd"), /NotFound/);
+    await assert.rejects(target.read("secret/shop-etcd-jwt-token"), /NotFound/);
+    await target.until("Events report both Services", async () => {
       const selector = "--field-selector=reason=ServiceRecreated,type=Warning";
-      const messages = await subject.kubectl("get", "events", selector, "-o", "jsonpath={.items[*].message}");
+      const messages = await target.kubectl("get", "events", selector, "-o", "jsonpath={.items[*].message}");
       return /shop-etcd(?!-)/.test(messages) && messages.includes("shop-etcd-headless");
     });
     await takeover.expectServing();

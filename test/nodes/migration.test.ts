@@ -1,5 +1,5 @@
-// Real etcd 3.5, 3.6 and 3.7 clusters are taken over while an application writes, watches and holds a lease. Each is aborted
-// at other steps first, and each has another kind of peer TLS.
+// Migrates real etcd 3.5, 3.6 and 3.7 clusters while an application writes, watches and holds a lease. Each migration
+// is first aborted at different steps, and each uses a different kind of peer TLS.
 import assert from "node:assert/strict";
 import { join } from "node:path";
 import { before, describe, type TestContext, test } from "node:test";
@@ -8,18 +8,18 @@ import { scratchDir } from "../../node/lib/testing/scratch.ts";
 import type { Cluster } from "../../operator/model/objects.ts";
 import { start } from "../tools/member.ts";
 import { toolPath } from "../tools/toolchain.ts";
+import { ClusterUnderTest } from "./cluster-under-test.ts";
 import { EtcdChart, rootPassword } from "./etcd-chart.ts";
-import { kubectl, make } from "./first-cluster.ts";
+import { applyObjects, kubectl } from "./first-cluster.ts";
 import { clusterChart, importEtcdImage, installOperator } from "./install.ts";
 import { namespace, operatorNamespace } from "./namespaces.ts";
 import { run } from "./shell.ts";
-import { Subject } from "./subject.ts";
 
 before(async () => {
   await importEtcdImage();
   await installOperator();
   const spec = { accessModes: ["ReadWriteOnce"], resources: { requests: { storage: "1Gi" } } };
-  await make({
+  await applyObjects({
     apiVersion: "v1",
     kind: "PersistentVolumeClaim",
     metadata: { name: "backups", namespace: namespace },
@@ -27,15 +27,15 @@ before(async () => {
   });
 });
 
-type Moment = (status: NonNullable<Cluster["status"]>) => boolean;
+type StatusPredicate = (status: NonNullable<Cluster["status"]>) => boolean;
 
 const inPhase =
-  (phase: string): Moment =>
+  (phase: string): StatusPredicate =>
   ({ migration }) =>
     migration?.phase === phase;
 
 class Migration {
-  readonly subject: Subject;
+  readonly target: ClusterUnderTest;
   readonly chart: EtcdChart;
   readonly #t: TestContext;
   /** The source's member list, and its objects. */
@@ -43,19 +43,19 @@ class Migration {
 
   constructor(t: TestContext, options: EtcdChart["options"]) {
     this.#t = t;
-    this.subject = new Subject(namespace, `v${options.version.replace(".", "")}-etcd`);
-    this.chart = new EtcdChart(this.subject, options);
-    const { name } = this.subject;
+    this.target = new ClusterUnderTest(namespace, `v${options.version.replace(".", "")}-etcd`);
+    this.chart = new EtcdChart(this.target, options);
+    const { name } = this.target;
     const objects = [`elc/${name}`, `statefulset/${name}`, `pod/${name}-application`];
-    t.after(() => this.subject.kubectl("delete", ...objects, "--ignore-not-found", "--wait=false"));
+    t.after(() => this.target.kubectl("delete", ...objects, "--ignore-not-found", "--wait=false"));
   }
 
-  /** Installs the source, and applies the one manifest. */
+  /** Installs the source cluster, and applies the EtcdLikeCluster that migrates from it. */
   async begin(migrateFrom: object, spec: object = {}): Promise<void> {
-    const { name } = this.subject;
+    const { name } = this.target;
     await this.chart.install(`--set=preUpgradeJob.enabled=false,auth.rbac.rootPassword=${rootPassword}`);
     this.#before = await this.#state();
-    await this.subject.apply("EtcdLikeCluster", name, {
+    await this.target.apply("EtcdLikeCluster", name, {
       storage: { size: "1Gi" },
       auth: { jwt: { secretName: `${name}-jwt-token`, ttlSeconds: 3_600 } },
       services: { aliases: [{ name }, { name: `${name}-headless`, ordinals: { prefix: name } }] },
@@ -73,27 +73,30 @@ class Migration {
   }
 
   async #state(): Promise<string> {
-    const { name } = this.subject;
+    const { name } = this.target;
     const objects = [`statefulset/${name}`, `service/${name}`, `service/${name}-headless`];
-    const specs = await this.subject.kubectl("get", ...objects, "-o", "jsonpath={.items[*].spec}");
+    const specs = await this.target.kubectl("get", ...objects, "-o", "jsonpath={.items[*].spec}");
     return (await this.chart.etcdctl("member", "list")) + specs;
   }
 
   setGoal(goal: string): Promise<void> {
-    return this.subject.patch({ bootstrap: { migrateFrom: { goal } } });
+    return this.target.patch({ bootstrap: { migrateFrom: { goal } } });
   }
 
-  async until(what: string, isSo: Moment): Promise<void> {
+  async until(what: string, predicate: StatusPredicate): Promise<void> {
     const startedMs = performance.now();
-    await this.subject.until(what, async () => isSo((await this.subject.cluster()).status ?? {}));
+    await this.target.until(what, async () => predicate((await this.target.cluster()).status ?? {}));
     this.#t.diagnostic(
-      `${this.subject.name}: ${what} after ${Math.round((performance.now() - startedMs) / 1_000)} s`,
+      `${this.target.name}: ${what} after ${Math.round((performance.now() - startedMs) / 1_000)} s`,
     );
   }
 
-  /** Aborts at a moment, compares the source with what it was, and starts again. */
-  async abortAt(what: string, moment: Moment): Promise<void> {
-    await this.until(what, moment);
+  /**
+   * Aborts the migration once the status matches, checks that the source cluster is unchanged, and restarts the
+   * migration.
+   */
+  async abortAt(what: string, predicate: StatusPredicate): Promise<void> {
+    await this.until(what, predicate);
     await this.setGoal("Abort");
     await this.until("aborted", inPhase("Aborted"));
     assert.equal(await this.#state(), this.#before);
@@ -109,17 +112,17 @@ class Migration {
   }
 
   async #expectNoCrash(): Promise<void> {
-    const restarts = (await this.subject.pods()).map(
+    const restarts = (await this.target.pods()).map(
       ({ status }) => status.containerStatuses?.[0]?.restartCount,
     );
     assert.deepEqual(restarts, [0, 0, 0]);
   }
 
-  /** Waits until all members are ours with our peer TLS, and asks the application what it has seen. */
+  /** Waits until all members run etcdlike with the operator's peer TLS, and checks the application's report. */
   async verify(): Promise<void> {
-    const { name } = this.subject;
+    const { name } = this.target;
     await this.until("completed", inPhase("Completed"));
-    await this.subject.ready();
+    await this.target.ready();
     const listed = (await this.chart.etcdctl("member", "list")).trim().split("\n");
     assert.equal(listed.length, 3);
     for (const line of listed)
@@ -130,7 +133,7 @@ class Migration {
     const ids = listed.map((line) => line.split(",")[0]).sort();
     const hasEveryName = async () =>
       (await this.chart.report()).memberIds.slice(1).toSorted().join() === ids.join();
-    await this.subject.until(
+    await this.target.until(
       "each old host name leads to a new member, which accepts the old token",
       hasEveryName,
     );
@@ -138,7 +141,7 @@ class Migration {
     assert.deepEqual(problems, []);
     assert.ok(ids.includes(memberIds[0]), `the Service leads to ${memberIds[0]}`);
     assert.ok(acknowledged > 100);
-    for (const i of [0, 1, 2]) await this.subject.read(`pvc/data-${name}-${i}`);
+    for (const i of [0, 1, 2]) await this.target.read(`pvc/data-${name}-${i}`);
     this.#t.diagnostic(`${name}: ${acknowledged} writes, none lost; the longest took ${longestWaitMs} ms`);
   }
 
@@ -162,22 +165,24 @@ class Migration {
   /** Waits until an old Pod has tried to add itself again. */
   async expectNoRejoin(): Promise<void> {
     const logOf = (i: number) =>
-      this.subject.kubectl("logs", `${this.subject.name}-${i}`, "--tail=20").catch(() => "");
-    // The first to leave may add itself through an old member, and then waits in vain after its second removal.
+      this.target.kubectl("logs", `${this.target.name}-${i}`, "--tail=20").catch(() => "");
+    // The first member to be removed may rejoin through an old member. After its second removal it just waits, so check
+    // all logs.
     const log = async () => (await Promise.all([0, 1, 2].map(logOf))).join("\n");
-    await this.subject.until("an old Pod is rejected", async () =>
+    await this.target.until("an old Pod is rejected", async () =>
       (await log()).includes("--blocked-peer-urls lists it"),
     );
     await this.verify();
   }
 }
 
-// One at a time: on two cores, concurrent runs starve the source until the application's leases expire.
+// The tests run sequentially: on two cores, concurrent runs starve the source cluster until the application's leases
+// expire.
 describe("migrations", () => {
-  test("from etcd 3.5 with self-signed peers whose Pods keep running, on to the cluster chart, and back to etcd 3.5", async (t) => {
+  test("migrates from etcd 3.5 with self-signed peers whose Pods keep running, switches to the cluster chart, and downgrades to etcd 3.5", async (t) => {
     const migration = new Migration(t, { version: "3.5", tls: "SelfSignedPeers", isLogCompacted: true });
-    const { subject, chart } = migration;
-    const takeOver = { services: [subject.name, `${subject.name}-headless`] };
+    const { target, chart } = migration;
+    const takeOver = { services: [target.name, `${target.name}-headless`] };
     await migration.begin({ peerTls: { source: "SelfSigned" }, clusterDomain: "cluster.local", takeOver });
     const values = "--set=replicaCount=3,persistence.size=1Gi,auth.token.ttl=1h";
     const replaceChart = () => chart.helm("upgrade", clusterChart, values);
@@ -188,14 +193,14 @@ describe("migrations", () => {
 
     const instructions = await replaceChart().catch((error: Error) => error.message);
     for (const [, patch] of instructions.matchAll(/^kubectl patch .* --patch '(.*)'$/gm))
-      await subject.kubectl("patch", `elc/${subject.name}`, "--type=merge", `--patch=${patch}`);
+      await target.kubectl("patch", `elc/${target.name}`, "--type=merge", `--patch=${patch}`);
     await replaceChart();
-    await assert.rejects(subject.read(`statefulset/${subject.name}`), /NotFound/);
-    await subject.until("the chart's spec is applied", async () => {
-      const { metadata, spec, status } = await subject.cluster();
+    await assert.rejects(target.read(`statefulset/${target.name}`), /NotFound/);
+    await target.until("the chart's spec is applied", async () => {
+      const { metadata, spec, status } = await target.cluster();
       return spec.auth?.enabled === true && status?.observedGeneration === metadata.generation;
     });
-    await subject.ready();
+    await target.ready();
     assert.deepEqual((await chart.report()).problems, []);
 
     await chart.etcdctl("downgrade", "enable", "3.5");
@@ -203,13 +208,13 @@ describe("migrations", () => {
       (await chart.etcdctl("endpoint", "status", "--cluster", "-w", "json")).match(
         /"storageVersion":"3.5.0"/g,
       )?.length === 3;
-    await subject.until("the storage version is 3.5", isDowngraded);
+    await target.until("the storage version is 3.5", isDowngraded);
     const [file, dataDir] = ["snapshot.db", "data"].map((name) => join(scratchDir(t), name)) as [
       string,
       string,
     ];
     const { acknowledged } = await chart.report();
-    const [pod] = await subject.pods();
+    const [pod] = await target.pods();
     const [etcdctl, user] = [await toolPath("etcdctl"), `--user=root:${rootPassword}`];
     await run(etcdctl, `--endpoints=${pod?.status.podIP}:2379`, user, "snapshot", "save", file);
     await run(await toolPath("etcdutl"), "snapshot", "restore", file, `--data-dir=${dataDir}`);
@@ -228,42 +233,42 @@ describe("migrations", () => {
     assert.match(await run(etcdctl, `--endpoints=${etcd.endpoint}`, user, "lease", "list"), /found 2 leases/);
   });
 
-  test("from etcd 3.6 with its own CA and client TLS, after a dry run and with a killed operator; then a member is replaced", async (t) => {
+  test("migrates from etcd 3.6 with a custom CA and client TLS despite a killed operator, after a dry run, and then replaces a member", async (t) => {
     const migration = new Migration(t, { version: "3.6", tls: "OwnCa", isLogCompacted: true });
-    const { subject } = migration;
-    const secretName = `${subject.name}-tls`;
+    const { target } = migration;
+    const secretName = `${target.name}-tls`;
     const source = { goal: "Check", tls: { secretName }, peerTls: { source: "SelfSigned" } };
     await migration.begin(source, { tls: { client: { mode: "Server", source: "Secret", secretName } } });
-    const isRejected: Moment = (status) =>
+    const isRejected: StatusPredicate = (status) =>
       status.migration?.checks?.some(({ name, passed }) => name === "Peers" && !passed) === true;
     await migration.until("a wrong kind of peer TLS is reported", isRejected);
-    await subject.patch({ bootstrap: { migrateFrom: { peerTls: { source: "Secret", secretName } } } });
+    await target.patch({ bootstrap: { migrateFrom: { peerTls: { source: "Secret", secretName } } } });
     await migration.abortAt("checked", inPhase("Checked"));
     await migration.abortAt("a learner is listed", ({ learners }) => learners === 1);
     await migration.confirm();
     await migration.killOperator();
     await migration.verify();
-    const [replaced = ""] = (await subject.pods()).map(({ metadata }) => metadata.name);
-    await subject.kubectl("delete", `elm/${replaced}`, "--timeout=10m");
+    const [replaced = ""] = (await target.pods()).map(({ metadata }) => metadata.name);
+    await target.kubectl("delete", `elm/${replaced}`, "--timeout=10m");
     await migration.verify();
-    await subject.patch({ services: { aliases: null } });
-    const aliases = [subject.name, `${subject.name}-headless`];
-    await subject.until(
+    await target.patch({ services: { aliases: null } });
+    const aliases = [target.name, `${target.name}-headless`];
+    await target.until(
       "the aliases' Services are deleted",
-      async () => (await subject.kubectl("get", "services", ...aliases, "--ignore-not-found")) === "",
+      async () => (await target.kubectl("get", "services", ...aliases, "--ignore-not-found")) === "",
     );
   });
 
   if (isFull)
-    test("from etcd 3.7 without peer TLS, after aborts in other phases", async (t) => {
+    test("migrates from etcd 3.7 without peer TLS, after aborts in the Snapshotting and Paused phases", async (t) => {
       const migration = new Migration(t, { version: "3.7", tls: "None", isLogCompacted: false });
       await migration.begin({});
       await migration.abortAt("snapshotting", inPhase("Snapshotting"));
       await migration.abortAt("paused", inPhase("Paused"));
       await migration.confirm();
       await migration.verify();
-      await migration.subject.kubectl("scale", `statefulset/${migration.subject.name}`, "--replicas=1");
+      await migration.target.kubectl("scale", `statefulset/${migration.target.name}`, "--replicas=1");
       await migration.expectNoRejoin();
-      assert.equal((await migration.subject.cluster()).status?.currentVersion, "3.7.4");
+      assert.equal((await migration.target.cluster()).status?.currentVersion, "3.7.4");
     });
 });

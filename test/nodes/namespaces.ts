@@ -1,4 +1,5 @@
-// Test files share one Kubernetes. Each has namespaces of its own, which the runner deletes when the file has exited.
+// Test files share one Kubernetes cluster. Each file has separate namespaces, which the runner deletes after the file's
+// process exits.
 import { basename } from "node:path";
 
 /** The name of the running test file, and of the namespace for its clusters. */

@@ -2,18 +2,18 @@
 import { join } from "node:path";
 import { isFull } from "../../node/lib/testing/mode.ts";
 import type { Family } from "./addresses.ts";
-import type { BedNode } from "./bed.ts";
+import type { KubeNode } from "./harness.ts";
 import { images } from "./images.ts";
 
-export function containerdConfig(node: BedNode, socket: string): string {
+export function containerdConfig(node: KubeNode, socket: string): string {
   return `version = 2
-root = "${join(node.folder, "containerd")}"
-state = "${join(node.folder, "containerd-state")}"
+root = "${join(node.directory, "containerd")}"
+state = "${join(node.directory, "containerd-state")}"
 disabled_plugins = ["io.containerd.snapshotter.v1.aufs", "io.containerd.snapshotter.v1.btrfs", "io.containerd.snapshotter.v1.devmapper", "io.containerd.snapshotter.v1.zfs"]
 [grpc]
   address = "${socket}"
 [plugins."io.containerd.internal.v1.opt"]
-  path = "${join(node.folder, "opt")}"
+  path = "${join(node.directory, "opt")}"
 [plugins."io.containerd.grpc.v1.cri"]
   sandbox_image = "${images.pause}"
   restrict_oom_score_adj = true
@@ -21,11 +21,11 @@ disabled_plugins = ["io.containerd.snapshotter.v1.aufs", "io.containerd.snapshot
   stream_server_port = "0"
   [plugins."io.containerd.grpc.v1.cri".cni]
     bin_dir = "/usr/lib/cni"
-    conf_dir = "${join(node.folder, "cni")}"
+    conf_dir = "${join(node.directory, "cni")}"
 `;
 }
 
-export function cniConfig(node: BedNode, used: readonly Family[]): object {
+export function cniConfig(node: KubeNode, ipFamilies: readonly Family[]): object {
   return {
     cniVersion: "0.4.0",
     name: "bed",
@@ -38,22 +38,22 @@ export function cniConfig(node: BedNode, used: readonly Family[]): object {
         hairpinMode: true,
         ipam: {
           type: "host-local",
-          dataDir: join(node.folder, "ipam"),
-          ranges: used.map((family) => [{ subnet: family.nodePods(node.index) }]),
-          routes: used.map(({ everywhere }) => ({ dst: everywhere })),
+          dataDir: join(node.directory, "ipam"),
+          ranges: ipFamilies.map((family) => [{ subnet: family.nodePods(node.index) }]),
+          routes: ipFamilies.map(({ anyCidr }) => ({ dst: anyCidr })),
         },
       },
     ],
   };
 }
 
-export function kubeletConfig(node: BedNode, socket: string, first: Family): object {
+export function kubeletConfig(node: KubeNode, socket: string, first: Family): object {
   return {
     apiVersion: "kubelet.config.k8s.io/v1beta1",
     kind: "KubeletConfiguration",
     containerRuntimeEndpoint: `unix://${socket}`,
-    staticPodPath: join(node.folder, "manifests"),
-    podLogsDir: join(node.folder, "pod-logs"),
+    staticPodPath: join(node.directory, "manifests"),
+    podLogsDir: join(node.directory, "pod-logs"),
     address: first.nodeAddress(node.index),
     authentication: { anonymous: { enabled: true }, webhook: { enabled: false } },
     authorization: { mode: "AlwaysAllow" },
@@ -70,8 +70,8 @@ export function kubeletConfig(node: BedNode, socket: string, first: Family): obj
     resolvConf: "",
     nodeStatusUpdateFrequency: "4s",
     nodeLeaseDurationSeconds: 16,
-    // The short form waits less for a changed Secret to reach a Pod.
+    // In the short form, a changed Secret reaches a Pod sooner.
     syncFrequency: isFull ? "1m" : "20s",
-    volumePluginDir: join(node.folder, "volume-plugins"),
+    volumePluginDir: join(node.directory, "volume-plugins"),
   };
 }

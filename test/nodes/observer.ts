@@ -1,4 +1,4 @@
-// Looks at the members' own list all the time, whatever the operator says.
+// Continuously polls the member list from the members themselves, independently of the operator's status.
 import { setTimeout as sleep } from "node:timers/promises";
 import { endpoints } from "./first-cluster.ts";
 
@@ -10,10 +10,13 @@ interface MemberList {
 export class Observer {
   readonly clusterIds = new Set<string>();
   /** Voters that were listed together with a learner. */
-  readonly besideLearners = new Set<string>();
-  /** The most that had joined without being voters that were started, beside one voter and beside several. */
+  readonly votersSeenWithLearner = new Set<string>();
+  /**
+   * The most members that were joining (learners or unstarted) at the same time, while there was one voter and while
+   * there were several.
+   */
   readonly joiningMax = { besideOne: 0, besideSeveral: 0 };
-  /** Of lists that were read. */
+  /** The number of member lists that were read. */
   observations = 0;
   readonly #cluster: string;
   #isStopping = false;
@@ -39,19 +42,20 @@ export class Observer {
         const list = await fetch(`http://${endpoint}/v3/cluster/member/list`, request)
           .then((response) => response.json() as Promise<MemberList>)
           .catch(() => undefined);
-        if (list?.members !== undefined) this.#note(list);
+        if (list?.members !== undefined) this.#record(list);
       }
       await sleep(250);
     }
   }
 
-  #note({ header, members }: MemberList): void {
+  #record({ header, members }: MemberList): void {
     this.clusterIds.add(header.cluster_id);
     const joining = members.filter(({ name = "", isLearner }) => isLearner === true || name === "");
     const beside = members.length - joining.length <= 1 ? "besideOne" : "besideSeveral";
     this.joiningMax[beside] = Math.max(this.joiningMax[beside], joining.length);
     if (members.some(({ isLearner }) => isLearner === true)) {
-      for (const { name = "", isLearner } of members) if (isLearner !== true) this.besideLearners.add(name);
+      for (const { name = "", isLearner } of members)
+        if (isLearner !== true) this.votersSeenWithLearner.add(name);
     }
     this.observations++;
   }

@@ -1,5 +1,5 @@
-// The operator's process is killed several times while it forms a cluster, changes its size and replaces its Pods. Each
-// time another operator goes on from what is recorded.
+// Kills the operator several times while it bootstraps, scales and updates a cluster. Each time, a new operator process
+// resumes from the recorded state.
 import assert from "node:assert/strict";
 import { randomInt } from "node:crypto";
 import { before, test } from "node:test";
@@ -9,17 +9,17 @@ import type { Cluster } from "../../operator/model/objects.ts";
 import { admissionPolicy } from "./admission.ts";
 import { read, select } from "./api.ts";
 import {
+  applyObjects,
   condition,
   firstCluster,
   killProcess,
   kubectl,
-  make,
   patchSpec,
   pods,
   startLoad,
   status,
   untilReady,
-  verifiedLoad,
+  verifyLoad,
 } from "./first-cluster.ts";
 import { installOperator, operatorPods } from "./install.ts";
 import type { ClientLoad } from "./load.ts";
@@ -27,7 +27,7 @@ import { namespace, operatorNamespace } from "./namespaces.ts";
 import { Observer } from "./observer.ts";
 import { poll } from "./poll.ts";
 
-/** The short form kills once in each of these types of operation. */
+/** The short form kills the operator once during each of these operation types. */
 const types = ["Bootstrap", "Add", "Remove", "Update"];
 const killCount = isFull ? 10 : types.length;
 const delayMsMax = 3_000;
@@ -48,16 +48,17 @@ async function leadingOperator(): Promise<string> {
 
 async function killOperator(): Promise<void> {
   for (const pod of await operatorPods()) {
-    const { metadata, spec, status: at } = pod;
-    const hasStarted = spec.nodeName !== undefined && at.containerStatuses?.[0]?.containerID !== undefined;
+    const { metadata, spec, status: podStatus } = pod;
+    const hasStarted =
+      spec.nodeName !== undefined && podStatus.containerStatuses?.[0]?.containerID !== undefined;
     if (!hasStarted || metadata.deletionTimestamp !== undefined) continue;
     await killProcess(pod);
-    // Another Pod at once: a kubelet waits longer and longer before it starts a container again.
+    // Force a new Pod, because the kubelet's restart backoff grows with every kill.
     await kubectl("delete", "pod", metadata.name, "-n", operatorNamespace, "--grace-period=0", "--force");
   }
 }
 
-async function operationNow(): Promise<string> {
+async function currentOperation(): Promise<string> {
   const { type, member } = JSON.parse((await status("operation")) || "{}") as {
     type?: string;
     member?: string;
@@ -71,7 +72,7 @@ function isTimeToKill(operation: string, killedAt: readonly string[]): boolean {
   return isRemoval(operation) || killedAt.length < killCount - 1 || killedAt.some(isRemoval);
 }
 
-async function isAtRest(): Promise<boolean> {
+async function isIdle(): Promise<boolean> {
   const { metadata, status: now } = await read<Cluster>(namespace, "elc/first");
   return (
     now?.observedGeneration === metadata.generation &&
@@ -88,11 +89,11 @@ async function holdRemovals(): Promise<() => Promise<unknown>> {
     operations: ["DELETE"],
     resources: ["etcdlikemembers"],
   };
-  await make(...admissionPolicy("hold-removals", rule, `request.namespace != '${namespace}'`));
+  await applyObjects(...admissionPolicy("hold-removals", rule, `request.namespace != '${namespace}'`));
   return () => kubectl("delete", "validatingadmissionpolicybinding/hold-removals", "--ignore-not-found");
 }
 
-test("an operator killed several times at its work ends with what was asked, one step at a time", async (t) => {
+test("the cluster converges to its spec, one step at a time, although the operator is killed during operations", async (t) => {
   const releaseRemovals = await holdRemovals();
   t.after(releaseRemovals);
   const observer = new Observer();
@@ -100,18 +101,18 @@ test("an operator killed several times at its work ends with what was asked, one
   let load: ClientLoad | undefined;
   try {
     const sinceMs = performance.now();
-    await make(firstCluster());
+    await applyObjects(firstCluster());
     const killedAt: string[] = [];
     const todo = [...changes];
     let former = "";
     while (killedAt.length < killCount) {
-      const operation = await poll("an operator at work", async () => {
+      const operation = await poll("an operation is in progress", async () => {
         const holder = await leadingOperator();
         if (holder === "" || holder === former) return undefined;
-        const doing = await operationNow();
-        if (doing !== "" && isTimeToKill(doing, killedAt)) return doing;
-        if (doing !== "") return undefined;
-        if (await isAtRest()) {
+        const current = await currentOperation();
+        if (current !== "" && isTimeToKill(current, killedAt)) return current;
+        if (current !== "") return undefined;
+        if (await isIdle()) {
           load ??= await startLoad(t);
           await todo.shift()?.();
         }
@@ -120,12 +121,12 @@ test("an operator killed several times at its work ends with what was asked, one
       if (isFull) await sleep(randomInt(delayMsMax));
       former = await leadingOperator();
       await killOperator();
-      // What is on record now is what this operator left undone.
-      killedAt.push((await operationNow()) || `after ${operation}`);
+      // The operation in the status now is the one that the killed operator left unfinished.
+      killedAt.push((await currentOperation()) || `after ${operation}`);
       if (killedAt.some(isRemoval)) await releaseRemovals();
     }
     t.diagnostic(`killed at ${killedAt.join(", ")}`);
-    assert.ok(killedAt.some(isRemoval), "one was killed while a member was being removed");
+    assert.ok(killedAt.some(isRemoval), "an operator was killed while a member was being removed");
     for (const change of todo) await change();
     await untilReady(t, "all changes", sinceMs, async () => {
       const now = await pods();
@@ -140,9 +141,9 @@ test("an operator killed several times at its work ends with what was asked, one
     await observer.stop();
   }
   t.diagnostic(`${observer.observations} member lists, joining: ${JSON.stringify(observer.joiningMax)}`);
-  assert.equal(observer.clusterIds.size, 1, "one cluster was ever formed");
+  assert.equal(observer.clusterIds.size, 1, "only one cluster was bootstrapped");
   assert.equal(observer.joiningMax.besideOne, 2, "two learners join the first member");
   assert.ok(observer.joiningMax.besideSeveral <= 1, "after that, one member joins at a time");
-  const failed = await verifiedLoad(t, load);
+  const failed = await verifyLoad(t, load);
   assert.equal(failed, 0);
 });

@@ -8,18 +8,18 @@ import type { StatusPage } from "../../operator/plugin/status/page.ts";
 import { checkout, type Finished, nodePath, Running } from "../e2e/support/command.ts";
 import { kubernetesTool } from "../tools/kubectl-helm.ts";
 import { toolPath } from "../tools/toolchain.ts";
-import { adminKubeconfig, bedFolder } from "./bed.ts";
+import { adminKubeconfig, harnessDir } from "./harness.ts";
 import { namespace } from "./namespaces.ts";
 import { minutes, poll } from "./poll.ts";
 import { run } from "./shell.ts";
 
-const programs = join(bedFolder, `${namespace}-plugin`, "bin");
+const programs = join(harnessDir, `${namespace}-plugin`, "bin");
 /** The user's TMPDIR and working directory. */
-export const userFolder = join(bedFolder, `${namespace}-plugin`, "tmp");
+export const userDir = join(harnessDir, `${namespace}-plugin`, "tmp");
 
 export async function installPlugin(): Promise<void> {
   const { bin } = JSON.parse(await readFile(join(checkout, "package.json"), "utf8"));
-  for (const folder of [programs, userFolder]) await mkdir(folder, { recursive: true });
+  for (const directory of [programs, userDir]) await mkdir(directory, { recursive: true });
   const targets = {
     "kubectl-etcdlike": join(checkout, bin["kubectl-etcdlike"]),
     kubectl: await kubernetesTool("kubectl"),
@@ -36,32 +36,35 @@ export function asUser(
   const env = {
     PATH: [programs, process.env["PATH"]].join(delimiter),
     KUBECONFIG: adminKubeconfig,
-    TMPDIR: userFolder,
+    TMPDIR: userDir,
     ...variables,
   };
-  return new Running(command, { env, cwd: userFolder, timeoutMs: 10 * minutes });
+  return new Running(command, { env, cwd: userDir, timeoutMs: 10 * minutes });
 }
 
-/** Starts a command in the file's namespace. A string is split at its spaces, and the words of an array stay whole. */
+/**
+ * Starts a plugin command in the test file's namespace. A string is split at spaces, and array elements are passed
+ * unchanged.
+ */
 export function start(...parts: readonly (string | readonly string[])[]): Running {
   const [word = "", ...words] = parts.flatMap((part) => (typeof part === "string" ? part.split(" ") : part));
   return asUser(["kubectl", "etcdlike", word, "-n", namespace, ...words]);
 }
 
-export function typed(running: Running, input = ""): Promise<Finished> {
+export function finishWithInput(running: Running, input = ""): Promise<Finished> {
   running.child.stdin.on("error", () => {}).end(input);
   return running.finished;
 }
 
-/** Demands success, and returns the standard output. */
+/** Runs a plugin command, asserts that it succeeds, and returns its standard output. */
 export async function plugin(...parts: readonly (string | readonly string[])[]): Promise<string> {
-  const { code, stdout, stderr } = await typed(start(...parts));
+  const { code, stdout, stderr } = await finishWithInput(start(...parts));
   assert.equal(code, 0, `${parts.join(" ")}: ${stderr}`);
   return stdout;
 }
 
 export async function assertFails(command: string, message: RegExp, expectedCode = 1): Promise<void> {
-  const { code, stderr } = await typed(start(command));
+  const { code, stderr } = await finishWithInput(start(command));
   assert.match(stderr, message);
   assert.equal(code, expectedCode, stderr);
 }
@@ -76,8 +79,9 @@ export async function untilProblem(
   cause: RegExp,
 ): Promise<Problem & { readonly text: string }> {
   const find = async () =>
-    (await statusPage()).problems.find((one) => one.code === code && cause.test(one.cause)) ??
-    sleep(3_000, undefined);
+    (await statusPage()).problems.find(
+      (candidate) => candidate.code === code && cause.test(candidate.cause),
+    ) ?? sleep(3_000, undefined);
   const problem = await poll(`${code} with ${cause}`, find).catch(async (error) => {
     throw new Error(await plugin("status first"), { cause: error });
   });
@@ -94,6 +98,6 @@ export async function report(name: string) {
   return {
     files: files as string[],
     omitted: omitted as string[],
-    text: await run("tar", "-xzOf", join(userFolder, file)),
+    text: await run("tar", "-xzOf", join(userDir, file)),
   };
 }

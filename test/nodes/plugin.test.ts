@@ -1,5 +1,5 @@
-// Every command of `kubectl etcdlike` on three real nodes, against a cluster with mutual TLS, authentication and an encrypted
-// archive. lost-node.test.ts has what it says about lost nodes.
+// Runs every command of `kubectl etcdlike` on three real nodes, against a cluster with mutual TLS, authentication and
+// an encrypted archive. lost-node.test.ts covers the plugin's output about lost nodes.
 import assert from "node:assert/strict";
 import { once } from "node:events";
 import { readdir, readFile, stat, writeFile } from "node:fs/promises";
@@ -15,31 +15,31 @@ import { createPki } from "../../operator/pki/issuer.ts";
 import type { Running } from "../e2e/support/command.ts";
 import { type Minio, startMinio } from "../tools/minio.ts";
 import { gatewayOf } from "./addresses.ts";
-import { adminKubeconfig } from "./bed.ts";
+import { ClusterUnderTest } from "./cluster-under-test.ts";
 import { kubectl } from "./first-cluster.ts";
+import { adminKubeconfig } from "./harness.ts";
 import { installOperator } from "./install.ts";
 import { namespace } from "./namespaces.ts";
 import {
   assertFails,
   asUser,
+  finishWithInput,
   installPlugin,
   plugin,
   report,
   start,
   statusPage,
-  typed,
   untilProblem,
-  userFolder,
+  userDir,
 } from "./plugin-user.ts";
 import { minutes, poll } from "./poll.ts";
-import { Subject } from "./subject.ts";
 
-const first = new Subject(namespace, "first");
+const first = new ClusterUnderTest(namespace, "first");
 const { identity, recipient } = await newIdentity();
 const encryption = { recipients: [recipient], identitySecretRef: { name: "age" } };
 const clusterRef = { name: "first" };
 const mebibyte = 2 ** 20;
-/** It would set a terminal's title. */
+/** An escape sequence that would set a terminal's title. */
 const titleSequence = "\u001b]0;planted\u0007";
 
 let minio: Minio;
@@ -51,9 +51,9 @@ before(async () => {
 });
 after(() => minio?.stop());
 
-const credentialFolders = async () =>
-  (await readdir(userFolder)).filter((name) => name.startsWith("kubectl-etcdlike-"));
-afterEach(async () => assert.deepEqual(await credentialFolders(), []));
+const credentialDirs = async () =>
+  (await readdir(userDir)).filter((name) => name.startsWith("kubectl-etcdlike-"));
+afterEach(async () => assert.deepEqual(await credentialDirs(), []));
 
 const etcdctl = (words: string) => plugin(`etcdctl first -- ${words}`);
 const valueAt = async (key: string) => (await etcdctl(`get ${key} --print-value-only`)).trim();
@@ -61,7 +61,7 @@ const put = async (key: string, value: string): Promise<number> =>
   JSON.parse(await plugin(`etcdctl first -o json -- put ${key}`, [value])).header.revision;
 const memberNames = async () => (await statusPage()).members.map(({ name }) => name);
 
-/** kubectl becomes the plugin, so this is the client that the plugin has started. */
+/** Returns the PID of the plugin's child process. kubectl execs the plugin, so both have the same PID. */
 async function childOf({ child: { pid } }: Running): Promise<string> {
   return (await readFile(`/proc/${pid}/task/${pid}/children`, "utf8")).trim();
 }
@@ -159,10 +159,10 @@ test("a list of kubeconfigs is merged as kubectl does, and its proxy is used", a
   t.after(() => proxy.close());
   config.clusters[0].cluster["proxy-url"] = `http://127.0.0.1:${(proxy.address() as AddressInfo).port}`;
   config.contexts[0].context.namespace = namespace;
-  const file = join(userFolder, "proxied.kubeconfig");
+  const file = join(userDir, "proxied.kubeconfig");
   await writeFile(file, JSON.stringify(config));
-  const KUBECONFIG = [join(userFolder, "missing"), file, adminKubeconfig].join(delimiter);
-  const { stdout, stderr } = await typed(
+  const KUBECONFIG = [join(userDir, "missing"), file, adminKubeconfig].join(delimiter);
+  const { stdout, stderr } = await finishWithInput(
     asUser(["kubectl", "etcdlike", "etcdctl", "--", "put", "a", "1"], { KUBECONFIG }),
   );
   assert.equal(stdout, "OK\n", stderr);
@@ -170,7 +170,7 @@ test("a list of kubeconfigs is merged as kubectl does, and its proxy is used", a
   assert.match(await plugin(`status --kubeconfig ${file}`), /plugin\/first/);
 });
 
-test("etcdctl gets the credentials in private files and variables, which a signal removes", async () => {
+test("etcdctl gets the credentials through private files and environment variables, and the files are removed after a signal", async () => {
   assert.equal((await etcdctl("endpoint status")).trim().split("\n").length, 3);
   await assertFails("etcdctl first -- get", /get command needs one argument/, 128);
   await first.waitFor("elu/shop");
@@ -180,9 +180,9 @@ test("etcdctl gets the credentials in private files and variables, which a signa
 
   const lock = start("etcdctl first -- lock held");
   await lock.printed("held/");
-  const [folder = ""] = (await credentialFolders()).map((name) => join(userFolder, name));
+  const [directory = ""] = (await credentialDirs()).map((name) => join(userDir, name));
   const modes = await Promise.all(
-    [folder, join(folder, "tls.key")].map(async (path) => (await stat(path)).mode & 0o777),
+    [directory, join(directory, "tls.key")].map(async (path) => (await stat(path)).mode & 0o777),
   );
   assert.deepEqual(modes, [0o700, 0o600]);
   assert.equal(await readFile(`/proc/${await childOf(lock)}/cmdline`, "utf8"), "etcdctl\0lock\0held\0");
@@ -209,7 +209,7 @@ test("a terminal gets escape sequences as text, and a pipe gets the exact bytes"
   assert.match(await plugin("unfence first", [titleSequence]), /^Removed \\u001b\]0;planted\\u0007, which/);
 });
 
-test("console serves the cluster through a port for each member, and ends with the plugin", async () => {
+test("console serves the cluster through a port forward to each member, and exits with the plugin", async () => {
   for (const flags of [[], ["--allow-writes"]]) {
     const running = start("console first --port 0 -o json", flags);
     const url = new URL(
@@ -219,7 +219,7 @@ test("console serves the cluster through a port for each member, and ends with t
         ),
       ).url,
     );
-    const call = async (name: string, body: object) => {
+    const callApi = async (name: string, body: object) => {
       const headers = {
         authorization: `Bearer ${url.searchParams.get("token")}`,
         "content-type": "application/json",
@@ -228,9 +228,9 @@ test("console serves the cluster through a port for each member, and ends with t
         await fetch(new URL(`/api/${name}`, url), { method: "POST", headers, body: JSON.stringify(body) })
       ).text();
     };
-    const overview = await call("overview", {});
+    const overview = await callApi("overview", {});
     for (const name of await memberNames()) assert.ok(overview.includes(name), overview);
-    await call("put", { key: "from-console", revision: 0, text: "yes", format: "text" });
+    await callApi("put", { key: "from-console", revision: 0, text: "yes", format: "text" });
     assert.equal(await valueAt("from-console"), flags.length === 0 ? "" : "yes");
     running.child.kill("SIGINT");
     assert.equal((await running.finished).code, 0, running.stderr);
@@ -238,16 +238,16 @@ test("console serves the cluster through a port for each member, and ends with t
   }
 });
 
-test("undo asks, and reads compacted values from the encrypted archive", async () => {
+test("undo asks for confirmation, and reads compacted values from the encrypted archive", async () => {
   const revision = await put("app/a", "good");
   const mistake = await put("app/a", "bad");
   const undo = `undo first --prefix app/ --to-revision ${revision}`;
-  const declined = await typed(start(undo), "n\n");
+  const declined = await finishWithInput(start(undo), "n\n");
   assert.match(declined.stdout, /from the cluster's history.*change {2}app\/a/s);
   assert.deepEqual([declined.code, await valueAt("app/a")], [1, "bad"]);
   await untilArchived(mistake);
   await etcdctl(`compact ${mistake}`);
-  const { stdout, stderr } = await typed(start(undo, "-o json"), "y\n");
+  const { stdout, stderr } = await finishWithInput(start(undo, "-o json"), "y\n");
   assert.match(stderr, /from timeline 1 of the archive/);
   assert.deepEqual([JSON.parse(stdout).outcome, await valueAt("app/a")], ["Applied", "good"]);
   assert.match(await plugin(`undo first --key app/a --to-revision ${mistake} --dry-run`), /change {2}app\/a/);
@@ -288,8 +288,8 @@ test("status names a failing backup, until the schedule works again", async (t) 
   await first.kubectl("patch", "elss/often", "--type=merge", "-p", '{"spec":{"schedule":"0 0 1 1 *"}}');
 });
 
-test("backup stores a snapshot, and restore says what it would lose and asks", async (t) => {
-  const { stdout, stderr } = await typed(start("backup first -o json"));
+test("backup stores a snapshot, and restore shows which writes would be lost and asks for confirmation", async (t) => {
+  const { stdout, stderr } = await finishWithInput(start("backup first -o json"));
   const { metadata, status } = JSON.parse(stdout);
   assert.match(stderr, /destination of schedule often.*the snapshot is being taken/s);
   const stored = await minio.get(status.artifact.uri.replace(`s3://${minio.bucket}/`, ""));
@@ -305,14 +305,14 @@ test("backup stores a snapshot, and restore says what it would lose and asks", a
   await put("app/b", "later");
   const restore = `restore first --snapshot ${metadata.name}`;
   for (const answer of ["", "y\n"]) {
-    const declined = await typed(start(restore), answer);
+    const declined = await finishWithInput(start(restore), answer);
     assert.match(declined.stdout, /Loses: +every write since .*: 2 revisions so far/);
     assert.equal(declined.code, 1);
   }
   await plugin(restore, "--dry-run --yes");
   await assertFails("restore first --snapshot doomed --yes", /doomed failed/);
   assert.equal(await first.kubectl("get", "elr", "-o", "name"), "");
-  const done = await typed(start(restore), "first\n");
+  const done = await finishWithInput(start(restore), "first\n");
   t.diagnostic(done.stdout + done.stderr);
   assert.match(done.stdout, new RegExp(`was restored to revision ${status.revision}`));
   assert.deepEqual([await valueAt("app/a"), await valueAt("app/b")], ["good", ""]);
@@ -367,14 +367,17 @@ test("status names an update that waits for a fenced member, and logs follows th
 
 test("status names a store near its quota, and a snapshot of it passes through the forwarded port", async (t) => {
   for (let i = 0; i < 10; i++)
-    assert.equal((await typed(start(`etcdctl first -- put big/${i}`), "x".repeat(1_400_000))).stdout, "OK\n");
+    assert.equal(
+      (await finishWithInput(start(`etcdctl first -- put big/${i}`), "x".repeat(1_400_000))).stdout,
+      "OK\n",
+    );
   t.diagnostic((await untilProblem("NearQuota", /takes [\d.]+ MiB, [789]\d% of its quota of 16 MiB/)).text);
   await etcdctl("snapshot save saved.db");
-  assert.ok((await stat(join(userFolder, "saved.db"))).size > 14_000_000);
+  assert.ok((await stat(join(userDir, "saved.db"))).size > 14_000_000);
 });
 
 test("a cluster with certificates that are not valid for 127.0.0.1 is reached, and restored from a survivor", async () => {
-  const second = new Subject(namespace, "second");
+  const second = new ClusterUnderTest(namespace, "second");
   const pki = createPki();
   const validity = { notBeforeMs: Date.now() - 60 * minutes, notAfterMs: Date.now() + 600 * minutes };
   const ca = await pki.createCa("own", validity);

@@ -7,16 +7,24 @@ import { join } from "node:path";
 import { after, before, type TestContext, test } from "node:test";
 import { helmFor } from "../k8s/support/kubectl.ts";
 import { checkout, packageVersion } from "../release/version.ts";
-import { adminKubeconfig, bedFolder, nodes } from "./bed.ts";
-import { deleteCluster, firstCluster, kubectl, make, pods, status, untilReady } from "./first-cluster.ts";
+import {
+  applyObjects,
+  deleteCluster,
+  firstCluster,
+  kubectl,
+  pods,
+  status,
+  untilReady,
+} from "./first-cluster.ts";
+import { adminKubeconfig, harnessDir, nodes } from "./harness.ts";
 import { namespace, namespaceObjects } from "./namespaces.ts";
 import { LoopbackRegistry } from "./registry.ts";
 import { run } from "./shell.ts";
 
 const version = packageVersion();
 const architecture = process.arch === "arm64" ? "arm64" : "amd64";
-const folder = await mkdtemp(join(tmpdir(), "published-"));
-const out = join(folder, "out");
+const directory = await mkdtemp(join(tmpdir(), "published-"));
+const out = join(directory, "out");
 
 let registry: LoopbackRegistry;
 let env: readonly string[];
@@ -30,16 +38,16 @@ function release(to: string): Promise<string> {
 }
 
 before(async () => {
-  registry = await LoopbackRegistry.start(folder);
+  registry = await LoopbackRegistry.start(directory);
   prefix = `${registry.address}/team`;
   env = await registry.startBuilder();
   await release(out);
   for (const node of nodes) await registry.serve(node);
-  await make(...namespaceObjects(namespace));
+  await applyObjects(...namespaceObjects(namespace));
 });
 after(async () => {
   await registry?.stop();
-  await rm(folder, { recursive: true, force: true });
+  await rm(directory, { recursive: true, force: true });
 });
 
 async function packagesOf(name: string): Promise<readonly string[]> {
@@ -88,12 +96,12 @@ test("the digests to sign are those of the pushed tags", async () => {
 });
 
 test("a published version is not overwritten", async () => {
-  await assert.rejects(release(join(folder, "again")), /already has version .*: raise the version/);
+  await assert.rejects(release(join(directory, "again")), /already has version .*: raise the version/);
 });
 
 /** Creates a cluster with the operator's defaults, uses it, and deletes it. */
 async function useCluster(t: TestContext): Promise<void> {
-  await make(firstCluster({ storage: { size: "1Gi", reclaimPolicy: "Delete" } }));
+  await applyObjects(firstCluster({ storage: { size: "1Gi", reclaimPolicy: "Delete" } }));
   await untilReady(t, "three members", performance.now());
   assert.deepEqual(
     (await pods()).map(({ spec }) => `${spec.nodeName} ${spec.containers[0]?.image}`).sort(),
@@ -107,8 +115,8 @@ async function useCluster(t: TestContext): Promise<void> {
   await deleteCluster();
 }
 
-test("helm install oci:// without any value gives a Ready cluster", async (t) => {
-  const helm = await helmFor(adminKubeconfig, bedFolder);
+test("helm install oci:// with default values results in a Ready cluster", async (t) => {
+  const helm = await helmFor(adminKubeconfig, harnessDir);
   await helm(
     ...["install", "etcdlike", `oci://${prefix}/charts/etcdlike`, "--plain-http"],
     ...["--namespace", "etcdlike", "--create-namespace", "--wait", "--timeout=10m"],

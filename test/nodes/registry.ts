@@ -9,40 +9,43 @@ import { condaTool } from "../tools/conda.ts";
 import { debianTool } from "../tools/debian.ts";
 import { kubernetesTool } from "../tools/kubectl-helm.ts";
 import { toolPath } from "../tools/toolchain.ts";
-import { type BedNode, inside } from "./bed.ts";
+import { inNodeNetwork, type KubeNode } from "./harness.ts";
 import { baseImages, prepareBases } from "./images.ts";
 import { attempt, run } from "./shell.ts";
 
 export class LoopbackRegistry {
   /** 127.0.0.1:PORT */
   readonly address: string;
-  readonly #folder: string;
+  readonly #directory: string;
   readonly #processes: Background[] = [];
 
-  private constructor(folder: string, port: number) {
-    this.#folder = folder;
+  private constructor(directory: string, port: number) {
+    this.#directory = directory;
     this.address = `127.0.0.1:${port}`;
   }
 
-  /** All state and logs go into `folder`. */
-  static async start(folder: string): Promise<LoopbackRegistry> {
-    const registry = new LoopbackRegistry(folder, await freePort());
+  /** All state and logs go into `directory`. */
+  static async start(directory: string): Promise<LoopbackRegistry> {
+    const registry = new LoopbackRegistry(directory, await freePort());
     const config = {
       version: "0.1",
-      storage: { filesystem: { rootdirectory: join(folder, "storage") } },
+      storage: { filesystem: { rootdirectory: join(directory, "storage") } },
       http: { addr: registry.address },
     };
-    await writeFile(join(folder, "registry.json"), JSON.stringify(config));
+    await writeFile(join(directory, "registry.json"), JSON.stringify(config));
     await registry.serve();
     return registry;
   }
 
-  /** Serves the registry on this machine's loopback, or on that of a node, which has its own. */
-  async serve(node?: BedNode): Promise<void> {
-    const command = [await debianTool("registry"), ["serve", join(this.#folder, "registry.json")]] as const;
+  /** Serves the registry on the host's loopback interface, or on a node's, which is in a separate network namespace. */
+  async serve(node?: KubeNode): Promise<void> {
+    const command = [
+      await debianTool("registry"),
+      ["serve", join(this.#directory, "registry.json")],
+    ] as const;
     const server = this.#start(
       `registry-${node?.name ?? "host"}`,
-      node === undefined ? command : inside(node, ...command),
+      node === undefined ? command : inNodeNetwork(node, ...command),
     );
     await eventually("the registry listens", async () => server.tail().includes("listening on"));
   }
@@ -56,13 +59,13 @@ export class LoopbackRegistry {
       await run("buildah", "push", "--tls-verify=false", image, `docker://${this.address}/${path.join("/")}`);
       mirrors.add(`[registry."${host}"]\nmirrors = ["${this.address}"]\n`);
     }
-    const config = join(this.#folder, "buildkitd.toml");
+    const config = join(this.#directory, "buildkitd.toml");
     await writeFile(config, [...mirrors, `[registry."${this.address}"]\nhttp = true\n`].join(""));
-    const socket = `unix://${join(this.#folder, "buildkit.sock")}`;
+    const socket = `unix://${join(this.#directory, "buildkit.sock")}`;
     this.#start("buildkitd", [
       await toolPath("buildkitd"),
       [
-        ...[`--config=${config}`, `--root=${join(this.#folder, "buildkit")}`, `--addr=${socket}`],
+        ...[`--config=${config}`, `--root=${join(this.#directory, "buildkit")}`, `--addr=${socket}`],
         ...[
           "--containerd-worker=false",
           "--oci-worker-net=host",
@@ -71,14 +74,16 @@ export class LoopbackRegistry {
       ],
     ]);
 
-    const docker = join(this.#folder, "docker");
+    const docker = join(this.#directory, "docker");
     await mkdir(join(docker, "cli-plugins"), { recursive: true });
     await symlink(await condaTool("docker-buildx"), join(docker, "cli-plugins", "docker-buildx"));
     const tools = [await condaTool("docker"), await condaTool("syft"), await kubernetesTool("helm")];
     const env = [
       `PATH=${tools.map((tool) => dirname(tool)).join(":")}:${process.env["PATH"]}`,
       `DOCKER_CONFIG=${docker}`,
-      ...["CACHE", "CONFIG", "DATA"].map((kind) => `HELM_${kind}_HOME=${join(this.#folder, "helm", kind)}`),
+      ...["CACHE", "CONFIG", "DATA"].map(
+        (kind) => `HELM_${kind}_HOME=${join(this.#directory, "helm", kind)}`,
+      ),
     ];
     await run("env", ...env, "docker", "buildx", "create", "--use", "--name=test", "--driver=remote", socket);
     await eventually("BuildKit runs", async () =>
@@ -88,11 +93,11 @@ export class LoopbackRegistry {
   }
 
   async stop(): Promise<void> {
-    await Promise.all(this.#processes.map((one) => one.stop()));
+    await Promise.all(this.#processes.map((child) => child.stop()));
   }
 
   #start(name: string, [program, args]: readonly [string, readonly string[]]): Background {
-    const started = startInBackground(program, args, { logFile: join(this.#folder, `${name}.log`) });
+    const started = startInBackground(program, args, { logFile: join(this.#directory, `${name}.log`) });
     this.#processes.push(started);
     return started;
   }

@@ -1,16 +1,16 @@
-// The release of the chart is upgraded, rolled back, uninstalled and installed again while its cluster serves: the
-// members know nothing of it.
+// Upgrades, rolls back, uninstalls and reinstalls the operator's Helm release while a cluster serves requests. The
+// members must not be affected.
 import assert from "node:assert/strict";
 import { after, before, test } from "node:test";
 import {
+  applyObjects,
   endpoints,
   firstCluster,
   kubectl,
-  make,
   memberIds,
   pods,
   untilReady,
-  verifiedLoad,
+  verifyLoad,
 } from "./first-cluster.ts";
 import { chart, helm, installOperator, operatorPods } from "./install.ts";
 import { ClientLoad } from "./load.ts";
@@ -24,8 +24,8 @@ let members: readonly string[] = [];
 before(() => installOperator());
 after(() => load?.stop());
 
-/** Every Pod, and how often its container started again. */
-async function lives(): Promise<readonly string[]> {
+/** Returns each Pod's UID and restart count. */
+async function podInstances(): Promise<readonly string[]> {
   return (await pods())
     .map(({ metadata, status }) => `${metadata.uid} ${status.containerStatuses?.[0]?.restartCount}`)
     .sort();
@@ -33,10 +33,10 @@ async function lives(): Promise<readonly string[]> {
 
 test("an upgrade and a rollback of the release restart no member", async (t) => {
   const sinceMs = performance.now();
-  await make(firstCluster());
+  await applyObjects(firstCluster());
   await untilReady(t, "three members", sinceMs);
   load = await ClientLoad.start(endpoints);
-  [running, members] = [await lives(), await memberIds()];
+  [running, members] = [await podInstances(), await memberIds()];
   await helm("upgrade", "one", chart, "--reuse-values", "--set", "workers=8");
   const specs = await kubectl(
     "get",
@@ -49,24 +49,24 @@ test("an upgrade and a rollback of the release restart no member", async (t) => 
   assert.match(specs, /--workers=8/);
   await helm("rollback", "one", "1");
   await untilReady(t, "after upgrade and rollback", performance.now());
-  assert.deepEqual(await lives(), running);
+  assert.deepEqual(await podInstances(), running);
 });
 
-test("without a release the members go on, and the next one takes them over", async (t) => {
+test("members keep running after helm uninstall, and a reinstalled operator manages them again", async (t) => {
   await helm("uninstall", "one");
   assert.match(await kubectl("get", "elc,elm", "-n", namespace, "-o", "name"), /first/);
-  assert.deepEqual(await lives(), running);
+  assert.deepEqual(await podInstances(), running);
   const [lost] = await pods();
   assert.ok(lost);
   await kubectl("delete", "pod", lost.metadata.name, "-n", namespace);
   await poll("the operator has exited", async () => (await operatorPods()).length === 0);
-  assert.equal((await pods()).length, 2, "nobody is there to bring the Pod back");
+  assert.equal((await pods()).length, 2, "no operator is running to recreate the Pod");
 
   const sinceMs = performance.now();
   await installOperator();
   await untilReady(t, "the Pod that was missing", sinceMs, async () => (await pods()).length === 3);
   assert.deepEqual(await memberIds(), members);
-  const others = (await lives()).filter((life) => running.includes(life));
+  const others = (await podInstances()).filter((instance) => running.includes(instance));
   assert.equal(others.length, 2, "the other Pods stayed");
-  assert.equal(await verifiedLoad(t, load), 0);
+  assert.equal(await verifyLoad(t, load), 0);
 });

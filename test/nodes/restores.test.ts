@@ -1,18 +1,19 @@
-// In-place restores and a deletion on three real nodes, under a numbered writer: the archive gets the last acknowledged write,
-// the revision never goes back, and a rejected login stops no member.
+// In-place restores and a cluster deletion on three real nodes, under write load: the archive gets the last
+// acknowledged write, the revision never decreases, and an authentication failure stops no member.
 import assert from "node:assert/strict";
 import { after, before, test } from "node:test";
 import { mustRun } from "../e2e/archive/support.ts";
 import { type Minio, startMinio } from "../tools/minio.ts";
 import { gatewayOf } from "./addresses.ts";
+import { ClusterUnderTest } from "./cluster-under-test.ts";
 import {
+  applyObjects,
   deleteCluster,
   endpoints,
   etcdctl,
   firstCluster,
   get,
   kubectl,
-  make,
   resource,
   status,
 } from "./first-cluster.ts";
@@ -20,16 +21,15 @@ import { installOperator } from "./install.ts";
 import { ClientLoad } from "./load.ts";
 import { namespace } from "./namespaces.ts";
 import { poll } from "./poll.ts";
-import { Subject } from "./subject.ts";
 
-const first = new Subject(namespace, "first");
+const first = new ClusterUnderTest(namespace, "first");
 let minio: Minio;
 
 before(async () => {
   await installOperator();
   minio = await startMinio(gatewayOf("ipv4"));
   const destination = { s3: await first.useBucket(minio) };
-  await make(
+  await applyObjects(
     firstCluster({
       storage: { size: "1Gi", reclaimPolicy: "Delete" },
       backup: { continuous: { destination } },
@@ -68,13 +68,13 @@ async function assertArchivesAll(stop: () => Promise<void>): Promise<number> {
   } finally {
     await load.stop();
   }
-  const place = [
+  const locationArgs = [
     `s3://${minio.bucket}/${namespace}.first.archive`,
     `--s3-endpoint=${minio.endpoint}`,
     "--s3-path-style",
   ];
   const env = { AWS_ACCESS_KEY_ID: minio.accessKey, AWS_SECRET_ACCESS_KEY: minio.secretKey };
-  const log = await mustRun(["archive", "log", ...place, `--timeline=${timeline}`], env);
+  const log = await mustRun(["archive", "log", ...locationArgs, `--timeline=${timeline}`], env);
   const archived = new Set(log.match(/load\/\d+\/\d+/g));
   assert.deepEqual(
     load.acknowledged.filter(({ key }) => !archived.has(key)),
@@ -88,7 +88,7 @@ test("the archive has the last write that was acknowledged before a restore", as
   t.diagnostic(`${await assertArchivesAll(() => restore("once"))} writes`);
 });
 
-test("a second restore of the snapshot raises the revision, and a resumed watch is told of the compaction", async () => {
+test("a second restore of the snapshot raises the revision, and a resumed watch gets a compaction error", async () => {
   for (let i = 0; i < 10; i++) await etcdctl(["put", `old/${i}`, "x"]);
   const before = await revision();
   await restore("twice");
@@ -106,7 +106,7 @@ test("the archive has the last write that was acknowledged before the cluster's 
 });
 
 test("a rejected login stops no member, and a restore that resets root's password recovers the cluster", async () => {
-  const locked = new Subject(namespace, "locked");
+  const locked = new ClusterUnderTest(namespace, "locked");
   const ctl = (words: string) => etcdctl(words.split(" "), { cluster: "locked" });
   const fromSurvivor = { clusterRef: { name: "locked" }, consent: "locked", survivor: {} };
   await locked.applySecret("login", { username: "root", password: "first" });

@@ -1,4 +1,5 @@
-// Runs the stages. Kubernetes starts once for each address family, and every test file runs in a process of its own.
+// Runs the stages of stages.ts. Kubernetes starts once for each address family, and each test file runs in a separate
+// process.
 import assert from "node:assert/strict";
 import { spawn } from "node:child_process";
 import { once } from "node:events";
@@ -6,11 +7,12 @@ import { globSync } from "node:fs";
 import { join } from "node:path";
 import { createInterface } from "node:readline";
 import { installCrds, kubectlFor } from "../k8s/support/kubectl.ts";
-import { adminKubeconfig, bedDown, bedUp } from "./bed.ts";
 import { deleteCrds, deleteNamespacesOf, reset } from "./cleanup.ts";
+import { adminKubeconfig, startHarness, stopHarness } from "./harness.ts";
 import { isChosen, type Stage, stages } from "./stages.ts";
 
-const filesOf = ({ files, beside }: Stage) => (beside === undefined ? files : [beside, ...files]);
+const filesOf = ({ files, parallelFile }: Stage) =>
+  parallelFile === undefined ? files : [parallelFile, ...files];
 
 /** Runs the files whose names contain one of `parts`, or all. Resolves to the exit code. */
 export async function runStages(parts: readonly string[]): Promise<number> {
@@ -28,7 +30,7 @@ export async function runStages(parts: readonly string[]): Promise<number> {
   const failed: string[] = [];
   for (const addressing of new Set(chosen.map((stage) => stage.addressing))) {
     const sinceMs = performance.now();
-    await bedUp(addressing);
+    await startHarness(addressing);
     console.log(
       `Kubernetes with ${addressing} is ready (${((performance.now() - sinceMs) / 1000).toFixed(1)} s)`,
     );
@@ -37,20 +39,20 @@ export async function runStages(parts: readonly string[]): Promise<number> {
         if (stage.addressing === addressing) failed.push(...(await runStage(stage, parts)));
       }
     } finally {
-      await bedDown();
+      await stopHarness();
     }
   }
   console.log(failed.length === 0 ? "all files passed" : `failed files: ${failed.join(" ")}`);
   return failed.length === 0 ? 0 : 1;
 }
 
-/** Resolves to the files that failed. Kubernetes has no CRDs before and after. */
+/** Resolves to the test files that failed. No CRDs are installed before or after a stage. */
 export async function runStage(stage: Stage, parts: readonly string[]): Promise<readonly string[]> {
-  const { concurrency, beside, installsCrds } = stage;
+  const { concurrency, parallelFile, installsCrds } = stage;
   const failed: string[] = [];
   const cleanups: Promise<void>[] = [];
   const run = async (file: string) => {
-    if (!(await passes(file))) failed.push(file);
+    if (!(await runFile(file))) failed.push(file);
   };
   const cleanUpInBackground = (file: string) =>
     deleteNamespacesOf(file).catch((error: Error) => {
@@ -66,21 +68,21 @@ export async function runStage(stage: Stage, parts: readonly string[]): Promise<
       if (installsCrds) await deleteCrds();
     }
   };
-  const workBeside = async () => {
-    if (beside === undefined || !isChosen(beside, parts)) return;
-    await run(beside);
-    await cleanUpInBackground(beside);
+  const runParallelFile = async () => {
+    if (parallelFile === undefined || !isChosen(parallelFile, parts)) return;
+    await run(parallelFile);
+    await cleanUpInBackground(parallelFile);
   };
 
   if (!installsCrds) await installCrds(await kubectlFor(adminKubeconfig));
-  await Promise.all([workBeside(), ...Array.from({ length: concurrency ?? 1 }, work)]);
+  await Promise.all([runParallelFile(), ...Array.from({ length: concurrency ?? 1 }, work)]);
   await Promise.all(cleanups);
   await deleteCrds();
   return failed;
 }
 
 /** Runs one file, and prints its output with the file's name before each line. */
-export async function passes(file: string): Promise<boolean> {
+export async function runFile(file: string): Promise<boolean> {
   const child = spawn(process.execPath, [join(import.meta.dirname, "main.ts"), "file", file], {
     stdio: ["ignore", "pipe", "inherit"],
   });

@@ -1,16 +1,16 @@
-// Programs of the machine, run to their end.
+// Runs external commands to completion.
 import { execFile } from "node:child_process";
 import { promisify } from "node:util";
 
 const execute = promisify(execFile);
 const outputBytesMax = 64 * 1024 * 1024;
 
-/** Runs it and demands success; returns what it printed. */
+/** Runs a command and returns its standard output. Rejects if the command fails. */
 export function run(command: string, ...args: readonly string[]): Promise<string> {
   return runWithInput("", command, ...args);
 }
 
-/** As run, with text on its standard input. */
+/** Like `run`, but writes `input` to the command's standard input. */
 export async function runWithInput(
   input: string,
   command: string,
@@ -18,7 +18,7 @@ export async function runWithInput(
 ): Promise<string> {
   try {
     const running = execute(command, [...args], { maxBuffer: outputBytesMax });
-    // Who ends without reading it tells by the exit code what came of it.
+    // The write fails if the command exits without reading its input. The exit code decides the result.
     running.child.stdin?.on("error", () => {});
     running.child.stdin?.end(input);
     return (await running).stdout;
@@ -29,7 +29,7 @@ export async function runWithInput(
   }
 }
 
-/** Runs it, whatever comes of it: for taking down what may be gone already. */
+/** Runs a command and ignores any failure, for removing things that may already be gone. */
 export async function attempt(command: string, ...args: readonly string[]): Promise<string> {
   return run(command, ...args).catch(() => "");
 }

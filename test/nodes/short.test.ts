@@ -1,25 +1,25 @@
-// The shortest way through the whole: our images, our chart, a cluster on three nodes, a member that is lost, and a
-// client that writes all the time.
+// A smoke test: installs our chart and images, creates a cluster on three nodes, and deletes a member's Pod under write
+// load.
 import assert from "node:assert/strict";
 import { before, test } from "node:test";
 import {
+  applyObjects,
   firstCluster,
   kubectl,
-  make,
   memberIds,
   pods,
   startLoad,
   untilReady,
-  verifiedLoad,
+  verifyLoad,
 } from "./first-cluster.ts";
 import { installOperator } from "./install.ts";
 import { namespace } from "./namespaces.ts";
 
 before(() => installOperator());
 
-test("helm install, three members Ready on three nodes, one lost and healed, and no write failed", async (t) => {
+test("after helm install, a cluster of three members becomes Ready and survives a deleted Pod without a failed write", async (t) => {
   const sinceMs = performance.now();
-  await make(firstCluster());
+  await applyObjects(firstCluster());
   await untilReady(t, "three members", sinceMs);
   assert.equal(new Set((await pods()).map((pod) => pod.spec.nodeName)).size, 3, "one member on each node");
 
@@ -34,5 +34,5 @@ test("helm install, three members Ready on three nodes, one lost and healed, and
     return now !== undefined && now.metadata.uid !== victim.metadata.uid;
   });
   assert.deepEqual(await memberIds(), ids, "the same members, with their data");
-  assert.equal(await verifiedLoad(t, load), 0);
+  assert.equal(await verifyLoad(t, load), 0);
 });

@@ -1,7 +1,7 @@
-// Snapshots and restores on three real nodes, with a real S3 server beside them and members that demand certificates:
-// taken, verified, read by etcd's tool; a new cluster from one; one byte changed; a quorum lost and restored in place.
+// Snapshots and restores on three real nodes, with a real S3 server and mutual TLS: taking and verifying a snapshot,
+// bootstrapping a cluster from it, rejecting a corrupt one, and restoring in place after a loss of quorum.
 import assert from "node:assert/strict";
-import { mkdtemp, access as reach, readFile, rm, writeFile } from "node:fs/promises";
+import { access as checkAccess, mkdtemp, readFile, rm, writeFile } from "node:fs/promises";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { after, before, type TestContext, test } from "node:test";
@@ -10,37 +10,37 @@ import { etcdctl as etcdctlAt, tool } from "../tools/etcdctl.ts";
 import { type Minio, startMinio } from "../tools/minio.ts";
 import { gatewayOf } from "./addresses.ts";
 import { list } from "./api.ts";
-import { bedEtcdUrl } from "./bed.ts";
 import {
+  applyObjects,
   condition,
   etcdctl,
   firstCluster,
-  folderOf,
   get,
+  hostPathOf,
   isGone,
   kubectl,
-  make,
   memberNames,
   resource,
   status,
   untilReady,
   wipeDisks,
 } from "./first-cluster.ts";
+import { controlPlaneEtcdUrl } from "./harness.ts";
 import { installOperator } from "./install.ts";
 import { namespace } from "./namespaces.ts";
 import { poll } from "./poll.ts";
 
 let minio: Minio;
-let folder: string;
+let directory: string;
 
 before(async () => {
   await installOperator();
-  folder = await mkdtemp(join(tmpdir(), "etcdlike-snapshots-"));
+  directory = await mkdtemp(join(tmpdir(), "etcdlike-snapshots-"));
   minio = await startMinio(gatewayOf("ipv4"));
 });
 after(async () => {
   await minio?.stop();
-  if (folder !== undefined) await rm(folder, { recursive: true, force: true });
+  if (directory !== undefined) await rm(directory, { recursive: true, force: true });
 });
 
 async function until(t: TestContext, what: string, isTrue: string): Promise<void> {
@@ -60,11 +60,11 @@ const s3 = () => ({
   credentialsSecretRef: { name: "keys" },
 });
 
-test("a cluster whose members demand certificates is Ready", async (t) => {
+test("a cluster that requires client certificates becomes Ready", async (t) => {
   const stringData = { AWS_ACCESS_KEY_ID: minio.accessKey, AWS_SECRET_ACCESS_KEY: minio.secretKey };
   const storage = { accessModes: ["ReadWriteOnce"], resources: { requests: { storage: "1Gi" } } };
   const metadata = (name: string) => ({ name, namespace: namespace });
-  await make(
+  await applyObjects(
     { apiVersion: "v1", kind: "Secret", metadata: metadata("keys"), stringData },
     { apiVersion: "v1", kind: "PersistentVolumeClaim", metadata: metadata("backups"), spec: storage },
     firstCluster({ tls: { client: { mode: "Mutual" } } }),
@@ -73,21 +73,21 @@ test("a cluster whose members demand certificates is Ready", async (t) => {
   for (let i = 0; i < 20; i++) await etcdctl(["put", `key${i}`, `value${i}`]);
 });
 
-test("a snapshot in S3 comes from a follower, is verified, and etcd's tool reads it", async (t) => {
-  await make(
+test("a snapshot in S3 is taken from a follower, is verified, and can be read by etcdutl", async (t) => {
+  await applyObjects(
     resource("EtcdLikeSnapshot", "one", { clusterRef: { name: "first" }, destination: { s3: s3() } }),
   );
   await until(t, "els/one", "Verified");
   assert.notEqual(await get("els/one", ".status.member"), await status("leader"));
   const uri = await get("els/one", ".status.artifact.uri");
-  const file = join(folder, "one.db");
+  const file = join(directory, "one.db");
   await writeFile(file, await minio.get(uri.replace(`s3://${minio.bucket}/`, "")));
   const { revision, totalKey } = JSON.parse(await tool("etcdutl", "snapshot", "status", file, "-w", "json"));
   assert.equal(String(revision), await get("els/one", ".status.revision"));
   assert.equal(totalKey, 20);
 });
 
-test("a schedule puts snapshots on a volume, and what it deletes is gone there", async (t) => {
+test("a schedule stores snapshots on a volume, and retention deletes the old files", async (t) => {
   const destination = { pvc: { claimName: "backups", subPath: "etcd" } };
   const template = { destination, deletionPolicy: "Delete" };
   const schedule = (suspend: boolean) =>
@@ -100,49 +100,49 @@ test("a schedule puts snapshots on a volume, and what it deletes is gone there",
         retention: { keepLast: 1 },
       },
     });
-  await make(schedule(false));
+  await applyObjects(schedule(false));
   const names = async () =>
     (await list<Snapshot>(namespace, "els", "etcdlike.io/schedule=often")).map(
       ({ metadata }) => `els/${metadata.name}`,
     );
-  const first = await poll("the first is there", async () => (await names())[0]);
+  const first = await poll("the first snapshot exists", async () => (await names())[0]);
   await kubectl("wait", "--for=condition=Verified", first, "-n", namespace, "--timeout=5m");
   const uri = await get(first, ".status.artifact.uri");
-  const path = join(await folderOf("backups"), uri.replace("pvc://backups/", ""));
-  await reach(path);
-  await poll("the second takes its place", async () => {
+  const path = join(await hostPathOf("backups"), uri.replace("pvc://backups/", ""));
+  await checkAccess(path);
+  await poll("the second snapshot replaces the first", async () => {
     const now = await names();
     return now.length === 1 && now[0] !== first;
   });
-  await assert.rejects(reach(path), /ENOENT/);
-  await make(schedule(true));
+  await assert.rejects(checkAccess(path), /ENOENT/);
+  await applyObjects(schedule(true));
   t.diagnostic(`kept: ${(await names()).join()}`);
 });
 
-test("a new cluster begins with the snapshot", async (t) => {
-  await make(beginning("second", { snapshotRef: { name: "one" } }));
+test("a new cluster bootstraps from the snapshot", async (t) => {
+  await applyObjects(restoredCluster("second", { snapshotRef: { name: "one" } }));
   await until(t, "elc/second", "Ready");
   const second = { cluster: "second" };
   const values = await etcdctl(["get", "--prefix", "key", "--print-value-only"], second);
   assert.equal(values.trim().split("\n").length, 20);
   const { header } = JSON.parse(await etcdctl(["get", "key7", "-w", "json"], second));
-  assert.ok(header.revision > 1_000_000_000, "nobody takes the new history for the old one");
+  assert.ok(header.revision > 1_000_000_000, "the revision is bumped past the old history");
   await kubectl("delete", "elc", "second", "-n", namespace);
 });
 
-/** One member that begins with what is named. */
-function beginning(name: string, restoreFrom: object): object {
+/** Builds the manifest of a one-member cluster that bootstraps from `restoreFrom`. */
+function restoredCluster(name: string, restoreFrom: object): object {
   return resource("EtcdLikeCluster", name, {
     ...{ replicas: 1, storage: { size: "1Gi" }, bootstrap: { restoreFrom } },
   });
 }
 
-async function untilRefused(cluster: string, why: string): Promise<void> {
-  await poll(`it is refused: ${why}`, async () => {
+async function untilRejected(cluster: string, why: string): Promise<void> {
+  await poll(`the bootstrap is rejected: ${why}`, async () => {
     const conditions = JSON.parse((await get(`elc/${cluster}`, ".status.conditions")) || "[]") as Condition[];
-    const says = (type: string) =>
+    const hasFalseCondition = (type: string) =>
       conditions.some((one) => one.type === type && one.status === "False" && one.message.includes(why));
-    return says("Ready") && says("Progressing");
+    return hasFalseCondition("Ready") && hasFalseCondition("Progressing");
   });
 }
 
@@ -152,62 +152,66 @@ interface Condition {
   readonly message: string;
 }
 
-test("one byte changed in the store: no cluster begins with it, and none that tried is in the way", async (t) => {
+test("no cluster bootstraps from a snapshot with a corrupt byte, and a failed attempt does not block the next one", async (t) => {
   const uri = await get("els/one", ".status.artifact.uri");
   const key = uri.replace(`s3://${minio.bucket}/`, "");
   const bytes = await minio.get(key);
-  const at = Buffer.from(bytes).indexOf("value7");
-  bytes[at] = (bytes[at] as number) ^ 1;
+  const offset = Buffer.from(bytes).indexOf("value7");
+  bytes[offset] = (bytes[offset] as number) ^ 1;
   await minio.put(key, bytes);
-  // Before anybody has looked again, the record still says that it is sound.
-  const third = beginning("third", { snapshotRef: { name: "one" } });
-  await make(third);
-  await untilRefused("third", "the artifact is rejected");
+  // The EtcdLikeSnapshot is still marked Verified, because it has not been checked again.
+  const third = restoredCluster("third", { snapshotRef: { name: "one" } });
+  await applyObjects(third);
+  await untilRejected("third", "the artifact is rejected");
   await kubectl("delete", "elc", "third", "-n", namespace);
-  await poll("nothing is left of it", () => isGone("third", "elm", "pods", "pvc"));
-  await make(third);
-  await untilRefused("third", "the artifact is rejected");
+  await poll("the cluster's objects are gone", () => isGone("third", "elm", "pods", "pvc"));
+  await applyObjects(third);
+  await untilRejected("third", "the artifact is rejected");
 
-  const file = join(folder, "etcd.db");
-  await etcdctlAt(await bedEtcdUrl(), "snapshot", "save", file);
+  const file = join(directory, "etcd.db");
+  await etcdctlAt(await controlPlaneEtcdUrl(), "snapshot", "save", file);
   await minio.put("etcd.db", await readFile(file));
   const sinceMs = performance.now();
-  await make(beginning("third", { source: { s3: { ...s3(), key: "etcd.db" } } }));
+  await applyObjects(restoredCluster("third", { source: { s3: { ...s3(), key: "etcd.db" } } }));
   await until(t, "elc/third", "Ready");
-  t.diagnostic(`a file of etcd instead: Ready after ${((performance.now() - sinceMs) / 1000).toFixed(1)} s`);
+  t.diagnostic(
+    `with an etcd snapshot instead: Ready after ${((performance.now() - sinceMs) / 1000).toFixed(1)} s`,
+  );
   const counted = ["get", "/registry/", "--prefix", "--count-only", "-w", "fields"];
   assert.match(await etcdctl(counted, { cluster: "third" }), /"Count" : [1-9]/);
   await kubectl("delete", "elc", "third", "-n", namespace);
 
   await kubectl("annotate", "els", "one", "-n", namespace, "etcdlike.io/verify=again");
   await until(t, "els/one", "Verified=False");
-  await make(beginning("fourth", { snapshotRef: { name: "one" } }));
-  await untilRefused("fourth", "EtcdLikeSnapshot one is damaged");
+  await applyObjects(restoredCluster("fourth", { snapshotRef: { name: "one" } }));
+  await untilRejected("fourth", "EtcdLikeSnapshot one is damaged");
   await kubectl("delete", "elc", "fourth", "-n", namespace);
 });
 
-/** Until the status says so. */
+/** Wipes the members' disks, and waits until the status reports QuorumLost. */
 async function loseDisks(members: readonly string[]): Promise<void> {
   await wipeDisks(members);
   await poll("the quorum is lost", async () => (await condition("Available", "reason")) === "QuorumLost");
 }
 
-/** The restore is over, and three members vote again. */
+/** Waits until the restore is complete and the cluster has three voters again. */
 async function untilRestored(t: TestContext, restore: string, sinceMs: number): Promise<void> {
   await until(t, restore, "Complete");
   await untilReady(t, "three members again", sinceMs, async () => (await status("votingMembers")) === "3");
 }
 
-test("a cluster that lost two of its three disks is restored in place, its old volumes kept", async (t) => {
+test("restores a cluster in place after it lost two of its three disks, and keeps the old PVCs", async (t) => {
   const pvc = { claimName: "backups" };
-  await make(resource("EtcdLikeSnapshot", "last", { clusterRef: { name: "first" }, destination: { pvc } }));
+  await applyObjects(
+    resource("EtcdLikeSnapshot", "last", { clusterRef: { name: "first" }, destination: { pvc } }),
+  );
   await until(t, "els/last", "Verified");
   await etcdctl(["put", "later", "lost"]);
   const old = await memberNames();
   await loseDisks(old.slice(0, 2));
   const sinceMs = performance.now();
   const spec = { clusterRef: { name: "first" }, consent: "first", snapshotRef: { name: "last" } };
-  await make(resource("EtcdLikeRestore", "back", spec));
+  await applyObjects(resource("EtcdLikeRestore", "back", spec));
   await untilRestored(t, "elr/back", sinceMs);
   assert.equal(await valueAt("key7"), "value7");
   assert.equal(await valueAt("later"), "");
@@ -224,14 +228,14 @@ test("a cluster that lost two of its three disks is restored in place, its old v
   for (const name of old) assert.ok(kept.includes(`data-${name}`), kept);
 });
 
-test("two disks are lost again, and the cluster goes on with what the third member holds", async (t) => {
+test("restores the cluster from the surviving member after two disks are lost again", async (t) => {
   await etcdctl(["put", "after", "the restore"]);
   const names = await memberNames();
   const [one = "", two = "", left = ""] = names;
   await loseDisks([one, two]);
   const sinceMs = performance.now();
   const spec = { clusterRef: { name: "first" }, consent: "first", survivor: { member: left } };
-  await make(resource("EtcdLikeRestore", "rescue", spec));
+  await applyObjects(resource("EtcdLikeRestore", "rescue", spec));
   await untilRestored(t, "elr/rescue", sinceMs);
   assert.equal(await valueAt("after"), "the restore");
   assert.equal(await valueAt("key7"), "value7");

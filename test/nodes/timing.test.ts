@@ -2,9 +2,9 @@
 import assert from "node:assert/strict";
 import { before, type TestContext, test } from "node:test";
 import {
+  applyObjects,
   firstCluster,
   kubectl,
-  make,
   memberNames,
   podNames,
   pods,
@@ -16,9 +16,9 @@ import { namespace, operatorNamespace } from "./namespaces.ts";
 
 before(() => installOperator());
 
-type Moment = readonly [atMs: number, text: string];
+type TimelineEntry = readonly [atMs: number, text: string];
 
-async function logOf(...args: readonly string[]): Promise<Moment[]> {
+async function logOf(...args: readonly string[]): Promise<TimelineEntry[]> {
   const lines = (await kubectl("logs", "--timestamps", ...args)).split("\n").filter(Boolean);
   return lines.map((line) => [
     Date.parse(line.slice(0, line.indexOf(" "))),
@@ -31,32 +31,33 @@ async function timeline(
   t: TestContext,
   what: string,
   change: () => Promise<unknown>,
-  isOver = async () => true,
+  isDone = async () => true,
 ) {
   const startMs = Date.now();
   const sinceMs = performance.now();
   await change();
-  await untilReady(t, what, sinceMs, async () => (await isOver()) && (await status("votingMembers")) === "3");
-  const moments: Moment[] = [];
+  await untilReady(t, what, sinceMs, async () => (await isDone()) && (await status("votingMembers")) === "3");
+  const entries: TimelineEntry[] = [];
   for (const [atMs, line] of await logOf("-n", operatorNamespace, "deployments/one-etcdlike-operator")) {
     const { msg, kind, action, member, error } = JSON.parse(line) as Readonly<Record<string, unknown>>;
-    moments.push([atMs, ["operator:", msg, kind ?? action, member, error].filter(Boolean).join(" ")]);
+    entries.push([atMs, ["operator:", msg, kind ?? action, member, error].filter(Boolean).join(" ")]);
   }
   for (const name of podNames(await pods())) {
     const log = await logOf("-n", namespace, name);
     const [first, ready] = [log[0], log.find(([, line]) => line.includes("ready to serve client requests"))];
     assert.ok(first !== undefined && ready !== undefined, `${name} has started`);
-    moments.push([first[0], `${name}: first log line`], [ready[0], `${name}: serves`]);
+    entries.push([first[0], `${name}: first log line`], [ready[0], `${name}: serves`]);
   }
-  for (const [atMs, text] of moments
+  for (const [atMs, text] of entries
     .filter(([atMs]) => atMs >= startMs)
     .sort(([one], [other]) => one - other))
     t.diagnostic(`${((atMs - startMs) / 1000).toFixed(1).padStart(5)} s  ${text}`);
 }
 
-test("a new cluster", (t) => timeline(t, "three members", () => make(firstCluster())));
+test("prints the timeline of a cluster's bootstrap", (t) =>
+  timeline(t, "three members", () => applyObjects(firstCluster())));
 
-test("a deleted Pod and volume", async (t) => {
+test("prints the timeline of a replacement after a Pod and its PVC are deleted", async (t) => {
   const [victim = ""] = podNames(await pods());
   const remove = () =>
     kubectl("delete", `pvc/data-${victim}`, `pod/${victim}`, "-n", namespace, "--wait=false");

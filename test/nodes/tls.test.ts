@@ -1,22 +1,22 @@
-// Certificates on real nodes: a cluster whose members and clients use mutual TLS, and
-// everything about its certificates replaced under a client that writes all the time.
+// Rotates all certificates and CAs of a cluster with mutual TLS for peers and clients, on real nodes and under
+// continuous write load.
 import assert from "node:assert/strict";
 import { after, before, test } from "node:test";
 import { connect } from "node:tls";
 import {
-  access,
+  applyObjects,
   condition,
   endpoints,
   firstCluster,
   kubectl,
-  make,
   pods,
+  readTlsCredentials,
   status,
   untilReady,
-  verifiedLoad,
+  verifyLoad,
 } from "./first-cluster.ts";
 import { installOperator } from "./install.ts";
-import { type Access, ClientLoad } from "./load.ts";
+import { ClientLoad, type TlsCredentials } from "./load.ts";
 import { namespace } from "./namespaces.ts";
 import { minutes, poll } from "./poll.ts";
 
@@ -27,15 +27,15 @@ let load: ClientLoad | undefined;
 before(() => installOperator());
 after(() => load?.stop());
 
-/** The certificate that a member shows on a port to somebody with this access; why not, otherwise. */
-function shown(
+/** Connects with these credentials. Returns the fingerprint of the member's certificate, or the error message. */
+function servedFingerprint(
   host: string,
   port: number,
-  { caPem, certPem, keyPem, serverName: name }: Access,
+  { caPem, certPem, keyPem, serverName: name }: TlsCredentials,
 ): Promise<string> {
   return new Promise((resolve) => {
     const socket = connect(
-      // In TLS 1.3 a client is told that it is refused only after its handshake.
+      // In TLS 1.3, a client learns that its certificate was rejected only after the handshake.
       {
         ...{ host, port, servername: name, ca: caPem, cert: certPem, key: keyPem },
         maxVersion: "TLSv1.2",
@@ -46,19 +46,25 @@ function shown(
         socket.destroy();
       },
     );
-    socket.on("timeout", () => socket.destroy(new Error("no answer")));
+    socket.on("timeout", () => socket.destroy(new Error("no response")));
     socket.on("error", (error) => resolve(error.message));
   });
 }
 
-/** What every member shows, on both sides. */
-async function allShown(): Promise<string[]> {
-  const client = await access();
+/** Returns the fingerprints of every member's certificates, on the client port and on the peer port. */
+async function allServedFingerprints(): Promise<string[]> {
+  const client = await readTlsCredentials();
   const found: string[] = [];
-  for (const { metadata, status: at } of await pods()) {
+  for (const { metadata, status: podStatus } of await pods()) {
     const { name } = metadata;
-    const peer = { ...(await access(`${name}-peer-tls`)), serverName: `${name}.first-peer.${namespace}.svc` };
-    found.push(await shown(at.podIP ?? "", 2379, client), await shown(at.podIP ?? "", 2380, peer));
+    const peer = {
+      ...(await readTlsCredentials(`${name}-peer-tls`)),
+      serverName: `${name}.first-peer.${namespace}.svc`,
+    };
+    found.push(
+      await servedFingerprint(podStatus.podIP ?? "", 2379, client),
+      await servedFingerprint(podStatus.podIP ?? "", 2380, peer),
+    );
   }
   return found;
 }
@@ -69,40 +75,45 @@ async function podUids(): Promise<string[]> {
 
 test("a cluster with mutual TLS between members and for clients is Ready", async (t) => {
   const sinceMs = performance.now();
-  await make(firstCluster({ tls: { client: { mode: "Mutual" }, rotation: { caOverlapSeconds: 300 } } }));
+  await applyObjects(
+    firstCluster({ tls: { client: { mode: "Mutual" }, rotation: { caOverlapSeconds: 300 } } }),
+  );
   await untilReady(t, "three members", sinceMs);
   assert.equal(await condition("CertificatesReady"), "True");
-  for (const text of await allShown()) assert.match(text, fingerprint);
-  load = await ClientLoad.start(endpoints, access);
+  for (const text of await allServedFingerprints()) assert.match(text, fingerprint);
+  load = await ClientLoad.start(endpoints, readTlsCredentials);
 });
 
-test("who has no certificate of the side's own authority is refused", async () => {
+test("the client port rejects a peer certificate, and the peer port rejects a client certificate", async () => {
   const [pod] = await pods();
   assert.ok(pod);
-  const [client, peer] = [await access(), await access(`${pod.metadata.name}-peer-tls`)];
+  const [client, peer] = [
+    await readTlsCredentials(),
+    await readTlsCredentials(`${pod.metadata.name}-peer-tls`),
+  ];
   const host = pod.status.podIP ?? "";
-  assert.match(await shown(host, 2379, client), fingerprint);
+  assert.match(await servedFingerprint(host, 2379, client), fingerprint);
   assert.doesNotMatch(
-    await shown(host, 2379, { ...peer, caPem: client.caPem, serverName: client.serverName }),
+    await servedFingerprint(host, 2379, { ...peer, caPem: client.caPem, serverName: client.serverName }),
     fingerprint,
   );
   const name = `${pod.metadata.name}.first-peer.${namespace}.svc`;
   const asPeer = { ...client, caPem: peer.caPem, serverName: name };
-  assert.doesNotMatch(await shown(host, 2380, asPeer), fingerprint);
+  assert.doesNotMatch(await servedFingerprint(host, 2380, asPeer), fingerprint);
 });
 
-test("members show renewed certificates without a restart", async (t) => {
-  const [before, uids] = [await allShown(), await podUids()];
+test("members serve renewed certificates without a restart", async (t) => {
+  const [before, uids] = [await allServedFingerprints(), await podUids()];
   const sinceMs = performance.now();
   await kubectl("annotate", "elc", "first", "-n", namespace, "etcdlike.io/rotate-certificates=1");
-  await poll("every member shows another certificate on both sides", async () =>
-    (await allShown()).every((now, i) => fingerprint.test(now) && now !== before[i]),
+  await poll("every member serves a new certificate on both ports", async () =>
+    (await allServedFingerprints()).every((now, i) => fingerprint.test(now) && now !== before[i]),
   );
   await untilReady(t, "renewed everywhere", sinceMs);
   assert.deepEqual(await podUids(), uids);
 });
 
-test("a member that starts again is let in with the renewed certificates", async (t) => {
+test("a restarted member rejoins with the renewed certificates", async (t) => {
   const [victim] = await pods();
   assert.ok(victim);
   const sinceMs = performance.now();
@@ -113,25 +124,25 @@ test("a member that starts again is let in with the renewed certificates", async
   });
 });
 
-test("other certificate authorities take over without a restart", async (t) => {
-  const [before, uids] = [await access(), await podUids()];
+test("rotates the CAs without a restart", async (t) => {
+  const [before, uids] = [await readTlsCredentials(), await podUids()];
   const sinceMs = performance.now();
   await kubectl("annotate", "elc", "first", "-n", namespace, "etcdlike.io/rotate-authorities=1");
   const phases = () => status("certificates[*].authorityPhase");
-  await poll("both are being replaced", async () => (await phases()) === "Introducing Introducing");
-  await poll("both have been", async () => (await phases()) === "Steady Steady", 25 * minutes);
-  await untilReady(t, "authorities replaced", sinceMs);
-  await poll("members trust the new ones alone", async () => {
-    const old = { ...before, caPem: (await access()).caPem };
-    const answers = await Promise.all(
-      (await pods()).map(({ status: at }) => shown(at.podIP ?? "", 2379, old)),
+  await poll("both CAs are being rotated", async () => (await phases()) === "Introducing Introducing");
+  await poll("both CAs are rotated", async () => (await phases()) === "Steady Steady", 25 * minutes);
+  await untilReady(t, "CAs rotated", sinceMs);
+  await poll("members trust only the new CAs", async () => {
+    const old = { ...before, caPem: (await readTlsCredentials()).caPem };
+    const results = await Promise.all(
+      (await pods()).map(({ status: podStatus }) => servedFingerprint(podStatus.podIP ?? "", 2379, old)),
     );
-    return answers.every((text) => !fingerprint.test(text));
+    return results.every((text) => !fingerprint.test(text));
   });
   assert.deepEqual(await podUids(), uids);
-  for (const text of await allShown()) assert.match(text, fingerprint);
+  for (const text of await allServedFingerprints()) assert.match(text, fingerprint);
 });
 
 test("no write failed, and none that was acknowledged is missing", async (t) => {
-  assert.equal(await verifiedLoad(t, load), 0);
+  assert.equal(await verifyLoad(t, load), 0);
 });

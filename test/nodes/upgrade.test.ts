@@ -1,5 +1,6 @@
-// `helm upgrade` from the last released chart, or in the full form from each, and `helm rollback`, with that release's real images and a client that
-// writes all the time. The members are updated last. From 0.2.0 on, the cluster has a continuous archive.
+// Tests `helm upgrade` and `helm rollback` from the last released chart (in the full form, from every release),
+// with that release's real images and under continuous write load. The members are updated last. From 0.2.0 on, the
+// cluster has a continuous archive.
 import assert from "node:assert/strict";
 import { join } from "node:path";
 import { before, type TestContext, test } from "node:test";
@@ -11,36 +12,36 @@ import { startMinio } from "../tools/minio.ts";
 import { gatewayOf } from "./addresses.ts";
 import { read, select } from "./api.ts";
 import { archiverPods, watchArchivers } from "./archiver.ts";
-import { importImage, nodes } from "./bed.ts";
+import { ClusterUnderTest } from "./cluster-under-test.ts";
 import {
+  applyObjects,
   condition,
   deleteCluster,
   firstCluster,
   get,
   kubectl,
-  make,
   patchSpec,
   pods,
   startLoad,
   status,
   untilReady,
-  verifiedLoad,
+  verifyLoad,
 } from "./first-cluster.ts";
+import { importImage, nodes } from "./harness.ts";
 import { releasedImages } from "./images.ts";
 import { chart, helm, operatorPods } from "./install.ts";
 import { namespace, namespaceObjects, operatorNamespace } from "./namespaces.ts";
 import { poll } from "./poll.ts";
 import { run } from "./shell.ts";
-import { Subject } from "./subject.ts";
 
-const first = new Subject(namespace, "first");
+const first = new ClusterUnderTest(namespace, "first");
 
 const values = [
   "--set",
   "image.repository=localhost/etcdlike-operator,memberImage.repository=localhost/etcdlike",
 ];
 
-before(() => make(...namespaceObjects(namespace), ...namespaceObjects(operatorNamespace)));
+before(() => applyObjects(...namespaceObjects(namespace), ...namespaceObjects(operatorNamespace)));
 
 /**
  * Waits until the only operator Pod has this version, holds the Lease, and has written the cluster's status. `newCondition`
@@ -66,7 +67,7 @@ async function containers(): Promise<readonly (string | undefined)[]> {
   return (await pods()).map(({ status }) => status.containerStatuses?.[0]?.containerID).sort();
 }
 
-/** Waits until the named controller runs the only archiver, and that one has stored new writes. */
+/** Waits until the only archiver Pod belongs to the named controller and has stored new writes. */
 async function untilArchivedBy(controller: "first-archive-" | "first-archiver-"): Promise<void> {
   await first.until(`${controller} is the only archiver`, async () => {
     const [pod, another] = await archiverPods();
@@ -85,15 +86,15 @@ async function untilArchivedBy(controller: "first-archive-" | "first-archiver-")
 
 for (const released of isFull ? releases : releases.slice(-1)) {
   const { commit, version } = released;
-  test(`the release ${commit} is upgraded and rolled back under a writer`, async (t) => {
+  test(`the release ${commit} is upgraded and rolled back under write load`, async (t) => {
     for (const archive of await releasedImages(released)) {
       for (const node of nodes) await importImage(node, archive);
     }
-    const folder = scratchDir(t);
-    await run("git", "-C", checkout, "archive", "--output", join(folder, "chart.tar"), commit, "charts");
-    await run("tar", "-xf", join(folder, "chart.tar"), "-C", folder);
-    await helm("install", "one", join(folder, "charts", "etcdlike"), ...values);
-    await make(firstCluster({ storage: { size: "1Gi", reclaimPolicy: "Delete" } }));
+    const directory = scratchDir(t);
+    await run("git", "-C", checkout, "archive", "--output", join(directory, "chart.tar"), commit, "charts");
+    await run("tar", "-xf", join(directory, "chart.tar"), "-C", directory);
+    await helm("install", "one", join(directory, "charts", "etcdlike"), ...values);
+    await applyObjects(firstCluster({ storage: { size: "1Gi", reclaimPolicy: "Delete" } }));
     const hasArchive = isAtLeast020(version);
     const until = (wanted: string) =>
       untilOperator(t, wanted, hasArchive ? "ArchiveReady" : "VersionsCompatible");
@@ -134,14 +135,17 @@ for (const released of isFull ? releases : releases.slice(-1)) {
 
     if (release === firstRelease) {
       await patchSpec({ auth: { enabled: true } });
-      await poll("it is reported", async () => (await condition("Ready", "reason")) === "MemberTooOld");
+      await poll(
+        "MemberTooOld is reported",
+        async () => (await condition("Ready", "reason")) === "MemberTooOld",
+      );
       await patchSpec({ auth: null });
     }
     await patchSpec({ version: packageVersion() });
     await untilReady(t, "members updated", performance.now(), async () => {
       return (await status("currentRelease")) === packageVersion();
     });
-    assert.equal(await verifiedLoad(t, load), 0);
+    assert.equal(await verifyLoad(t, load), 0);
     if (hasArchive) {
       await first.waitFor("elc/first", "ArchiveReady");
       const { ranges = [], lastGapAt } = (await first.cluster()).status?.archive ?? {};

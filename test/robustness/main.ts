@@ -1,17 +1,16 @@
-// etcd's own robustness suite with our member in the place of etcd: recorded traffic under panics, sleeps, kills, cuts
-// and delays, held against linearizability and what watches promise.
+// Runs etcd's robustness suite with our member in place of etcd. It records traffic during panics, sleeps, kills,
+// partitions and delays, and checks it for linearizability and the watch guarantees.
 //
 //   npm run test:robustness -- [--runs N] [--failpoint NAME] [--minimal-qps N] [--request-timeout T]
 //     [--keep FOLDER] [PART...]
 //
-// Runs every exploratory case whose name contains one of the parts (all without any). The short form runs each case
-// once, with a failpoint of another kind. The full form runs each five times, and the suite draws the failpoints.
-// --failpoint names one instead, as the suite writes them (raftBeforeSave=panic, Kill). --minimal-qps is the traffic
-// that a run must reach, and --request-timeout the time after which clients give up. The report of a failed run, with
-// its history, stays in FOLDER.
+// Runs every exploratory case whose name contains a PART (all cases by default). The short form runs each case
+// once, each with a different failpoint. The full form runs each case 5 times with random failpoints. --failpoint
+// selects one by the suite's name for it (raftBeforeSave=panic, Kill). --minimal-qps is the request rate that a run
+// must reach, and --request-timeout is the clients' timeout. The report and history of a failed run are kept in FOLDER.
 //
-// It takes root, for a network of its own, since the suite's ports are fixed. The cases on LazyFS are left out: they need
-// a file system in user space, and test/power cuts the power instead.
+// It needs root for a network namespace, because the suite's ports are fixed. The LazyFS cases are skipped: they need
+// FUSE, and test/power simulates power failures instead.
 import { spawnSync } from "node:child_process";
 import { mkdirSync, mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
@@ -19,10 +18,10 @@ import { dirname, join, resolve } from "node:path";
 import { parseArgs } from "node:util";
 import { exitProcess } from "../../node/lib/exit-process.ts";
 import { isFull } from "../../node/lib/testing/mode.ts";
-import { buildEtcdSuite, layOutPrograms, patientWithSilence } from "../tools/etcd-tests.ts";
+import { buildEtcdSuite, installPrograms, longPeerReadTimeout } from "../tools/etcd-tests.ts";
 import { isOutside, runInside } from "../tools/network.ts";
 
-/** The exploratory cases, and the failpoint of each in the short form. */
+/** The exploratory cases, each with its failpoint for the short form. */
 const failpoints: Readonly<Record<string, string>> = {
   "EtcdHighTraffic/ClusterOfSize1": "raftAfterSave=panic",
   "EtcdTrafficDeleteLeases/ClusterOfSize1": "defragBeforeRename=panic",
@@ -60,19 +59,19 @@ const suite = await buildEtcdSuite("robustness");
 if (isOutside) await runInside({ namespaces: ["net"] });
 spawnSync("ip", ["link", "set", "lo", "up"], { stdio: "inherit" });
 
-const drawsMax = 20;
+const attemptsMax = 20;
 const scratch = mkdtempSync(join(tmpdir(), "robustness-"));
 const bin = join(scratch, "bin");
 mkdirSync(bin);
-await layOutPrograms(bin);
+await installPrograms(bin);
 
 let passed = 0;
 const failures: string[] = [];
 for (let run = 1; run <= Number(values.runs); run++) {
   for (const name of wanted) {
     const startedAt = performance.now();
-    const folder = join(resolve(values.keep), `${name.replace("/", "-")}-${run}`);
-    const { failpoint, problem } = runCase(name, folder);
+    const directory = join(resolve(values.keep), `${name.replace("/", "-")}-${run}`);
+    const { failpoint, problem } = runCase(name, directory);
     const took = ((performance.now() - startedAt) / 1000).toFixed(0);
     const what = `${name}, ${failpoint} (${took} s)`;
     if (problem === undefined) passed++;
@@ -86,36 +85,36 @@ console.log(`${passed} passed, ${failures.length} failed`);
 exitProcess(failures.length === 0 ? 0 : 1);
 
 interface CaseOutcome {
-  /** The one that was drawn. */
+  /** The failpoint that the suite triggered. */
   readonly failpoint: string;
-  /** Undefined when nothing went wrong. What the run left otherwise stands in `folder`. */
+  /** Undefined if the case passed. Otherwise the run's output is kept in `directory`. */
   readonly problem: string | undefined;
 }
 
-function runCase(name: string, folder: string): CaseOutcome {
-  rmSync(folder, { recursive: true, force: true });
-  mkdirSync(folder, { recursive: true });
+function runCase(name: string, directory: string): CaseOutcome {
+  rmSync(directory, { recursive: true, force: true });
+  mkdirSync(directory, { recursive: true });
   let output = "";
-  // The suite draws the members' settings, too, and some failpoints are only possible with some of them.
-  for (let draw = 0; draw < drawsMax; draw++) {
-    output = runSuiteOnce(name, folder);
+  // The suite also randomizes the members' settings, and some failpoints are only available with certain settings.
+  for (let attempt = 0; attempt < attemptsMax; attempt++) {
+    output = runSuiteOnce(name, directory);
     if (!output.includes("no available failpoints")) break;
   }
   const failpoint = /Triggering failpoint\s+\{"failpoint": "([^"]+)"/.exec(output)?.[1] ?? "no failpoint";
-  // Of a case that was skipped, the test around it still passes.
+  // The parent test passes even if its case was skipped.
   if (/^--- PASS: TestRobustnessExploratory /m.test(output) && !output.includes("--- SKIP")) {
-    rmSync(folder, { recursive: true, force: true });
+    rmSync(directory, { recursive: true, force: true });
     return { failpoint, problem: undefined };
   }
-  writeFileSync(join(folder, "log"), output);
+  writeFileSync(join(directory, "log"), output);
   const errors =
     output
       .match(/^.*(?:Error:|Requiring minimal|panic:|--- SKIP|\tERROR\t).*(?:\n\s{8,}.*)?$/gm)
       ?.slice(0, 5) ?? [];
-  return { failpoint, problem: [...errors.map((line) => line.trim()), `see ${folder}`].join("\n     ") };
+  return { failpoint, problem: [...errors.map((line) => line.trim()), `see ${directory}`].join("\n     ") };
 }
 
-function runSuiteOnce(name: string, folder: string): string {
+function runSuiteOnce(name: string, directory: string): string {
   const pattern = ["TestRobustnessExploratory", ...name.split("/")].map((part) => `^${part}$`).join("/");
   const { stdout, stderr, error } = spawnSync(
     suite,
@@ -126,8 +125,8 @@ function runSuiteOnce(name: string, folder: string): string {
       maxBuffer: 1 << 30,
       env: {
         ...process.env,
-        ...patientWithSilence,
-        RESULTS_DIR: folder,
+        ...longPeerReadTimeout,
+        RESULTS_DIR: directory,
         ROBUSTNESS_FAILPOINT: values.failpoint ?? (isFull ? "" : failpoints[name]),
         ROBUSTNESS_MINIMAL_QPS: values["minimal-qps"],
         ROBUSTNESS_REQUEST_TIMEOUT: values["request-timeout"],

@@ -1,24 +1,24 @@
-// The certificates of the soak test's members and clients, in one folder whose files can all be replaced at once.
+// The certificates of the soak test's members and clients, in one directory whose files are replaced atomically.
 import { cpSync, mkdirSync, readFileSync, renameSync, symlinkSync, writeFileSync } from "node:fs";
 import { get } from "node:https";
 import { join } from "node:path";
 import { eventually } from "../../node/lib/testing/eventually.ts";
 import { TestCa } from "../../node/network/tls/testing/test-ca.ts";
 
-/** The common names, with the IP addresses of those that are members. */
+/** Maps each certificate's common name to its IP addresses, which only members have. */
 export type Subjects = Readonly<Record<string, readonly string[]>>;
 
 export class Certificates {
-  /** A symbolic link to a folder with ca.crt, and NAME.crt and NAME.key for each subject. */
-  readonly folder: string;
+  /** A symbolic link to a directory with ca.crt, and NAME.crt and NAME.key for each subject. */
+  readonly directory: string;
   readonly #scratch: string;
   readonly #subjects: Subjects;
-  /** The folder of the newest CA and the certificates that it has issued. */
+  /** The directory of the newest CA and the certificates that it has issued. */
   #generation = "";
-  #folderCount = 0;
+  #directoryCount = 0;
 
   private constructor(scratch: string, subjects: Subjects) {
-    this.folder = join(scratch, "current");
+    this.directory = join(scratch, "current");
     this.#scratch = scratch;
     this.#subjects = subjects;
   }
@@ -32,15 +32,15 @@ export class Certificates {
 
   /** The flags of etcdctl and of etcdlike's commands. */
   clientFlags(name: string): string[] {
-    const file = (base: string) => join(this.folder, base);
+    const file = (base: string) => join(this.directory, base);
     return [`--cacert=${file("ca.crt")}`, `--cert=${file(`${name}.crt`)}`, `--key=${file(`${name}.key`)}`];
   }
 
   memberFlags(name: string): string[] {
     return ["--", "--peer-"].flatMap((side) => [
-      `${side}trusted-ca-file=${join(this.folder, "ca.crt")}`,
-      `${side}cert-file=${join(this.folder, `${name}.crt`)}`,
-      `${side}key-file=${join(this.folder, `${name}.key`)}`,
+      `${side}trusted-ca-file=${join(this.directory, "ca.crt")}`,
+      `${side}cert-file=${join(this.directory, `${name}.crt`)}`,
+      `${side}key-file=${join(this.directory, `${name}.key`)}`,
       `${side}client-cert-auth`,
     ]);
   }
@@ -65,30 +65,30 @@ export class Certificates {
   }
 
   async #issueAll(): Promise<string> {
-    this.#generation = this.#newFolder();
-    const authority = await TestCa.create(this.#generation, `ca-${this.#folderCount}`);
-    for (const [name, hosts] of Object.entries(this.#subjects)) await authority.issue({ name, hosts });
-    renameSync(authority.caFile, join(this.#generation, "ca.crt"));
+    this.#generation = this.#newDirectory();
+    const testCa = await TestCa.create(this.#generation, `ca-${this.#directoryCount}`);
+    for (const [name, hosts] of Object.entries(this.#subjects)) await testCa.issue({ name, hosts });
+    renameSync(testCa.caFile, join(this.#generation, "ca.crt"));
     return this.#generation;
   }
 
   #publish(issued: string, trusted: readonly string[]): void {
-    const folder = this.#newFolder();
-    cpSync(issued, folder, { recursive: true });
+    const directory = this.#newDirectory();
+    cpSync(issued, directory, { recursive: true });
     const bundle = trusted.map((generation) => readFileSync(join(generation, "ca.crt"), "utf8"));
-    writeFileSync(join(folder, "ca.crt"), bundle.join("\n"));
-    symlinkSync(folder, `${this.folder}.next`);
-    renameSync(`${this.folder}.next`, this.folder);
+    writeFileSync(join(directory, "ca.crt"), bundle.join("\n"));
+    symlinkSync(directory, `${this.directory}.next`);
+    renameSync(`${this.directory}.next`, this.directory);
   }
 
-  #newFolder(): string {
-    const folder = join(this.#scratch, String(++this.#folderCount));
-    mkdirSync(folder, { recursive: true });
-    return folder;
+  #newDirectory(): string {
+    const directory = join(this.#scratch, String(++this.#directoryCount));
+    mkdirSync(directory, { recursive: true });
+    return directory;
   }
 }
 
-/** `trusting` and `presenting` are the folders of two generations. */
+/** `trusting` and `presenting` are the directories of two generations. */
 function connects(url: string, { trusting, presenting }: { trusting: string; presenting: string }) {
   const options = {
     agent: false,

@@ -24,15 +24,15 @@ export interface SoakMember {
   readonly clientUrl: string;
   readonly peerUrl: string;
   readonly metricsUrl: string;
-  /** Undefined while it is stopped. */
+  /** Undefined while the member is stopped. */
   process: Member | undefined;
 }
 
 export interface ClusterOptions {
-  /** For data directories, certificates and logs. */
-  readonly folder: string;
+  /** The directory for data directories, certificates and logs. */
+  readonly directory: string;
   readonly flags: readonly string[];
-  /** Called when a member exits that the test has not stopped. */
+  /** Called when a member exits unexpectedly. */
   readonly onFailure: (error: Error) => void;
 }
 
@@ -47,7 +47,7 @@ export class SoakCluster {
     this.#options = options;
   }
 
-  /** Must run inside a network namespace of its own. The user `apiserver` may read and write below /registry/. */
+  /** Must run inside a separate network namespace. The user `apiserver` may read and write below /registry/. */
   static async start(options: ClusterOptions): Promise<SoakCluster> {
     const network = new Network();
     const members: SoakMember[] = [];
@@ -57,14 +57,14 @@ export class SoakCluster {
         name,
         link,
         group: new MemoryGroup(memoryLimitMib * 2 ** 20),
-        dataDir: join(options.folder, "data", name),
+        dataDir: join(options.directory, "data", name),
         clientUrl: `https://${link.address}:${ports.client}`,
         peerUrl: `https://${link.address}:${ports.peer}`,
         metricsUrl: `http://${link.address}:2381`,
         process: undefined,
       });
     }
-    const certificates = await Certificates.create(join(options.folder, "data", "certificates"), {
+    const certificates = await Certificates.create(join(options.directory, "data", "certificates"), {
       ...Object.fromEntries(members.map(({ name, link }) => [name, [link.address]])),
       root: [],
       apiserver: [],
@@ -85,8 +85,8 @@ export class SoakCluster {
     return cluster;
   }
 
-  get folder(): string {
-    return this.#options.folder;
+  get directory(): string {
+    return this.#options.directory;
   }
 
   get clientUrls(): string[] {
@@ -124,7 +124,7 @@ export class SoakCluster {
     if (killed === undefined) return;
     member.process = undefined;
     await killed.kill();
-    appendFileSync(join(this.#options.folder, `${member.name}.log`), readFileSync(killed.logFile));
+    appendFileSync(join(this.#options.directory, `${member.name}.log`), readFileSync(killed.logFile));
     await killed.stop();
   }
 
@@ -140,7 +140,7 @@ export class SoakCluster {
     return etcdctl(endpoints, ...timeouts, ...this.certificates.clientFlags("root"), ...args);
   }
 
-  /** Repeats a command that the cluster rejects for a while after a fault, such as a change of its members. */
+  /** Retries a command that the cluster rejects for a while after a fault, such as a membership change. */
   async etcdctlEventually(members: readonly SoakMember[], args: readonly string[]): Promise<string> {
     let cause: unknown;
     const attempt = () =>
@@ -158,7 +158,7 @@ export class SoakCluster {
     await this.etcdctlEventually(this.members, ["endpoint", "health"]);
   }
 
-  /** The member's ID in hex, and whether it leads. */
+  /** Returns the member's ID in hex, and whether it is the leader. */
   async statusOf(member: SoakMember): Promise<{ readonly id: string; readonly isLeader: boolean }> {
     const text = await this.etcdctlEventually([member], ["endpoint", "status", "-w", "fields"]);
     const field = (name: string) =>

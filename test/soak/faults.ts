@@ -1,4 +1,4 @@
-// What happens to the soak test's cluster. Each fault checks that it had its effect.
+// The faults that the soak test injects. Each fault checks that it took effect.
 import assert from "node:assert/strict";
 import { rmSync } from "node:fs";
 import { setTimeout as sleep } from "node:timers/promises";
@@ -10,7 +10,7 @@ export interface Fault {
   readonly name: string;
   /** True if the member's process does not survive. */
   readonly restarts?: boolean;
-  /** True if it affects every member, and not only the given one. */
+  /** True if the fault affects every member, and not only the given one. */
   readonly isForAll?: boolean;
   readonly run: (cluster: SoakCluster, member: SoakMember) => Promise<void>;
 }
@@ -18,7 +18,10 @@ export interface Fault {
 /** Several election timeouts. */
 const outageMs = 5_000;
 
-/** In this order, over and over. The replacement is last, because the leader must have truncated its log by then. */
+/**
+ * The faults repeat in this order. The replacement is last, because the leader must have compacted its Raft log by
+ * then.
+ */
 export const faults: readonly Fault[] = [
   { name: "kill", restarts: true, run: kill },
   { name: "pause", run: pause },
@@ -43,7 +46,7 @@ async function pause(_: SoakCluster, member: SoakMember): Promise<void> {
   process.kill(pid, "SIGCONT");
 }
 
-/** Clients still reach the member. */
+/** Cuts the member off from its peers for a while. Clients still reach it. */
 export async function partition(cluster: SoakCluster, member: SoakMember): Promise<void> {
   for (const other of cluster.others(member)) {
     member.link.dropFrom(other.link);

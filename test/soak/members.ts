@@ -21,16 +21,16 @@ import { type Panel, processPanels, type Recording } from "./series.ts";
 const panels = {
   ...processPanels,
   store: { title: "Store, MiB", tolerance: { share: 0.15, amount: 0 } },
-  // It is a sawtooth, whose peaks matter.
+  // The WAL size follows a sawtooth, so its peaks are compared.
   wal: { title: "WAL, MiB", tolerance: { share: 0.15, amount: 0 }, quantile: 0.95 },
-  // Its peaks last less than a minute, from a new base snapshot until the oldest one is deleted.
+  // The archive size peaks for less than a minute, from a new base snapshot until the oldest one is deleted.
   archive: { title: "Archive, MiB", tolerance: { share: 0.15, amount: 0 }, quantile: 0.99 },
-  // Other work on the machine only ever adds latency, so the quieter intervals stand for a period.
+  // Other work on the machine only adds latency, so a period is represented by its quieter intervals.
   latency: { title: "p99 between faults, ms", tolerance: { share: 0.5, amount: 0 }, quantile: 0.1 },
   rate: { title: "Requests per second" },
 } satisfies Record<string, Panel>;
 
-/** What the load prints for each interval. */
+/** The statistics that the load generator prints for each interval. */
 interface Report {
   readonly counts: Readonly<Record<string, number>>;
   readonly errors: Readonly<Record<string, number>>;
@@ -53,22 +53,22 @@ const soak: Soak = {
   async run(options) {
     const isShort = options.minutes < 30;
     const cluster = await SoakCluster.start({
-      folder: options.folder,
-      // A replacement needs a snapshot only after the leader has truncated its log.
+      directory: options.directory,
+      // A replacement needs a snapshot only after the leader has compacted its Raft log.
       flags: isShort ? ["--snapshot-count=1000", "--snapshot-catchup-entries=500"] : [],
       onFailure: options.fail,
     });
     options.onEnd(() => cluster.stop());
-    await findPlantedFaults(cluster);
+    await verifyChecker(cluster);
     await new MemberSoak(cluster, options, isShort ? 0.25 : 1).run();
   },
-  judged(fromMinute, toMinute) {
+  driftChecks(fromMinute, toMinute) {
     const [whole, firstHalf] = [
       { fromMinute, toMinute },
       { fromMinute, toMinute: toMinute / 2 },
     ];
     const { heap, buffers, rss, descriptors, threads, timers, store, wal, archive, latency } = panels;
-    // It moves between two levels that are 9 MiB apart, from one base snapshot to the next.
+    // The archiver's RSS alternates between two levels that are 9 MiB apart, from one base snapshot to the next.
     const archiverRss = { ...rss, tolerance: { share: 0, amount: 12 } };
     return [
       ...[heap, buffers, rss, descriptors, threads, timers].map((panel) => [panel, "m1", firstHalf] as const),
@@ -83,17 +83,20 @@ const soak: Soak = {
   },
 };
 
-/** It draws a history that is not linearizable as history.html, in the cluster's folder. */
+/** Starts the load generator. It visualizes a non-linearizable history as history.html in the cluster's directory. */
 async function startLoad(cluster: SoakCluster, timeoutMs: number, ...flags: string[]): Promise<Running> {
-  const connection = [`-endpoints=${cluster.clientUrls}`, `-certificates=${cluster.certificates.folder}`];
+  const connection = [`-endpoints=${cluster.clientUrls}`, `-certificates=${cluster.certificates.directory}`];
   return new Running([await toolPath("soak-load"), ...connection, `-password=${password}`, ...flags], {
     timeoutMs,
-    cwd: cluster.folder,
+    cwd: cluster.directory,
   });
 }
 
-/** The stale reads are real: they are serializable reads from a partitioned member, recorded as linearizable. */
-async function findPlantedFaults(cluster: SoakCluster): Promise<void> {
+/**
+ * Verifies that the checker detects injected faults. The stale reads are serializable reads from a partitioned member,
+ * recorded as linearizable.
+ */
+async function verifyChecker(cluster: SoakCluster): Promise<void> {
   const planted = { "stale-read": /linearization: Failure/, "watch-gap": /watch: Failure: broke Reliable/ };
   for (const [fault, verdict] of Object.entries(planted)) {
     const load = await startLoad(cluster, 120_000, `-plant=${fault}`);
@@ -111,21 +114,21 @@ class MemberSoak {
   readonly #recording: Recording;
   readonly #minutesPerFault: number;
   readonly #archive: string;
-  /** Of successful requests, checked events and rounds, and faults. */
+  /** The numbers of successful requests, checked events and rounds, and faults. */
   readonly #counts = new Map<string, number>();
   /** The minute at which the last fault was over, or infinity during a fault. */
-  #calmSince = 0;
+  #faultFreeSince = 0;
 
   constructor(cluster: SoakCluster, options: SoakOptions, minutesPerFault: number) {
     this.#cluster = cluster;
     this.#options = options;
     this.#recording = options.startRecording();
     this.#minutesPerFault = minutesPerFault;
-    this.#archive = join(options.folder, "data", "archive");
+    this.#archive = join(options.directory, "data", "archive");
   }
 
   async run(): Promise<void> {
-    const { minutes, folder, fail } = this.#options;
+    const { minutes, directory, fail } = this.#options;
     const timeoutMs = (minutes + 30) * 60_000;
     const settings = ["--window=10m", "--base-interval=10m", `--listen=${new URL(archiverUrl).host}`];
     const archiver = new Running(this.#archiveCommand("run", ...settings), {
@@ -134,7 +137,9 @@ class MemberSoak {
     });
     const load = await startLoad(this.#cluster, timeoutMs);
     for (const [name, running] of Object.entries({ archiver, load })) {
-      this.#options.onEnd(() => writeFileSync(join(folder, `${name}.log`), running.stdout + running.stderr));
+      this.#options.onEnd(() =>
+        writeFileSync(join(directory, `${name}.log`), running.stdout + running.stderr),
+      );
       void running.finished.then(({ code, stderr }) => {
         if (code !== 0) fail(new Error(`the ${name} exited with ${code}: ${stderr.slice(-2_000)}`));
       });
@@ -146,7 +151,7 @@ class MemberSoak {
 
     await this.#injectFaults();
     // The last report covers more than one interval.
-    this.#calmSince = Number.POSITIVE_INFINITY;
+    this.#faultFreeSince = Number.POSITIVE_INFINITY;
     load.child.stdin.end();
     await load.finished;
     console.log([...this.#counts].map(([name, count]) => `${name} ${count}`).join(", "));
@@ -169,7 +174,7 @@ class MemberSoak {
       const dueMinute = Math.min((i + 1) * this.#minutesPerFault, minutes);
       await sleep(Math.max(dueMinute - this.#recording.minute, 0) * 60_000);
       if (Math.max(dueMinute, this.#recording.minute) >= minutes) return;
-      this.#calmSince = Number.POSITIVE_INFINITY;
+      this.#faultFreeSince = Number.POSITIVE_INFINITY;
       if (dueMinute >= heapSampledAt + minutes / heapSamples) {
         heapSampledAt = dueMinute;
         await this.#recordHeaps();
@@ -185,11 +190,11 @@ class MemberSoak {
       await fault.run(this.#cluster, member);
       await this.#cluster.healthy();
       this.#count(fault.name, 1);
-      this.#calmSince = this.#recording.minute;
+      this.#faultFreeSince = this.#recording.minute;
     }
   }
 
-  /** It forces a full garbage collection, and is therefore rare. */
+  /** Measuring the live heap forces a full GC, so it is done rarely. */
   async #recordHeaps(): Promise<void> {
     for (const { name, link } of this.#cluster.members) {
       this.#recording.addLiveMemory(name, await liveMemory(inspectorPort, link.address));
@@ -200,12 +205,12 @@ class MemberSoak {
   #recordLoad({ counts, errors, p99Ms }: Report): void {
     for (const [name, count] of Object.entries(counts)) this.#count(name, count);
     // Requests that were sent during a fault can time out in the next interval.
-    const isCalm = this.#recording.minute - this.#calmSince > (2 * reportSeconds) / 60;
+    const isFaultFree = this.#recording.minute - this.#faultFreeSince > (2 * reportSeconds) / 60;
     const errorCount = Object.values(errors).reduce((sum, count) => sum + count, 0);
-    this.#count(isCalm ? "errors between faults" : "errors during faults", errorCount);
-    if (isCalm && errorCount > 0) console.log(`     errors between faults: ${JSON.stringify(errors)}`);
+    this.#count(isFaultFree ? "errors between faults" : "errors during faults", errorCount);
+    if (isFaultFree && errorCount > 0) console.log(`     errors between faults: ${JSON.stringify(errors)}`);
     for (const name of ["read", "write"]) {
-      if (isCalm) this.#recording.add(panels.latency, name, p99Ms[name]);
+      if (isFaultFree) this.#recording.add(panels.latency, name, p99Ms[name]);
       this.#recording.add(panels.rate, name, (counts[name] ?? 0) / reportSeconds);
     }
   }
@@ -241,17 +246,17 @@ class MemberSoak {
 
   async #checkMembers(): Promise<void> {
     const { members } = this.#cluster;
-    const ask = (...args: string[]) => this.#cluster.etcdctl(members, args);
-    const { revision } = JSON.parse(await ask("get", "/registry/fence", "-w", "json")).header;
+    const runEtcdctl = (...args: string[]) => this.#cluster.etcdctl(members, args);
+    const { revision } = JSON.parse(await runEtcdctl("get", "/registry/fence", "-w", "json")).header;
     await this.#cluster.healthy();
     const hashes: { HashKV: { hash: number } }[] = JSON.parse(
-      await ask("endpoint", "hashkv", `--rev=${revision}`, "-w", "json"),
+      await runEtcdctl("endpoint", "hashkv", `--rev=${revision}`, "-w", "json"),
     );
     assert.deepEqual([hashes.length, new Set(hashes.map(({ HashKV }) => HashKV.hash)).size], [3, 1]);
-    assert.equal(await ask("alarm", "list"), "");
+    assert.equal(await runEtcdctl("alarm", "list"), "");
     for (const member of members) {
       await this.#cluster.kill(member);
-      const log = readFileSync(join(this.#options.folder, `${member.name}.log`), "utf8");
+      const log = readFileSync(join(this.#options.directory, `${member.name}.log`), "utf8");
       assert.deepEqual(log.match(/^.*(?:"level":"(?:error|fatal|panic)"|\(node:\d+\) ).*$/gm) ?? [], []);
     }
     console.log("ok   the members have equal hashes, no alarm, and no error in their logs");

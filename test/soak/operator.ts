@@ -38,21 +38,21 @@ interface Slot {
   deletedUid: string | undefined;
 }
 
-type Change = (bed: OperatorHarness, slot: Slot, step: number) => Promise<unknown>;
+type Change = (harness: OperatorHarness, slot: Slot, step: number) => Promise<unknown>;
 
-/** Each cluster goes through these in order, from a start of its own, so that the mix is always the same. */
+/** Each cluster cycles through these changes from a different offset, so that the overall mix stays constant. */
 const changes: readonly Change[] = [
-  (bed, slot) => applySpec(bed, Object.assign(slot, { replicas: 5 })),
-  (bed, slot) => applySpec(bed, Object.assign(slot, { replicas: 3 })),
-  (bed, slot, step) => applySpec(bed, Object.assign(slot, { revision: String(step) })),
-  (bed, slot) => deleteOne(bed, slot, "pod"),
+  (harness, slot) => applySpec(harness, Object.assign(slot, { replicas: 5 })),
+  (harness, slot) => applySpec(harness, Object.assign(slot, { replicas: 3 })),
+  (harness, slot, step) => applySpec(harness, Object.assign(slot, { revision: String(step) })),
+  (harness, slot) => deleteOne(harness, slot, "pod"),
   // This replaces the member.
-  (bed, slot) => deleteOne(bed, slot, "member"),
-  async (bed, slot, step) => {
-    await bed.client.request({ method: "DELETE", path: pathOf("cluster", slot.name) });
-    await deleteQuarantined(bed);
+  (harness, slot) => deleteOne(harness, slot, "member"),
+  async (harness, slot, step) => {
+    await harness.client.request({ method: "DELETE", path: pathOf("cluster", slot.name) });
+    await deleteQuarantined(harness);
     slot.name = `again-${step}`;
-    await bed.createCluster(slot.name, specOf(slot));
+    await harness.createCluster(slot.name, specOf(slot));
   },
 ];
 
@@ -61,11 +61,11 @@ const soak: Soak = {
   minutes: { short: 1, full: 30 },
   warmUpMinutes: 6,
   tools: ["etcd", "kube-apiserver"],
-  async run({ minutes, folder, startRecording, fail, onEnd }) {
+  async run({ minutes, directory, startRecording, fail, onEnd }) {
     execFileSync("ip", ["link", "set", "lo", "up"]);
-    const bed = await startOperatorHarness([`--inspect=127.0.0.1:${inspectorPort}`]);
-    onEnd(() => bed.stop());
-    onEnd(() => copyFileSync(bed.logFile, join(folder, "operator.log")));
+    const harness = await startOperatorHarness([`--inspect=127.0.0.1:${inspectorPort}`]);
+    onEnd(() => harness.stop());
+    onEnd(() => copyFileSync(harness.logFile, join(directory, "operator.log")));
     const slots = Array.from(
       { length: minutes < 10 ? changes.length : 50 },
       (_, i): Slot => ({
@@ -78,38 +78,38 @@ const soak: Soak = {
     // Clusters form in parallel, so the first of 50 would converge only when all do.
     for (let first = 0; first < slots.length; first += 10) {
       const group = slots.slice(first, first + 10);
-      for (const slot of group) await bed.createCluster(slot.name, specOf(slot));
-      for (const slot of group) await convergence(bed, slot);
+      for (const slot of group) await harness.createCluster(slot.name, specOf(slot));
+      for (const slot of group) await untilConverged(harness, slot);
     }
 
     const recording = startRecording();
     let step = 0;
-    const sampling = setInterval(() => record(bed, recording, step).catch(fail), sampleIntervalMs);
+    const sampling = setInterval(() => record(harness, recording, step).catch(fail), sampleIntervalMs);
     onEnd(() => clearInterval(sampling));
     for (; recording.minute < minutes; step++) {
       const due = sleep(changeIntervalMs);
       const index = step % slots.length;
       const slot = must(slots[index], "the index is in range");
-      await convergence(bed, slot);
+      await untilConverged(harness, slot);
       const change = changes[(index + Math.floor(step / slots.length)) % changes.length];
-      await must(change, "the index is in range")(bed, slot, step);
+      await must(change, "the index is in range")(harness, slot, step);
       await due;
     }
-    for (const slot of slots) await convergence(bed, slot);
-    await deleteQuarantined(bed);
+    for (const slot of slots) await untilConverged(harness, slot);
+    await deleteQuarantined(harness);
     const memberCount = slots.reduce((sum, { replicas }) => sum + replicas, 0);
     for (const kind of ["pod", "member", "pvc"] as const) {
       await eventually(
         `only the current members have a ${kind}`,
-        async () => (await list(bed, kind)).length === memberCount,
+        async () => (await list(harness, kind)).length === memberCount,
       );
     }
-    assert.ok(bed.operator.isRunning(), bed.operator.tail());
+    assert.ok(harness.operator.isRunning(), harness.operator.tail());
     console.log(
       `ok   ${slots.length} clusters converged after each of ${step} changes, and nothing was left behind`,
     );
   },
-  judged(fromMinute, toMinute) {
+  driftChecks(fromMinute, toMinute) {
     const { heap, buffers, rss, descriptors, threads, timers, requests, samples } = panels;
     return [heap, buffers, rss, descriptors, threads, timers, requests, samples].map(
       (panel) => [panel, "operator", { fromMinute, toMinute }] as const,
@@ -123,19 +123,19 @@ function pathOf(kind: Kind, name: string): string {
   return `${resourcePath(kinds[kind], { namespace })}/${name}`;
 }
 
-async function list(bed: OperatorHarness, kind: Kind, slot?: Slot): Promise<readonly KubeObject[]> {
+async function list(harness: OperatorHarness, kind: Kind, slot?: Slot): Promise<readonly KubeObject[]> {
   const query = slot === undefined ? {} : { labelSelector: `etcdlike.io/cluster=${slot.name}` };
   const path = resourcePath(kinds[kind], { namespace });
-  return ((await bed.client.request({ method: "GET", path, query })) as { items: KubeObject[] }).items;
+  return ((await harness.client.request({ method: "GET", path, query })) as { items: KubeObject[] }).items;
 }
 
 function specOf({ replicas, revision }: Slot): object {
   return { replicas, storage: { reclaimPolicy: "Delete" }, template: { annotations: { revision } } };
 }
 
-function applySpec(bed: OperatorHarness, slot: Slot): Promise<unknown> {
+function applySpec(harness: OperatorHarness, slot: Slot): Promise<unknown> {
   const path = pathOf("cluster", slot.name);
-  return bed.client.request({
+  return harness.client.request({
     method: "PATCH",
     path,
     contentType: patchTypes.merge,
@@ -143,16 +143,20 @@ function applySpec(bed: OperatorHarness, slot: Slot): Promise<unknown> {
   });
 }
 
-async function deleteOne(bed: OperatorHarness, slot: Slot, kind: "pod" | "member"): Promise<void> {
-  const { metadata } = must((await list(bed, "pod", slot))[0], "the cluster has Pods");
+async function deleteOne(harness: OperatorHarness, slot: Slot, kind: "pod" | "member"): Promise<void> {
+  const { metadata } = must((await list(harness, "pod", slot))[0], "the cluster has Pods");
   slot.deletedUid = metadata.uid;
-  await bed.client.request({ method: "DELETE", path: pathOf(kind, metadata.name) });
+  await harness.client.request({ method: "DELETE", path: pathOf(kind, metadata.name) });
 }
 
 /** The PVC of a replaced member stays until its user deletes it. */
-function deleteQuarantined(bed: OperatorHarness): Promise<unknown> {
+function deleteQuarantined(harness: OperatorHarness): Promise<unknown> {
   const path = resourcePath(kinds.pvc, { namespace });
-  return bed.client.request({ method: "DELETE", path, query: { labelSelector: "etcdlike.io/quarantined" } });
+  return harness.client.request({
+    method: "DELETE",
+    path,
+    query: { labelSelector: "etcdlike.io/quarantined" },
+  });
 }
 
 type Cluster = KubeObject & {
@@ -163,15 +167,16 @@ type Cluster = KubeObject & {
 };
 
 /** Resolves when the cluster is Ready, and its Pods show the last change. */
-async function convergence(bed: OperatorHarness, slot: Slot): Promise<void> {
+async function untilConverged(harness: OperatorHarness, slot: Slot): Promise<void> {
   const hasConverged = async (): Promise<boolean> => {
-    const { metadata, status } = (await bed.client.request({
+    const { metadata, status } = (await harness.client.request({
       method: "GET",
       path: pathOf("cluster", slot.name),
     })) as Cluster;
-    const is = (type: string) => status?.conditions?.find((one) => one.type === type)?.status === "True";
+    const is = (type: string) =>
+      status?.conditions?.find((condition) => condition.type === type)?.status === "True";
     if (status?.observedGeneration !== metadata.generation || !is("Ready") || is("Progressing")) return false;
-    const pods = (await list(bed, "pod", slot)).map((pod) => pod.metadata);
+    const pods = (await list(harness, "pod", slot)).map((pod) => pod.metadata);
     const isCurrent = ({ uid, annotations }: KubeObject["metadata"]) =>
       uid !== slot.deletedUid && annotations?.["revision"] === slot.revision;
     return pods.length === slot.replicas && pods.every(isCurrent);

@@ -9,7 +9,7 @@ const headingHeight = 34;
 const colours = ["#0072b2", "#e69f00", "#009e73", "#cc79a7", "#d55e00", "#56b4e9", "#555555"];
 const pointsMax = 120;
 
-export function pictureOf(heading: string, lines: readonly Line[], minutes: number): string {
+export function svgOf(heading: string, lines: readonly Line[], minutes: number): string {
   const panels = [...Map.groupBy(lines, (line) => line.panel)];
   const names = [...new Set(lines.map((line) => line.name))];
   const colourOf = ({ name }: Line) => colours[names.indexOf(name) % colours.length] ?? "black";
@@ -30,7 +30,7 @@ export function pictureOf(heading: string, lines: readonly Line[], minutes: numb
 }
 
 function chartOf(title: string, lines: readonly Line[], minutes: number, colourOf: (line: Line) => string) {
-  const drawn = lines.map((line) => ({ line, points: thinned(line.points, minutes) }));
+  const drawn = lines.map((line) => ({ line, points: downsampled(line.points, minutes) }));
   const top = roundedUp(Math.max(...drawn.flatMap(({ points }) => points.map(([, value]) => value))));
   const xOf = (minute: number) => (Math.min(minute / minutes, 1) * plot.width).toFixed(1);
   const yOf = (value: number) => ((1 - value / top) * plot.height).toFixed(1);
@@ -53,8 +53,8 @@ function chartOf(title: string, lines: readonly Line[], minutes: number, colourO
   ].join("\n");
 }
 
-/** The median sample of each slice of time. */
-function thinned(points: readonly Point[], minutes: number): Point[] {
+/** Downsamples the points to the median of each time interval. */
+function downsampled(points: readonly Point[], minutes: number): Point[] {
   const slices = Map.groupBy(points, ([minute]) => Math.floor((minute / minutes) * pointsMax));
   return [...slices.values()].flatMap((slice) => {
     const middle = Math.floor(slice.length / 2);

@@ -1,8 +1,8 @@
-// What a soak test reads from a running process.
+// Reads the metrics and resource usage of a running process.
 import { readdir, readFile, stat } from "node:fs/promises";
 import { join } from "node:path";
 
-/** Returns the sum of the samples whose line starts with the text, such as a metric's name. It is 0 without any. */
+/** Returns the sum of the samples whose line starts with the given text, such as a metric's name, or 0 if none does. */
 export type Metrics = (start: string) => number;
 
 /** Resolves to undefined if the process does not respond. */
@@ -20,11 +20,11 @@ export async function metricsOf(url: string): Promise<Metrics | undefined> {
 }
 
 export interface Resources {
-  /** Without mapped files, whose pages are page cache that the kernel reclaims. */
+  /** Anonymous RSS. It excludes mapped files, whose pages are page cache that the kernel reclaims. */
   readonly anonymousMib: number;
   readonly descriptors: number;
   readonly threads: number;
-  /** Since the process started. */
+  /** The CPU time since the process started. */
   readonly cpuMs: number;
 }
 
@@ -46,12 +46,12 @@ export async function resourcesOf(pid: number): Promise<Resources | undefined> {
   }
 }
 
-/** The disk space of the files below a folder whose path is chosen. Files may vanish meanwhile. */
-export async function diskMibOf(folder: string, isChosen: (path: string) => boolean = () => true) {
-  const paths = await readdir(folder, { recursive: true }).catch(() => []);
+/** Returns the disk usage of the matching files below a directory. Files may be deleted while it runs. */
+export async function diskMibOf(directory: string, isChosen: (path: string) => boolean = () => true) {
+  const paths = await readdir(directory, { recursive: true }).catch(() => []);
   let blocks = 0;
   for (const path of paths.filter(isChosen)) {
-    blocks += (await stat(join(folder, path)).catch(() => undefined))?.blocks ?? 0;
+    blocks += (await stat(join(directory, path)).catch(() => undefined))?.blocks ?? 0;
   }
   return blocks / 2048;
 }

@@ -1,5 +1,5 @@
-// Runs a soak test as a program that takes `--minutes N`. It needs root. A run leaves its logs, its samples and a picture
-// of them in a folder, which it prints.
+// Runs a soak test as a program that takes `--minutes N`. It needs root. A run writes its logs, its samples and a chart
+// of them to a directory, and prints the path.
 import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
@@ -8,36 +8,36 @@ import { exitProcess } from "../../node/lib/exit-process.ts";
 import { isFull } from "../../node/lib/testing/mode.ts";
 import { isOutside, runInside } from "../tools/network.ts";
 import { toolPath } from "../tools/toolchain.ts";
-import { pictureOf } from "./picture.ts";
+import { svgOf } from "./picture.ts";
 import { type Panel, type Period, Recording } from "./series.ts";
 
 export interface SoakOptions {
   readonly minutes: number;
-  /** For logs and results. Its subfolder `data` is removed after a run that passed. */
-  readonly folder: string;
+  /** The directory for logs and results. Its subdirectory `data` is removed after a run that passed. */
+  readonly directory: string;
   /** The run's minutes count from this call. */
   readonly startRecording: () => Recording;
-  /** Ends the run from outside of its promise. */
+  /** Fails the run from a callback or a background task. */
   readonly fail: (error: unknown) => void;
   /** Registers cleanup, which runs in reverse order, also after a failure. */
   readonly onEnd: (cleanUp: () => unknown) => void;
 }
 
 export interface Soak {
-  /** For the picture. */
+  /** The heading of the chart. */
   readonly heading: string;
   readonly minutes: { readonly short: number; readonly full: number };
-  /** Drift is judged after this time, and only in a run that is at least five times as long. */
+  /** Drift is checked after this time, and only in a run that is at least 5 times as long. */
   readonly warmUpMinutes: number;
-  /** Built before the run enters its network namespace. */
+  /** The tools to build before the run enters its network namespace. */
   readonly tools: readonly string[];
   /** Rejects if a guarantee was broken. */
   run(options: SoakOptions): Promise<void>;
-  /** The lines that must not drift. */
-  judged(fromMinute: number, toMinute: number): readonly (readonly [Panel, line: string, Period])[];
+  /** Returns the time series that must not drift. */
+  driftChecks(fromMinute: number, toMinute: number): readonly (readonly [Panel, line: string, Period])[];
 }
 
-/** Ends the process, with 0 if the test has passed. */
+/** Runs the soak test and exits the process, with code 0 if the test passed. */
 export async function runSoak(soak: Soak): Promise<never> {
   const { values } = parseArgs({ options: { minutes: { type: "string" } } });
   const minutes = Number(values.minutes ?? soak.minutes[isFull ? "full" : "short"]);
@@ -48,12 +48,12 @@ export async function runSoak(soak: Soak): Promise<never> {
   for (const tool of soak.tools) await toolPath(tool);
   if (isOutside) await runInside({ namespaces: ["net"] });
 
-  const folder = mkdtempSync(join(tmpdir(), "soak-"));
-  console.log(`${minutes} minutes, results in ${folder}`);
+  const directory = mkdtempSync(join(tmpdir(), "soak-"));
+  console.log(`${minutes} minutes, results in ${directory}`);
   let recording = new Recording();
   const save = (): void => {
-    writeFileSync(join(folder, "samples.json"), JSON.stringify(recording.lines));
-    writeFileSync(join(folder, "soak.svg"), pictureOf(soak.heading, recording.lines, minutes));
+    writeFileSync(join(directory, "samples.json"), JSON.stringify(recording.lines));
+    writeFileSync(join(directory, "soak.svg"), svgOf(soak.heading, recording.lines, minutes));
   };
   const saving = setInterval(save, 60_000);
   const cleanUps: (() => unknown)[] = [];
@@ -68,17 +68,17 @@ export async function runSoak(soak: Soak): Promise<never> {
       return recording;
     };
     const onEnd = (cleanUp: () => unknown) => cleanUps.unshift(cleanUp);
-    soak.run({ minutes, folder, startRecording, fail, onEnd }).then(() => resolve(true), fail);
+    soak.run({ minutes, directory, startRecording, fail, onEnd }).then(() => resolve(true), fail);
   });
   clearInterval(saving);
   save();
   for (const cleanUp of cleanUps) await cleanUp();
 
   const isLongEnough = minutes >= 5 * soak.warmUpMinutes;
-  for (const judged of isLongEnough ? soak.judged(soak.warmUpMinutes, minutes) : []) {
-    if (!recording.judge(...judged)) hasPassed = false;
+  for (const driftChecks of isLongEnough ? soak.driftChecks(soak.warmUpMinutes, minutes) : []) {
+    if (!recording.checkDrift(...driftChecks)) hasPassed = false;
   }
-  if (hasPassed) rmSync(join(folder, "data"), { recursive: true, force: true });
+  if (hasPassed) rmSync(join(directory, "data"), { recursive: true, force: true });
   console.log(
     `${hasPassed ? "passed" : "failed"}${isLongEnough ? "" : "; the run was too short to judge drift"}`,
   );

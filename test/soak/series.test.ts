@@ -13,12 +13,12 @@ test("steady growth is drift, even under a sawtooth that is larger than the grow
   assert.ok(!isFlat((minute) => 40 + 0.2 * minute + 4 * (minute % 5)));
 });
 
-test("a sawtooth, a spike and growth before the period are no drift", () => {
+test("a sawtooth, a spike, and growth before the checked period do not count as drift", () => {
   assert.ok(isFlat((minute) => 40 + 4 * (minute % 5)));
   assert.ok(isFlat((minute) => (minute === 55 ? 400 : 40)));
   assert.ok(isFlat((minute) => Math.min(minute, 15) * 3));
 });
 
-test("a line whose samples end early is not reported as flat", () => {
+test("a series whose samples end early is not reported as flat", () => {
   assert.ok(!isFlat(() => 40, 40));
 });

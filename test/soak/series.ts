@@ -1,18 +1,21 @@
-// The measurements of a soak test over time, and the decision whether they drift.
+// Records the time series of a soak test, and decides whether they drift.
 import type { LiveMemory } from "../e2e/support/live-memory.ts";
 import type { Resources } from "./process.ts";
 
-/** One quantity, with one line for each process. */
+/** A chart of one measured quantity, with one line for each process. */
 export interface Panel {
-  /** With its unit. */
+  /** The title includes the unit. */
   readonly title: string;
-  /** The growth that counts as noise: a share of the early level plus an amount. Without it, the panel is only drawn. */
+  /**
+   * The growth that counts as noise: a fraction of the early level plus an absolute amount. If unset, the panel is
+   * drawn but not checked.
+   */
   readonly tolerance?: { readonly share: number; readonly amount: number };
-  /** The quantile of the samples that stands for a period; the median by default. */
+  /** The quantile of the samples that represents a period. The default is the median. */
   readonly quantile?: number;
 }
 
-/** The quantities of any process. */
+/** The quantities that are measured for every process. */
 export const processPanels = {
   heap: { title: "Live heap without code, MiB", tolerance: { share: 0.05, amount: 0 } },
   // V8 keeps optimizing rarely used functions for most of an hour.
@@ -92,7 +95,7 @@ export class Recording {
    * Prints a verdict, and returns true if the line is flat. A line that was never recorded is not. `panel` may be a copy
    * with another tolerance.
    */
-  judge(panel: Panel, name: string, period: Period): boolean {
+  checkDrift(panel: Panel, name: string, period: Period): boolean {
     const points =
       this.lines.find((one) => one.panel.title === panel.title && one.name === name)?.points ?? [];
     const { early, late, isFlat } = driftOf({ panel, name, points }, period);

@@ -1,4 +1,4 @@
-// Runs single tests of one of etcd's suites, each with a network, processes and a working directory of its own.
+// Runs individual tests of an etcd suite, each with a separate network namespace, PID namespace and working directory.
 import { execFileSync, spawn } from "node:child_process";
 import { once } from "node:events";
 import { mkdirSync, mkdtempSync, rmSync, symlinkSync } from "node:fs";
@@ -7,33 +7,39 @@ import { dirname, join } from "node:path";
 import { text } from "node:stream/consumers";
 import {
   buildEtcdSuite,
-  layOutPrograms,
-  patientWithSilence,
+  installPrograms,
+  longPeerReadTimeout,
   type SuiteRelease,
 } from "../tools/etcd-tests.ts";
 import { diesWithParent } from "../tools/network.ts";
 
 export type Outcome = "passed" | "failed" | "skipped" | "did not end";
 
-/** After it the test ends itself, and says where it was. One of those that are known to fail would wait for ever. */
+/**
+ * After this timeout, a test aborts and prints its stack traces. One of the known failures would otherwise hang
+ * forever.
+ */
 const limitsMs = { usual: 1_200_000, knownToFail: 180_000 };
 const graceMs = 10_000;
 
-/** Settings of the members in single tests. */
+/** Environment variables for the members of specific tests. */
 const settings: Readonly<Record<string, NodeJS.ProcessEnv>> = {
-  TestRecoverSnapshotBackend: patientWithSilence,
-  TestSnapDBDirSyncErrorRecovery: patientWithSilence,
+  TestRecoverSnapshotBackend: longPeerReadTimeout,
+  TestSnapDBDirSyncErrorRecovery: longPeerReadTimeout,
 };
 
-/** One test asks which of the machine's addresses leads to 8.8.8.8. It gets an answer, and nothing gets out. */
+/**
+ * One test looks up the local address that routes to 8.8.8.8. This route satisfies it, and no packet leaves the
+ * namespace.
+ */
 const network = [
   "ip link set lo up",
   "ip addr add 192.0.2.1/32 dev lo",
   "ip route add 8.8.8.8/32 dev lo src 192.0.2.1",
 ].join(" && ");
 
-/** Nothing outlives the shell, which is the first process of a process namespace. It ends by printing the CPU time. */
-const alone = [
+/** The shell is PID 1 of a new PID namespace, so no process outlives it. It prints the CPU time before it exits. */
+const isolationPrefix = [
   ...diesWithParent,
   ...["unshare", "--net", "--pid", "--fork", "--kill-child", "--mount-proc"],
   ...["sh", "-c", `${network} && "$0" "$@"; times`],
@@ -57,7 +63,7 @@ export class EtcdTests {
     const program = await buildEtcdSuite(name, release);
     const scratch = mkdtempSync(join(tmpdir(), `suite-${name}-`));
     mkdirSync(join(scratch, "bin"));
-    await layOutPrograms(join(scratch, "bin"), release);
+    await installPrograms(join(scratch, "bin"), release);
     return new EtcdTests(name, program, scratch);
   }
 
@@ -67,16 +73,16 @@ export class EtcdTests {
     { isKnownToFail, skipped }: { readonly isKnownToFail: boolean; readonly skipped: string },
   ): Promise<{ readonly outcome: Outcome; readonly output: string; readonly cpuSeconds: number }> {
     const limitMs = isKnownToFail ? limitsMs.knownToFail : limitsMs.usual;
-    const folder = mkdtempSync(join(this.scratch, "run-"));
-    // Tests find files by relative paths, and some leave data in the working directory, which others would start with.
-    const cwd = join(folder, "tests", this.name);
-    const temporary = join(folder, "tmp");
+    const directory = mkdtempSync(join(this.scratch, "run-"));
+    // Tests find files by relative paths, and some leave data in the working directory that would affect other tests.
+    const cwd = join(directory, "tests", this.name);
+    const temporary = join(directory, "tmp");
     for (const path of [cwd, temporary]) mkdirSync(path, { recursive: true });
     const tests = dirname(dirname(this.#program));
-    symlinkSync(join(tests, "fixtures"), join(folder, "tests", "fixtures"));
-    symlinkSync(join(dirname(tests), "etcd.conf.yml.sample"), join(folder, "etcd.conf.yml.sample"));
+    symlinkSync(join(tests, "fixtures"), join(directory, "tests", "fixtures"));
+    symlinkSync(join(dirname(tests), "etcd.conf.yml.sample"), join(directory, "etcd.conf.yml.sample"));
     const [command = "", ...args] = [
-      ...alone,
+      ...isolationPrefix,
       ...[this.#program, "-test.v", "-test.run", `^${test}$`, "-test.timeout", `${limitMs}ms`],
       ...["-test.skip", skipped, "-bin-dir", join(this.scratch, "bin")],
     ];
@@ -89,7 +95,7 @@ export class EtcdTests {
     });
     const output = Promise.all([text(child.stdout), text(child.stderr)]);
     await once(child, "close");
-    rmSync(folder, { recursive: true, force: true });
+    rmSync(directory, { recursive: true, force: true });
     const printed = (await output).join("");
     return { outcome: outcomeOf(test, printed), output: printed, cpuSeconds: cpuSecondsOf(printed) };
   }
@@ -108,7 +114,7 @@ function outcomeOf(test: string, output: string): Outcome {
     case "FAIL":
       return "failed";
     case "SKIP":
-      // Left are those that need another release of etcd, and those that nobody has written yet.
+      // The acceptable skips are tests that need another etcd release, and tests that upstream has not implemented.
       return output.includes("gofail-enable") ? "failed" : "skipped";
     default:
       return "did not end";

@@ -1,4 +1,4 @@
-// The tests that fail, from the table of the documentation, which is the only list of them.
+// Reads the known failures from the table in docs/compatibility.md, which is the only list of them.
 
 const heading = "## etcd's own tests\n";
 

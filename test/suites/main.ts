@@ -2,12 +2,12 @@
 //
 //   npm run test:suites -- [common | e2e | short] [--release 3.6|3.7] [--runs N] [--jobs N] [--keep FOLDER] [PART...]
 //
-// Runs the tests of one suite or both whose name contains one of the parts. Without parts, selection.ts says which run.
-// A test that fails has to stand in the table of docs/compatibility.md, and one that stands there must fail. The output
-// of a test that failed unexpectedly stays in FOLDER. `--jobs` says how many run at once.
+// Runs the tests of one or both suites whose name contains a PART. Without a PART, selection.ts chooses the tests. A
+// failing test must be listed in the table of docs/compatibility.md, and a listed test must fail. The output of an
+// unexpected failure is kept in FOLDER. `--jobs` sets how many tests run concurrently.
 //
-// It takes root: each test has a network and processes of its own, which end with it, since the suites' ports are fixed
-// and a test that fails leaves its members behind.
+// It needs root: each test runs in separate network and PID namespaces, because the suites' ports are fixed and a
+// failed test leaves its members running.
 import { mkdirSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { availableParallelism, tmpdir } from "node:os";
 import { join, resolve } from "node:path";
@@ -18,7 +18,7 @@ import { debianTool } from "../tools/debian.ts";
 import { type SuiteRelease, suiteReleases } from "../tools/etcd-tests.ts";
 import { EtcdTests, type Outcome } from "./etcd-tests.ts";
 import { exceptionsOf } from "./exceptions.ts";
-import { isAboutAuth, isInShortForm, needsIdleMachine, skippedSubtests } from "./selection.ts";
+import { isAuthTest, isInShortForm, needsIdleMachine, skippedSubtests } from "./selection.ts";
 
 const { values, positionals } = parseArgs({
   allowPositionals: true,
@@ -46,7 +46,7 @@ for (const name of choice === "common" || choice === "e2e" ? [choice] : (["commo
 }
 const wanted = suites.flatMap((suite) =>
   suite.names
-    .filter((name) => choice !== "short" || isAboutAuth(suite.name, name))
+    .filter((name) => choice !== "short" || isAuthTest(suite.name, name))
     .filter((name) =>
       parts.length > 0
         ? parts.some((part) => name.includes(part))
@@ -75,7 +75,7 @@ console.log(
 );
 exitProcess(failures.length === 0 && counts.ok > 0 ? 0 : 1);
 
-/** Runs one test after the other, as long as there are any. */
+/** Runs tests in sequence until the iterator is exhausted. */
 async function work(tests: Iterable<Test>): Promise<void> {
   for (const test of tests) await runOne(test);
 }
@@ -105,7 +105,7 @@ function isCounted(verdict: string): verdict is Counted {
   return verdict in counts;
 }
 
-/** Returns the count that the outcome belongs to, or what is wrong with it. */
+/** Returns the name of the counter for an expected outcome, or a description of the problem. */
 function verdictOf(name: string, outcome: Outcome): string {
   if (outcome === "skipped") return outcome;
   if (exceptions.has(name)) {

@@ -1,5 +1,5 @@
-// Says which of etcd's tests run in the short form, and how. The full form runs every test with every subtest, and also
-// checks that the tests which are known to fail still do.
+// Selects which of etcd's tests run in the short form, and how. The full form runs every test with every subtest,
+// and also checks that the known failures still fail.
 import type { SuiteRelease } from "../tools/etcd-tests.ts";
 
 /** The tests that 3.7 added, and those whose expectations depend on the version. */
@@ -19,8 +19,9 @@ export function isInShortForm(release: SuiteRelease, test: string): boolean {
 }
 
 /**
- * Many tests of `common` repeat on five clusters. The short form keeps one member without TLS and three members with
- * peer TLS, and only TestKVPut runs on all five. Returns a pattern for Go's `-test.skip`, which matches level by level.
+ * Many tests of `common` repeat on five cluster configurations. The short form keeps one member without TLS and three
+ * members with peer TLS, and only TestKVPut runs on all five. Returns a pattern for Go's `-test.skip`, which matches
+ * level by level.
  */
 export function skippedSubtests(test: string): string {
   if (test === "TestKVPut") return "";
@@ -33,13 +34,16 @@ export function needsIdleMachine(test: string): boolean {
   return /^TestWatchDelay/.test(test);
 }
 
-const aboutAuth = {
+const authTests = {
   common: /^Test(Alarm|Auth(?!JWTExpire)|Endpoint|DefragOnline|Role(Add_Error|Delete)|RootRole)/,
-  // Left out are two tests that start etcdctl hundreds of times.
+  // Two tests that start etcdctl hundreds of times are excluded.
   e2e: /V3Auth(?!CertCNWithWith|FromKeyPerm)|CVE_2021_28235/,
 };
 
-/** The argument `short` selects the fast half of `common`, which is mostly about authentication, and that part of `e2e`. */
-export function isAboutAuth(suite: keyof typeof aboutAuth, test: string): boolean {
-  return aboutAuth[suite].test(test);
+/**
+ * The argument `short` selects the fast half of `common`, which is mostly about authentication, and the auth tests of
+ * `e2e`.
+ */
+export function isAuthTest(suite: keyof typeof authTests, test: string): boolean {
+  return authTests[suite].test(test);
 }

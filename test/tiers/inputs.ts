@@ -5,30 +5,30 @@ import { existsSync, readFileSync } from "node:fs";
 import { dirname, join } from "node:path";
 import type { Suite } from "./table.ts";
 
-type Subject = Pick<Suite, "command" | "covers" | "needs">;
+type SuiteInputs = Pick<Suite, "command" | "covers" | "needs">;
 
 const alwaysCovered = ["package.json", "package-lock.json", "tsconfig.json", ".npmrc"];
 /** The pinned versions of the Go tools. */
 const goTools = "test/tools/go/";
-/** No product contains these files, so covering their folder does not cover them. */
+/** Unit tests are not shipped, so a suite that covers their directory does not depend on them. */
 const unitTest = /^(node|operator)\/.*(\.test\.ts$|\/testing\/.*\.ts$)/;
-/** A module that another imports, or a file in its own folder that it names, as in `join(import.meta.dirname, "x.ts")`. */
+/** Matches a relative import, or the name of a sibling file, as in `join(import.meta.dirname, "x.ts")`. */
 const reference = /"(\.{1,2}\/[^"]+|[\w-]+\.(?:ts|mjs|c|py))"/g;
 
 export class Checkout {
-  readonly #folder: string;
+  readonly #directory: string;
   /** Tracked and new files, without ignored ones. */
   readonly #files: ReadonlySet<string>;
   readonly #contents = new Map<string, Buffer>();
 
-  constructor(folder: string) {
-    this.#folder = folder;
+  constructor(directory: string) {
+    this.#directory = directory;
     const listed = this.#git("ls-files", "-z", "--cached", "--others", "--exclude-standard");
-    this.#files = new Set(listed.filter((file) => existsSync(join(folder, file))).sort());
+    this.#files = new Set(listed.filter((file) => existsSync(join(directory, file))).sort());
   }
 
-  /** The files that a suite covers or its command names, and all that these refer to. */
-  inputsOf(suite: Subject): ReadonlySet<string> {
+  /** Returns the files that a suite covers or that its command names, and all files that they reference transitively. */
+  inputsOf(suite: SuiteInputs): ReadonlySet<string> {
     const words = suite.command.split(" ");
     const inputs = new Set([...this.#files].filter((file) => covers(suite, file) || words.includes(file)));
     // The iteration also visits the files that it adds.
@@ -42,8 +42,8 @@ export class Checkout {
     return inputs;
   }
 
-  /** Changes with the suite's command and with each of its inputs. */
-  keyOf(suite: Subject): string {
+  /** Returns a cache key, which changes with the suite's command and with each of its inputs. */
+  keyOf(suite: SuiteInputs): string {
     const hash = createHash("sha256").update(suite.command);
     for (const file of [...this.inputsOf(suite)].sort()) {
       const content = this.#read(file);
@@ -53,7 +53,7 @@ export class Checkout {
   }
 
   /** The suites that are affected by what this branch and the working tree have changed since a commit. */
-  affectedSince<T extends Subject>(commit: string, suites: readonly T[]): T[] {
+  affectedSince<T extends SuiteInputs>(commit: string, suites: readonly T[]): T[] {
     const changed = [
       ...this.#git("diff", "-z", "--name-only", "--no-renames", "--merge-base", commit),
       ...this.#git("ls-files", "-z", "--others", "--exclude-standard"),
@@ -66,18 +66,18 @@ export class Checkout {
   }
 
   #read(file: string): Buffer {
-    const content = this.#contents.get(file) ?? readFileSync(join(this.#folder, file));
+    const content = this.#contents.get(file) ?? readFileSync(join(this.#directory, file));
     this.#contents.set(file, content);
     return content;
   }
 
   #git(...args: string[]): string[] {
-    const options = { cwd: this.#folder, encoding: "utf8", maxBuffer: 1 << 26 } as const;
+    const options = { cwd: this.#directory, encoding: "utf8", maxBuffer: 1 << 26 } as const;
     return execFileSync("git", args, options).split("\0").filter(Boolean);
   }
 }
 
-function covers(suite: Subject, file: string): boolean {
+function covers(suite: SuiteInputs, file: string): boolean {
   if (suite.covers.includes("") || alwaysCovered.includes(file)) return true;
   if (file.startsWith(goTools)) return suite.needs?.includes("Go") === true;
   return !unitTest.test(file) && suite.covers.some((start) => file.startsWith(start));

@@ -82,7 +82,7 @@ if (separator < argv.length) {
 } else {
   const hasPassed = await runSuites(chosen, {
     checkout,
-    folder: join(checkout, ".tmp", "results"),
+    directory: join(checkout, ".tmp", "results"),
     reusesResults: tier === "release" && named.length === 0 && !values.fresh,
     print: console.log,
   });

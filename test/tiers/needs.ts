@@ -1,4 +1,4 @@
-// Finds out before a long run whether this machine has what its suites need.
+// Checks before a long run that this machine has the suites' prerequisites.
 import { spawnSync } from "node:child_process";
 import { existsSync } from "node:fs";
 import type { Need, Suite } from "./table.ts";
@@ -16,7 +16,7 @@ const isMet: Readonly<Record<Need, () => boolean>> = {
   "cgroup v1": () => existsSync("/sys/fs/cgroup/memory/memory.limit_in_bytes"),
 };
 
-/** Returns one line for each need that is not met, with the suites that have it. */
+/** Returns one line for each missing prerequisite, with the suites that need it. */
 export function unmetNeedsOf(suites: readonly Suite[]): string[] {
   return [...new Set(suites.flatMap(({ needs = [] }) => needs))]
     .filter((need) => !isMet[need]())

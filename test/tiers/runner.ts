@@ -1,4 +1,5 @@
-// Runs suites one at a time, or two if both are light. It keeps the log and the result of each.
+// Runs suites one at a time, or two in parallel if both need only one core (`isLight`). It keeps each suite's log and
+// result.
 import { spawn } from "node:child_process";
 import { once } from "node:events";
 import { closeSync, existsSync, mkdirSync, openSync, readFileSync, rmSync, writeFileSync } from "node:fs";
@@ -8,11 +9,11 @@ import { Checkout } from "./inputs.ts";
 import type { Suite } from "./table.ts";
 
 export interface RunOptions {
-  /** The folder with package.json. */
+  /** The directory with package.json. */
   readonly checkout: string;
-  /** The folder for logs and results. */
-  readonly folder: string;
-  /** True if a suite does not run again while it has a result for its inputs. */
+  /** The directory for logs and results. */
+  readonly directory: string;
+  /** True to skip a suite that has a cached result for its current inputs. */
   readonly reusesResults: boolean;
   readonly print: (line: string) => void;
 }
@@ -30,22 +31,22 @@ const failureLinesMax = 60;
 /** main.ts sets the variable after this module was loaded. */
 const isFull = (): boolean => process.env[modeVariable] === "full";
 
-/** Ends a suite that hangs. It leaves time to build the suite's tools. */
+/** Returns the timeout after which a suite counts as hung. It includes time to build the suite's tools. */
 export function limitMinutesOf({ minutes }: Suite): number {
   return Math.ceil(30 + minutes * (isFull() ? 30 : 3));
 }
 
-/** Resolves to true if all suites have passed. Its last line is "N passed, N failed". */
+/** Resolves to true if all suites have passed. The last line that it prints is "N passed, N failed". */
 export async function runSuites(suites: readonly Suite[], options: RunOptions): Promise<boolean> {
-  const { checkout, folder, reusesResults, print } = options;
-  mkdirSync(folder, { recursive: true });
+  const { checkout, directory, reusesResults, print } = options;
+  mkdirSync(directory, { recursive: true });
   const startedMs = performance.now();
   const summaries: string[] = [];
   let failedCount = 0;
   let reusedCount = 0;
-  const settle = async (suite: Suite): Promise<void> => {
+  const runOrReuse = async (suite: Suite): Promise<void> => {
     const key = new Checkout(checkout).keyOf(suite);
-    const base = join(folder, `${suite.name}-${isFull() ? "full-" : ""}${key}`);
+    const base = join(directory, `${suite.name}-${isFull() ? "full-" : ""}${key}`);
     const [resultFile, logFile] = [`${base}.json`, `${base}.log`];
     const isReused = reusesResults && existsSync(resultFile);
     if (isReused) reusedCount++;
@@ -70,12 +71,12 @@ export async function runSuites(suites: readonly Suite[], options: RunOptions): 
     summaries.push(...report.slice(0, 4).map((line) => line.slice(0, 200)), `        log: ${logFile}`);
   };
   const waiting = [...suites];
-  const settleLightOnes = async (): Promise<void> => {
-    while (waiting[0]?.isLight) await settle(waiting.shift() as Suite);
+  const runLightSuites = async (): Promise<void> => {
+    while (waiting[0]?.isLight) await runOrReuse(waiting.shift() as Suite);
   };
   while (waiting.length > 0) {
-    if (waiting[0]?.isLight) await Promise.all([settleLightOnes(), settleLightOnes()]);
-    else await settle(waiting.shift() as Suite);
+    if (waiting[0]?.isLight) await Promise.all([runLightSuites(), runLightSuites()]);
+    else await runOrReuse(waiting.shift() as Suite);
   }
   // A CI service may keep only the end of the output.
   for (const line of summaries) print(line);
@@ -89,7 +90,7 @@ export async function runSuites(suites: readonly Suite[], options: RunOptions): 
 export async function runDirectly(suite: Suite, args: readonly string[], checkout: string): Promise<number> {
   const [program = "", ...words] = suite.command.split(" ");
   const all = [...words, ...(program === "npm" ? ["--"] : []), ...args];
-  const [code] = await once(spawn(program, all, { ...placeOf(checkout), stdio: "inherit" }), "exit");
+  const [code] = await once(spawn(program, all, { ...spawnOptionsOf(checkout), stdio: "inherit" }), "exit");
   return code ?? 1;
 }
 
@@ -99,11 +100,11 @@ async function run(suite: Suite, logFile: string, { checkout, print }: RunOption
   const log = openSync(logFile, "w");
   const limitMinutes = limitMinutesOf(suite);
   const child = spawn("timeout", ["--kill-after=30", `${limitMinutes}m`, ...suite.command.split(" ")], {
-    ...placeOf(checkout),
+    ...spawnOptionsOf(checkout),
     stdio: ["ignore", log, log],
   });
   closeSync(log);
-  // `timeout` has a process group of its own, which Ctrl-C does not reach. An interrupted suite gets no result.
+  // `timeout` runs in a separate process group, which Ctrl-C does not reach. An interrupted suite gets no result.
   const stop = () => child.kill("SIGTERM");
   const interrupt = () => process.exit(130);
   process.once("SIGINT", interrupt).once("SIGTERM", interrupt).once("exit", stop);
@@ -117,7 +118,7 @@ async function run(suite: Suite, logFile: string, { checkout, print }: RunOption
   };
 }
 
-function placeOf(checkout: string) {
+function spawnOptionsOf(checkout: string) {
   const path = `${join(checkout, "node_modules", ".bin")}${delimiter}${process.env["PATH"]}`;
   return { cwd: checkout, env: { ...process.env, PATH: path } };
 }

@@ -1,29 +1,32 @@
 // Every suite of the project. `.ci/run`, `npm run test:release`, the nightly workflow, `--changed`, the keys of cached
 // results and docs/reference/test-suites.md all come from this table.
 
-/** Each tier also runs the suites of the tiers before it. The nightly tier runs their full forms. */
+/** Each tier also runs the suites of the tiers before it. The nightly tier runs them in the full form. */
 export const tiers = ["gate", "release", "nightly"] as const;
 export type Tier = (typeof tiers)[number];
 
-/** What a suite cannot install or build by itself. Root is also needed for apt-get. */
+/** A prerequisite that a suite cannot install or build by itself. Root is also needed for apt-get. */
 export type Need = "Go" | "Rust" | "root" | "cgroup v1" | "micromamba" | "Chromium";
 
 export interface Suite {
   readonly name: string;
-  /** The first tier that runs it. */
+  /** The first tier that runs the suite. */
   readonly tier: Tier;
-  /** One sentence, for the manual. */
+  /** One sentence that says what the suite checks, for the manual. */
   readonly checks: string;
-  /** Words separated by spaces. It runs in the checkout, with `node_modules/.bin` on the PATH. */
+  /** The command line, which is split at spaces. It runs in the checkout, with `node_modules/.bin` on the PATH. */
   readonly command: string;
-  /** Its share of the tier's time on 2 cores with its tools built, in the short form. */
+  /** The suite's time budget in the short form, on 2 cores with its tools already built. */
   readonly minutes: number;
-  /** Beginnings of the paths that can change its result, beside those that inputs.ts adds. "" is every file. */
+  /**
+   * Prefixes of the paths that can change the suite's result, in addition to those that inputs.ts adds. "" matches
+   * every file.
+   */
   readonly covers: readonly string[];
   readonly needs?: readonly Need[];
   /** A suite of a later tier that contains this one, and replaces it there. */
   readonly partOf?: string;
-  /** True if it needs about one core. Light suites that follow each other run two at a time. */
+  /** True if the suite needs about one core. Consecutive light suites run two at a time. */
   readonly isLight?: boolean;
 }
 
@@ -155,7 +158,7 @@ const gate: readonly Omit<Suite, "tier">[] = [
   },
 ];
 
-/** The longest come first, so that both cores stay busy to the end. */
+/** The slowest suites come first, so that both cores stay busy to the end. */
 const light: readonly Omit<Suite, "tier">[] = [
   {
     name: "etcd-suites",
@@ -298,7 +301,8 @@ const release: readonly Omit<Suite, "tier">[] = [
     covers: [...operator, "Dockerfile", "test/e2e/"],
     needs: ["Go", "root", "cgroup v1", "Chromium"],
   },
-  // It is not light, because it needs a minimum request rate, and its failpoints have a fixed timeout of 1 s.
+  // This suite does not share the CPU, because it needs a minimum request rate, and its failpoints have a fixed timeout
+  // of 1 s.
   {
     name: "robustness",
     checks: "Linearizability and watch guarantees under failpoints, by etcd's robustness suite.",
@@ -409,7 +413,7 @@ const nightly: readonly Omit<Suite, "tier">[] = [
   },
 ];
 
-/** In the order in which they start. */
+/** All suites, in the order in which they start. */
 export const suites: readonly Suite[] = tiers.flatMap((tier) =>
   ({ gate, release, nightly })[tier].map((suite) => ({ ...suite, tier })),
 );

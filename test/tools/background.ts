@@ -1,19 +1,20 @@
-// A program in the background: its output in a file, and stopped by the process that started it.
+// Runs a program in the background with its output in a log file. Unless it is detached, it is killed when this process
+// exits.
 import { type ChildProcess, spawn } from "node:child_process";
 import { closeSync, openSync, readFileSync } from "node:fs";
 
 export interface Background {
   readonly pid: number;
   readonly logFile: string;
-  /** Resolves when the process has ended, with its exit code, or `null` after a signal. */
+  /** Resolves when the process exits, with its exit code, or `null` after a signal. */
   readonly exited: Promise<number | null>;
   isRunning(): boolean;
   signal(name: NodeJS.Signals): void;
-  /** SIGTERM, then SIGKILL after 20 s. */
+  /** Sends SIGTERM, and SIGKILL after 20 s. */
   stop(): Promise<void>;
-  /** SIGKILL. */
+  /** Sends SIGKILL. */
   kill(): Promise<void>;
-  /** The end of its log. */
+  /** Returns the end of the log file. */
   tail(): string;
 }
 
@@ -24,7 +25,7 @@ export interface BackgroundOptions {
   readonly logFile: string;
   readonly env?: Readonly<Record<string, string>>;
   readonly cwd?: string;
-  /** Lives on when this process ends. */
+  /** If true, the program keeps running after this process exits. */
   readonly isDetached?: boolean;
 }
 

@@ -1,4 +1,4 @@
-// The bundle that the images and the npm package contain, built once for each content of the sources. Tests run it instead
+// Builds the bundle that the images and the npm package contain, cached by a hash of the sources. Tests run it instead
 // of the sources, because it starts in less than half the time.
 import { execFileSync } from "node:child_process";
 import { createHash } from "node:crypto";
@@ -8,7 +8,7 @@ import { join } from "node:path";
 const checkout = join(import.meta.dirname, "..", "..");
 /** Inside the checkout, because a bundle finds the native packages in `node_modules`. */
 const bundles = join(checkout, ".tmp", "bundles");
-const inputFolders = ["node", "operator", "proto/gen", "charts/etcdlike/runbooks"];
+const inputDirs = ["node", "operator", "proto/gen", "charts/etcdlike/runbooks"];
 /** The last file lists the packages that are installed. */
 const inputFiles = ["package.json", "tsconfig.json", "node_modules/.package-lock.json"];
 const testCode = /\.test\.ts$|\/(testing|testdata)\//;
@@ -27,10 +27,10 @@ let chosen: string | undefined;
  */
 export function bundledProgram(program: "node/bin.mjs" | "operator/main.js" = "node/bin.mjs"): string {
   while (chosen === undefined) {
-    const folder = join(bundles, hashOfSources());
-    if (fs.existsSync(folder)) {
-      fs.utimesSync(folder, new Date(), new Date());
-      chosen = folder;
+    const directory = join(bundles, hashOfSources());
+    if (fs.existsSync(directory)) {
+      fs.utimesSync(directory, new Date(), new Date());
+      chosen = directory;
     } else {
       fs.mkdirSync(bundles, { recursive: true });
       execFileSync("flock", [bundles, nodePath, import.meta.filename]);
@@ -40,8 +40,10 @@ export function bundledProgram(program: "node/bin.mjs" | "operator/main.js" = "n
 }
 
 function hashOfSources(): string {
-  const files = inputFolders
-    .flatMap((folder) => fs.readdirSync(join(checkout, folder), { recursive: true, withFileTypes: true }))
+  const files = inputDirs
+    .flatMap((directory) =>
+      fs.readdirSync(join(checkout, directory), { recursive: true, withFileTypes: true }),
+    )
     .filter((entry) => entry.isFile())
     .map((entry) => join(entry.parentPath, entry.name).slice(checkout.length + 1))
     .filter((file) => !testCode.test(file));
@@ -58,8 +60,8 @@ function build(): void {
   const hash = hashOfSources();
   if (fs.existsSync(join(bundles, hash))) return;
   for (const name of fs.readdirSync(bundles)) {
-    const folder = join(bundles, name);
-    if (Date.now() - fs.statSync(folder).mtimeMs > unusedMsMax) fs.rmSync(folder, { recursive: true });
+    const directory = join(bundles, name);
+    if (Date.now() - fs.statSync(directory).mtimeMs > unusedMsMax) fs.rmSync(directory, { recursive: true });
   }
   const unfinished = join(bundles, "unfinished");
   execFileSync(nodePath, [join(checkout, "node", "build.mjs"), `--into=${unfinished}`]);

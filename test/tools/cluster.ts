@@ -1,5 +1,5 @@
-// Starts and stops a cluster of real members, ours or etcd's or of both kinds, on loopback. A member keeps its place
-// (name, ports, data directory) over kills and restarts, also when a member of the other kind takes it.
+// Starts and stops a cluster of etcdlike members, etcd members or both, on loopback. A member keeps its name, ports and
+// data directory across kills and restarts, even when it switches between etcd and etcdlike.
 
 import { mkdtemp, rm } from "node:fs/promises";
 import { tmpdir } from "node:os";
@@ -9,7 +9,7 @@ import { loopback, type Member, type MemberKind, start } from "./member.ts";
 import { freePorts } from "./ports.ts";
 
 export interface ClusterOptions {
-  /** One a member. */
+  /** One entry per member. */
   readonly kinds: readonly MemberKind[];
   /** As in MemberOptions. */
   readonly tool?: string | undefined;
@@ -18,17 +18,17 @@ export interface ClusterOptions {
   readonly flags?: readonly string[];
   /** As in MemberOptions. */
   readonly readyTimeoutMs?: number;
-  /** Real members check themselves at every step, unless they are measured. */
+  /** Whether etcd members run with ETCD_VERIFY=all, which is the default. Benchmarks turn it off. */
   readonly isVerified?: boolean;
-  /** Where the members run, one a member; on loopback otherwise. */
+  /** The host of each member. The default is loopback. */
   readonly hosts?: readonly Host[];
-  /** Called before a member is first started, when its data directory is not there yet. */
+  /** Called before a member first starts, when its data directory does not exist yet. */
   readonly onReserved?: (member: ClusterMember) => Promise<void>;
 }
 
 export interface Host {
   readonly address: string;
-  /** A command that becomes the member's process. */
+  /** A wrapper command that execs the member's command line. */
   readonly prefix: readonly string[];
 }
 
@@ -46,7 +46,7 @@ export interface ClusterMember {
   readonly dataDir: string;
   readonly host: Host;
   readonly peerUrl: string;
-  /** Undefined while it does not run. */
+  /** Undefined while the member is stopped. */
   process: Member | undefined;
 }
 
@@ -55,16 +55,16 @@ const verified = { ETCD_VERIFY: "all" };
 const readyTimeoutMs = 90_000;
 
 export class Cluster {
-  /** In the order in which they were given, then those that joined. */
+  /** The initial members in the order of `kinds`, followed by those that joined later. */
   readonly members: ClusterMember[] = [];
   readonly #options: ClusterOptions;
   readonly #scratch: string;
-  /** Every process there was: their folders go away with the cluster. */
+  /** Every process that was ever started, so that `stop` can remove their temporary directories. */
   readonly #processes: Member[] = [];
-  /** What every member gets as its initial cluster. */
+  /** The value of `--initial-cluster` for the initial members. */
   #initialCluster = "";
-  /** No name is used twice. */
-  #named = 0;
+  /** A counter for member names, so that no name is used twice. */
+  #nameCount = 0;
 
   private constructor(options: ClusterOptions, scratch: string) {
     this.#options = options;
@@ -79,7 +79,7 @@ export class Cluster {
       for (const [i, kind] of options.kinds.entries()) await cluster.reserve(kind, options.hosts?.[i]);
       cluster.#initialCluster = cluster.#initialClusterText();
       const started = await Promise.allSettled(cluster.members.map((member) => cluster.run(member, "new")));
-      const failed = started.find((one) => one.status === "rejected");
+      const failed = started.find((result) => result.status === "rejected");
       if (failed !== undefined) throw failed.reason;
     } catch (error) {
       await cluster.stop();
@@ -92,9 +92,9 @@ export class Cluster {
     return must(this.members[i], "the cluster has the member", { i });
   }
 
-  /** A name and ports for a further member, which runs once it was added and `run` is called. */
+  /** Reserves a name and ports for another member. To start the member, add it to the cluster and call `run`. */
   async reserve(kind: MemberKind, host: Host = thisHost): Promise<ClusterMember> {
-    const name = `m${this.#named++}`;
+    const name = `m${this.#nameCount++}`;
     const ports = await freePorts();
     const member: ClusterMember = {
       name,
@@ -140,27 +140,27 @@ export class Cluster {
     return process;
   }
 
-  /** SIGKILL; the data stays. */
+  /** Sends SIGKILL. The data directory is kept. */
   async kill(member: ClusterMember): Promise<void> {
     const { process } = member;
     member.process = undefined;
     await process?.kill();
   }
 
-  /** SIGTERM; the data stays. */
+  /** Sends SIGTERM. The data directory is kept. */
   async end(member: ClusterMember): Promise<void> {
     const { process } = member;
     member.process = undefined;
     await process?.stop();
   }
 
-  /** A member that was removed takes no part in what others are started with. */
+  /** Drops a removed member, so that it is no longer listed in `--initial-cluster` when members join. */
   forget(member: ClusterMember): void {
     this.members.splice(this.members.indexOf(member), 1);
   }
 
   async stop(): Promise<void> {
-    // A member that goes alone could wait for a quorum; those that are of no use any more are killed.
+    // A graceful shutdown could wait for a quorum that is already gone, so the members are killed.
     await Promise.all(this.#processes.map((process) => process.kill()));
     await Promise.all(this.#processes.map((process) => process.stop()));
     await rm(this.#scratch, { recursive: true, force: true });

@@ -1,4 +1,4 @@
-// Programs from conda-forge, installed once into the cache of tools.
+// Installs programs from conda-forge into the tool cache, once.
 import { execFile } from "node:child_process";
 import { existsSync } from "node:fs";
 import { rm, writeFile } from "node:fs/promises";
@@ -14,16 +14,16 @@ const packages = {
 
 /** Returns the path of the program. Rejects when it is missing and micromamba cannot install it. */
 export async function condaTool(name: keyof typeof packages): Promise<string> {
-  const folder = join(toolCache, packages[name].replace("=", "-"));
-  const mark = join(folder, "complete");
+  const directory = join(toolCache, packages[name].replace("=", "-"));
+  const mark = join(directory, "complete");
   await exclusively("conda", async () => {
     if (existsSync(mark)) return;
-    await rm(folder, { recursive: true, force: true });
-    const args = ["create", "--yes", "--prefix", folder, "--channel", "conda-forge", packages[name]];
+    await rm(directory, { recursive: true, force: true });
+    const args = ["create", "--yes", "--prefix", directory, "--channel", "conda-forge", packages[name]];
     await promisify(execFile)("micromamba", args).catch((cause: unknown) => {
       throw new Error(`installing ${packages[name]} needs micromamba on PATH, and conda-forge`, { cause });
     });
     await writeFile(mark, "");
   });
-  return join(folder, "bin", name);
+  return join(directory, "bin", name);
 }

@@ -1,4 +1,4 @@
-// Changes values in the store of a member that does not run, and not in its log, as a bug or a bad disk would.
+// Corrupts values in a stopped member's store, but not in its WAL, as a bug or a bad disk would.
 
 import { readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
@@ -7,8 +7,8 @@ import { LmdbEngine } from "../../node/storage/lmdb/engine.ts";
 import type { MemberKind } from "./member.ts";
 
 export interface Damage {
-  readonly sound: string;
-  /** Shorter than `sound`, or equally long. */
+  readonly original: string;
+  /** The replacement, which must not be longer than `original`. */
   readonly damaged: string;
 }
 
@@ -25,7 +25,7 @@ export async function damageStore(
   if (count === 0) throw new Error(`no value to damage below ${memberPath}`);
 }
 
-/** Nothing in etcd's file tells that a value was changed. */
+/** etcd's database file has no checksums for values, so the bytes are changed in place. */
 function damageFile(path: string, damage: Damage): number {
   const bytes = readFileSync(path);
   const count = damageValues(bytes, damage);
@@ -33,7 +33,7 @@ function damageFile(path: string, damage: Damage): number {
   return count;
 }
 
-/** Our store would notice changed bytes by itself, so the wrong value comes with its checksum, as from a bug. */
+/** Our store would detect changed bytes, so the wrong value is written with a valid checksum, as a bug would write it. */
 async function damageRecords(memberPath: string, damage: Damage): Promise<number> {
   const engine = new LmdbEngine({
     memberPath,
@@ -53,9 +53,9 @@ async function damageRecords(memberPath: string, damage: Damage): Promise<number
   return damaged.length;
 }
 
-function damageValues(bytes: Buffer, { sound, damaged }: Damage): number {
+function damageValues(bytes: Buffer, { original, damaged }: Damage): number {
   let count = 0;
-  for (let at = bytes.indexOf(sound); at >= 0; at = bytes.indexOf(sound, at)) {
+  for (let at = bytes.indexOf(original); at >= 0; at = bytes.indexOf(original, at)) {
     bytes.write(damaged, at);
     count++;
   }

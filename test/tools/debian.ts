@@ -7,7 +7,7 @@ import { exclusively } from "./lock.ts";
 const machine = process.arch === "arm64" ? "aarch64" : "x86_64";
 
 interface Program {
-  /** A star stands for the version in the name of a folder. */
+  /** A `*` matches the version in a directory name. */
   readonly path: string;
   readonly debianPackage: string;
 }
@@ -31,7 +31,7 @@ const programs: Readonly<Record<string, Program>> = {
   vde_switch: { path: "/usr/bin/vde_switch", debianPackage: "vde-switch" },
   nft: { path: "/usr/sbin/nft", debianPackage: "nftables" },
   conntrack: { path: "/usr/sbin/conntrack", debianPackage: "conntrack" },
-  // A library to be loaded first, for a clock of a process's own.
+  // An LD_PRELOAD library that gives a process a fake clock.
   libfaketime: {
     path: `/usr/lib/${machine}-linux-gnu/faketime/libfaketimeMT.so.1`,
     debianPackage: "libfaketime",
@@ -54,7 +54,7 @@ export async function debianTool(name: string): Promise<string> {
   if (present !== undefined) return present;
   const installed = await exclusively("apt-get", async () => {
     if (await aptGet(["install", program.debianPackage])) return true;
-    // An earlier run may have been ended in the middle, and no package can be installed until that one is finished.
+    // An earlier run may have been interrupted, and no package can be installed until dpkg has finished that install.
     await run("dpkg", ["--configure", "-a"]);
     return (await aptGet(["update"])) && (await aptGet(["install", program.debianPackage]));
   });
@@ -70,7 +70,7 @@ function aptGet(args: readonly string[]): Promise<boolean> {
   return run("apt-get", [...options, ...args]);
 }
 
-/** Runs a program that asks nothing and prints only errors. Returns whether it succeeded. */
+/** Runs a program non-interactively, and shows only its errors. Returns whether it succeeded. */
 function run(program: string, args: readonly string[]): Promise<boolean> {
   const env = { ...process.env, DEBIAN_FRONTEND: "noninteractive" };
   return new Promise((resolve) => {
@@ -80,7 +80,7 @@ function run(program: string, args: readonly string[]): Promise<boolean> {
   });
 }
 
-/** Of several versions, one that is there. */
+/** Returns the path of any installed version of the program. */
 function find({ path }: Program): string | undefined {
   return globSync(path)[0];
 }

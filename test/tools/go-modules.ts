@@ -13,7 +13,7 @@ export function go(cwd: string, args: readonly string[]): string {
   }
 }
 
-/** Returns the folder in which Go keeps the module. Without a version, it is the one that the go.mod in `cwd` selects. */
+/** Returns the directory in which Go keeps the module. Without a version, it is the one that the go.mod in `cwd` selects. */
 export function downloadModule(cwd: string, module: string): string {
   return (JSON.parse(go(cwd, ["mod", "download", "-json", module])) as { readonly Dir: string }).Dir;
 }

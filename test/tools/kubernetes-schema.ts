@@ -25,10 +25,10 @@ for (const module of ["k8s.io/api", "k8s.io/apimachinery"]) {
     readPackage(join(Dir, dirname(file)));
 }
 
-function readPackage(folder: string): void {
-  const proto = readFileSync(join(folder, "generated.proto"), "utf8").replace(/\/\/.*/g, "");
-  const go = globSync("*.go", { cwd: folder, exclude: ["*_test.go", "*.pb.go"] })
-    .map((file) => readFileSync(join(folder, file), "utf8"))
+function readPackage(directory: string): void {
+  const proto = readFileSync(join(directory, "generated.proto"), "utf8").replace(/\/\/.*/g, "");
+  const go = globSync("*.go", { cwd: directory, exclude: ["*_test.go", "*.pb.go"] })
+    .map((file) => readFileSync(join(directory, file), "utf8"))
     .join("\n")
     .replace(/^\s*\/\/.*/gm, "");
   const packageName = /^package (\S+);/m.exec(proto)?.[1] ?? "";

@@ -25,8 +25,8 @@ const replacements = [
 export async function buildKubernetesStorageTests(): Promise<readonly string[]> {
   const hash = createHash("sha256").update(JSON.stringify([packages, replacements, process.arch]));
   for (const file of [...moduleFiles, testServer]) hash.update(readFileSync(file));
-  const folder = await builtOnce(`kubernetes-storage-${hash.digest("hex").slice(0, 16)}`, build);
-  return packages.map((path) => join(folder, `${basename(path)}.test`));
+  const directory = await builtOnce(`kubernetes-storage-${hash.digest("hex").slice(0, 16)}`, build);
+  return packages.map((path) => join(directory, `${basename(path)}.test`));
 }
 
 async function build(output: string, scratch: string): Promise<void> {

@@ -1,4 +1,4 @@
-// Locks between all processes of this machine, for what must not be made twice at once.
+// Machine-wide file locks, so that two processes never build the same thing at the same time.
 import { spawn } from "node:child_process";
 import { once } from "node:events";
 import { existsSync } from "node:fs";
@@ -9,10 +9,10 @@ import { join } from "node:path";
 /** Where built programs are kept; `XDG_CACHE_HOME` moves it. */
 export const toolCache = join(process.env["XDG_CACHE_HOME"] ?? join(homedir(), ".cache"), "etcdlike-tools");
 
-/** Does the work while no other process does work of this name; waits for it without end. */
+/** Runs `work` while holding the lock of this name. It waits for the lock without a timeout. */
 export async function exclusively<T>(name: string, work: () => Promise<T>): Promise<T> {
   await mkdir(toolCache, { recursive: true });
-  // cat holds the lock until its input ends, and it ends as well when this process is killed.
+  // cat holds the lock until its stdin closes, which also happens when this process is killed.
   const holder = spawn("flock", [join(toolCache, `${name}.lock`), "sh", "-c", "echo held; exec cat"], {
     stdio: ["pipe", "pipe", "inherit"],
   });
@@ -26,7 +26,7 @@ export async function exclusively<T>(name: string, work: () => Promise<T>): Prom
 }
 
 /**
- * Returns the folder `name` of the tool cache. If it does not exist, `build` fills `output`, which then gets that name.
+ * Returns the directory `name` of the tool cache. If it does not exist, `build` fills `output`, which then gets that name.
  * `scratch` is for intermediate files and is removed afterwards.
  */
 export async function builtOnce(

@@ -1,5 +1,5 @@
-// Starts and stops one real member, ours or etcd's, as a process of its own on free loopback ports with a
-// temporary data directory. Both take the same flags, so everything above is written once.
+// Starts and stops one etcdlike or etcd member as a child process, on free loopback ports and with a temporary data
+// directory. Both kinds take the same flags, so the same test code works for both.
 
 import { type ChildProcess, spawn } from "node:child_process";
 import { createWriteStream, existsSync } from "node:fs";
@@ -16,25 +16,25 @@ export type MemberKind = "etcd" | "etcdlike";
 
 export interface MemberOptions {
   readonly kind: MemberKind;
-  /** Which etcd, by the name of its tool: `etcd-3.5`, `etcd-3.7`; `etcd` otherwise. */
+  /** The tool name of the etcd binary, such as `etcd-3.5` or `etcd-3.7`. The default is `etcd`. */
   readonly tool?: string | undefined;
-  /** Further flags, after the ones every member gets. */
+  /** Extra flags, appended to those that every member gets. */
   readonly flags?: readonly string[];
   readonly env?: Readonly<Record<string, string>>;
-  /** Fixed ports, for output that shows them; free ones otherwise. */
+  /** Fixed ports, for tests whose expected output contains them. By default, free ports are chosen. */
   readonly ports?: { readonly client: number; readonly peer: number };
-  /** An existing data directory, which `stop` then leaves alone; a temporary one otherwise. */
+  /** An existing data directory, which `stop` does not remove. The default is a temporary directory. */
   readonly dataDir?: string;
   readonly readyTimeoutMs?: number;
-  /** The log's words for how far it has to come; serving clients otherwise. */
+  /** The log text that `start` waits for. The default is the message that the member is ready to serve clients. */
   readonly readyText?: string;
-  /** The address it listens on and is reached at; loopback otherwise. */
+  /** The address that the member listens on and advertises. The default is loopback. */
   readonly host?: string;
-  /** A command that becomes the member's process, such as one that enters a network namespace. */
+  /** A wrapper command that execs the member's command line, for example to enter a network namespace. */
   readonly prefix?: readonly string[];
-  /** The `bin.mjs` to run; that of this checkout's bundle otherwise. */
+  /** The `bin.mjs` to run. The default is that of this checkout's bundle. */
   readonly program?: string | undefined;
-  /** Called with its process id at once, long before it is ready. */
+  /** Called with the PID as soon as the process is spawned, long before the member is ready. */
   readonly onSpawned?: (pid: number) => void;
 }
 
@@ -52,11 +52,11 @@ export interface Member {
   readonly logFile: string;
   /** From process start until the readiness log line. */
   readonly readyMs: number;
-  /** The exit code, once the process has ended; `null` when a signal ended it. */
+  /** Resolves to the exit code when the process exits, or to `null` if a signal killed it. */
   readonly exited: Promise<number | null>;
-  /** SIGTERM, waits, and removes what `start` created. */
+  /** Sends SIGTERM, waits for the exit, and removes the files that `start` created. */
   stop(): Promise<void>;
-  /** SIGKILL; the data directory stays. */
+  /** Sends SIGKILL. The data directory is kept. */
   kill(): Promise<void>;
 }
 
@@ -165,7 +165,7 @@ export async function commandOf({
   return [nodePath, program ?? bundledProgram()];
 }
 
-/** Copies the process's output to its log file and resolves at the line that says it serves. */
+/** Copies the process's output to its log file, and resolves when `text` appears in it. */
 function ready(
   child: ChildProcess,
   exited: Promise<number | null>,
@@ -173,7 +173,7 @@ function ready(
   { text, timeoutMs }: { readonly text: string; readonly timeoutMs: number },
 ): Promise<void> {
   const log = createWriteStream(logFile);
-  // Its last lines may come after its end.
+  // The last lines of output may arrive after the exit event.
   const closed = new Promise((resolve) => child.once("close", resolve));
   return new Promise((resolve, reject) => {
     const timer = setTimeout(() => reject(new Error(`not ready after ${timeoutMs} ms`)), timeoutMs);

@@ -1,24 +1,24 @@
-// A limit of memory for processes, as a container has it. It takes root and the memory controller of cgroup v1. The group
-// stands below that of this process, whose limits go on to hold.
+// A cgroup that limits the memory of processes, as in a container. It needs root and the cgroup v1 memory controller.
+// It is a child of this process's cgroup, whose limits still apply.
 import { mkdtempSync, readFileSync, rmdirSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 
 export class MemoryGroup {
-  /** The command behind it runs in the group. */
+  /** A wrapper that runs the command appended to it in the cgroup. */
   readonly prefix: readonly string[];
-  readonly folder: string;
+  readonly directory: string;
 
   constructor(limitBytes: number) {
     const own = /^\d+:memory:(.*)$/m.exec(readFileSync("/proc/self/cgroup", "utf8"))?.[1];
     if (own === undefined)
-      throw new Error("a limit of memory needs cgroup v1, which /proc/self/cgroup does not list");
-    this.folder = mkdtempSync(join("/sys/fs/cgroup/memory", own, "etcdlike-"));
-    writeFileSync(join(this.folder, "memory.limit_in_bytes"), String(limitBytes));
-    this.prefix = ["sh", "-c", 'echo $$ >"$0" && exec "$@"', join(this.folder, "cgroup.procs")];
+      throw new Error("a memory limit needs cgroup v1, which /proc/self/cgroup does not list");
+    this.directory = mkdtempSync(join("/sys/fs/cgroup/memory", own, "etcdlike-"));
+    writeFileSync(join(this.directory, "memory.limit_in_bytes"), String(limitBytes));
+    this.prefix = ["sh", "-c", 'echo $$ >"$0" && exec "$@"', join(this.directory, "cgroup.procs")];
   }
 
-  /** The processes of the group must have ended. */
+  /** Removes the cgroup. Its processes must have exited. */
   remove(): void {
-    rmdirSync(this.folder);
+    rmdirSync(this.directory);
   }
 }

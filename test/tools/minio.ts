@@ -1,4 +1,4 @@
-// A real server that speaks S3, with a bucket, in a temporary folder.
+// Runs a MinIO server with one S3 bucket in a temporary directory.
 import { randomBytes } from "node:crypto";
 import { mkdtemp, rm } from "node:fs/promises";
 import { tmpdir } from "node:os";
@@ -66,18 +66,23 @@ export const minioKmsKeyId = "test-key";
 
 const readyTimeoutMs = 120_000;
 
-/** Listens on `host`, loopback without it; an IPv6 address stands in brackets. */
+/** Listens on `host`, by default loopback. An IPv6 address must be in brackets. */
 export async function startMinio(host = "127.0.0.1"): Promise<Minio> {
-  const folder = await mkdtemp(join(tmpdir(), "minio-test-"));
+  const directory = await mkdtemp(join(tmpdir(), "minio-test-"));
   const [accessKey, secretKey] = ["etcdlike", randomBytes(16).toString("hex")];
   const address = `${host}:${await freePort()}`;
   const server = startInBackground(
     await toolPath("minio"),
-    ["server", join(folder, "data"), "--address", address, "--quiet"],
+    ["server", join(directory, "data"), "--address", address, "--quiet"],
     {
-      logFile: join(folder, "log"),
+      logFile: join(directory, "log"),
       env: {
-        ...{ MINIO_ROOT_USER: accessKey, MINIO_ROOT_PASSWORD: secretKey, MINIO_BROWSER: "off", HOME: folder },
+        ...{
+          MINIO_ROOT_USER: accessKey,
+          MINIO_ROOT_PASSWORD: secretKey,
+          MINIO_BROWSER: "off",
+          HOME: directory,
+        },
         MINIO_KMS_SECRET_KEY: `${minioKmsKeyId}:${randomBytes(32).toString("base64")}`,
       },
     },
@@ -93,11 +98,11 @@ export async function startMinio(host = "127.0.0.1"): Promise<Minio> {
   const stop = async (): Promise<void> => {
     client.destroy();
     await server.stop();
-    await rm(folder, { recursive: true, force: true });
+    await rm(directory, { recursive: true, force: true });
   };
   try {
     await untilReady(endpoint, () => {
-      if (!server.isRunning()) throw new Error(`MinIO ended:\n${server.tail()}`);
+      if (!server.isRunning()) throw new Error(`MinIO exited:\n${server.tail()}`);
     });
     await client.send(new CreateBucketCommand({ Bucket: bucket }));
   } catch (error) {
@@ -161,13 +166,13 @@ async function versionsIn(
   for (let markers = {}; ; ) {
     const page = await client.send(new ListObjectVersionsCommand({ ...below, ...markers }));
     const { Versions = [], DeleteMarkers = [] } = page;
-    for (const one of [...Versions, ...DeleteMarkers]) {
+    for (const entry of [...Versions, ...DeleteMarkers]) {
       found.push({
-        key: one.Key ?? "",
-        versionId: one.VersionId ?? "null",
-        modifiedMs: one.LastModified?.getTime() ?? 0,
-        isLatest: one.IsLatest === true,
-        isDeleteMarker: DeleteMarkers.includes(one),
+        key: entry.Key ?? "",
+        versionId: entry.VersionId ?? "null",
+        modifiedMs: entry.LastModified?.getTime() ?? 0,
+        isLatest: entry.IsLatest === true,
+        isDeleteMarker: DeleteMarkers.includes(entry),
       });
     }
     if (page.IsTruncated !== true) return found;
@@ -179,8 +184,8 @@ async function untilReady(endpoint: string, check: () => void): Promise<void> {
   const deadline = performance.now() + readyTimeoutMs;
   for (;;) {
     check();
-    const answer = await fetch(`${endpoint}/minio/health/ready`).catch(() => undefined);
-    if (answer?.status === 200) return;
+    const response = await fetch(`${endpoint}/minio/health/ready`).catch(() => undefined);
+    if (response?.status === 200) return;
     if (performance.now() > deadline) throw new Error(`MinIO was not ready within ${readyTimeoutMs} ms`);
     await sleep(100);
   }

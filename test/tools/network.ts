@@ -1,5 +1,5 @@
-// A network of its own for members and clients: hosts are network namespaces, joined by a bridge that stands where this
-// process is. A host may sit behind a wire with delay, loss and little bandwidth.
+// An isolated network for members and clients. Each host is a network namespace, attached to a bridge in this process's
+// namespace. A host's link can emulate latency, packet loss and low bandwidth.
 //
 //   if (isOutside) await runInside({ namespaces: ["net"] }); // first thing in a suite's main.ts; takes root
 //   const network = new Network();
@@ -10,8 +10,8 @@
 //   const client = spawn(far.prefix[0], [...far.prefix.slice(1), "etcdctl", "--endpoints", member.endpoint, ...]);
 //   network.stop();
 //
-// Nothing outside can be reached from in here, so tools are built and installed before `runInside`. Everything vanishes
-// with the process that `runInside` made. Packets that a fault drops are counted, which proves that it did something.
+// The network has no route to the outside, so build and install tools before `runInside`. Everything disappears with
+// the process that `runInside` started. Dropped packets are counted, so a test can prove that a fault took effect.
 import { type ChildProcess, execFileSync, spawn, spawnSync } from "node:child_process";
 import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { setPriority, tmpdir } from "node:os";
@@ -28,10 +28,10 @@ const insideVariable = "ETCDLIKE_TEST_INSIDE";
 /** True until `runInside` has started this program again. */
 export const isOutside = process.env[insideVariable] === undefined;
 
-/** The command behind it gets SIGKILL when the process that started it is gone, however that ended. */
+/** A wrapper for a command, which then gets SIGKILL when its parent process exits for any reason. */
 export const diesWithParent: readonly string[] = ["setpriv", "--pdeathsig", "KILL"];
 
-/** Runs this program again in namespaces of its own, and ends as it ends. */
+/** Re-executes this program in new namespaces, and exits with its exit code. */
 export async function runInside(options: {
   readonly namespaces: readonly ("net" | "mount")[];
 }): Promise<never> {
@@ -47,17 +47,17 @@ export async function runInside(options: {
   exitProcess(status ?? 1);
 }
 
-/** What a host's packets go through, in each direction. */
+/** The emulated conditions of a host's link, which apply in each direction. */
 export interface Wire {
-  /** Half of it is each direction's. */
+  /** Each direction is delayed by half of this time. */
   readonly roundTripMs?: number;
   readonly lossPercent?: number;
   readonly bytesPerSecond?: number;
-  /** What may wait for a narrow wire; more is dropped. */
+  /** The queue size of a link with limited bandwidth. Packets that do not fit are dropped. */
   readonly queueBytes?: number;
 }
 
-/** One host's end. */
+/** One host, and its connection to the bridge. */
 export class Link implements Host {
   readonly address: string;
   readonly prefix: readonly string[];
@@ -69,7 +69,7 @@ export class Link implements Host {
     this.#outside = outside;
   }
 
-  /** Takes the cable out, or puts it back. */
+  /** Brings the link up or down. */
   setUp(isUp: boolean): void {
     run("ip", ["link", "set", this.#outside, isUp ? "up" : "down"]);
   }
@@ -78,12 +78,12 @@ export class Link implements Host {
     run("ip", ["link", "del", this.#outside]);
   }
 
-  /** From now on nothing that comes from `from` arrives here. */
+  /** Starts dropping all packets that this host receives from `from`. */
   dropFrom(from: Link): void {
     this.#inside("iptables", ["-A", "INPUT", "-s", from.address, "-j", "DROP"]);
   }
 
-  /** From now on this share of what arrives from any other member is lost. */
+  /** Starts dropping this fraction of the packets that this host receives from `others`. */
   loseFrom(others: readonly Link[], share: number): void {
     for (const { address } of others) {
       const match = ["-m", "statistic", "--mode", "random", "--probability", String(share)];
@@ -91,7 +91,7 @@ export class Link implements Host {
     }
   }
 
-  /** Ends every drop and loss here. Returns how many packets they took. */
+  /** Removes this host's drop rules. Returns how many packets they dropped. */
   heal(): number {
     const dropped = this.droppedPackets;
     this.#inside("iptables", ["-F", "INPUT"]);
@@ -122,22 +122,22 @@ export class Network {
     run("ip", ["link", "set", bridge, "up"]);
   }
 
-  /** A further host. */
+  /** Adds a host to the network. */
   async addLink(wire?: Wire): Promise<Link> {
     const number = this.links.length + 1;
-    // It reads until this process is gone, however that ends, and the namespace goes with it.
+    // cat keeps the namespace alive. It exits when its stdin closes, that is, when this process exits for any reason.
     const holder = spawn("unshare", ["--net", "cat"], { stdio: ["pipe", "ignore", "ignore"] });
     this.#holders.push(holder);
     const pid = must(holder.pid, "a started process has an id");
     const ownNamespace = run("readlink", ["/proc/self/ns/net"]);
     await until(
       () => run("readlink", [`/proc/${pid}/ns/net`]) !== ownNamespace,
-      "no network namespace could be made: that takes root",
+      "cannot create a network namespace, which needs root",
     );
     const [outside, inside] = [`v${number}`, `e${number}`];
     const link = new Link(`${prefix}.${number}`, pid, outside);
     if (wire === undefined) run("ip", ["link", "add", outside, "type", "veth", "peer", "name", inside]);
-    else await this.#layWire(wire, outside, inside);
+    else await this.#startWirefilter(wire, outside, inside);
     run("ip", ["link", "set", inside, "netns", String(pid)]);
     run("ip", ["link", "set", outside, "master", bridge]);
     link.setUp(true);
@@ -156,9 +156,9 @@ export class Network {
     rmSync(this.#scratch, { recursive: true, force: true });
   }
 
-  /** Both ends are devices of a wirefilter, which carries the packets from one to the other. */
-  async #layWire(wire: Wire, outside: string, inside: string): Promise<void> {
-    // Its two ends are told apart by a colon, so that one of them is named by a file.
+  /** Creates two TAP devices, and a wirefilter process that forwards the packets between them. */
+  async #startWirefilter(wire: Wire, outside: string, inside: string): Promise<void> {
+    // wirefilter separates its two ends with a colon, so the URL of one end is passed in a file.
     const end = join(this.#scratch, inside);
     writeFileSync(end, `tap://${inside}\n`);
     const options = [
@@ -167,20 +167,20 @@ export class Network {
       ...(wire.bytesPerSecond === undefined ? [] : ["-b", String(wire.bytesPerSecond)]),
       ...(wire.queueBytes === undefined ? [] : ["-c", String(wire.queueBytes)]),
     ];
-    // It runs until its input ends, and that is when this process is gone.
+    // wirefilter exits when its stdin closes, that is, when this process exits.
     const wirefilter = spawn("wirefilter", options, { stdio: ["pipe", "ignore", "ignore"] });
     this.#holders.push(wirefilter);
     setPriority(must(wirefilter.pid, "a started process has an id"), wirePriority);
     for (const device of [outside, inside]) {
-      await until(() => isThere(device), `wirefilter made no device ${device}`);
+      await until(() => deviceExists(device), `wirefilter did not create the device ${device}`);
       run("ip", ["link", "set", device, "txqueuelen", String(wireQueuePackets)]);
     }
   }
 }
 
-/** Room for what a sender pushes out at once; what does not fit would be a loss that nobody asked for. */
+/** The transmit queue must hold a sender's burst. An overflow would cause unintended packet loss. */
 const wireQueuePackets = 10_000;
-/** A wire that has to wait for the processor would be a slower one. */
+/** wirefilter runs at a high priority, because waiting for the CPU would slow the link down. */
 const wirePriority = -10;
 const attempts = 500;
 const attemptMs = 10;
@@ -193,7 +193,7 @@ async function until(isTrue: () => boolean, problem: string): Promise<void> {
   throw new Error(problem);
 }
 
-function isThere(device: string): boolean {
+function deviceExists(device: string): boolean {
   return spawnSync("ip", ["link", "show", "dev", device], { stdio: "ignore" }).status === 0;
 }
 

@@ -1,5 +1,5 @@
-// Patroni from PyPI, for Debian's Python with the packages that Debian's own Patroni needs. That of Debian 12 asks for the
-// list of members before it signs in, which members refuse, as etcd does since 3.6.9.
+// Installs Patroni from PyPI, to run on Debian's Python with the dependencies of Debian's Patroni package. Debian 12's
+// Patroni lists the members before it authenticates, which etcdlike rejects, as etcd does since 3.6.9.
 import { execFile } from "node:child_process";
 import { access, mkdir, mkdtemp, rename, rm } from "node:fs/promises";
 import { join } from "node:path";
@@ -9,32 +9,32 @@ import { exclusively, toolCache } from "./lock.ts";
 
 const version = "4.1.5";
 
-/** The folder of its Python packages, with the programs in `bin`; installed first when it is missing. */
+/** Installs Patroni if it is missing. Returns the directory of its Python packages, which has the programs in `bin`. */
 export async function patroniPackages(): Promise<string> {
   await debianTool("patroni");
   const target = join(toolCache, `patroni-${version}`);
   await exclusively("patroni", async () => {
-    const isThere = await access(target).then(
+    const exists = await access(target).then(
       () => true,
       () => false,
     );
-    if (!isThere) await install(target);
+    if (!exists) await install(target);
   });
   return target;
 }
 
 async function install(target: string): Promise<void> {
   await mkdir(toolCache, { recursive: true });
-  const folder = await mkdtemp(join(toolCache, ".installing-patroni-"));
+  const directory = await mkdtemp(join(toolCache, ".installing-patroni-"));
   const pip = ["-m", "pip", "install", "--quiet", "--disable-pip-version-check"];
   try {
     await promisify(execFile)("python3", [
       ...pip,
-      ...["--no-deps", "--only-binary=:all:", "--target", folder, `patroni==${version}`],
+      ...["--no-deps", "--only-binary=:all:", "--target", directory, `patroni==${version}`],
     ]);
-    await rename(folder, target);
+    await rename(directory, target);
   } catch (cause) {
-    await rm(folder, { recursive: true, force: true });
+    await rm(directory, { recursive: true, force: true });
     throw new Error(`Patroni ${version} cannot be installed: a Python 3 with pip is needed`, { cause });
   }
 }

@@ -1,7 +1,7 @@
 // Free ports for members that tests start, stop and start again.
 import { createServer, type Server } from "node:net";
 
-/** Below the range the kernel gives to outgoing connections. */
+/** The ports are below the kernel's ephemeral port range. */
 const firstPort = 20_000;
 const blockCount = 100;
 const portsOfBlock = 100;
@@ -13,8 +13,8 @@ interface Ports {
 }
 
 /**
- * Suites run beside each other, and a member that was killed needs its port again. So every process that asks takes a
- * block of ports for as long as it lives, by listening on the first one, and hands out the others in turn.
+ * Suites run concurrently, and a killed member needs its port again when it restarts. So each process reserves a block
+ * of ports for its lifetime by listening on the block's first port, and hands out the others in turn.
  */
 class Blocks {
   readonly #taken: number[] = [];
@@ -69,14 +69,14 @@ function listen(port: number): Promise<Server | undefined> {
 const blocks = new Blocks();
 let queue: Promise<unknown> = Promise.resolve();
 
-/** Two different loopback ports nobody listens on. */
+/** Returns two different free loopback ports. */
 export function freePorts(): Promise<Ports> {
   const ports = queue.then(async () => ({ client: await blocks.port(), peer: await blocks.port() }));
   queue = ports.catch(() => undefined);
   return ports;
 }
 
-/** A loopback port nobody listens on. */
+/** Returns a free loopback port. */
 export async function freePort(): Promise<number> {
   return (await freePorts()).client;
 }

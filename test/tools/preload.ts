@@ -1,5 +1,4 @@
-// Libraries that are preloaded into a member to stand between it and the kernel: compiled once for each version of their
-// source.
+// Compiles LD_PRELOAD libraries that intercept a member's system calls, once for each version of their source.
 
 import { execFileSync } from "node:child_process";
 import { createHash } from "node:crypto";
@@ -7,15 +6,15 @@ import { existsSync, mkdirSync, readFileSync, renameSync } from "node:fs";
 import { basename, join } from "node:path";
 import { toolCache } from "./lock.ts";
 
-/** The path of the library made from a C file. */
+/** Returns the path of the library compiled from a C file. */
 export function preloadLibrary(source: string): string {
   const name = basename(source, ".c");
   const hash = createHash("sha256").update(readFileSync(source)).digest("hex").slice(0, 16);
-  const folder = join(toolCache, `preload-${name}-${hash}`);
-  const library = join(folder, `${name}.so`);
+  const directory = join(toolCache, `preload-${name}-${hash}`);
+  const library = join(directory, `${name}.so`);
   if (existsSync(library)) return library;
-  mkdirSync(folder, { recursive: true });
-  const unfinished = join(folder, `${process.pid}.so`);
+  mkdirSync(directory, { recursive: true });
+  const unfinished = join(directory, `${process.pid}.so`);
   const flags = ["-O2", "-Wall", "-Wextra", "-Werror", "-shared", "-fPIC"];
   execFileSync("gcc", [...flags, "-o", unfinished, source, "-ldl", "-lpthread"], { stdio: "inherit" });
   renameSync(unfinished, library);

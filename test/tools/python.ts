@@ -1,4 +1,4 @@
-// A Python with grpcio from PyPI, in a virtual environment beside the other tools.
+// Provides Python with grpcio from PyPI, in a virtual environment in the tool cache.
 import { execFile } from "node:child_process";
 import { access, mkdtemp, rename, rm } from "node:fs/promises";
 import { join } from "node:path";
@@ -8,12 +8,12 @@ import { exclusively, toolCache } from "./lock.ts";
 const grpcioVersion = "1.85.3";
 const run = promisify(execFile);
 
-/** The interpreter, installed first when it is missing. */
+/** Returns the interpreter's path, and first creates the environment if it is missing. */
 export async function pythonWithGrpc(): Promise<string> {
   const target = join(toolCache, `python-grpcio-${grpcioVersion}`);
   const python = join(target, "bin", "python3");
   if (await exists(join(target, "complete"))) return python;
-  // The environment knows its own path, so it is made in place.
+  // A virtual environment cannot be moved, so it is created in its final location.
   await exclusively("python-grpcio", async () => {
     if (!(await exists(join(target, "complete")))) await install(target, python);
   });

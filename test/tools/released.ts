@@ -1,4 +1,4 @@
-// The member of a released commit, taken from git history and installed once into the cache of tools.
+// Installs the member of a released commit from git history into the tool cache, once.
 import { execFile } from "node:child_process";
 import { existsSync } from "node:fs";
 import { mkdtemp, rename } from "node:fs/promises";
@@ -14,11 +14,11 @@ export async function releasedProgram(commit: string): Promise<string> {
   const target = join(toolCache, `etcdlike-${commit}`);
   await exclusively(`etcdlike-${commit}`, async () => {
     if (existsSync(target)) return;
-    const folder = await mkdtemp(join(toolCache, ".building-etcdlike-"));
-    await run("git", ["archive", "--output", join(folder, "source.tar"), commit], { cwd: checkout });
-    await run("tar", ["-xf", "source.tar"], { cwd: folder });
-    await run("npm", ["ci", "--omit=dev", "--ignore-scripts"], { cwd: folder });
-    await rename(folder, target);
+    const directory = await mkdtemp(join(toolCache, ".building-etcdlike-"));
+    await run("git", ["archive", "--output", join(directory, "source.tar"), commit], { cwd: checkout });
+    await run("tar", ["-xf", "source.tar"], { cwd: directory });
+    await run("npm", ["ci", "--omit=dev", "--ignore-scripts"], { cwd: directory });
+    await rename(directory, target);
   });
   return join(target, "node", "bin.mjs");
 }

@@ -13,8 +13,8 @@ const targets = ["client", "namespace"];
 
 /** Returns the paths of the test programs, which are built first if the tool cache does not have them. */
 export async function buildRustClientTests(): Promise<readonly string[]> {
-  const folder = await builtOnce(`rust-${crate}-${version}-${process.arch}`, build);
-  return targets.map((target) => join(folder, target));
+  const directory = await builtOnce(`rust-${crate}-${version}-${process.arch}`, build);
+  return targets.map((target) => join(directory, target));
 }
 
 async function build(output: string, scratch: string): Promise<void> {
@@ -34,10 +34,10 @@ async function build(output: string, scratch: string): Promise<void> {
   }
 }
 
-/** Returns the folder in which Cargo keeps the crate. Cargo only downloads dependencies, so an empty package depends on it. */
-function download(folder: string): string {
-  mkdirSync(join(folder, "src"), { recursive: true });
-  writeFileSync(join(folder, "src", "lib.rs"), "");
+/** Returns the directory in which Cargo keeps the crate. Cargo only downloads dependencies, so an empty package depends on it. */
+function download(directory: string): string {
+  mkdirSync(join(directory, "src"), { recursive: true });
+  writeFileSync(join(directory, "src", "lib.rs"), "");
   const manifest = [
     "[package]",
     'name = "download"',
@@ -45,8 +45,8 @@ function download(folder: string): string {
     "[dependencies]",
     `${crate} = "=${version}"`,
   ];
-  writeFileSync(join(folder, "Cargo.toml"), manifest.join("\n"));
-  const { packages } = JSON.parse(cargo(folder, ["metadata", "--format-version=1", "--quiet"])) as {
+  writeFileSync(join(directory, "Cargo.toml"), manifest.join("\n"));
+  const { packages } = JSON.parse(cargo(directory, ["metadata", "--format-version=1", "--quiet"])) as {
     readonly packages: readonly { readonly name: string; readonly manifest_path: string }[];
   };
   const found = packages.find(({ name }) => name === crate);

@@ -1,4 +1,4 @@
-// A further client listener over TLS for a member of a test, with a certificate made for the run.
+// Gives a test member an additional client listener with TLS, and a newly generated certificate.
 import { mkdtemp, rm } from "node:fs/promises";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
@@ -8,7 +8,7 @@ import { freePorts } from "./ports.ts";
 
 export interface SecureListener {
   readonly ports: Member["ports"];
-  /** Let the member listen on its own client port in clear text and on `url` over TLS. */
+  /** Flags that make the member listen in plaintext on its client port, and with TLS on `url`. */
   readonly flags: readonly string[];
   readonly url: string;
   readonly port: number;
@@ -17,9 +17,9 @@ export interface SecureListener {
 }
 
 export async function secureListener(): Promise<SecureListener> {
-  const folder = await mkdtemp(join(tmpdir(), "secure-test-"));
-  const authority = await TestCa.create(folder);
-  const pair = await authority.issue({ name: "server", hosts: ["127.0.0.1", "localhost"] });
+  const directory = await mkdtemp(join(tmpdir(), "secure-test-"));
+  const testCa = await TestCa.create(directory);
+  const pair = await testCa.issue({ name: "server", hosts: ["127.0.0.1", "localhost"] });
   const ports = await freePorts();
   const { client: port } = await freePorts();
   const plainUrl = `http://127.0.0.1:${ports.client}`;
@@ -32,6 +32,6 @@ export async function secureListener(): Promise<SecureListener> {
     ],
     url,
     port,
-    remove: () => rm(folder, { recursive: true, force: true }),
+    remove: () => rm(directory, { recursive: true, force: true }),
   };
 }

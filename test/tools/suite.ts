@@ -1,25 +1,25 @@
-// Runs test files, each in a process of its own, and prints a line a test; those that failed stand once more at the end.
+// Runs each test file in a separate process, prints one line per test, and repeats the failures at the end.
 import { globSync, readFileSync } from "node:fs";
 import { join } from "node:path";
 import { run } from "node:test";
 import { exitProcess } from "../../node/lib/exit-process.ts";
 
 /**
- * Every *.test.ts below `folder` whose path contains one of `parts` (all without any) and none of `except`, and
- * `concurrency` of them at a time. Ends the process.
+ * Runs every *.test.ts below `directory` whose path contains one of `parts` (any path if it is empty) and none of
+ * `except`, `concurrency` files at a time. Then it exits the process.
  */
 export async function runSuite(
-  folder: string,
+  directory: string,
   parts: readonly string[],
   except: readonly string[] = [],
   concurrency = 1,
 ): Promise<never> {
-  const files = globSync("**/*.test.ts", { cwd: folder })
+  const files = globSync("**/*.test.ts", { cwd: directory })
     .filter((file) => parts.length === 0 || parts.some((part) => file.includes(part)))
     .filter((file) => !except.some((part) => file.includes(part)))
     .sort();
   if (files.length === 0) {
-    console.error(`no test below ${folder} matches ${parts.join(" ")}`);
+    console.error(`no test below ${directory} matches ${parts.join(" ")}`);
     exitProcess(2);
   }
 
@@ -30,10 +30,10 @@ export async function runSuite(
   const runRemaining = async (): Promise<void> => {
     for (let file = files.shift(); file !== undefined; file = files.shift()) {
       const startedMs = performance.now();
-      // Files that run beside each other are printed when they end, so that their lines do not mix.
+      // The output of concurrent files is buffered until each finishes, so that their lines do not interleave.
       const held: string[] = [];
       const write = (text: string) => (laneCount > 1 ? held.push(text) : process.stdout.write(text));
-      const count = await runFile(join(folder, file), failures, write);
+      const count = await runFile(join(directory, file), failures, write);
       passed += count;
       // The kernel adds the CPU time of a file when its process exits.
       const cpuMs = childrenCpuMs() - countedCpuMs;
@@ -58,7 +58,7 @@ async function runFile(file: string, failures: string[], write: (text: string) =
     execArgv: [
       "--disable-warning=ExperimentalWarning",
       "--import",
-      join(import.meta.dirname, "end-of-file.ts"),
+      join(import.meta.dirname, "exit-watchdog.ts"),
     ],
   });
   for await (const { type, data } of events) {

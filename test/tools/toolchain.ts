@@ -1,6 +1,6 @@
-// Programs the tests need and that have to be built: etcd, etcdctl and others, from pinned Go modules.
-// They live outside the checkout, in a folder named after everything that decides their bytes, so that fresh
-// clones share one build. Of two builders at once the second waits for the first, family by family.
+// Builds the programs that tests need, such as etcd and etcdctl, from pinned Go modules. A family is a group of
+// programs that are built together. The binaries are cached outside the checkout under a hash of their inputs, so that
+// fresh clones share one build. If two processes need the same family, the second waits for the first.
 import { spawn } from "node:child_process";
 import { createHash } from "node:crypto";
 import { access, mkdtemp, readdir, readFile, rename, rm } from "node:fs/promises";
@@ -9,14 +9,14 @@ import { must } from "../../node/lib/assert.ts";
 import { exclusively, toolCache } from "./lock.ts";
 
 interface Family {
-  /** The folder of its go.mod, seen from this one. */
+  /** The directory of the family's go.mod, relative to this file. */
   readonly source: string;
-  /** Packages to build; a program is called like the last part of its path, major version left out. */
+  /** The packages to build. Go names each binary after the last element of its path, ignoring a major version suffix. */
   readonly packages: readonly string[];
-  /** Programs whose package has another name than the tool. */
+  /** Maps a binary's name to its tool name, where they differ. */
   readonly renames: Readonly<Record<string, string>>;
   readonly tools: readonly string[];
-  /** Built when something needs it, and not with all others. */
+  /** If true, the family is built on first use, and not by the default build. */
   readonly isOnDemand?: boolean;
   /** For the linker: `-s -w` keeps large programs small, `-X` sets a version. */
   readonly linkerFlags?: string;
@@ -51,7 +51,7 @@ const families: Readonly<Record<string, Family>> = {
     renames: { server: "etcd" },
     tools: ["etcd", "etcdctl", "etcdutl"],
   },
-  // The releases before and after, whose data directories are taken over.
+  // The previous and the next etcd release, for tests that take over their data directories.
   "etcd-3.5": {
     source: "go/etcd-3.5",
     packages: ["go.etcd.io/etcd/server/v3"],
@@ -93,7 +93,7 @@ const families: Readonly<Record<string, Family>> = {
     renames: {},
     tools: ["actionlint"],
   },
-  // A server that speaks S3.
+  // An S3-compatible server.
   minio: {
     source: "go/minio",
     packages: ["github.com/minio/minio"],
@@ -200,25 +200,25 @@ const families: Readonly<Record<string, Family>> = {
 
 export const familyNames: readonly string[] = Object.keys(families);
 
-/** Those that are built without being asked for by name. */
-export const usualFamilies: readonly string[] = familyNames.filter(
+/** The families that build.ts builds when it gets no argument. */
+export const defaultFamilies: readonly string[] = familyNames.filter(
   (name) => families[name]?.isOnDemand !== true,
 );
 
 const building = new Map<string, Promise<string>>();
 
-/** The path of a tool that is known to exist, built first if it does not. */
+/** Returns the path of a tool, and builds its family first if necessary. */
 export async function toolPath(tool: string): Promise<string> {
   const entry = Object.entries(families).find(([, family]) => family.tools.includes(tool));
   const [name] = must(entry, "a tool belongs to a family", { tool });
   return join(await buildFamily(name), tool);
 }
 
-/** Builds a family unless its key is already there. Returns the folder of its programs. */
+/** Builds a family unless it is cached. Returns the directory of its programs. */
 export function buildFamily(name: string): Promise<string> {
-  const under = building.get(name) ?? build(name);
-  building.set(name, under);
-  return under;
+  const pending = building.get(name) ?? build(name);
+  building.set(name, pending);
+  return pending;
 }
 
 async function build(name: string): Promise<string> {
@@ -234,19 +234,19 @@ async function build(name: string): Promise<string> {
 
 async function buildInto(target: string, name: string, family: Family, source: string): Promise<void> {
   await requireGo(name);
-  const folder = await mkdtemp(join(toolCache, `.building-${name}-`));
+  const directory = await mkdtemp(join(toolCache, `.building-${name}-`));
   try {
     const flags = [
       "-trimpath",
       ...(family.linkerFlags ? ["-ldflags", family.linkerFlags] : []),
       ...(family.tags ? ["-tags", family.tags] : []),
     ];
-    await run("nice", ["go", "build", ...flags, "-o", `${folder}/`, ...family.packages], source);
+    await run("nice", ["go", "build", ...flags, "-o", `${directory}/`, ...family.packages], source);
     for (const [from, to] of Object.entries(family.renames))
-      await rename(join(folder, from), join(folder, to));
-    await rename(folder, target);
+      await rename(join(directory, from), join(directory, to));
+    await rename(directory, target);
   } finally {
-    await rm(folder, { recursive: true, force: true });
+    await rm(directory, { recursive: true, force: true });
   }
 }
 

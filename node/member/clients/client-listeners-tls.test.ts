@@ -16,11 +16,11 @@ import { openListeners } from "./client-listeners.ts";
 const silentCount = 500;
 
 test("rejects a revoked certificate on the gRPC, HTTP and metrics listeners", async (t) => {
-  const bed = await createHarness(t);
-  const crlFile = `${bed.dir}/revoked.crl`;
-  const revoked = await bed.ca.issue({ name: "revoked" });
-  const good = await bed.ca.issue({ name: "good" });
-  await bed.ca.revoke(crlFile, [revoked.serial]);
+  const harness = await createHarness(t);
+  const crlFile = `${harness.dir}/revoked.crl`;
+  const revoked = await harness.ca.issue({ name: "revoked" });
+  const good = await harness.ca.issue({ name: "good" });
+  await harness.ca.revoke(crlFile, [revoked.serial]);
   const ports = { grpc: await freePort(), http: await freePort(), metrics: await freePort() };
   const url = (port: number): string => `https://127.0.0.1:${port}`;
   const decision = decide({
@@ -46,7 +46,7 @@ test("rejects a revoked certificate on the gRPC, HTTP and metrics listeners", as
         metrics: namedServer("metrics over HTTP/2") as unknown as GrpcServer,
       },
       tls: await Credentials.open(
-        { ...bed.settings, crlFile, checksClientAddress: true },
+        { ...harness.settings, crlFile, checksClientAddress: true },
         "server",
         silentLogger,
       ),
@@ -58,21 +58,21 @@ test("rejects a revoked certificate on the gRPC, HTTP and metrics listeners", as
     for (const protocol of name === "grpc" ? ["h2"] : ["http/1.1", "h2"]) {
       const offered = { ALPNProtocols: [protocol] };
       const served = name !== "grpc" && protocol === "h2" ? `${name} over HTTP/2` : name;
-      assert.equal(await ask(bed, port, good, offered), served);
-      assert.match(await ask(bed, port, revoked, offered), /^refused/, name);
-      assert.match(await ask(bed, port, undefined, offered), /^refused/, name);
+      assert.equal(await ask(harness, port, good, offered), served);
+      assert.match(await ask(harness, port, revoked, offered), /^refused/, name);
+      assert.match(await ask(harness, port, undefined, offered), /^refused/, name);
     }
   }
-  const elsewhere = await bed.ca.issue({ name: "elsewhere", hosts: ["192.0.2.1"] });
+  const elsewhere = await harness.ca.issue({ name: "elsewhere", hosts: ["192.0.2.1"] });
   const offered = { ALPNProtocols: ["http/1.1"] };
-  assert.equal(await ask(bed, ports.http, elsewhere, offered), "http");
-  assert.match(await ask(bed, ports.metrics, elsewhere, offered), /^refused/, "another address's");
+  assert.equal(await ask(harness, ports.http, elsewhere, offered), "http");
+  assert.match(await ask(harness, ports.metrics, elsewhere, offered), /^refused/, "another address's");
   const old = { ALPNProtocols: ["h2"], maxVersion: "TLSv1.2", ciphers: "ECDHE-ECDSA-AES128-SHA" } as const;
-  assert.match(await ask(bed, ports.grpc, good, old), /^refused/, "a suite that HTTP/2 prohibits");
+  assert.match(await ask(harness, ports.grpc, good, old), /^refused/, "a suite that HTTP/2 prohibits");
 });
 
 test("one address serves both plaintext and TLS, and requires a client certificate over TLS", async (t) => {
-  const bed = await createHarness(t);
+  const harness = await createHarness(t);
   const port = await freePort();
   const urls = `http://127.0.0.1:${port},https://127.0.0.1:${port}`;
   const decision = decide({
@@ -95,12 +95,12 @@ test("one address serves both plaintext and TLS, and requires a client certifica
         http: echoServer("http over HTTP/2") as unknown as GrpcServer,
         metrics: echoServer("metrics over HTTP/2") as unknown as GrpcServer,
       },
-      tls: await Credentials.open(bed.settings, "server", silentLogger),
+      tls: await Credentials.open(harness.settings, "server", silentLogger),
     },
     silentLogger,
   );
   t.after(() => listeners.close());
-  const good = await bed.ca.issue({ name: "good" });
+  const good = await harness.ca.issue({ name: "good" });
   const preface = "PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n";
   for (const [protocol, name, request] of [
     ["h2", "grpc", preface],
@@ -108,8 +108,8 @@ test("one address serves both plaintext and TLS, and requires a client certifica
   ] as const) {
     const offered = { ALPNProtocols: [protocol] };
     const write = (socket: Socket): boolean => socket.write(request);
-    assert.equal(await ask(bed, port, good, offered, write), `${name}: ${request}`);
-    assert.match(await ask(bed, port, undefined, offered, write), /^refused/);
+    assert.equal(await ask(harness, port, good, offered, write), `${name}: ${request}`);
+    assert.match(await ask(harness, port, undefined, offered, write), /^refused/);
     const plain = connect({ port, host: "127.0.0.1" });
     write(plain);
     assert.equal(Buffer.concat(await plain.toArray()).toString(), `${name}: ${request}`);
@@ -117,8 +117,8 @@ test("one address serves both plaintext and TLS, and requires a client certifica
 });
 
 test("closes connections that never start a TLS handshake, and serves other clients meanwhile", async (t) => {
-  const bed = await createHarness(t);
-  const port = await serve(t, bed, {}, { handshakeTimeoutMs: 1_000 });
+  const harness = await createHarness(t);
+  const port = await serve(t, harness, {}, { handshakeTimeoutMs: 1_000 });
   t.mock.timers.enable({ apis: ["setTimeout"] });
   const silent = Array.from({ length: silentCount }, () => connect({ port, host: "127.0.0.1" }));
   const closed = silent.map(async (socket) => {
@@ -126,9 +126,9 @@ test("closes connections that never start a TLS handshake, and serves other clie
     socket.resume();
     await once(socket, "close");
   });
-  assert.equal(await ask(bed, port, await bed.ca.issue({ name: "client" })), "hello h2");
+  assert.equal(await ask(harness, port, await harness.ca.issue({ name: "client" })), "hello h2");
   // The server has accepted the earlier connections by now.
   t.mock.timers.tick(1_000);
   await Promise.all(closed);
-  assert.equal(bed.warnings.length, silentCount);
+  assert.equal(harness.warnings.length, silentCount);
 });

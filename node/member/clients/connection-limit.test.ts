@@ -72,9 +72,9 @@ test("reserves 150 descriptors as etcd does, and accepts any number of connectio
 });
 
 test("a closed TLS connection no longer counts towards the limit", async (t) => {
-  const bed = await createHarness(t);
+  const harness = await createHarness(t);
   const server = createTlsServer({
-    credentials: await Credentials.open(bed.settings, "server", silentLogger),
+    credentials: await Credentials.open(harness.settings, "server", silentLogger),
     protocols: ["h2"],
     endpoint: "client",
     log: silentLogger,
@@ -85,11 +85,11 @@ test("a closed TLS connection no longer counts towards the limit", async (t) => 
   await once(server.listen(0, "127.0.0.1"), "listening");
   t.after(() => server.close());
   const { port } = server.address() as AddressInfo;
-  const pair = await bed.ca.issue({ name: "client" });
+  const pair = await harness.ca.issue({ name: "client" });
   const ended: Promise<unknown>[] = [];
   server.on("connection", (socket: Socket) => ended.push(once(socket, "close")));
   for (let i = 0; i < descriptorLimit; i++) {
-    assert.equal(await ask(bed, port, pair), "hello");
+    assert.equal(await ask(harness, port, pair), "hello");
     await Promise.all(ended);
   }
 });

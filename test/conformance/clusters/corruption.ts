@@ -12,7 +12,7 @@ const keyCount = 3;
 /** Stops the member and changes values in its store, but not in its WAL. */
 async function damage(t: ClusterRun, member: ClusterMember): Promise<void> {
   await t.cluster.end(member);
-  await damageStore(member, { sound: originalValue, damaged: "a wrong value" });
+  await damageStore(member, { original: originalValue, damaged: "a wrong value" });
 }
 
 async function write(t: ClusterRun): Promise<{ leader: ClusterMember; victim: ClusterMember }> {

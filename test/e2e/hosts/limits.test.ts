@@ -72,7 +72,7 @@ test("a member whose store outgrows the address space exits with ADDRESS_SPACE_F
 
 test("a member uses and logs the memory limit of a parent cgroup", async (t) => {
   const group = new MemoryGroup(600 * mebibyte);
-  const inner = join(group.folder, "inner");
+  const inner = join(group.directory, "inner");
   mkdirSync(inner);
   const prefix = ["sh", "-c", 'echo $$ >"$0" && exec "$@"', join(inner, "cgroup.procs")];
   const { member } = await serve(t, { prefix });
@@ -85,7 +85,7 @@ test("a member uses and logs the memory limit of a parent cgroup", async (t) => 
   );
   assert.deepEqual(
     [line?.["limit-bytes"], line?.["source"]],
-    [600 * mebibyte, join(group.folder, "memory.limit_in_bytes")],
+    [600 * mebibyte, join(group.directory, "memory.limit_in_bytes")],
   );
 });
 

@@ -12,7 +12,7 @@ import { expectAgreement, TestCluster, type TestMember } from "../support/cluste
 import { keyValue, put, revisionOf, succeed } from "../support/kv.ts";
 
 const timeout = 400_000;
-const sound = "a sound value";
+const original = "a sound value";
 const damaged = "a wrong value";
 const corrupt = { ok: false, code: 15, text: "etcdserver: corrupt cluster" };
 
@@ -62,10 +62,10 @@ for (const { check, kinds, leaderIndex, corruptIndex } of scenarios) {
     const leader = cluster.member(leaderIndex);
     const victim = cluster.member(corruptIndex);
     await cluster.moveLeader(leader);
-    await put(leader.client, "a", sound);
+    await put(leader.client, "a", original);
     await expectAgreement(cluster);
     await victim.stop();
-    await damageStore(victim, { sound, damaged });
+    await damageStore(victim, { original, damaged });
 
     // With the initial corruption check, the member fails to start.
     const flags = [`--feature-gates=${gatesOf(check)}InitialCorruptCheck=true`];
@@ -89,7 +89,7 @@ for (const { check, kinds, leaderIndex, corruptIndex } of scenarios) {
         ["LeaseGrant", { TTL: 60 }],
       ] as const)
         assert.deepEqual(await member.client.call(method, request), corrupt, `${method} at ${member.name}`);
-      assert.equal(await keyValue(member.client, "a"), member === victim ? damaged : sound);
+      assert.equal(await keyValue(member.client, "a"), member === victim ? damaged : original);
       const responses = await Promise.all(["health", "readyz", "livez"].map((path) => get(member, path)));
       assert.match(responses.join(), /^503 .*ALARM CORRUPT.*,503 .*data_corruption failed.*,200 /s);
     }

@@ -1,17 +1,17 @@
-// The inputs that mutation begins with. The committed ones, which every run replays first, and the finds: inputs that runs
-// on this machine have kept since because they reached code that no other did. `--merge-corpus` makes one of the two.
+// The fuzzer's seed inputs. Every run first replays the committed corpus, and then the finds: inputs that earlier runs
+// on this machine cached because they added coverage. `--merge-corpus` merges the finds into the committed corpus.
 import { mkdirSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { homedir } from "node:os";
 import { dirname, join } from "node:path";
 
-/** One input a line, in hex. */
+/** One input per line, in hex. */
 export const corpusFile = join(import.meta.dirname, "corpus.txt");
-const cacheFolder = process.env["XDG_CACHE_HOME"] ?? join(homedir(), ".cache");
-export const findsFile = join(cacheFolder, "etcdlike-fuzz", "h2.txt");
-/** A run of a minute finds some 150. With 2 KiB each they take 8 MiB in hex. */
+const cacheDir = process.env["XDG_CACHE_HOME"] ?? join(homedir(), ".cache");
+export const findsFile = join(cacheDir, "etcdlike-fuzz", "h2.txt");
+/** A one-minute run finds about 150 inputs. At 2 KiB each, this many take 8 MiB in hex. */
 const findsMax = 2_000;
 
-/** None where there is no file. */
+/** Returns no inputs if the file does not exist. */
 export function readInputs(file: string): Buffer[] {
   let text = "";
   try {
@@ -25,13 +25,13 @@ export function readInputs(file: string): Buffer[] {
     .map((line) => Buffer.from(line, "hex"));
 }
 
-/** The last of them, where they are too many. */
+/** Caches the most recent `findsMax` finds. */
 export function keepFinds(finds: readonly Buffer[]): void {
   mkdirSync(dirname(findsFile), { recursive: true });
   writeFileSync(findsFile, linesOf(finds.slice(-findsMax)).join(""));
 }
 
-/** They are committed now, as far as they are needed. */
+/** Writes the corpus, and deletes the cached finds, because the corpus now has the useful ones. */
 export function writeCorpus(corpus: readonly Buffer[]): void {
   writeFileSync(corpusFile, linesOf(corpus).sort().join(""));
   rmSync(findsFile, { force: true });

@@ -1,4 +1,4 @@
-// Which parts of the server's code ran, from V8's own counters.
+// Measures the gRPC server's code coverage with V8's precise coverage counters.
 import { type Profiler, Session } from "node:inspector";
 
 const watched = "/node/network/grpc/";
@@ -17,27 +17,27 @@ export class Coverage {
     return this.#seen.size;
   }
 
-  /** Places that ran since the last call. */
-  places(): readonly string[] {
-    const places: string[] = [];
+  /** Returns the code ranges that ran since the last call. */
+  ranges(): readonly string[] {
+    const ranges: string[] = [];
     for (const { url, functions } of this.#take()) {
       if (!url.includes(watched)) continue;
-      for (const { ranges } of functions) {
-        for (const { startOffset, endOffset, count } of ranges) {
-          if (count > 0) places.push(`${url}:${startOffset}:${endOffset}`);
+      for (const { ranges: blocks } of functions) {
+        for (const { startOffset, endOffset, count } of blocks) {
+          if (count > 0) ranges.push(`${url}:${startOffset}:${endOffset}`);
         }
       }
     }
-    return places;
+    return ranges;
   }
 
-  /** Those that were not seen before. */
-  fresh(): readonly string[] {
-    return this.places().filter((place) => !this.#seen.has(place));
+  /** Returns the code ranges that ran since the last call and are not yet marked as seen. */
+  newRanges(): readonly string[] {
+    return this.ranges().filter((range) => !this.#seen.has(range));
   }
 
-  see(places: readonly string[]): void {
-    for (const place of places) this.#seen.add(place);
+  markSeen(ranges: readonly string[]): void {
+    for (const range of ranges) this.#seen.add(range);
   }
 
   stop(): void {

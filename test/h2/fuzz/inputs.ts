@@ -1,4 +1,4 @@
-// Inputs: conversations made of frames that mean something, and what mutation makes of them.
+// Generates and mutates the fuzzer's inputs, which are sequences of plausible HTTP/2 frames from a client.
 
 import type { Random } from "../../../node/lib/random.ts";
 import { HpackEncoder } from "../../../node/network/grpc/http2/hpack-encoder.ts";
@@ -6,7 +6,7 @@ import { Flag, FrameType } from "../../../node/network/grpc/http2/protocol.ts";
 import { frameBytes, message, setting, uint32 } from "../../../node/network/grpc/testing/raw-client.ts";
 import { services } from "../../../node/wire/services.ts";
 
-/** Longer inputs are cut: they find little that shorter ones do not. */
+/** Longer inputs are truncated, because they find little that shorter ones do not. */
 export const inputBytesMax = 2 * 1024;
 
 const preface = Buffer.from("PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n");
@@ -22,7 +22,7 @@ const paths = [
   "/\\[#",
   "/etcdserverpb.KV/Nothing",
 ];
-const odd: readonly (readonly [string, string])[] = [
+const unusualHeaders: readonly (readonly [string, string])[] = [
   ["grpc-encoding", "gzip"],
   ["grpc-encoding", "deflate"],
   ["grpc-timeout", "1S"],
@@ -38,9 +38,9 @@ const odd: readonly (readonly [string, string])[] = [
   ["__proto__", "x"],
   ["constructor", "x"],
 ];
-const edges = [0, 1, 2, 4, 8, 0x7f, 0x80, 0xff, 0x3fff, 0x4000, 0x7fff_ffff, 0xffff_ffff];
+const boundaryValues = [0, 1, 2, 4, 8, 0x7f, 0x80, 0xff, 0x3fff, 0x4000, 0x7fff_ffff, 0xffff_ffff];
 
-/** A conversation that begins properly. */
+/** Generates a frame sequence that starts with a valid connection preface. */
 export function generate(random: Random): Buffer {
   const parts = [preface, frameBytes(FrameType.settings, 0, 0, Buffer.alloc(0))];
   const count = 1 + random.below(8);
@@ -48,25 +48,25 @@ export function generate(random: Random): Buffer {
   for (let i = 0; i < count; i++) {
     const kind = random.below(12);
     if (kind < 6) {
-      parts.push(...call(random, nextId));
+      parts.push(...requestFrames(random, nextId));
       nextId += 2;
-    } else parts.push(control(random, Math.max(nextId - 2 * random.below(3), 1), kind));
+    } else parts.push(controlFrame(random, Math.max(nextId - 2 * random.below(3), 1), kind));
   }
   return Buffer.concat(parts).subarray(0, inputBytesMax);
 }
 
-function call(random: Random, id: number): Buffer[] {
+function requestFrames(random: Random, id: number): Buffer[] {
   const path = pick(random, paths);
   const fields = [":method", "POST", ":scheme", "http", ":path", path, "content-type", "application/grpc"];
-  if (random.below(3) === 0) fields.push(...pick(random, odd));
+  if (random.below(3) === 0) fields.push(...pick(random, unusualHeaders));
   const block = Buffer.from(new HpackEncoder().plain(fields));
   const request = Buffer.from([0x0a, 0x01, 0x6b, 0x18, random.below(100)]);
   const body = message(request.subarray(0, random.below(6)), {
     isCompressed: random.below(8) === 0,
-    ...(random.below(8) === 0 ? { length: pick(random, edges) } : {}),
+    ...(random.below(8) === 0 ? { length: pick(random, boundaryValues) } : {}),
   });
   const cut = random.below(block.length);
-  const heads =
+  const headerFrames =
     random.below(4) === 0
       ? [
           frameBytes(FrameType.headers, 0, id, block.subarray(0, cut)),
@@ -81,20 +81,25 @@ function call(random: Random, id: number): Buffer[] {
           frameBytes(FrameType.data, Flag.endStream, id, body.subarray(split)),
         ]
       : [frameBytes(FrameType.data, random.below(5) === 0 ? 0 : Flag.endStream, id, body)];
-  return [...heads, ...bodies];
+  return [...headerFrames, ...bodies];
 }
 
-function control(random: Random, id: number, kind: number): Buffer {
+function controlFrame(random: Random, id: number, kind: number): Buffer {
   switch (kind) {
     case 6:
       return frameBytes(
         FrameType.settings,
         random.below(2),
         0,
-        setting(1 + random.below(7), pick(random, edges)),
+        setting(1 + random.below(7), pick(random, boundaryValues)),
       );
     case 7:
-      return frameBytes(FrameType.windowUpdate, 0, random.below(2) * id, uint32(pick(random, edges)));
+      return frameBytes(
+        FrameType.windowUpdate,
+        0,
+        random.below(2) * id,
+        uint32(pick(random, boundaryValues)),
+      );
     case 8:
       return frameBytes(FrameType.rstStream, 0, id, uint32(random.below(14)));
     case 9:
@@ -111,50 +116,58 @@ function control(random: Random, id: number, kind: number): Buffer {
   }
 }
 
-/** A few changes; the preface stays, or nothing behind it would be read. */
+/** Applies a few random mutations. The preface is preserved, because the server would read nothing after an invalid one. */
 export function mutate(random: Random, input: Uint8Array, other: Uint8Array): Buffer {
   let bytes = Buffer.from(input);
   const rounds = 1 + random.below(4);
   for (let i = 0; i < rounds; i++) {
-    const at = preface.length + random.below(Math.max(bytes.length - preface.length, 1));
+    const offset = preface.length + random.below(Math.max(bytes.length - preface.length, 1));
     switch (random.below(7)) {
       case 0:
-        if (at < bytes.length) bytes[at] = (bytes[at] as number) ^ (1 << random.below(8));
+        if (offset < bytes.length) bytes[offset] = (bytes[offset] as number) ^ (1 << random.below(8));
         break;
       case 1:
-        if (at < bytes.length) bytes[at] = random.below(256);
+        if (offset < bytes.length) bytes[offset] = random.below(256);
         break;
       case 2:
-        bytes = Buffer.concat([bytes.subarray(0, at), bytes.subarray(at + 1 + random.below(16))]);
+        bytes = Buffer.concat([bytes.subarray(0, offset), bytes.subarray(offset + 1 + random.below(16))]);
         break;
       case 3: {
         const length = random.below(64);
-        bytes = Buffer.concat([bytes.subarray(0, at), bytes.subarray(at, at + length), bytes.subarray(at)]);
+        bytes = Buffer.concat([
+          bytes.subarray(0, offset),
+          bytes.subarray(offset, offset + length),
+          bytes.subarray(offset),
+        ]);
         break;
       }
       case 4:
-        bytes = Buffer.concat([bytes.subarray(0, at), Buffer.from(other).subarray(preface.length)]);
+        bytes = Buffer.concat([bytes.subarray(0, offset), Buffer.from(other).subarray(preface.length)]);
         break;
       case 5:
-        bytes = Buffer.concat([bytes.subarray(0, at), uint32(pick(random, edges)), bytes.subarray(at + 4)]);
+        bytes = Buffer.concat([
+          bytes.subarray(0, offset),
+          uint32(pick(random, boundaryValues)),
+          bytes.subarray(offset + 4),
+        ]);
         break;
       default:
-        bytes = Buffer.concat([bytes, ...call(random, 1 + 2 * random.below(8))]);
+        bytes = Buffer.concat([bytes, ...requestFrames(random, 1 + 2 * random.below(8))]);
     }
   }
   return bytes.subarray(0, inputBytesMax);
 }
 
-/** The bytes in pieces of random size. */
+/** Splits the bytes into chunks of random size. */
 export function split(random: Random, bytes: Uint8Array): Uint8Array[] {
-  const pieces: Uint8Array[] = [];
+  const chunks: Uint8Array[] = [];
   const sizeMax = pick(random, [1, 3, 10, 100, 1000]);
-  for (let at = 0; at < bytes.length; ) {
+  for (let offset = 0; offset < bytes.length; ) {
     const size = 1 + random.below(sizeMax);
-    pieces.push(bytes.subarray(at, at + size));
-    at += size;
+    chunks.push(bytes.subarray(offset, offset + size));
+    offset += size;
   }
-  return pieces;
+  return chunks;
 }
 
 function pick<T>(random: Random, list: readonly T[]): T {

@@ -1,7 +1,7 @@
-// The fuzzer over frames, HPACK and gRPC messages. It replays the committed corpus and what earlier runs found, then
-// mutates both. Inputs that reach code no other reached are kept for the next run on this machine; merging writes
-// corpus.txt anew, with as few and as short inputs as reach the same places, to be committed. An input that breaks a
-// rule is printed whole; put it into the corpus with the fix.
+// A coverage-guided fuzzer for HTTP/2 frames, HPACK and gRPC messages. It replays the committed corpus and the inputs
+// that earlier runs found, and then mutates both. Inputs that add coverage are cached for the next run on this machine.
+// Merging rewrites corpus.txt with a minimized set of inputs that has the same coverage. An input that violates an
+// invariant is printed in full; add it to the corpus together with the fix.
 import { SeededRandom } from "../../../node/lib/random.ts";
 import type { Report } from "../main.ts";
 import { corpusFile, findsFile, keepFinds, readInputs, writeCorpus } from "./corpus.ts";
@@ -9,13 +9,13 @@ import { Coverage } from "./coverage.ts";
 import { generate, mutate, split } from "./inputs.ts";
 import { assertSame, feed } from "./target.ts";
 
-/** Asking for coverage costs as much as many inputs do. */
+/** Reading the coverage costs as much as running many inputs, so inputs run in batches. */
 const batchInputs = 64;
 const groupInputs = 8;
 
 export interface FuzzOptions {
   readonly seconds: number;
-  /** Makes what was found part of the committed corpus. */
+  /** Whether to merge the inputs found into the committed corpus. */
   readonly isMerging: boolean;
 }
 
@@ -36,15 +36,15 @@ export async function runFuzz(report: Report, { seconds, isMerging }: FuzzOption
     }
   };
   for (const input of corpus) await check(input);
-  coverage.see(coverage.fresh());
+  coverage.markSeen(coverage.newRanges());
   report(`fuzz: the corpus of ${committed} inputs`, failure);
 
   failure = undefined;
   for (const input of readInputs(findsFile)) {
     await check(input);
-    const places = coverage.fresh();
-    if (places.length === 0) continue;
-    coverage.see(places);
+    const ranges = coverage.newRanges();
+    if (ranges.length === 0) continue;
+    coverage.markSeen(ranges);
     corpus.push(input);
   }
   const kept = corpus.length - committed;
@@ -55,27 +55,27 @@ export async function runFuzz(report: Report, { seconds, isMerging }: FuzzOption
   while (performance.now() < endMs && failure === undefined) {
     const batch = Array.from({ length: batchInputs }, () => next(random, corpus));
     for (const input of batch) await check(input);
-    if (coverage.fresh().length === 0) continue;
-    for (let at = 0; at < batch.length; at += groupInputs) {
-      const group = batch.slice(at, at + groupInputs);
+    if (coverage.newRanges().length === 0) continue;
+    for (let offset = 0; offset < batch.length; offset += groupInputs) {
+      const group = batch.slice(offset, offset + groupInputs);
       for (const input of group) await check(input);
-      if (coverage.fresh().length === 0) continue;
+      if (coverage.newRanges().length === 0) continue;
       for (const input of group) {
         await check(input);
-        const places = coverage.fresh();
-        if (places.length === 0) continue;
-        coverage.see(places);
+        const ranges = coverage.newRanges();
+        if (ranges.length === 0) continue;
+        coverage.markSeen(ranges);
         corpus.push(input);
       }
     }
   }
-  if (isMerging && failure === undefined) writeCorpus(await fewest(corpus, coverage));
+  if (isMerging && failure === undefined) writeCorpus(await minimizeCorpus(corpus, coverage));
   else keepFinds(corpus.slice(committed));
   coverage.stop();
   console.log(
-    `     ${inputs} inputs, ${coverage.size} places of the code, ${corpus.length - committed - kept} inputs found, seed ${seed}`,
+    `     ${inputs} inputs, ${coverage.size} code ranges, ${corpus.length - committed - kept} inputs found, seed ${seed}`,
   );
-  report(`fuzz: ${seconds} s of mutated conversations`, failure);
+  report(`fuzz: ${seconds} s of mutated inputs`, failure);
 }
 
 function next(random: SeededRandom, corpus: readonly Buffer[]): Buffer {
@@ -84,23 +84,26 @@ function next(random: SeededRandom, corpus: readonly Buffer[]): Buffer {
   return mutate(random, pick(), pick());
 }
 
-/** Inputs that together reach every place that all of them reach: always the one that adds most, or the shorter one. */
-async function fewest(corpus: readonly Buffer[], coverage: Coverage): Promise<Buffer[]> {
-  const left: { readonly input: Buffer; places: readonly string[] }[] = [];
-  coverage.places();
+/**
+ * Minimizes the corpus without losing coverage: greedily picks the input that adds the most, and the shorter one on a
+ * tie.
+ */
+async function minimizeCorpus(corpus: readonly Buffer[], coverage: Coverage): Promise<Buffer[]> {
+  const left: { readonly input: Buffer; ranges: readonly string[] }[] = [];
+  coverage.ranges();
   for (const input of corpus) {
     await feed([input]);
     await feed([...input].map((byte) => Uint8Array.of(byte)));
-    left.push({ input, places: coverage.places() });
+    left.push({ input, ranges: coverage.ranges() });
   }
   const reached = new Set<string>();
   const chosen: Buffer[] = [];
   for (;;) {
-    for (const one of left) one.places = one.places.filter((place) => !reached.has(place));
-    left.sort((a, b) => b.places.length - a.places.length || a.input.length - b.input.length);
+    for (const entry of left) entry.ranges = entry.ranges.filter((range) => !reached.has(range));
+    left.sort((a, b) => b.ranges.length - a.ranges.length || a.input.length - b.input.length);
     const best = left.shift();
-    if (best === undefined || best.places.length === 0) return chosen;
+    if (best === undefined || best.ranges.length === 0) return chosen;
     chosen.push(best.input);
-    for (const place of best.places) reached.add(place);
+    for (const range of best.ranges) reached.add(range);
   }
 }

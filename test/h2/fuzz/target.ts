@@ -1,4 +1,4 @@
-// What the fuzzer runs: a whole server on a connection in memory, fed bytes, and the rules its answers obey.
+// The fuzz target: a complete server on an in-memory connection, and the invariants that its responses must satisfy.
 import assert from "node:assert/strict";
 import type { Socket } from "node:net";
 import { Duplex } from "node:stream";
@@ -17,22 +17,22 @@ import { startGrpcServer } from "../../../node/network/grpc/testing/server.ts";
 import { startHttpServer } from "../../../node/network/http/testing/server.ts";
 import { services } from "../../../node/wire/services.ts";
 
-/** What a client saw: what each stream and the connection as a whole were told, without their order in time. */
+/** What the client received on the connection and on each stream, ignoring the order between streams. */
 export interface Outcome {
   readonly goawayCode: number | undefined;
-  /** By stream: fields, body and reset as one text. */
+  /** For each stream ID, the header fields, body and reset code as one string. */
   readonly streams: ReadonlyMap<number, string>;
 }
 
-/** Answers to the same request are compared. */
+/** Removes the date header, so that responses to the same request can be compared. */
 function withoutDate(fields: readonly string[]): readonly string[] {
-  const at = fields.indexOf("date");
-  return at < 0 ? fields : fields.toSpliced(at, 2);
+  const offset = fields.indexOf("date");
+  return offset < 0 ? fields : fields.toSpliced(offset, 2);
 }
 
 const unexpected: unknown[] = [];
-/** Those that are whole, and the HTTP routes have not answered yet. */
-let wholeRequests = 0;
+/** The number of fully received requests to which the HTTP routes have not responded yet. */
+let pendingRequests = 0;
 
 const http = await startHttpServer();
 
@@ -56,16 +56,16 @@ const server = startGrpcServer({
     }),
   ],
   http: async (request) => {
-    let isAnswered = false;
+    let hasResponded = false;
     request.body.once("end", () => {
-      if (!isAnswered) wholeRequests += 1;
+      if (!hasResponded) pendingRequests += 1;
     });
     try {
       const response = await http.inject(request);
       return { ...response, fields: withoutDate(response.fields) };
     } finally {
-      isAnswered = true;
-      if (request.body.readableEnded) wholeRequests -= 1;
+      hasResponded = true;
+      if (request.body.readableEnded) pendingRequests -= 1;
     }
   },
   onUnexpected: (error) => unexpected.push(error),
@@ -75,8 +75,8 @@ const server = startGrpcServer({
   logsEveryCall: false,
 });
 
-/** Feeds the pieces to a fresh connection and tells what came back. Throws when a rule is broken. */
-export async function feed(pieces: readonly Uint8Array[]): Promise<Outcome> {
+/** Feeds the chunks to a new connection and returns the server's output. Throws if an invariant is violated. */
+export async function feed(chunks: readonly Uint8Array[]): Promise<Outcome> {
   const sent: Buffer[] = [];
   const socket = new Duplex({
     read() {},
@@ -86,17 +86,17 @@ export async function feed(pieces: readonly Uint8Array[]): Promise<Outcome> {
     },
   }) as unknown as Socket;
   server.serve(socket);
-  for (const piece of pieces) socket.emit("data", Buffer.from(piece));
-  for (let turn = 0; turn < 4 || wholeRequests > 0; turn++) {
+  for (const chunk of chunks) socket.emit("data", Buffer.from(chunk));
+  for (let turn = 0; turn < 4 || pendingRequests > 0; turn++) {
     await new Promise((resolve) => setImmediate(resolve));
-    // What was just answered has its body still to come.
-    if (wholeRequests > 0) turn = 0;
+    // Wait a few more event loop iterations, because a response's body follows its headers.
+    if (pendingRequests > 0) turn = 0;
   }
   const outcome = read(Buffer.concat(sent));
   socket.destroy();
   await new Promise((resolve) => setImmediate(resolve));
-  assert.equal(server.openStreams.size, 0, "a connection that is gone leaves no calls");
-  assert.deepEqual(unexpected.splice(0), [], "no input is a bug of the server");
+  assert.equal(server.openStreams.size, 0, "a closed connection leaves no open streams");
+  assert.deepEqual(unexpected.splice(0), [], "no input causes an unexpected error");
   return outcome;
 }
 
@@ -106,40 +106,41 @@ function read(bytes: Buffer): Outcome {
   const streams = new Map<number, string>();
   const ended = new Set<number>();
   let goawayCode: number | undefined;
-  let at = 0;
-  while (at < bytes.length) {
-    assert.ok(bytes.length - at >= frameHeadBytes, "a frame's head is whole");
-    const length = bytes.readUIntBE(at, 3);
-    const [type, flags] = [bytes[at + 3] as number, bytes[at + 4] as number];
-    const id = uint32At(bytes, at + 5);
-    const payload = bytes.subarray(at + frameHeadBytes, at + frameHeadBytes + length);
-    assert.ok(length <= frameBytesMax && payload.length === length, `a frame of ${length} bytes is whole`);
-    at += frameHeadBytes + length;
+  let offset = 0;
+  while (offset < bytes.length) {
+    assert.ok(bytes.length - offset >= frameHeadBytes, "the frame header is complete");
+    const length = bytes.readUIntBE(offset, 3);
+    const [type, flags] = [bytes[offset + 3] as number, bytes[offset + 4] as number];
+    const id = uint32At(bytes, offset + 5);
+    const payload = bytes.subarray(offset + frameHeadBytes, offset + frameHeadBytes + length);
+    assert.ok(length <= frameBytesMax && payload.length === length, `a frame of ${length} bytes is complete`);
+    offset += frameHeadBytes + length;
     if (type === FrameType.goaway) goawayCode ??= uint32At(payload, 4);
-    const say = (text: string): Map<number, string> => streams.set(id, (streams.get(id) ?? "") + text);
+    const append = (text: string): Map<number, string> => streams.set(id, (streams.get(id) ?? "") + text);
     if (type === FrameType.headers || type === FrameType.data) {
       assert.ok(!ended.has(id), `nothing follows the end of stream ${id}`);
-      if (type === FrameType.data) say(payload.toString("hex"));
-      else say(` {${decoder.decode(payload, 0, length).fields.join(" ")}} `);
+      if (type === FrameType.data) append(payload.toString("hex"));
+      else append(` {${decoder.decode(payload, 0, length).fields.join(" ")}} `);
       if ((flags & Flag.endStream) !== 0) ended.add(id);
-    } else if (type === FrameType.rstStream && !ended.has(id)) say(` reset ${uint32At(payload, 0)}`);
+    } else if (type === FrameType.rstStream && !ended.has(id)) append(` reset ${uint32At(payload, 0)}`);
   }
   return { goawayCode, streams };
 }
 
 /**
- * The same bytes mean the same, whatever pieces they come in. Calls that a connection error cut off may differ. So may
- * what is said of a closed stream: an answer that did not wait for the rest of its request ignores that rest.
+ * Asserts that the outcome does not depend on how the input is chunked. RPCs that a connection error aborted may
+ * differ. STREAM_CLOSED errors may differ too: after an early response, the server ignores the rest of the request.
  */
 export function assertSame(whole: Outcome, split: Outcome): void {
   if ([whole.goawayCode, split.goawayCode].includes(ErrorCode.streamClosed)) return;
-  assert.equal(split.goawayCode, whole.goawayCode, "the connection ends alike");
+  assert.equal(split.goawayCode, whole.goawayCode, "the GOAWAY code is the same");
   if (whole.goawayCode !== undefined && whole.goawayCode !== ErrorCode.noError) return;
   for (const id of new Set([...whole.streams.keys(), ...split.streams.keys()])) {
-    const answers = [whole.streams.get(id), split.streams.get(id)];
-    // A request whose body is not as long as announced may be refused for another reason before that is seen.
-    if (answers.includes(malformed)) continue;
-    assert.equal(answers[1], answers[0], `stream ${id} is answered alike`);
+    const responses = [whole.streams.get(id), split.streams.get(id)];
+    // A request whose body does not match its content-length may be rejected for another reason before the mismatch is
+    // detected.
+    if (responses.includes(malformed)) continue;
+    assert.equal(responses[1], responses[0], `stream ${id} gets the same response`);
   }
 }
 

@@ -1,6 +1,6 @@
-// A Kubernetes cluster of three nodes on this machine: a control plane beside a bridge, and for every node a network
-// namespace with its own containerd, kubelet and kube-proxy, with addresses of IPv4, IPv6 or both. Needs root. All of
-// its state is in one folder, and a file there lists every process, so that another process can take it down.
+// The test harness: a three-node Kubernetes cluster on this machine, with IPv4, IPv6 or both. The control plane listens
+// on a bridge, and each node is a network namespace with its own containerd, kubelet and kube-proxy. It needs root. All
+// state, including a PID file for each process, is in one directory, so that another process can tear the cluster down.
 import { generateKeyPairSync, randomBytes } from "node:crypto";
 import { access, mkdir, readdir, readFile, rm, writeFile } from "node:fs/promises";
 import { availableParallelism } from "node:os";
@@ -17,24 +17,24 @@ import { buildImages } from "./images.ts";
 import { cniConfig, containerdConfig, kubeletConfig } from "./node-config.ts";
 import { attempt, run } from "./shell.ts";
 
-export const bedFolder = "/var/tmp/etcdlike-bed";
-export const adminKubeconfig = join(bedFolder, "admin.kubeconfig");
-const etcdUrlFile = join(bedFolder, "etcd.url");
+export const harnessDir = "/var/tmp/etcdlike-bed";
+export const adminKubeconfig = join(harnessDir, "admin.kubeconfig");
+const etcdUrlFile = join(harnessDir, "etcd.url");
 const bridge = "elbed0";
 const apiPort = 6443;
 /** Where the controller manager's host-path provisioner puts volumes. */
-const volumesFolder = "/tmp/hostpath_pv";
+const volumesDir = "/tmp/hostpath_pv";
 
-export interface BedNode {
+export interface KubeNode {
   readonly name: string;
   readonly index: number;
-  readonly folder: string;
+  readonly directory: string;
 }
 
-export const nodes: readonly BedNode[] = [1, 2, 3].map((index) => ({
+export const nodes: readonly KubeNode[] = [1, 2, 3].map((index) => ({
   name: `elnode${index}`,
   index,
-  folder: join(bedFolder, `elnode${index}`),
+  directory: join(harnessDir, `elnode${index}`),
 }));
 
 /** The user that members run as. */
@@ -42,31 +42,34 @@ const memberUser = 65_532;
 const cgroupRoot = "/sys/fs/cgroup";
 const readyTimeoutMs = 180_000;
 
-/** The first family is that of the API server and of what names none. */
+/** The first family is the primary one: the API server uses it, and it is the default for Services. */
 type Families = readonly [Family, ...Family[]];
 
-export async function bedUp(addressing: Addressing = "ipv4"): Promise<void> {
-  if (await exists(bedFolder))
-    throw new Error(`${bedFolder} exists: take the old bed down first, npm run k8s:down`);
-  const archives = await prepareBed();
-  await mkdir(bedFolder, { recursive: true });
+export async function startHarness(addressing: Addressing = "ipv4"): Promise<void> {
+  if (await exists(harnessDir))
+    throw new Error(`${harnessDir} exists: tear the old test cluster down first with npm run k8s:down`);
+  const archives = await prepareHarness();
+  await mkdir(harnessDir, { recursive: true });
   try {
-    const used = families(addressing);
-    await makeNetwork(used);
-    await startControl(used);
+    const ipFamilies = families(addressing);
+    await createNetwork(ipFamilies);
+    await startControlPlane(ipFamilies);
     // Only one test needs the next version's image, and it imports it.
     const common = archives.filter((archive) => !isNextMember(archive));
-    const started = await Promise.allSettled(nodes.map((node) => startNode(node, common, used)));
+    const started = await Promise.allSettled(nodes.map((node) => startNode(node, common, ipFamilies)));
     for (const one of started) if (one.status === "rejected") throw one.reason;
     await untilNodesReady();
   } catch (error) {
-    await bedDown();
+    await stopHarness();
     throw error;
   }
 }
 
-/** Everything the bed is made of, which takes minutes where nothing is there yet; returns the images' archives. */
-export async function prepareBed(): Promise<readonly string[]> {
+/**
+ * Installs or builds the tools and images that the harness needs, which takes minutes the first time. Returns the image
+ * archives.
+ */
+export async function prepareHarness(): Promise<readonly string[]> {
   for (const tool of ["containerd", "runc", "cni", "ip", "iptables", "conntrack"]) await debianTool(tool);
   for (const tool of ["kubectl", "helm"] as const) await kubernetesTool(tool);
   for (const tool of ["etcd", "kube-apiserver", "kubelet", "coredns"]) await toolPath(tool);
@@ -77,7 +80,7 @@ export const isNextMember = (archive: string) => archive.endsWith("/next-node.ta
 
 // ---- Network ----
 
-async function makeNetwork(used: Families): Promise<void> {
+async function createNetwork(ipFamilies: Families): Promise<void> {
   await run("ip", "link", "add", bridge, "type", "bridge");
   await run("ip", "link", "set", bridge, "up");
   for (const node of nodes) {
@@ -89,10 +92,10 @@ async function makeNetwork(used: Families): Promise<void> {
     await run("ip", "-n", node.name, "link", "set", "lo", "up");
     await run("ip", "-n", node.name, "link", "set", inner, "up");
   }
-  for (const family of used) await addAddresses(family);
+  for (const family of ipFamilies) await addAddresses(family);
 }
 
-/** Every node forwards to its Pods, and all others know the way. */
+/** Assigns the addresses, and adds routes to each node's Pod CIDR on the host and on the other nodes. */
 async function addAddresses(family: Family): Promise<void> {
   const { flag, gateway, prefixBits, addressOptions: options } = family;
   await run("ip", "addr", "add", `${gateway}/${prefixBits}`, "dev", bridge, ...options);
@@ -114,37 +117,37 @@ async function addAddresses(family: Family): Promise<void> {
 
 async function background(name: string, command: string, args: readonly string[]): Promise<Background> {
   const started = startInBackground(command, args, {
-    logFile: join(bedFolder, `${name}.log`),
+    logFile: join(harnessDir, `${name}.log`),
     isDetached: true,
   });
-  await writeFile(join(bedFolder, `${name}.pid`), String(started.pid));
+  await writeFile(join(harnessDir, `${name}.pid`), String(started.pid));
   return started;
 }
 
-/** A command in a node's network namespace and nothing else of it: `ip netns exec` would hide the control groups. */
-export function inside(
-  node: BedNode,
+/** Wraps a command so that it enters only the node's network namespace. `ip netns exec` would hide the cgroups. */
+export function inNodeNetwork(
+  node: KubeNode,
   command: string,
   args: readonly string[],
 ): readonly [string, readonly string[]] {
   return ["nsenter", [`--net=/run/netns/${node.name}`, command, ...args]];
 }
 
-async function startControl(used: Families): Promise<void> {
-  const [{ gateway }] = used;
+async function startControlPlane(ipFamilies: Families): Promise<void> {
+  const [{ gateway }] = ipFamilies;
   const etcdPort = await freePort();
   const etcdUrl = `http://127.0.0.1:${etcdPort}`;
   await background("etcd", await toolPath("etcd"), [
-    ...["--name=bed", `--data-dir=${join(bedFolder, "etcd")}`, "--unsafe-no-fsync"],
+    ...["--name=bed", `--data-dir=${join(harnessDir, "etcd")}`, "--unsafe-no-fsync"],
     ...[`--listen-client-urls=${etcdUrl}`, `--advertise-client-urls=${etcdUrl}`],
     ...[`--listen-peer-urls=http://127.0.0.1:${await freePort()}`],
   ]);
   await writeFile(etcdUrlFile, etcdUrl);
   const { privateKey, publicKey } = generateKeyPairSync("rsa", { modulusLength: 2048 });
-  await writeFile(join(bedFolder, "sa.key"), privateKey.export({ type: "pkcs8", format: "pem" }), {
+  await writeFile(join(harnessDir, "sa.key"), privateKey.export({ type: "pkcs8", format: "pem" }), {
     mode: 0o600,
   });
-  await writeFile(join(bedFolder, "sa.pub"), publicKey.export({ type: "spki", format: "pem" }));
+  await writeFile(join(harnessDir, "sa.pub"), publicKey.export({ type: "spki", format: "pem" }));
   const users = [
     { name: "admin", user: "admin", groups: "system:masters" },
     { name: "controllers", user: "system:kube-controller-manager", groups: "system:masters" },
@@ -154,27 +157,27 @@ async function startControl(used: Families): Promise<void> {
     ...nodes.map((node) => ({ name: node.name, user: `system:node:${node.name}`, groups: "system:nodes" })),
   ].map((user) => ({ ...user, token: randomBytes(16).toString("hex") }));
   const lines = users.map(({ token, user, groups }) => `${token},${user},${user},"${groups}"`);
-  await writeFile(join(bedFolder, "tokens.csv"), `${lines.join("\n")}\n`, { mode: 0o600 });
+  await writeFile(join(harnessDir, "tokens.csv"), `${lines.join("\n")}\n`, { mode: 0o600 });
 
   const apiServer = await background("kube-apiserver", await toolPath("kube-apiserver"), [
     ...[`--etcd-servers=${etcdUrl}`, `--bind-address=${gateway}`, `--advertise-address=${gateway}`],
-    ...[`--secure-port=${apiPort}`, `--cert-dir=${join(bedFolder, "certs")}`],
-    ...[`--token-auth-file=${join(bedFolder, "tokens.csv")}`, "--authorization-mode=Node,RBAC"],
+    ...[`--secure-port=${apiPort}`, `--cert-dir=${join(harnessDir, "certs")}`],
+    ...[`--token-auth-file=${join(harnessDir, "tokens.csv")}`, "--authorization-mode=Node,RBAC"],
     ...["--allow-privileged=true", "--kubelet-preferred-address-types=InternalIP"],
     ...[
-      `--service-cluster-ip-range=${used.map(({ services }) => services).join()}`,
+      `--service-cluster-ip-range=${ipFamilies.map(({ services }) => services).join()}`,
       "--service-account-issuer=https://kubernetes.default.svc",
     ],
-    ...[`--service-account-key-file=${join(bedFolder, "sa.pub")}`],
-    ...[`--service-account-signing-key-file=${join(bedFolder, "sa.key")}`],
+    ...[`--service-account-key-file=${join(harnessDir, "sa.pub")}`],
+    ...[`--service-account-signing-key-file=${join(harnessDir, "sa.key")}`],
   ]);
-  const certificate = join(bedFolder, "certs", "apiserver.crt");
+  const certificate = join(harnessDir, "certs", "apiserver.crt");
   await until("the API server's certificate", apiServer, () => exists(certificate));
   const ca = await readFile(certificate, "utf8");
   const server = `https://${inUrl(gateway)}:${apiPort}`;
   for (const { name, token } of users) {
     const text = kubeconfigText({ server, token, ca });
-    await writeFile(join(bedFolder, `${name}.kubeconfig`), text, { mode: 0o600 });
+    await writeFile(join(harnessDir, `${name}.kubeconfig`), text, { mode: 0o600 });
   }
   await until(
     "the API server",
@@ -184,32 +187,36 @@ async function startControl(used: Families): Promise<void> {
 
   await background("kube-controller-manager", await toolPath("kube-controller-manager"), [
     ...[
-      `--kubeconfig=${join(bedFolder, "controllers.kubeconfig")}`,
+      `--kubeconfig=${join(harnessDir, "controllers.kubeconfig")}`,
       "--leader-elect=false",
       "--secure-port=0",
     ],
-    ...[`--service-account-private-key-file=${join(bedFolder, "sa.key")}`, `--root-ca-file=${certificate}`],
+    ...[`--service-account-private-key-file=${join(harnessDir, "sa.key")}`, `--root-ca-file=${certificate}`],
     ...["--enable-hostpath-provisioner=true", "--node-monitor-grace-period=30s"],
   ]);
-  // The provisioner makes folders that only root may enter, and fsGroup does not reach host paths.
-  const handOver = `while sleep 0.3; do chown ${memberUser}:${memberUser} ${volumesFolder}/*/ 2>/dev/null; done`;
-  await background("volume-owner", "sh", ["-c", handOver]);
+  // The provisioner creates directories that only root may enter, and fsGroup does not apply to hostPath volumes.
+  const chownLoop = `while sleep 0.3; do chown ${memberUser}:${memberUser} ${volumesDir}/*/ 2>/dev/null; done`;
+  await background("volume-owner", "sh", ["-c", chownLoop]);
   await background("kube-scheduler", await toolPath("kube-scheduler"), [
-    ...[`--kubeconfig=${join(bedFolder, "scheduler.kubeconfig")}`, "--leader-elect=false", "--secure-port=0"],
+    ...[
+      `--kubeconfig=${join(harnessDir, "scheduler.kubeconfig")}`,
+      "--leader-elect=false",
+      "--secure-port=0",
+    ],
   ]);
   await writeFile(
-    join(bedFolder, "Corefile"),
+    join(harnessDir, "Corefile"),
     `.:53 {
   bind ${gateway}
   errors
   kubernetes cluster.local in-addr.arpa ip6.arpa {
-    kubeconfig ${join(bedFolder, "dns.kubeconfig")}
+    kubeconfig ${join(harnessDir, "dns.kubeconfig")}
     ttl 5
   }
 }
 `,
   );
-  await background("coredns", await toolPath("coredns"), ["-conf", join(bedFolder, "Corefile")]);
+  await background("coredns", await toolPath("coredns"), ["-conf", join(harnessDir, "Corefile")]);
   await kubectlApply({
     apiVersion: "storage.k8s.io/v1",
     kind: "StorageClass",
@@ -218,41 +225,50 @@ async function startControl(used: Families): Promise<void> {
   });
 }
 
-async function startNode(node: BedNode, archives: readonly string[], used: Families): Promise<void> {
-  for (const name of ["cni", "manifests"]) await mkdir(join(node.folder, name), { recursive: true });
-  const socket = join(node.folder, "containerd.sock");
-  await writeFile(join(node.folder, "containerd.toml"), containerdConfig(node, socket));
-  await writeFile(join(node.folder, "cni", "10-bed.conflist"), JSON.stringify(cniConfig(node, used)));
+async function startNode(node: KubeNode, archives: readonly string[], ipFamilies: Families): Promise<void> {
+  for (const name of ["cni", "manifests"]) await mkdir(join(node.directory, name), { recursive: true });
+  const socket = join(node.directory, "containerd.sock");
+  await writeFile(join(node.directory, "containerd.toml"), containerdConfig(node, socket));
+  await writeFile(
+    join(node.directory, "cni", "10-bed.conflist"),
+    JSON.stringify(cniConfig(node, ipFamilies)),
+  );
   const containerd = await background(
     `${node.name}-containerd`,
-    ...inside(node, await debianTool("containerd"), ["--config", join(node.folder, "containerd.toml")]),
+    ...inNodeNetwork(node, await debianTool("containerd"), [
+      "--config",
+      join(node.directory, "containerd.toml"),
+    ]),
   );
   await until("containerd", containerd, async () => (await attempt("ctr", "-a", socket, "version")) !== "");
   for (const archive of archives) await importImage(node, archive);
 
-  // Below a root of its own in every controller: kubelets that share one delete each other's Pods.
+  // Each node gets its own root cgroup in every controller, because kubelets that share one delete each other's Pods.
   for (const controller of await readdir(cgroupRoot)) {
-    const folder = join(cgroupRoot, controller, node.name);
-    await mkdir(folder, { recursive: true });
-    // The weight that the Pods of a real node have against its other processes.
+    const directory = join(cgroupRoot, controller, node.name);
+    await mkdir(directory, { recursive: true });
+    // This is the CPU weight that the Pods of a real node have relative to its other processes.
     if (controller === "cpu")
-      await writeFile(join(folder, "cpu.shares"), String(1024 * availableParallelism()));
+      await writeFile(join(directory, "cpu.shares"), String(1024 * availableParallelism()));
     if (controller !== "cpuset") continue;
     for (const file of ["cpuset.cpus", "cpuset.mems"]) {
-      await writeFile(join(folder, file), await readFile(join(cgroupRoot, controller, file)));
+      await writeFile(join(directory, file), await readFile(join(cgroupRoot, controller, file)));
     }
   }
-  await writeFile(join(node.folder, "kubelet.json"), JSON.stringify(kubeletConfig(node, socket, used[0])));
-  const addresses = used.map((family) => family.nodeAddress(node.index));
-  await writeFile(join(node.folder, "addresses"), addresses.join());
+  await writeFile(
+    join(node.directory, "kubelet.json"),
+    JSON.stringify(kubeletConfig(node, socket, ipFamilies[0])),
+  );
+  const addresses = ipFamilies.map((family) => family.nodeAddress(node.index));
+  await writeFile(join(node.directory, "addresses"), addresses.join());
   await startKubelet(node);
   await writeFile(
-    join(node.folder, "proxy.json"),
+    join(node.directory, "proxy.json"),
     JSON.stringify({
       apiVersion: "kubeproxy.config.k8s.io/v1alpha1",
       kind: "KubeProxyConfiguration",
-      clientConnection: { kubeconfig: join(bedFolder, "proxy.kubeconfig") },
-      clusterCIDR: used.map(({ pods }) => pods).join(),
+      clientConnection: { kubeconfig: join(harnessDir, "proxy.kubeconfig") },
+      clusterCIDR: ipFamilies.map(({ pods }) => pods).join(),
       mode: "iptables",
       hostnameOverride: node.name,
       healthzBindAddress: "127.0.0.1:10256",
@@ -262,22 +278,22 @@ async function startNode(node: BedNode, archives: readonly string[], used: Famil
   );
   await background(
     `${node.name}-kube-proxy`,
-    ...inside(node, await toolPath("kube-proxy"), [`--config=${join(node.folder, "proxy.json")}`]),
+    ...inNodeNetwork(node, await toolPath("kube-proxy"), [`--config=${join(node.directory, "proxy.json")}`]),
   );
 }
 
-const zoneLabelOf = ({ index }: BedNode) => `topology.kubernetes.io/zone=zone-${index}`;
+const zoneLabelOf = ({ index }: KubeNode) => `topology.kubernetes.io/zone=zone-${index}`;
 
-async function startKubelet(node: BedNode): Promise<void> {
+async function startKubelet(node: KubeNode): Promise<void> {
   await background(
     `${node.name}-kubelet`,
-    ...inside(node, await toolPath("kubelet"), [
-      `--config=${join(node.folder, "kubelet.json")}`,
-      `--kubeconfig=${join(bedFolder, `${node.name}.kubeconfig`)}`,
-      `--root-dir=${join(node.folder, "kubelet")}`,
-      `--cert-dir=${join(node.folder, "certs")}`,
+    ...inNodeNetwork(node, await toolPath("kubelet"), [
+      `--config=${join(node.directory, "kubelet.json")}`,
+      `--kubeconfig=${join(harnessDir, `${node.name}.kubeconfig`)}`,
+      `--root-dir=${join(node.directory, "kubelet")}`,
+      `--cert-dir=${join(node.directory, "certs")}`,
       `--hostname-override=${node.name}`,
-      `--node-ip=${await readFile(join(node.folder, "addresses"), "utf8")}`,
+      `--node-ip=${await readFile(join(node.directory, "addresses"), "utf8")}`,
       `--node-labels=${zoneLabelOf(node)}`,
       // Each kubelet would collect the statistics of all cgroups of this machine every 10 s.
       "--housekeeping-interval=5m",
@@ -292,30 +308,33 @@ async function untilNodesReady(): Promise<void> {
   });
 }
 
-/** SIGKILL to the process of a container, which the kubelet starts again. */
-export async function killContainer(node: BedNode, id: string): Promise<void> {
+/** Sends SIGKILL to a container's process. The kubelet restarts the container. */
+export async function killContainer(node: KubeNode, id: string): Promise<void> {
   await run("ctr", ...ctrFlags(node), "tasks", "kill", "-s", "SIGKILL", id);
 }
 
 /** Loads a docker-archive file into the node's containerd. It replaces an image of the same name. */
-export async function importImage(node: BedNode, archive: string): Promise<void> {
+export async function importImage(node: KubeNode, archive: string): Promise<void> {
   await run("ctr", ...ctrFlags(node), "images", "import", "--no-unpack", archive);
 }
 
-export function ctrFlags(node: BedNode): readonly string[] {
-  return ["-a", join(node.folder, "containerd.sock"), "-n", "k8s.io"];
+export function ctrFlags(node: KubeNode): readonly string[] {
+  return ["-a", join(node.directory, "containerd.sock"), "-n", "k8s.io"];
 }
 
-/** Its link is cut and its kubelet ends: nothing of it answers, and nothing of it is told to stop. */
-export async function loseNode(node: BedNode): Promise<void> {
+/**
+ * Simulates a node failure: cuts the node's network link and stops its kubelet. Its containers keep running,
+ * unreachable.
+ */
+export async function loseNode(node: KubeNode): Promise<void> {
   await run("ip", "link", "set", `${node.name}h`, "down");
-  await end(`${node.name}-kubelet.pid`);
-  await rm(join(bedFolder, `${node.name}-kubelet.pid`));
+  await stopProcess(`${node.name}-kubelet.pid`);
+  await rm(join(harnessDir, `${node.name}-kubelet.pid`));
 }
 
 /** Brings the node back if it was lost, uncordons it, and labels it with its zone. */
-export async function restoreNode(node: BedNode): Promise<void> {
-  if (!(await exists(join(bedFolder, `${node.name}-kubelet.pid`)))) {
+export async function restoreNode(node: KubeNode): Promise<void> {
+  if (!(await exists(join(harnessDir, `${node.name}-kubelet.pid`)))) {
     await run("ip", "link", "set", `${node.name}h`, "up");
     await startKubelet(node);
     await kubectl("wait", "--for=condition=Ready", `node/${node.name}`, `--timeout=${readyTimeoutMs}ms`);
@@ -325,48 +344,48 @@ export async function restoreNode(node: BedNode): Promise<void> {
 }
 
 /** The control plane's own etcd. */
-export function bedEtcdUrl(): Promise<string> {
+export function controlPlaneEtcdUrl(): Promise<string> {
   return readFile(etcdUrlFile, "utf8");
 }
 
-// ---- Down ----
+// ---- Teardown ----
 
-/** Takes down whatever there is of it; may be called again. */
-export async function bedDown(): Promise<void> {
-  if (await exists(bedFolder)) {
-    const pids = (await readdir(bedFolder)).filter((name) => name.endsWith(".pid"));
+/** Tears down whatever exists of the harness. It is idempotent. */
+export async function stopHarness(): Promise<void> {
+  if (await exists(harnessDir)) {
+    const pids = (await readdir(harnessDir)).filter((name) => name.endsWith(".pid"));
     const of = (part: string) => pids.filter((name) => name.includes(part));
-    // Kubelets first, so that nothing is started again; containerd after its containers.
-    await Promise.all(pids.filter((one) => !one.includes("containerd")).map(end));
-    await Promise.all(nodes.map(endContainers));
-    await Promise.all(of("containerd").map(end));
+    // Stop the kubelets first, so that they restart nothing, and stop containerd after its containers.
+    await Promise.all(pids.filter((one) => !one.includes("containerd")).map(stopProcess));
+    await Promise.all(nodes.map(removeContainers));
+    await Promise.all(of("containerd").map(stopProcess));
   }
-  await endShims();
+  await killShims();
   for (const node of nodes) {
     await attempt("ip", "netns", "delete", node.name);
     await attempt("ip", "link", "delete", `${node.name}h`);
   }
   await attempt("ip", "link", "delete", bridge);
-  await unmountBelow(bedFolder);
+  await unmountBelow(harnessDir);
   for (const node of nodes) await removeCgroups(node);
-  await rm(bedFolder, { recursive: true, force: true });
-  await rm(volumesFolder, { recursive: true, force: true });
+  await rm(harnessDir, { recursive: true, force: true });
+  await rm(volumesDir, { recursive: true, force: true });
 }
 
-async function end(pidFile: string): Promise<void> {
-  const pid = Number(await readFile(join(bedFolder, pidFile), "utf8"));
+async function stopProcess(pidFile: string): Promise<void> {
+  const pid = Number(await readFile(join(harnessDir, pidFile), "utf8"));
   for (const signal of ["SIGTERM", "SIGKILL"] as const) {
     try {
       process.kill(pid, signal);
     } catch {
-      // It has ended, which is what was wanted.
+      // The process has already exited.
       return;
     }
     for (let i = 0; i < 50 && (await exists(`/proc/${pid}`)); i++) await sleep(100);
   }
 }
 
-async function endContainers(node: BedNode): Promise<void> {
+async function removeContainers(node: KubeNode): Promise<void> {
   const ctr = ctrFlags(node);
   const tasks = (await attempt("ctr", ...ctr, "tasks", "list", "-q")).split("\n").filter((id) => id !== "");
   for (const id of tasks) await attempt("ctr", ...ctr, "tasks", "kill", "-s", "SIGKILL", id);
@@ -375,7 +394,7 @@ async function endContainers(node: BedNode): Promise<void> {
     .split("\n")
     .filter((id) => id !== "");
   for (const id of containers) {
-    // The network namespace of a Pod is nobody's once its sandbox is gone.
+    // Nothing else deletes a Pod's network namespace once its sandbox is gone.
     const info = await attempt("ctr", ...ctr, "containers", "info", id);
     const namespace = /\/run\/netns\/(cni-[0-9a-f-]+)/.exec(info)?.[1];
     await attempt("ctr", ...ctr, "containers", "delete", id);
@@ -383,30 +402,30 @@ async function endContainers(node: BedNode): Promise<void> {
   }
 }
 
-/** Of containers whose start was cut short containerd knows nothing; their shims would live on. */
-async function endShims(): Promise<void> {
+/** Kills leftover shims. containerd does not track containers whose start was interrupted. */
+async function killShims(): Promise<void> {
   for (const pid of (await readdir("/proc")).filter((name) => /^\d+$/.test(name))) {
     const words = (await readFile(join("/proc", pid, "cmdline"), "utf8").catch(() => "")).split("\0");
     const isOurs = words.some(
-      (word) => word.startsWith(`${bedFolder}/`) && word.endsWith("/containerd.sock"),
+      (word) => word.startsWith(`${harnessDir}/`) && word.endsWith("/containerd.sock"),
     );
     if (isOurs && words[0]?.includes("containerd-shim") === true) await attempt("kill", "-KILL", pid);
   }
 }
 
-async function unmountBelow(folder: string): Promise<void> {
+async function unmountBelow(directory: string): Promise<void> {
   const points = (await readFile("/proc/self/mounts", "utf8"))
     .split("\n")
     .map((line) => line.split(" ")[1] ?? "")
-    .filter((point) => point.startsWith(`${folder}/`));
+    .filter((point) => point.startsWith(`${directory}/`));
   for (const point of points.reverse()) await attempt("umount", "--lazy", point);
 }
 
-async function removeCgroups(node: BedNode): Promise<void> {
+async function removeCgroups(node: KubeNode): Promise<void> {
   for (const controller of await readdir(cgroupRoot)) {
-    const folder = join(cgroupRoot, controller, node.name);
-    if (await exists(folder))
-      await attempt("find", folder, "-depth", "-type", "d", "-exec", "rmdir", "{}", ";");
+    const directory = join(cgroupRoot, controller, node.name);
+    if (await exists(directory))
+      await attempt("find", directory, "-depth", "-type", "d", "-exec", "rmdir", "{}", ";");
   }
 }
 
@@ -417,7 +436,7 @@ async function kubectl(...args: readonly string[]): Promise<string> {
 }
 
 async function kubectlApply(object: object): Promise<void> {
-  const file = join(bedFolder, "object.json");
+  const file = join(harnessDir, "object.json");
   await writeFile(file, JSON.stringify(object));
   await kubectl("apply", "-f", file);
 }
@@ -425,12 +444,12 @@ async function kubectlApply(object: object): Promise<void> {
 async function until(
   what: string,
   running: Background | undefined,
-  ask: () => Promise<boolean>,
+  check: () => Promise<boolean>,
 ): Promise<void> {
   const deadline = performance.now() + readyTimeoutMs;
-  while (!(await ask())) {
+  while (!(await check())) {
     if (running !== undefined && !running.isRunning())
-      throw new Error(`${what}: it ended:\n${running.tail()}`);
+      throw new Error(`${what}: the process exited:\n${running.tail()}`);
     if (performance.now() > deadline) {
       throw new Error(`not within ${readyTimeoutMs / 1000} s: ${what}\n${running?.tail() ?? ""}`);
     }

@@ -1,4 +1,5 @@
-// One cluster on the three nodes, in any namespace, used as an application does: through its binding Secret.
+// An EtcdLikeCluster under test, in any namespace. Tests connect to it as an application does, through its binding
+// Secret.
 
 import assert from "node:assert/strict";
 import { writeFile } from "node:fs/promises";
@@ -9,18 +10,18 @@ import { etcdctl } from "../tools/etcdctl.ts";
 import type { Minio } from "../tools/minio.ts";
 import { inUrl } from "./addresses.ts";
 import { list, read } from "./api.ts";
-import { adminKubeconfig, bedFolder } from "./bed.ts";
-import { kubectl, make, type Pod } from "./first-cluster.ts";
+import { applyObjects, kubectl, type Pod } from "./first-cluster.ts";
+import { adminKubeconfig, harnessDir } from "./harness.ts";
 import { operatorNamespace } from "./namespaces.ts";
-import { hangMs, poll } from "./poll.ts";
+import { hangTimeoutMs, poll } from "./poll.ts";
 
 export type Entries = Readonly<Record<string, string>>;
 
-export class Subject {
+export class ClusterUnderTest {
   readonly namespace: string;
   readonly name: string;
-  /** The entries that a client has besides those of the binding, such as a certificate of its own. */
-  ownEntries: Entries = {};
+  /** Client credentials in addition to those in the binding Secret, such as a user-provided certificate. */
+  extraEntries: Entries = {};
 
   constructor(namespace: string, name: string) {
     this.namespace = namespace;
@@ -41,7 +42,7 @@ export class Subject {
 
   /** Applies one of our custom resources in the cluster's namespace. */
   apply(kind: string, name: string, spec: object): Promise<void> {
-    return make({
+    return applyObjects({
       apiVersion: "etcdlike.io/v1alpha1",
       kind,
       metadata: { name, namespace: this.namespace },
@@ -50,7 +51,7 @@ export class Subject {
   }
 
   applySecret(name: string, stringData: Entries): Promise<void> {
-    return make({
+    return applyObjects({
       apiVersion: "v1",
       kind: "Secret",
       metadata: { name, namespace: this.namespace },
@@ -85,8 +86,8 @@ export class Subject {
 
   /** Waits as `kubectl wait` does. An error describes the namespace. */
   async waitFor(what: string, condition = "Ready"): Promise<void> {
-    await this.described(`${what} ${condition}`, async () => {
-      await this.kubectl("wait", `--for=condition=${condition}`, what, `--timeout=${hangMs}ms`);
+    await this.withDiagnostics(`${what} ${condition}`, async () => {
+      await this.kubectl("wait", `--for=condition=${condition}`, what, `--timeout=${hangTimeoutMs}ms`);
     });
   }
 
@@ -94,18 +95,18 @@ export class Subject {
     return this.waitFor(`elc/${this.name}`);
   }
 
-  async until(what: string, isSo: () => Promise<boolean>): Promise<void> {
-    await this.described(what, () => poll(what, isSo));
+  async until(what: string, predicate: () => Promise<boolean>): Promise<void> {
+    await this.withDiagnostics(what, () => poll(what, predicate));
   }
 
   async condition(type: string): Promise<string> {
-    const found = (await this.cluster()).status?.conditions?.find((one) => one.type === type);
+    const found = (await this.cluster()).status?.conditions?.find((condition) => condition.type === type);
     return `${found?.status} ${found?.reason}: ${found?.message}`;
   }
 
-  /** Runs etcdctl against the voters, with what a binding Secret holds. */
+  /** Runs etcdctl against the voters, with the credentials from a binding Secret. */
   async etcdctl(args: readonly string[], binding = `${this.name}-binding`): Promise<string> {
-    const entries: Entries = { ...(await this.entriesOf(binding)), ...this.ownEntries };
+    const entries: Entries = { ...(await this.entriesOf(binding)), ...this.extraEntries };
     const scheme = entries["uri"]?.split(":")[0];
     const urls = (await this.pods())
       .filter(
@@ -114,11 +115,11 @@ export class Subject {
       .map(({ status }) => `${scheme}://${inUrl(status.podIP ?? "")}:2379`);
     const flags = ["--command-timeout=60s", "--dial-timeout=60s"];
     if (entries["password"] !== undefined) flags.push(`--user=${entries["username"]}:${entries["password"]}`);
-    // Pods are asked by their addresses, which no certificate carries.
+    // The endpoints are Pod IPs, which are not in any certificate.
     if (scheme === "https") flags.push("--insecure-skip-tls-verify");
     for (const [flag, key] of Object.entries({ cacert: "ca.crt", cert: "tls.crt", key: "tls.key" })) {
       if (scheme !== "https" || entries[key] === undefined) continue;
-      const file = join(bedFolder, `${this.namespace}-${binding}-${key}`);
+      const file = join(harnessDir, `${this.namespace}-${binding}-${key}`);
       await writeFile(file, entries[key], { mode: 0o600 });
       flags.push(`--${flag}=${file}`);
     }
@@ -134,7 +135,7 @@ export class Subject {
   }
 
   /** Adds the state of the namespace to an error of `action`. */
-  async described(what: string, action: () => Promise<unknown>): Promise<void> {
+  async withDiagnostics(what: string, action: () => Promise<unknown>): Promise<void> {
     try {
       await action();
     } catch (cause) {

@@ -1,5 +1,5 @@
-// Loaded into the process of every test file that a suite runs. A test that fails in its middle may leave writers and
-// timers behind, which would keep the process, and with it the whole suite, for ever.
+// This module is preloaded into every test file's process. A test that fails midway may leave writers and timers
+// running, which would keep the process, and so the whole suite, from ever exiting.
 
 import { enableCompileCache } from "node:module";
 import { join } from "node:path";
@@ -10,7 +10,7 @@ import { exitProcess } from "../../node/lib/exit-process.ts";
 // Every test file would otherwise strip and compile the same modules again.
 enableCompileCache(join(import.meta.dirname, "..", "..", "node_modules", ".cache", "etcdlike"));
 
-/** The file's own `after` hooks run within this time. Taking three nodes down on a busy machine takes a minute. */
+/** The file's `after` hooks must finish within this time. Tearing down three nodes takes a minute on a busy machine. */
 const graceMs = 180_000;
 
 if (isMainThread && process.argv[1]?.endsWith(".test.ts") === true) {

@@ -1,34 +1,34 @@
-// The way through the whole in other address families than IPv4 alone: members with certificates on three nodes,
-// clients of the Service, a member that is lost, a snapshot in S3, and a cluster in clear text that begins with it.
+// End-to-end tests for IPv6-only and dual-stack Kubernetes: a cluster with TLS on three nodes, clients of its Service,
+// a killed member, a snapshot in S3, and a plaintext cluster that bootstraps from it.
 import assert from "node:assert/strict";
 import { after, before, test } from "node:test";
 import { isFull } from "../../node/lib/testing/mode.ts";
 import { type Minio, startMinio } from "../tools/minio.ts";
 import { toolPath } from "../tools/toolchain.ts";
 import { type Addressing, families, gatewayOf, inUrl } from "./addresses.ts";
-import { inside, nodes } from "./bed.ts";
 import {
-  access,
-  accessFiles,
+  applyObjects,
+  clientTlsFiles,
   firstCluster,
   get,
   hasRestarted,
   killProcess,
   kubectl,
-  make,
   memberIds,
   pods,
+  readTlsCredentials,
   resource,
   startLoad,
   status,
   untilReady,
-  verifiedLoad,
+  verifyLoad,
 } from "./first-cluster.ts";
+import { inNodeNetwork, nodes } from "./harness.ts";
 import { assertHelmTestPasses, installOperator } from "./install.ts";
 import { namespace } from "./namespaces.ts";
 import { run } from "./shell.ts";
 
-export function testWholeWay(addressing: Addressing): void {
+export function testAddressFamily(addressing: Addressing): void {
   const services = { client: { ipFamilyPolicy: "PreferDualStack" } };
   let minio: Minio | undefined;
   before(async () => {
@@ -41,27 +41,27 @@ export function testWholeWay(addressing: Addressing): void {
 
   test("three members with certificates are Ready on three nodes", async (t) => {
     const sinceMs = performance.now();
-    await make(firstCluster({ services, tls: { client: { mode: "Mutual" } } }));
+    await applyObjects(firstCluster({ services, tls: { client: { mode: "Mutual" } } }));
     await untilReady(t, "three members", sinceMs);
     const members = await pods();
     assert.equal(new Set(members.map((pod) => pod.spec.nodeName)).size, 3, "one member on each node");
     const { length } = families(addressing);
-    for (const { status: at } of members)
-      assert.equal(at.podIPs?.length, length, "an address in each family");
+    for (const { status: podStatus } of members)
+      assert.equal(podStatus.podIPs?.length, length, "an address in each family");
   });
 
   test("clients of the Service write and read at each of its addresses, from every node", async () => {
-    const { ca, cert, key } = await accessFiles();
-    // The certificate has the names of the Service, which its addresses stand for here.
+    const { ca, cert, key } = await clientTlsFiles();
+    // The certificate has the Service's DNS names, but this test connects to its IP addresses.
     const flags = [`--cacert=${ca}`, `--cert=${cert}`, `--key=${key}`, "--insecure-skip-tls-verify"];
     await writeAndReadAtService("first", addressing, "https", flags);
   });
 
-  // In what follows, dual-stack nodes differ little from those with IPv4 alone.
+  // In the remaining tests, dual-stack nodes differ little from IPv4-only nodes.
   if (addressing === "dual" && !isFull) return;
 
-  test("a member whose process is killed runs again, and no write failed", async (t) => {
-    const load = await startLoad(t, access);
+  test("a killed member restarts, and no write fails", async (t) => {
+    const load = await startLoad(t, readTlsCredentials);
     const ids = await memberIds();
     const leader = await status("leader");
     const victim = (await pods()).find(({ metadata }) => metadata.name === leader);
@@ -70,15 +70,15 @@ export function testWholeWay(addressing: Addressing): void {
     await killProcess(victim);
     await untilReady(t, "a killed process", sinceMs, () => hasRestarted(victim));
     assert.deepEqual(await memberIds(), ids);
-    assert.equal(await verifiedLoad(t, load), 0);
+    assert.equal(await verifyLoad(t, load), 0);
   });
 
-  test("a snapshot goes to S3, and a cluster in clear text begins with it", async () => {
+  test("stores a snapshot in S3, and bootstraps a plaintext cluster from it", async () => {
     assert.ok(minio);
     const { bucket, endpoint, accessKey, secretKey } = minio;
     const credentials = { AWS_ACCESS_KEY_ID: accessKey, AWS_SECRET_ACCESS_KEY: secretKey };
     const s3 = { bucket, endpoint, forcePathStyle: true, credentialsSecretRef: { name: "keys" } };
-    await make(
+    await applyObjects(
       {
         ...{ apiVersion: "v1", kind: "Secret", metadata: { name: "keys", namespace: namespace } },
         stringData: credentials,
@@ -87,7 +87,7 @@ export function testWholeWay(addressing: Addressing): void {
     );
     await kubectl("wait", "--for=condition=Verified", "els/one", "-n", namespace, "--timeout=8m");
     const bootstrap = { restoreFrom: { snapshotRef: { name: "one" } } };
-    await make(
+    await applyObjects(
       resource("EtcdLikeCluster", "second", { replicas: 1, storage: { size: "1Gi" }, services, bootstrap }),
     );
     await kubectl("wait", "--for=condition=Ready", "elc/second", "-n", namespace, "--timeout=8m");
@@ -95,7 +95,7 @@ export function testWholeWay(addressing: Addressing): void {
   });
 }
 
-/** With etcdctl on every node, through what kube-proxy makes of the Service's addresses there. */
+/** Runs etcdctl on every node against each of the Service's cluster IPs, which kube-proxy routes. */
 async function writeAndReadAtService(
   cluster: string,
   addressing: Addressing,
@@ -107,14 +107,19 @@ async function writeAndReadAtService(
   const etcdctl = await toolPath("etcdctl");
   for (const address of addresses) {
     for (const node of nodes) {
-      const ask = (...args: string[]) => {
+      const runEtcdctl = (...args: string[]) => {
         const endpoint = `--endpoints=${scheme}://${inUrl(address)}:2379`;
-        const [command, all] = inside(node, etcdctl, [endpoint, "--command-timeout=30s", ...flags, ...args]);
+        const [command, all] = inNodeNetwork(node, etcdctl, [
+          endpoint,
+          "--command-timeout=30s",
+          ...flags,
+          ...args,
+        ]);
         return run(command, ...all);
       };
-      await ask("put", "service", `${address} from ${node.name}`);
+      await runEtcdctl("put", "service", `${address} from ${node.name}`);
       assert.equal(
-        (await ask("get", "service", "--print-value-only")).trim(),
+        (await runEtcdctl("get", "service", "--print-value-only")).trim(),
         `${address} from ${node.name}`,
       );
     }
