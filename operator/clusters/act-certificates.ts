@@ -76,7 +76,8 @@ async function rotateCa(
   const write = (data: Readonly<Record<string, string | undefined>>) =>
     patch(ports, observation, { name, resourceVersion }, data, annotationSet);
   const ca = await readCa(ports, observation, plane);
-  const file = (key: string) => must(textOf(ca, key), "an authority is read whole", { name, key });
+  if (ca.metadata.resourceVersion !== resourceVersion) return false;
+  const file = (key: string) => must(textOf(ca, key), "a CA Secret has the keys of its phase", { name, key });
   switch (to) {
     case "Introducing": {
       const next = await newCa(ports, observation, plane);
@@ -104,8 +105,8 @@ async function issueCertificate(
 ): Promise<boolean> {
   const { plane, name, commonName, hosts, resourceVersion, request, member } = action;
   const ca = await readCa(ports, observation, plane);
-  const certPem = must(textOf(ca, "tls.crt"), "an authority that signs has a certificate", { name });
-  const keyPem = must(textOf(ca, "tls.key"), "an authority that signs has a key", { name });
+  const certPem = must(textOf(ca, "tls.crt"), "a signing CA has a certificate", { name });
+  const keyPem = must(textOf(ca, "tls.key"), "a signing CA has a key", { name });
   const endMs = observation.secrets.find((one) => one.name === caSecretNameOf(observation.cluster, plane))
     ?.certificate?.notAfterMs;
   const pair = await ports.pki.issue(

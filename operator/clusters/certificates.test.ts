@@ -3,7 +3,9 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { isFull } from "../../node/lib/testing/mode.ts";
+import type { Observation } from "../model/observation.ts";
 import { createPki } from "../pki/issuer.ts";
+import { actOnCertificates } from "./act-certificates.ts";
 import { Run } from "./testing/run.ts";
 
 const mutual = {
@@ -42,6 +44,19 @@ test("rotates the CAs without ever breaking trust between members and clients", 
     const now = run.certificates();
     for (const [name, text] of now) assert.notEqual(before.get(name), text, name);
     assert.ok(run.crashes > 10);
+  }
+});
+
+test("a CA rotation step that a stale cache repeats changes nothing", async () => {
+  const run = new Run({ spec: { tls: mutual, replicas: 1 } });
+  await run.until(() => run.isReady());
+  const ports = { client: run.sim.api, pki: createPki() };
+  const observation = { cluster: run.cluster(), nowMs: run.sim.nowMs } as Observation;
+  for (const to of ["Introducing", "Retiring", "Steady"] as const) {
+    const resourceVersion = run.sim.api.get("secrets", "c-peer-ca")?.metadata.resourceVersion ?? "";
+    const action = { kind: "RotateAuthority", plane: "peer", to, resourceVersion, why: "" } as const;
+    assert.equal(await actOnCertificates(ports, observation, action), true, to);
+    assert.equal(await actOnCertificates(ports, observation, action), false, to);
   }
 });
 
