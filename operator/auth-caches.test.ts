@@ -6,7 +6,7 @@ import { silentLogger } from "./lib/testing/silent-logger.ts";
 import { Reflector } from "./runtime/reflector.ts";
 import { ManualClock, settled } from "./runtime/testing/manual-clock.ts";
 
-test("starts watching users once they can be listed, and reports them as unknown when listing is forbidden", async () => {
+test("starts watching EtcdLikeUsers once they can be listed, and clears their cache when listing is forbidden", async () => {
   let status = 404;
   const client: KubeClient = {
     async request({ path }) {

@@ -11,7 +11,7 @@ async function shown(registry: Registry): Promise<readonly string[]> {
   return (await registry.metrics()).split("\n").filter((line) => line !== "" && !line.startsWith("#"));
 }
 
-test("exports a cluster's conditions with their reasons, as the alerts need them", async () => {
+test("exports a cluster's conditions as metrics with a reason label", async () => {
   const observation = observationOf({ unreachable: ["c-1", "c-2"], hasQuorum: false });
   const { status } = decide(observation);
   const registry = new Registry();
@@ -31,7 +31,7 @@ test("exports a cluster's conditions with their reasons, as the alerts need them
   assert.deepEqual(await shown(registry), [], "one that is gone takes its series along");
 });
 
-test("a schedule without a success exports a last success of 0, which is before its last run", async () => {
+test("a snapshot schedule that has never succeeded exports 0 as its last success timestamp", async () => {
   const registry = new Registry();
   const schedule: ScheduleMetricValues = {
     namespace: "a",

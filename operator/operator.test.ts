@@ -62,7 +62,7 @@ async function portOf(server: ReturnType<typeof createServer>): Promise<number> 
   return (server.address() as AddressInfo).port;
 }
 
-test("the operator is ready and works without the user and role CRDs and with a forbidden namespace, and logs that once", async () => {
+test("the operator becomes ready even if the user and role CRDs are missing and one namespace is forbidden", async () => {
   const api = new MemoryApi();
   await api.request({
     method: "POST",

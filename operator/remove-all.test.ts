@@ -62,7 +62,7 @@ test("deletes all custom resources, clusters last, and waits for the operator", 
   assert.ok(seconds < 10);
 });
 
-test("does not remove other controllers' finalizers, which block only the object that has them", async () => {
+test("leaves another controller's finalizer in place, and does not wait for it indefinitely", async () => {
   const finalizers = ["example.com/audit"];
   const { api, seconds } = await removed((there) => {
     finalizeAll(there);

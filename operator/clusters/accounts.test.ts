@@ -80,7 +80,7 @@ test("a new cluster serves no clients until authentication is enabled with a gen
   assert.ok(!JSON.stringify([run.cluster(), run.events]).includes(password));
 });
 
-test("a cluster restored from a snapshot without authentication serves no clients until it is enabled again", async () => {
+test("a cluster restored from a snapshot that has authentication disabled serves no clients until authentication is enabled", async () => {
   const run = await runWithAuth();
   await declare(run, "User", "shop", {});
   await run.until(() => readyOf(run, "User", "shop")[0] === "True");
@@ -91,7 +91,7 @@ test("a cluster restored from a snapshot without authentication serves no client
   assert.equal(run.sim.accounts.users.get("shop")?.password, passwordIn(run, "shop-login"));
 });
 
-test("a cluster that adopts PVCs without authentication serves no clients until it is enabled", async () => {
+test("a cluster that adopts PVCs that have authentication disabled serves no clients until authentication is enabled", async () => {
   const run = new Run({ spec: { storage: { size: "1Gi", reclaimPolicy: "Retain" } } });
   await run.until(() => run.isReady());
   const clusterId = run.cluster().status?.clusterId;
@@ -101,7 +101,7 @@ test("a cluster that adopts PVCs without authentication serves no clients until 
   assert.equal(run.cluster().status?.clusterId, clusterId);
 });
 
-test("root's Secret is retained with the PVCs, and still works after they are adopted", async () => {
+test("the root password Secret is retained with the PVCs, and its password still works in a cluster that adopts them", async () => {
   const storage = { size: "1Gi", reclaimPolicy: "Retain" };
   const run = new Run({ spec: { storage, auth: { enabled: true } } });
   await run.until(() => run.isReady());
@@ -116,7 +116,7 @@ test("root's Secret is retained with the PVCs, and still works after they are ad
   assert.equal(passwordIn(run, "c-root-login"), password);
 });
 
-test("root's Secret loses its owner when reclaimPolicy changes to Retain", async () => {
+test("the root password Secret loses its owner reference when reclaimPolicy changes to Retain", async () => {
   const run = await runWithAuth();
   const metadataNow = () => run.sim.api.get("secrets", "c-root-login")?.metadata;
   const password = passwordIn(run, "c-root-login");
@@ -127,7 +127,7 @@ test("root's Secret loses its owner when reclaimPolicy changes to Retain", async
   assert.equal(run.sim.accounts.users.get("root")?.password, password);
 });
 
-test("a rejected role does not keep a new cluster from serving", async () => {
+test("a new cluster serves clients even if its members reject the creation of a role", async () => {
   const run = new Run({ spec: { auth: { enabled: true } } });
   run.sim.accounts.rejected.add("first");
   await declare(run, "Role", "first", {});
@@ -155,7 +155,7 @@ test("enables and disables authentication on a running cluster without restartin
 
 // While the cache lacks a new Secret, the operator reads it by name. It must not fall back to that stale read later.
 for (const lag of [0, 1]) {
-  test(`applies a changed root password, and reports a deleted Secret without changing it (cache lag ${lag})`, async () => {
+  test(`applies a changed root password, and keeps that password when its Secret is deleted (cache lag ${lag})`, async () => {
     const run = await runWithAuth({ staleness: () => lag });
     const { users } = run.sim.accounts;
     await writeSecret(run, "c-root-login", "changed");
@@ -171,7 +171,7 @@ for (const lag of [0, 1]) {
   });
 }
 
-test("recreates the operator's lost password by authenticating as root", async () => {
+test("gives the operator's etcd user a new password when its password Secret is deleted", async () => {
   const run = await runWithAuth();
   run.sim.api.erase("secrets", "c-operator-login");
   await run.until(() => run.isReady() && run.sim.api.get("secrets", "c-operator-login") !== undefined);
@@ -179,7 +179,7 @@ test("recreates the operator's lost password by authenticating as root", async (
   await run.until(() => run.sim.accounts.users.get("etcdlike-operator")?.password === password);
 });
 
-test("changes nothing when all logins are rejected, and says in the status how to fix it", async () => {
+test("changes nothing when etcd rejects both the operator's and root's password, and the status says how to fix that", async () => {
   const run = await runWithAuth();
   const { users } = run.sim.accounts;
   for (const name of ["root", "etcdlike-operator"]) users.set(name, { password: "other", roles: ["root"] });
@@ -195,7 +195,7 @@ test("changes nothing when all logins are rejected, and says in the status how t
   assert.equal(users.get("etcdlike-operator")?.password, passwordIn(run, "c-operator-login"));
 });
 
-test("keeps using the credentials of manually enabled authentication until spec.auth.enabled is set, even across crashes", async () => {
+test("takes over manually enabled authentication when spec.auth.enabled is set, even if the operator crashes meanwhile", async () => {
   /** Returns the number of changes before and after the spec took over. */
   const play = async (crashAt?: RunOptions["crashAt"]) => {
     const spec = { replicas: 1, auth: { credentialsSecretRef: { name: "given" } } };
@@ -219,7 +219,7 @@ test("keeps using the credentials of manually enabled authentication until spec.
   for (const point of crashPoints({ start: before, end: after, stride: 3 })) await play(point);
 });
 
-test("a new cluster waits for the named credentials Secret before it serves clients", async () => {
+test("a new cluster serves no clients until the Secret in credentialsSecretRef exists", async () => {
   const run = new Run({ spec: { auth: { enabled: true, credentialsSecretRef: { name: "given" } } } });
   await run.until(() => authReady(run)?.reason === "SecretMissing");
   run.sim.tick(60);
@@ -230,7 +230,7 @@ test("a new cluster waits for the named credentials Secret before it serves clie
   assert.equal(run.sim.accounts.users.get("root")?.password, "secret");
 });
 
-test("creates, updates and deletes users and roles with their objects, and leaves unmanaged ones alone", async () => {
+test("keeps etcd users and roles in sync with EtcdLikeUsers and EtcdLikeRoles, and leaves manually created ones unchanged", async () => {
   const run = await runWithAuth();
   const { users, roles } = run.sim.accounts;
   users.set("by-hand", { password: "x", roles: [] });
@@ -307,7 +307,7 @@ test("recreates a user whose authentication method has changed", async () => {
   assert.equal(users.get("shop")?.password, passwordIn(run, "shop-login"));
 });
 
-test("generates a password Secret once the spec no longer names one", async () => {
+test("generates a new password when the reference to a password Secret is removed from the spec", async () => {
   const run = new Run({ spec: { auth: { enabled: true, credentialsSecretRef: { name: "given" } } } });
   const { users } = run.sim.accounts;
   await writeSecret(run, "given", "secret");
@@ -333,7 +333,7 @@ test("reports a change that the members reject, and still applies the others", a
   await run.until(() => readyOf(run, "Role", "first")[0] === "True");
 });
 
-test("applies roles while the API server rejects a Pod and a Secret, and the status settles", async () => {
+test("creates etcd roles even while the API server rejects new Pods and Secrets", async () => {
   const run = await runWithAuth();
   const { accounts, api } = run.sim;
   const check = api.beforeChange;

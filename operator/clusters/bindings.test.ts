@@ -39,7 +39,7 @@ test("the binding Secret exists when the cluster becomes Ready, and external cha
   assert.ok(await run.isStable());
 });
 
-test("a binding Secret gets a password only after it is set in the cluster, and picks up renewed certificates", async () => {
+test("a binding Secret gets a new password only after etcd accepts that password, and also gets renewed certificates", async () => {
   const run = new Run({ spec: { replicas: 1, auth: { enabled: true }, tls: mutual() } });
   const { api, accounts } = run.sim;
   const { beforeChange } = api;
@@ -115,7 +115,7 @@ test("the binding Secret switches to https only when every member serves TLS", a
   });
 });
 
-test("a binding Secret's copy in another namespace follows the original, and is deleted with its spec entry, user or cluster", async () => {
+test("keeps copies of a binding Secret in other namespaces up to date, and deletes them when they are no longer needed", async () => {
   const deliverTo = [{ namespace: "web", user: "shop" }, { namespace: "admin" }];
   const run = new Run({ spec: { replicas: 1, auth: { enabled: true }, binding: { deliverTo } } });
   const { api } = run.sim;
@@ -147,7 +147,7 @@ test("a binding Secret's copy in another namespace follows the original, and is 
   await run.until(() => copies().length === 0, 3);
 });
 
-test("a rejected copy of a binding Secret is reported, and blocks neither Ready nor healing", async () => {
+test("a cluster stays Ready and replaces failed members while the API server rejects a copy of its binding Secret", async () => {
   const run = new Run({ spec: { binding: { deliverTo: [{ namespace: "closed" }] } } });
   const { api } = run.sim;
   const { beforeChange } = api;

@@ -179,7 +179,7 @@ test("members wait for a user-provided TLS Secret, and the operator connects wit
   assert.equal(run.cluster().status?.certificates?.find((one) => one.plane === "Client")?.source, "Secret");
 });
 
-test("does not change another owner's Secret that has the name of the CA's Secret", async () => {
+test("does not overwrite an unrelated Secret that has the name that the operator needs for the peer CA", async () => {
   const run = new Run({ spec: { tls: mutual } });
   await run.sim.api.request({
     method: "POST",

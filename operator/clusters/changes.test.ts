@@ -37,7 +37,7 @@ test("scaling from one member to three never pauses at two voters", async () => 
   assert.equal(run.sim.entries.length, 3);
 });
 
-test("adds both learners before either gets a Pod, and starts them without waiting for each other", async () => {
+test("scaling from one member to three adds both learners to the member list before it creates their Pods", async () => {
   const run = await ready({ replicas: 1 });
   const { api } = run.sim;
   const { beforeChange } = api;
@@ -53,7 +53,7 @@ test("adds both learners before either gets a Pod, and starts them without waiti
   assert.deepEqual(namesAtCreation, [neitherStarted, neitherStarted]);
 });
 
-test("losing the node of either learner does not cost the quorum", async () => {
+test("scaling from one member to three keeps the quorum when the node of either learner is lost", async () => {
   for (const index of [1, 2]) {
     const run = await ready({ replicas: 1 });
     run.set({ replicas: 3 });
@@ -129,7 +129,7 @@ test("corruption checks are enabled from 0.2.0 on, and the spec or the Pod templ
   assert.deepEqual(await checks({ template: { pod } }), ["1h", "CompactHashCheck=true"]);
 });
 
-test("a fenced leader transfers leadership, stops and keeps its identity, and a second member is not fenced", async () => {
+test("a leader listed in spec.fencedMembers transfers leadership and stops, and a second listed member keeps running", async () => {
   const run = await ready();
   const { sim } = run;
   const leader = sim.leaderName() ?? "";

@@ -25,7 +25,7 @@ const operation: Operation = {
   ...{ reason: "its data differ", startedAt: new Date(nowMs).toISOString(), holder: "operator" },
 };
 
-test("adds a learner only while the leader has the majority's KV hash", () => {
+test("moves leadership to a member with the majority's KV hash before it adds a learner", () => {
   const situation = { replicas: 5, alarms: corrupt("a1", "a2"), hashes: differs, status: { operation } };
   for (const leader of ["c-1", "c-2"]) {
     const step = stepFor({ ...situation, leader });
@@ -39,7 +39,7 @@ test("adds a learner only while the leader has the majority's KV hash", () => {
   assert.ok(unnamed.kind === "Act" && unnamed.action.kind === "MoveLeader", JSON.stringify(unnamed));
 });
 
-test("disarms the alarm of a removed member only when all others have the same KV hash", () => {
+test("disarms the CORRUPT alarm of a removed member only when all reachable members have the same KV hash", () => {
   const stepWith = (hashes: Readonly<Record<string, string>>, unreachable: readonly string[] = []) =>
     stepFor({ alarms: corrupt("f00"), hashes, unreachable });
   const same = { "c-0": "x", "c-1": "x", "c-2": "x" };
@@ -70,7 +70,7 @@ test("replaces an unreachable member with a CORRUPT alarm like any other unreach
   assert.equal(stepFor({ ...lost, hashes: { "c-0": "x", "c-2": "x" }, unhealthySeconds: 10 }).kind, "Wait");
 });
 
-test("a cluster is not Ready while a CORRUPT alarm names no member", () => {
+test("a cluster is not Ready while it has a CORRUPT alarm with member ID 0", () => {
   const hashes = { "c-0": "x", "c-1": "y", "c-2": "z" };
   const { status } = decide(observationOf({ alarms: corrupt("0"), hashes }));
   const conditionOf = (type: string) => status.conditions?.find((one) => one.type === type);

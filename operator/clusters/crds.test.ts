@@ -4,7 +4,7 @@ import { schemaRevisionAnnotation } from "../api/group.ts";
 import { ApiError, type KubeClient } from "../kube/client.ts";
 import { CrdRevision } from "./crds.ts";
 
-test("caches the CRD revision for 10 s, and throws an API server error only for an uncached read", async () => {
+test("caches the CRD's schema revision for 10 s, and throws a server error only when the caller bypasses the cache", async () => {
   let [revision, status, nowMs] = [12, 200, 0];
   const client: KubeClient = {
     async request({ path }) {

@@ -4,7 +4,7 @@ import { test } from "node:test";
 import { memberFinalizer } from "../api/group.ts";
 import { Run } from "./testing/run.ts";
 
-test("removes a member whose object stays because of another controller's finalizer", async () => {
+test("scaling in completes even if another controller's finalizer keeps the removed EtcdLikeMembers", async () => {
   const run = new Run({ spec: {} });
   const { api } = run.sim;
   await run.until(() => run.isReady());
@@ -25,7 +25,7 @@ test("removes a member whose object stays because of another controller's finali
   assert.ok(run.changes - before < 5, `${run.changes - before} changes of a cluster at rest`);
 });
 
-test("a recreated first member gets a new name while a finalizer keeps the old EtcdLikeMember", async () => {
+test("a retried bootstrap uses a new member name while a finalizer keeps the old EtcdLikeMember", async () => {
   const run = new Run({ spec: {} });
   const { api } = run.sim;
   run.sim.missingImages.add("etcdlike:0.1.0");

@@ -23,7 +23,7 @@ function podHashes(run: Run): unknown[] {
   return run.sim.api.all("pods").map(({ metadata }) => metadata.annotations?.["etcdlike.io/template-hash"]);
 }
 
-test("a recreated EtcdLikeRestore does not run again, even after a Velero restore, but runs under another name", async () => {
+test("a completed EtcdLikeRestore does not run again when it is recreated with the same name, even by Velero", async () => {
   const run = new Run({ spec: { storage: { size: "1Gi", reclaimPolicy: "Retain" } } });
   const { api } = run.sim;
   await run.until(() => run.isReady());
@@ -41,7 +41,7 @@ test("a recreated EtcdLikeRestore does not run again, even after a Velero restor
   await run.until(() => run.sim.restorations === 2);
 });
 
-test("a completed restore is not repeated when only the PVCs are left", async () => {
+test("a completed restore does not run again in a recreated cluster that adopts the PVCs", async () => {
   const run = new Run({ spec: { replicas: 1, storage: { size: "1Gi", reclaimPolicy: "Retain" } } });
   await run.until(() => run.isReady());
   await run.restore("back");
@@ -61,7 +61,7 @@ for (const [what, recorded] of [
   ["the defaults of the first release", { quotaBackendBytes: undefined, accessFrom: undefined }],
 ] as const) {
   for (const hasPods of [false, true]) {
-    test(`a cluster keeps ${what} when it is recreated from a backup ${hasPods ? "with" : "without"} its Pods`, async () => {
+    test(`a cluster keeps ${what} when its Kubernetes objects are restored from a backup ${hasPods ? "with" : "without"} the Pods`, async () => {
       const run = new Run({ spec: { storage: { size: "100Mi", reclaimPolicy: "Retain" } } });
       const { api } = run.sim;
       await run.until(() => run.isReady());
@@ -86,7 +86,7 @@ for (const order of [
   [...beforeUsers, "etcdlikemembers"],
   ["etcdlikemembers", ...beforeUsers],
 ]) {
-  test(`a hibernated cluster keeps its identity when it is recreated from a backup, ${order[0]} first`, async () => {
+  test(`a hibernated cluster keeps its ID and members when its Kubernetes objects are restored from a backup, ${order[0]} first`, async () => {
     const run = new Run({
       spec: { auth: { enabled: true }, storage: { size: "1Gi", reclaimPolicy: "Retain" } },
     });
@@ -113,7 +113,7 @@ for (const order of [
   });
 }
 
-test("users and roles stay managed after recreation from a backup, and none is deleted before its object is back", async () => {
+test("etcd users and roles are kept and stay managed when the Kubernetes objects are restored from a backup", async () => {
   const run = new Run({
     spec: { auth: { enabled: true }, storage: { size: "1Gi", reclaimPolicy: "Retain" } },
   });

@@ -48,7 +48,7 @@ test("hibernation also stops a member whose Pod lost its labels", async () => {
   await run.until(() => run.sim.podNames().length === 0, 60);
 });
 
-test("does not relabel root's Secret if it has no owner, because it may be a user's", async () => {
+test("does not relabel a root password Secret without an owner reference, because a user may have created it", async () => {
   const run = await settled();
   run.set({ storage: { size: "1Gi", reclaimPolicy: "Retain" } });
   await run.until(() => run.isReady());
@@ -57,7 +57,7 @@ test("does not relabel root's Secret if it has no owner, because it may be a use
   assert.deepEqual(run.sim.api.get("secrets", "c-root-login")?.metadata.labels, {});
 });
 
-test("creates no second PodDisruptionBudget or NetworkPolicy beside unlabeled ones with the legacy name", async () => {
+test("does not duplicate a PodDisruptionBudget or NetworkPolicy that has the legacy name and has lost its labels", async () => {
   const run = await settled();
   const { api } = run.sim;
   const plurals = ["poddisruptionbudgets", "networkpolicies"];

@@ -52,7 +52,7 @@ const stoppers = {
 };
 
 for (const [what, stop] of Object.entries(stoppers)) {
-  test(`${what} fences writes on every member, and stops the members after the archiver has stored the last write`, async () => {
+  test(`${what} blocks writes on every member, and stops the members after the archiver has stored the last write`, async () => {
     const { run, stops, warnings } = await archived(4_000);
     await stop(run);
     assert.equal(new Set(run.fences.map(({ address }) => address)).size, 3);
@@ -81,7 +81,7 @@ for (const [what, stop] of Object.entries(stoppers)) {
   });
 }
 
-test("a deletion that orphans the members neither fences their writes nor stops them", async () => {
+test("deleting a cluster with orphan propagation neither blocks writes nor stops the members", async () => {
   const { run, stops } = await archived(0);
   await stoppers["a deletion"](run, "orphan");
   assert.deepEqual([run.fences, stops, run.cluster().metadata.finalizers], [[], [], ["orphan"]]);

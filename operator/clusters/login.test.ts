@@ -20,7 +20,7 @@ const secret = {
   data: { username: base64("root"), password: base64("a:b") },
 };
 
-test("the operator authenticates to members as the Secret's user", async () => {
+test("the operator authenticates to members with the username and password from credentialsSecretRef", async () => {
   const run = new Run({ spec: { auth } });
   const { sim } = run;
   const logins: (readonly Login[] | undefined)[] = [];
@@ -38,7 +38,7 @@ test("the operator authenticates to members as the Secret's user", async () => {
   assert.deepEqual(logins.at(-1), [{ name: "root", password: "a:b" }]);
 });
 
-test("rejects a Secret that has no password or belongs to another cluster", () => {
+test("rejects a credentials Secret that lacks a username or password, or belongs to another cluster", () => {
   const { cluster } = observationOf({ spec: { auth } });
   const problemOf = (changed: object) =>
     passwordFactOf({ ...secret, ...changed }, { user: "root" }, cluster).problem;
@@ -54,7 +54,7 @@ test("rejects a Secret that has no password or belongs to another cluster", () =
   assert.equal(problemOf({ metadata: { ...kept, labels: { "etcdlike.io/cluster": "c" } } }), undefined);
 });
 
-test("reports why another cluster's root Secret is not usable for data that already has users", async () => {
+test("when etcd already has authentication enabled, AuthReady reports that the credentials Secret belongs to another cluster", async () => {
   for (const enabled of [{ enabled: true }, {}]) {
     const named = { ...enabled, credentialsSecretRef: { name: "x-root-login" } };
     const run = new Run({ spec: { replicas: 1, auth: named } });
@@ -74,7 +74,7 @@ test("reports why another cluster's root Secret is not usable for data that alre
   }
 });
 
-test("only the Job that takes a snapshot gets the credentials", () => {
+test("the Job that takes a snapshot gets the etcd credentials, and the Job that verifies it does not", () => {
   const { cluster, settings } = observationOf({ spec: { auth } });
   const envOf = (task: Task): string => {
     const metadata = { name: "s", namespace: "n", uid: "u" };
@@ -112,7 +112,7 @@ test("the trial restore's Job checks the operator's credentials, unless the rest
   assert.doesNotMatch(envOf({ version: "0.3.0", auth: { ...auth, enabled: true } }), /LOGIN|login/);
 });
 
-test("a Pod gets no credentials from an unusable Secret, for any user", () => {
+test("a Pod gets neither root's nor the operator's credentials from an unusable Secret", () => {
   const envOf = (spec: object, key: string) => {
     const { cluster } = observationOf({ spec });
     const fact = { version: "1", password: "" };

@@ -17,7 +17,7 @@ async function loseFirstMember(run: Run): Promise<string> {
   return name;
 }
 
-test("an in-place restore starts over on another node, and a later restore does not wait for the lost Pod", async () => {
+test("an in-place restore starts over when its first member's node is lost, and the lost Pod does not block a later restore", async () => {
   const run = new Run({ spec: {} });
   await run.until(() => run.isReady());
   await run.restore("back");
@@ -29,7 +29,7 @@ test("an in-place restore starts over on another node, and a later restore does 
   await run.until(() => run.cluster().status?.lastRestore?.name === "again" && run.isReady());
 });
 
-test("a bootstrap from a snapshot starts over on another node", async () => {
+test("a bootstrap from a snapshot starts over when its first member's node is lost", async () => {
   const run = new Run({ spec: { bootstrap: { restoreFrom: { source: snapshotFile, bumpRevision: 1 } } } });
   await loseFirstMember(run);
   await run.until(() => run.isReady());
@@ -46,7 +46,7 @@ test("deleting the EtcdLikeRestore restarts the old members, even while the Pod 
   assert.equal(run.sim.restorations, 0);
 });
 
-test("does not start over once the first member has served, and the status names the node and the remedy", async () => {
+test("a restore does not start over if its first member is lost after serving clients, and the status says what to do", async () => {
   const run = new Run({ spec: {} });
   const { api } = run.sim;
   await run.until(() => run.isReady());

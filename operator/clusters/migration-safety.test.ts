@@ -37,7 +37,7 @@ for (const [title, chart, release, annotations, passed, text] of [
   ["the annotation", "etcd-11.0.0", undefined, declared, true, /is annotated/],
   ["a chart from before the hook", "etcd-8.12.0", undefined, {}, true, /no known/],
 ] as const) {
-  test(`the check UpgradeHook ${passed ? "passes" : "fails"} for ${title}, also during an upgrade without takeOver.statefulSet`, async () => {
+  test(`the migration check UpgradeHook ${passed ? "passes" : "fails"} for ${title}, with or without takeOver.statefulSet`, async () => {
     const [run, old] = begin();
     const { api } = run.sim;
     const annotationSet = { "meta.helm.sh/release-name": "shop", ...annotations };
@@ -64,7 +64,7 @@ for (const [title, chart, release, annotations, passed, text] of [
   });
 }
 
-test("an externally removed member causes a warning and is replaced, but does not count as failed", async () => {
+test("replaces an externally removed member with a warning, and does not count it toward maxReplacementsPerHour", async () => {
   const [run, old] = begin({
     healing: { replaceAfterSeconds: 60, maintenanceSeconds: 60, maxReplacementsPerHour: 0 },
   });
@@ -103,7 +103,7 @@ test("adds another learner if a replacement learner is removed externally, even 
   assert.match(run.warnings.join(), new RegExp(`MemberRemovedExternally: ${name}`));
 });
 
-test("warns when a source member is removed before the confirmation, but not about the operator's own removals", async () => {
+test("warns when a source member is removed externally during a migration, but not when the operator removes it", async () => {
   const [run, old] = begin();
   await old.reach("Paused");
   await old.remove("old-2");
@@ -144,7 +144,7 @@ test("an existing cluster only gets membership protection if its spec enables it
   assert.equal(protectedCount(run), 3);
 });
 
-test("members with different KV hashes keep a migration from pausing, and it can be aborted", async () => {
+test("a migration stays in the Joining phase while KV hashes differ, and can still be aborted", async () => {
   const [run, old] = begin();
   const before = old.state;
   run.hashOf = (name) => ({ hash: name.startsWith("c-2") ? "other" : "right" });
@@ -159,7 +159,7 @@ test("members with different KV hashes keep a migration from pausing, and it can
   await aborted(run, old, before);
 });
 
-test("compares the KV hashes again before the first removal, and waits if one cannot be read", async () => {
+test("a migration compares the KV hashes again before it removes a source member, and waits if a hash cannot be read", async () => {
   const [run, old] = begin();
   await old.reach("Paused");
   assert.equal(checkOf(old, "Hashes")?.passed, true);
@@ -191,7 +191,7 @@ test("restores a Service's selector immediately after an upgrade of the source's
   }
 });
 
-test("deleting the cluster at any moment before the user confirms the migration leaves the source cluster as it was", async () => {
+test("the source cluster is left unchanged if the EtcdLikeCluster is deleted before the user confirms the migration", async () => {
   for (let changes = 0, isOver = false; !isOver; changes += isFull ? 5 : 17) {
     const run: Run = new Run({
       spec: {},
@@ -211,7 +211,7 @@ test("deleting the cluster at any moment before the user confirms the migration 
   }
 });
 
-test("a deletion after the user confirms the migration is put on hold with instructions, and removes no further source member", async () => {
+test("deleting the EtcdLikeCluster while a migration removes source members is blocked until the user forces the deletion", async () => {
   const [run, old] = begin();
   old.setGoal("Complete");
   await run.until(() => old.names.length === 2);
@@ -225,7 +225,7 @@ test("a deletion after the user confirms the migration is put on hold with instr
   await run.until(() => isGone(run), 1);
 });
 
-test("a deletion that has orphaned the members leaves them in the member list", async () => {
+test("deleting a migrating cluster with orphan propagation leaves the new members in etcd's member list", async () => {
   const [run, old] = begin();
   await old.reach("Paused");
   const { api } = run.sim;
@@ -236,7 +236,7 @@ test("a deletion that has orphaned the members leaves them in the member list", 
   assert.deepEqual([run.sim.entries.length, run.sim.podNames().length], [6, 3]);
 });
 
-test("a deletion completes with a warning when the source and the new members are gone, as in a deleted namespace", async () => {
+test("deleting a migrating cluster completes with a warning when all source members and new members are already gone", async () => {
   const [run, old] = begin();
   await old.reach("Paused");
   const { api } = run.sim;
@@ -253,7 +253,7 @@ test("a deletion completes with a warning when the source and the new members ar
   assert.match(run.warnings.join(), /MigrationNotAborted/);
 });
 
-test("after a forced deletion, a new migration says which members to remove instead of suggesting to adopt their PVCs", async () => {
+test("after a migrating cluster is force-deleted and recreated, the status lists the leftover members to remove", async () => {
   const [run, old] = begin({ storage: { size: "1Gi", reclaimPolicy: "Retain" } });
   await old.reach("Paused");
   const ids = run.sim.entries.slice(3).map(({ id }) => `etcdctl member remove ${id}`);

@@ -67,7 +67,7 @@ const problems: readonly (readonly [string, RegExp, (run: Run, old: OldCluster) 
 ];
 
 for (const [name, text, breakCheck] of problems) {
-  test(`the failed check ${name} blocks a migration: ${text.source}`, async () => {
+  test(`a migration is blocked when the check ${name} fails with: ${text.source}`, async () => {
     const [run, old] = begin();
     breakCheck(run, old);
     await run.runFor(10);
@@ -79,7 +79,7 @@ for (const [name, text, breakCheck] of problems) {
   });
 }
 
-test("repeats a failed peer check, and requires a new snapshot if the first snapshot fails verification", async () => {
+test("a migration retries a failed peer check, and needs a new snapshot if its snapshot fails verification", async () => {
   const [run, old] = begin();
   Object.assign(old, { peerProblem: "no route", isSnapshotSound: false });
   await run.runFor(10);
@@ -121,7 +121,7 @@ for (const [count, replicas, votersAtPause] of [
   });
 }
 
-test("an abort at any moment before the first removal leaves the source as it was", async () => {
+test("aborting a migration at any moment before it removes a source member leaves the source cluster unchanged", async () => {
   for (let changes = 0, isOver = false; !isOver; changes += isFull ? 2 : 11) {
     // The goal changes in the middle of a reconcile, as it does when a user edits the object.
     const run: Run = new Run({
@@ -152,7 +152,7 @@ test("an aborted migration starts again with a new snapshot", async () => {
   assert.equal(run.sim.api.all("etcdlikesnapshots").length, 2);
 });
 
-test("a paused migration replaces a new member that loses its data, and neither scaling to 0 nor a restore stops the others", async () => {
+test("a paused migration replaces a new member that loses its data, and postpones restores and scaling to 0", async () => {
   const [run, old] = begin();
   await old.reach("Paused");
   const lost = run.sim.leaderName() ?? "";
@@ -172,7 +172,7 @@ test("a paused migration replaces a new member that loses its data, and neither 
   );
 });
 
-test("a source member that is down, or that re-adds itself, is removed first", async () => {
+test("a migration removes an unreachable source member first, and removes it again if it is added back", async () => {
   const [run, old] = begin();
   await old.reach("Paused");
   old.setGoal("Complete");
@@ -200,7 +200,7 @@ test("a paused migration stays paused, and a completed migration stays completed
   assert.deepEqual(uids(), before);
 });
 
-test("users stay as they are until the migration is completed, and root keeps its password", async () => {
+test("a migration changes no etcd users until it is completed, and keeps root's password", async () => {
   const [run, old] = begin(3, { auth: { enabled: true } });
   await old.reach("Paused");
   assert.deepEqual([...run.sim.accounts.users.keys()], ["root"]);
@@ -210,7 +210,7 @@ test("users stay as they are until the migration is completed, and root keeps it
   assert.equal(run.sim.accounts.users.get("root")?.password, "secret");
 });
 
-test("an alias's ordinal host names move to a replacement member, and an alias that is removed from the spec is deleted", async () => {
+test("the per-member host names of an alias Service follow a member replacement, and are deleted with the alias", async () => {
   const run = new Run({ spec: {} });
   run.set({ services: { aliases: [{ name: "all", port: 2379, ordinals: { prefix: "p", count: 4 } }] } });
   const { api } = run.sim;
@@ -232,7 +232,7 @@ test("an alias's ordinal host names move to a replacement member, and an alias t
   assert.deepEqual([api.get("services", "all"), api.all("endpointslices")], [undefined, []]);
 });
 
-test("verifies a JWT only with the key that signed it, and recognizes a simple token", () => {
+test("a JWT passes verification only with its own signing key, and a simple token is not parsed as a JWT", () => {
   const [own, other] = [1, 2].map(() => generateKeyPairSync("ec", { namedCurve: "P-256" }));
   assert.ok(own && other);
   const signed = [{ alg: "ES256" }, { username: "root" }]

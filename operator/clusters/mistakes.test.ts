@@ -17,7 +17,7 @@ test("a new cluster with a wrong version forms once the version is corrected", a
   await run.until(() => run.isReady(), 60);
 });
 
-test("a size and StorageClass that cannot be provisioned can be corrected until the cluster is formed", async () => {
+test("a wrong storage size and StorageClass can be corrected until the cluster is formed", async () => {
   const run = new Run({
     spec: { storage: { size: "100Ti", storageClassName: "fast", reclaimPolicy: "Delete" } },
   });
@@ -97,7 +97,7 @@ test("reads the status of the member's container, and ignores sidecars", () => {
   );
 });
 
-test("objects that outlive the cluster never get the label by which Argo CD would prune them, even from objectLabels", async () => {
+test("retained PVCs and Secrets never get Argo CD's instance label, even if spec.objectLabels contains it", async () => {
   const objectLabels = { "app.kubernetes.io/instance": "shop", team: "shop" };
   const run = new Run({
     spec: { auth: { enabled: true }, storage: { size: "1Gi", reclaimPolicy: "Retain" }, objectLabels },
@@ -142,7 +142,7 @@ test("members join with PVCs that a webhook has enlarged", async () => {
   assert.equal(changed(), 2);
 });
 
-test("reports PVCs that a webhook keeps small, and does not retry in every reconcile", async () => {
+test("reports ResizeRefused when a webhook reverts a PVC expansion, and does not retry in every reconcile", async () => {
   const run = new Run({ spec: { replicas: 1 } });
   await run.until(() => run.isReady());
   const changed = changeSizes(run, "1Gi");

@@ -39,7 +39,7 @@ function watchPassword({ sim: { api } }: Run): void {
   };
 }
 
-test("PVCs follow the current reclaimPolicy, whatever it was when they were created", async () => {
+test("changing reclaimPolicy updates the owner references of existing PVCs", async () => {
   const run = new Run({ spec: { ...policy("Delete"), auth: { enabled: true } } });
   await run.until(() => run.isReady());
   watchPassword(run);
@@ -54,7 +54,7 @@ test("PVCs follow the current reclaimPolicy, whatever it was when they were crea
   assert.deepEqual(await leftOf(run), { volumes: 3, secrets: ["c-root-login"] });
 });
 
-test("root's Secret is retained with the PVCs, even if spec.auth has changed since", async () => {
+test("the root password Secret is retained with the PVCs, even after spec.auth is changed or removed", async () => {
   for (const auth of [null, { credentialsSecretRef: { name: "c-root-login" } }]) {
     const run = new Run({ spec: { ...policy("Delete"), auth: { enabled: true } } });
     await run.until(() => run.isReady());
@@ -67,7 +67,7 @@ test("root's Secret is retained with the PVCs, even if spec.auth has changed sin
   }
 });
 
-test("root's Secret is only deleted together with the last PVC that needs it", async () => {
+test("with reclaimPolicy Delete, the root password Secret is deleted with the PVCs and never before them", async () => {
   const run = new Run({ spec: { ...policy("Retain"), auth: { enabled: true } } });
   await run.until(() => run.isReady());
   watchPassword(run);
@@ -76,7 +76,7 @@ test("root's Secret is only deleted together with the last PVC that needs it", a
   assert.deepEqual(await leftOf(run), { volumes: 0, secrets: [] });
 });
 
-test("deleting a new cluster that is blocked by old PVCs keeps the Secret with their root password", async () => {
+test("deleting a cluster that is blocked by a previous cluster's PVCs keeps those PVCs and their root password Secret", async () => {
   const run = new Run({ spec: { ...policy("Retain"), auth: { enabled: true } } });
   await run.until(() => run.isReady());
   await run.recreate();

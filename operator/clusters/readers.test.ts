@@ -4,7 +4,7 @@ import { test } from "node:test";
 import { ApiError, type KubeClient } from "../kube/client.ts";
 import { readRemainingObjects } from "./readers.ts";
 
-test("finds a deleted cluster's members although other kinds are forbidden and CRDs are missing", async () => {
+test("finds a deleted cluster's EtcdLikeMembers even if listing other kinds fails with 403 or 404", async () => {
   const member = { metadata: { name: "c-0", namespace: "apps" }, spec: { clusterName: "c" } };
   const client: KubeClient = {
     async request({ path }) {

@@ -5,7 +5,7 @@ import { test } from "node:test";
 import { amountOf } from "../lib/quantity.ts";
 import { Run } from "./testing/run.ts";
 
-test("finalizes the previous cluster's members, and bootstraps the new cluster without them", async () => {
+test("a cluster that is recreated with the same name removes the finalizers of the old members and bootstraps new members", async () => {
   const run = new Run({ spec: { storage: { size: "1Gi", reclaimPolicy: "Delete" } } });
   const { api } = run.sim;
   await run.until(() => run.isReady());
@@ -61,7 +61,7 @@ test("orphaned members keep serving under the recreated cluster", async () => {
   assert.deepEqual(api.all("secrets"), []);
 });
 
-test("a recreated cluster is open to other namespaces only if it was before", async () => {
+test("a recreated cluster accepts clients from other namespaces only if the previous cluster did", async () => {
   for (const isOlder of [true, false]) {
     const run = new Run({ spec: {} });
     const { api } = run.sim;
@@ -87,7 +87,7 @@ test("a recreated cluster is open to other namespaces only if it was before", as
   }
 });
 
-test("an adopted cluster keeps its quota, whatever size the spec requests", async () => {
+test("a cluster that adopts PVCs keeps the previous backend quota, regardless of spec.storage.size", async () => {
   const sizes = [
     ["8Gi", "8Gi"],
     ["4Gi", "100Gi"],

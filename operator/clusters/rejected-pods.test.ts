@@ -56,7 +56,7 @@ test("stops no member for a Pod that Kubernetes rejects", async () => {
   assert.notDeepEqual(uids(run), before);
 });
 
-test("members with restarting containers keep their Pods while new Pods would be rejected", async () => {
+test("does not delete Pods with restarting containers while the API server would reject their replacements", async () => {
   const run = new Run({ spec: {} });
   rejectMissingClass(run);
   await run.until(() => run.isReady());
@@ -93,7 +93,7 @@ test("stops no member when the dry run of its new Pod times out or fails with a 
   }
 });
 
-test("a member that is due for an update keeps its Pod when the spec changes to a forbidden Pod template", async () => {
+test("does not delete an outdated Pod when the spec changes to a Pod template that is not allowed", async () => {
   const run = new Run({ spec: { replicas: 1 } });
   rejectMissingClass(run);
   await run.until(() => run.isReady());
@@ -135,7 +135,7 @@ for (const [what, spec] of [
   ["that Kubernetes rejects", wrong],
   ["that the operator does not allow", { template: { pod: { spec: { dnsPolicy: "None" } } } }],
 ] as const) {
-  test(`an update to Pods ${what} blocks neither a defragmentation nor scaling in`, async () => {
+  test(`defragmentation and scaling in proceed while a rolling update is stuck on Pods ${what}`, async () => {
     const run = new Run({ spec: {} });
     rejectMissingClass(run);
     await run.until(() => run.isReady());

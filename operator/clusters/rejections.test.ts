@@ -52,7 +52,7 @@ test("ignores a cluster that another operator manages, until that operator stops
   assert.equal(run.cluster().status?.operator, "system/operator");
 });
 
-test("a rejected object blocks no other work on a running cluster, and is reported until it is accepted", async () => {
+test("healing and scaling continue while the API server rejects a Service update, and ObjectsReady reports the rejection", async () => {
   const run = new Run({ spec: {} });
   await run.until(() => run.isReady());
   const allowObjects = reject(run, "PATCH", /\/(services|networkpolicies)\//);
@@ -74,7 +74,7 @@ test("a rejected object blocks no other work on a running cluster, and is report
   await run.until(() => run.isReady());
 });
 
-test("the status settles while several objects are rejected", async () => {
+test("the status does not flap while the API server rejects several objects", async () => {
   const run = new Run({ spec: {} });
   await run.until(() => run.isReady());
   reject(run, "PATCH", /\/(services|networkpolicies)\//);
@@ -83,7 +83,7 @@ test("the status settles while several objects are rejected", async () => {
   assert.ok(await run.isStable());
 });
 
-test("a rejected Pod does not keep other rejected objects from being retried", async () => {
+test("retries a rejected Service update even while the API server also rejects a Pod", async () => {
   const run = new Run({ spec: {} });
   const { api } = run.sim;
   await run.until(() => run.isReady());

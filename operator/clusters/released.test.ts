@@ -38,7 +38,7 @@ test("forms, scales and heals a cluster with the CRDs and RBAC roles of the firs
   await run.until(() => run.isReady() && !run.sim.podNames().includes(first));
 });
 
-test("users and roles stay as they are while they cannot be listed", async () => {
+test("etcd users and roles are not deleted while EtcdLikeUsers and EtcdLikeRoles cannot be listed", async () => {
   const run = new Run({ spec: {} });
   const { api, accounts } = run.sim;
   const declare = (plural: string, name: string, spec: object) =>
@@ -82,7 +82,7 @@ function clientOf(reject: (path: string) => void, definition: object = {}): Kube
 
 const missing = (path: string) => new ApiError({ status: 404, reason: "NotFound", message: path });
 
-test("distinguishes users that cannot be listed from an empty list", async () => {
+test("distinguishes a failure to list EtcdLikeUsers or EtcdLikeRoles from an empty list", async () => {
   const obstacleOf = async (...given: Parameters<typeof clientOf>) =>
     (await readFresh(clientOf(...given), "apps", "c")).accountsObstacle;
   const rejecting = (part: string, error: (path: string) => ApiError) => (path: string) => {

@@ -38,7 +38,7 @@ async function lockedOut(): Promise<Run> {
   return run;
 }
 
-test("members that reject the login are not reported as unreachable", async () => {
+test("members that reject the operator's credentials are reported as LoginRefused, not as unreachable", async () => {
   const run = await lockedOut();
   const { status } = run.cluster();
   assert.deepEqual(
@@ -57,7 +57,7 @@ test("the status has no member health value that the CRDs of 0.2.0 would reject"
   );
 });
 
-test("a restore waits while members reject the login", async () => {
+test("a restore waits while members reject the operator's credentials", async () => {
   const run = await lockedOut();
   const { accounts } = run.sim;
   await assertWaits(run, /cannot authenticate.*Secret login/, () =>
@@ -74,7 +74,7 @@ test("a restore waits for the Secret with root's new password", async () => {
   await assertWaits(run, /root password from Secret login: it does not exist/, () => createLogin(run, "new"));
 });
 
-test("a restore waits while Pods of the current spec cannot start", async () => {
+test("a restore waits while the image of spec.version cannot be pulled", async () => {
   const run = new Run({ spec: { healing: { replaceAfterSeconds: 600, maintenanceSeconds: 600 } } });
   await run.until(() => run.isReady());
   run.sim.missingImages.add("etcdlike:0.2.1");

@@ -23,7 +23,7 @@ test("a blocked restore does not run after a newer restore has run", async () =>
   }
 });
 
-test("the newest restore runs even if the previous one is deleted as it finishes", async () => {
+test("a queued restore still runs if the preceding EtcdLikeRestore is deleted just as it finishes", async () => {
   const run = new Run({ spec: { replicas: 1 } });
   const { api } = run.sim;
   await run.until(() => run.isReady());
@@ -103,7 +103,7 @@ test("the old members serve until a restore stops them, and never serve afterwar
   await run.until(() => run.cluster().status?.lastRestore?.name === "back" && run.isReady());
 });
 
-test("a restore also stops a member whose Pod lost its labels, before another cluster is formed", async () => {
+test("a restore stops every old member before it forms the new cluster, even if a Pod has lost its labels", async () => {
   const run = new Run({ spec: {} });
   const { api } = run.sim;
   await run.until(() => run.isReady());

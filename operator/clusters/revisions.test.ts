@@ -47,13 +47,13 @@ async function readyAt(revision: number) {
   return { run, state };
 }
 
-test("a second restore of a snapshot starts above the revisions that followed the first restore", async () => {
+test("a second restore of the same snapshot bumps the revision past all writes since the first restore", async () => {
   const { run, state } = await readyAt(900);
   state.revision = backupRevision + (await bumpOf(run, "first")) + 5_000;
   assert.ok(backupRevision + (await bumpOf(run, "second")) > state.revision);
 });
 
-test("a restore starts above the revisions written since the last probe, even if no member responds", async () => {
+test("a restore bumps the revision past writes that the operator has not observed, even if no member responds", async () => {
   const { run, state } = await readyAt(7_999_999);
   const [name = ""] = run.sim.podNames();
   run.sim.damage(name);
@@ -61,7 +61,7 @@ test("a restore starts above the revisions written since the last probe, even if
   assert.ok(backupRevision + (await bumpOf(run, "back")) > state.revision + 900_000);
 });
 
-test("a restore starts above the revisions written while it waited", async () => {
+test("a restore bumps the revision past writes that arrive while the restore is being prepared", async () => {
   const { run, state } = await readyAt(900);
   const { api } = run.sim;
   const check = api.beforeChange;
@@ -72,7 +72,7 @@ test("a restore starts above the revisions written while it waited", async () =>
   assert.ok(backupRevision + (await bumpOf(run, "back")) > 90_000_000);
 });
 
-test("bumpRevision 0 keeps the revision, and the next restore still starts above the earlier timeline", async () => {
+test("after a restore with bumpRevision 0, the next restore still bumps the revision past every revision used before", async () => {
   const { run, state } = await readyAt(50_000_000);
   assert.equal(await bumpOf(run, "first", { spec: { bumpRevision: 0 } }), 0);
   state.revision = backupRevision;
@@ -80,13 +80,13 @@ test("bumpRevision 0 keeps the revision, and the next restore still starts above
   assert.ok(backupRevision + (await bumpOf(run, "second")) > 50_000_000);
 });
 
-test("a restore starts above the highest revision in its archive", async () => {
+test("a restore bumps the revision past the highest revision in the archive", async () => {
   const { run } = await readyAt(900);
   const bump = await bumpOf(run, "back", { status: { highestRevision: 4_000_000_000 } });
   assert.ok(backupRevision + bump > 4_000_000_000);
 });
 
-test("a restore from a survivor starts above an earlier timeline without doubling the revision", async () => {
+test("a restore from a surviving member bumps the revision to just above the highest revision ever used", async () => {
   const { run, state } = await readyAt(3_000_000_000);
   state.revision = 2_000_000_000;
   await run.runFor(5);
@@ -97,7 +97,7 @@ test("a restore from a survivor starts above an earlier timeline without doublin
   assert.ok(restored > 3_000_000_000 && restored < 3_100_000_000, String(restored));
 });
 
-test("a restore starts above the timelines of restores that an older operator ran", async () => {
+test("a restore bumps the revision past the bumps of restores that an older operator version ran", async () => {
   const { run } = await readyAt(1_000_000_600);
   const { api } = run.sim;
   // The second of these three, whose objects are gone, restored a snapshot of the first one's timeline.

@@ -41,7 +41,7 @@ function copiedPassword(run: Run): string | undefined {
   return copy && textOf(copy, "password");
 }
 
-test("the source's password Secret is copied during a migration's dry run", async () => {
+test("a migration's dry run copies the password Secret of the source cluster", async () => {
   const run = new Run({ spec: {} });
   const old = new OldCluster(run);
   old.setGoal("Check");
@@ -49,7 +49,7 @@ test("the source's password Secret is copied during a migration's dry run", asyn
   assert.equal(copiedPassword(run), "secret");
 });
 
-test("a migrated cluster stays ready after losing the original Secrets, spec.bootstrap and its status", async () => {
+test("a migrated cluster stays Ready after the source cluster's Secrets, spec.bootstrap and the status are removed", async () => {
   const run = await takenOver();
   const before = podUids(run);
   run.warnings.length = 0;
@@ -67,7 +67,7 @@ test("a migrated cluster stays ready after losing the original Secrets, spec.boo
   assert.deepEqual([podUids(run), mountedKeys(run)], [before, Array(3).fill('"c-jwt-copy"')]);
 });
 
-test("a cluster migrated by an older operator gets its Secret copies without a restart, and a Pod that cannot start is recreated", async () => {
+test("copies the source Secrets of a cluster that an older operator migrated, without restarting running Pods", async () => {
   const run = await takenOver((one) => Object.assign(one, { crdRevision: 18 }));
   assert.deepEqual([copiedPassword(run), mountedKeys(run)], [undefined, Array(3).fill('"key"')]);
   const before = podUids(run);
@@ -81,7 +81,7 @@ test("a cluster migrated by an older operator gets its Secret copies without a r
   await run.until(() => mountedKeys(run)?.includes('"c-jwt-copy"') === true && run.isReady());
 });
 
-test("a changed password Secret replaces the cluster's copy only when the members reject the copied password", async () => {
+test("updates its copy of the source's password Secret only when the members reject the copied password", async () => {
   const run = await takenOver();
   run.sim.api.edit("secrets", "old", { data: { "etcd-root-password": btoa("generated") } });
   await run.runFor(60);
@@ -90,7 +90,7 @@ test("a changed password Secret replaces the cluster's copy only when the member
   await run.until(() => copiedPassword(run) === "generated" && run.isReady());
 });
 
-test("naming another Secret with a wrong password does not overwrite the copied password", async () => {
+test("pointing credentialsSecretRef at a wrong password does not overwrite the copy of the source's password Secret", async () => {
   const run = await takenOver();
   await createSecret(run, "other", { username: "root", password: "wrong" });
   run.set({ bootstrap: null, auth: { credentialsSecretRef: { name: "other" } } });
@@ -98,7 +98,7 @@ test("naming another Secret with a wrong password does not overwrite the copied 
   assert.deepEqual([copiedPassword(run), run.condition("Available")?.reason], ["secret", "LoginRefused"]);
 });
 
-test("with spec.auth.enabled, root's password follows the original Secret, and losing the Secret's copy does not change it", async () => {
+test("with spec.auth.enabled, root's password changes with the source's Secret, and is kept if the Secret's copy is deleted", async () => {
   const run = await takenOver();
   const password = () => run.sim.accounts.users.get("root")?.password;
   run.set({ auth: { enabled: true } });
@@ -116,7 +116,7 @@ test("the copied password Secret outlives a cluster whose PVCs are retained", as
   assert.deepEqual([copiedPassword(run), run.sim.api.get("secrets", "c-jwt-copy")], ["secret", undefined]);
 });
 
-test("a missing JWT key is reported while the members run, and no member is stopped for an update", async () => {
+test("reports a deleted JWT key Secret, and postpones rolling updates until the Secret exists again", async () => {
   const run = new Run({ spec: { auth: { jwt } } });
   await createKey(run);
   await run.until(() => run.isReady());

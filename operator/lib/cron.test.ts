@@ -15,7 +15,7 @@ function iso(wallMs: number | undefined): string | undefined {
   return wallMs === undefined ? undefined : new Date(wallMs).toISOString();
 }
 
-test("a scheduled time is due from its exact second onwards", () => {
+test("a cron schedule becomes due at exactly the scheduled second", () => {
   const { last, next } = schedule("30 3 * * *");
   assert.equal(last("2026-03-10T03:30:00Z"), "2026-03-10T03:30:00.000Z");
   assert.equal(last("2026-03-10T03:30:00.900Z"), "2026-03-10T03:30:00.000Z");
@@ -24,7 +24,7 @@ test("a scheduled time is due from its exact second onwards", () => {
   assert.equal(next("2026-03-10T03:30:00Z"), "2026-03-11T03:30:00.000Z");
 });
 
-test("finds only the last missed time after a long downtime", () => {
+test("finds the most recent scheduled time, however long ago it was", () => {
   assert.equal(schedule("*/5 * * * *").last("2026-03-10T03:33:00Z"), "2026-03-10T03:30:00.000Z");
   assert.equal(schedule("0 0 29 2 *").last("2027-12-01T00:00:00Z"), "2024-02-29T00:00:00.000Z");
 });

@@ -35,7 +35,7 @@ async function acceptedWith(t: TestContext, host: string, serverName: string): P
   return sent;
 }
 
-test("a member's name is sent as the TLS server name, and its certificate must have it", async (t) => {
+test("the client sends a member's host name as the TLS server name, and rejects a certificate for another name", async (t) => {
   assert.equal(await acceptedWith(t, "c-0.example", "c-0.example"), "c-0.example");
   assert.equal(await acceptedWith(t, "c-1.example", "c-0.example"), undefined);
 });

@@ -38,7 +38,7 @@ test("reports a member that never reaches another member's revision", async () =
   assert.deepEqual(found["b"], { error: "it lacks revisions that another member has" });
 });
 
-test("starts another round after a compaction between two requests", async () => {
+test("requests all KV hashes again if a compaction happens between two hash requests", async () => {
   const b = { revision: 9, compactRevision: 0 };
   const found = await compare({ a: { revision: 9, compactRevision: 5 }, b }, () => (b.compactRevision = 5));
   assert.deepEqual(found, { a: { hash: "5/9" }, b: { hash: "5/9" } });

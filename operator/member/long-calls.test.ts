@@ -17,7 +17,7 @@ function controlled(): { call: () => Promise<void>; started: () => number; end: 
 
 const longWaitMs = 60_000;
 
-test("joins a running call instead of starting it again, and reports its completion", async () => {
+test("does not start a long-running request again while it is in progress, and reports when it completes", async () => {
   const calls = new LongCalls(1);
   const { call, started, end } = controlled();
   assert.deepEqual(await calls.joinOrStart("a", call), { isOver: false });
@@ -28,7 +28,7 @@ test("joins a running call instead of starting it again, and reports its complet
   assert.equal(started(), 1);
 });
 
-test("reports a completion once, then starts a new call for the same key", async () => {
+test("reports a request's completion only once, and then starts a new request for the same key", async () => {
   const calls = new LongCalls(longWaitMs);
   let count = 0;
   const call = async () => {
@@ -39,7 +39,7 @@ test("reports a completion once, then starts a new call for the same key", async
   assert.equal(count, 2);
 });
 
-test("reports the error of a failed call, and keeps keys independent", async () => {
+test("reports the error of a failed request without affecting requests with other keys", async () => {
   const calls = new LongCalls(1);
   const { call, end } = controlled();
   assert.deepEqual(await calls.joinOrStart("a", call), { isOver: false });

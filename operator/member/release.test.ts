@@ -5,7 +5,7 @@ import type { AddressInfo } from "node:net";
 import { test } from "node:test";
 import { ReleaseCache } from "./release.ts";
 
-test("reads a member's release once per container run, and retries a minute after a failure", async (t) => {
+test("caches a member's version until its container restarts, and retries a failed read after a minute", async (t) => {
   let [version, status, requests, nowMs] = ["0.2.0", 200, 0, 0];
   const server = createServer((_, response) => {
     requests++;

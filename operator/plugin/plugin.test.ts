@@ -78,7 +78,7 @@ test("NO_PROXY follows Go's rules for domains, ports and IPv6", () => {
     assert.ok(!isDirect("[fd00::1]", entry), entry);
 });
 
-test("a restore preview counts lost revisions only for the same cluster ID, and rejects impossible sources", () => {
+test("a restore preview counts lost revisions only for a snapshot with the same cluster ID, and rejects unusable sources", () => {
   const snapshots = [
     snapshotNamed("own", { ageMinutes: 30, clusterId: healthy.status?.clusterId ?? "" }),
     snapshotNamed("older-history", { ageMinutes: 40 }),
@@ -329,7 +329,7 @@ test("the status command reports Unknown when the operator has stopped probing t
   assert.deepEqual([state, codes], ["Unknown", ["OperatorSilent"]]);
 });
 
-test("a schedule counts as failing until one of its own snapshots succeeds", () => {
+test("the status command reports BackupFailing until a later snapshot of the same schedule succeeds", () => {
   const scheduled = { labels: { [labels.schedule]: "nightly" } };
   const failed = snapshotNamed("failed", { ageMinutes: 30, failure: "Access Denied", ...scheduled });
   const codesWith = (newer: Parameters<typeof snapshotNamed>[1]) =>
@@ -354,7 +354,7 @@ test("the status command reports NoBackup only if it could list the schedules", 
   assert.match(text, /Not checked: etcdlikesnapshotschedules: forbidden/);
 });
 
-test("a lagging archive and an expiring certificate are reported", () => {
+test("the status command reports a lagging archive and an expiring certificate", () => {
   const base = clusterIn({ spec: { backup: { continuous: {} } } });
   const archive = { uri: "s3://b/a", enabledAt: secondTime(0), archivedUntil: secondTime(nowMs - 130_000) };
   const certificates = [
@@ -381,7 +381,7 @@ const archived = (archive: ArchiveStatus): Situation => ({
   status: { quotaBackendBytes: 2 ** 28, archive },
 });
 
-test("the status command lists the archive's timelines and the gaps between their ranges", () => {
+test("the status command lists the archive's timelines, including the periods that cannot be restored", () => {
   const { text, codes } = statusIn(archived(branched));
   assert.deepEqual(codes, []);
   assert.deepEqual(

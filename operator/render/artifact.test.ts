@@ -28,7 +28,7 @@ test("does not expand variable references in keys, regions and endpoints", () =>
   ]);
 });
 
-test("uses a ServiceAccount instead of a Secret, if the operator allows it for snapshots", () => {
+test("S3 access can use a ServiceAccount instead of a Secret, but only if the operator's settings allow that ServiceAccount", () => {
   const { credentialsSecretRef: _, ...server } = s3;
   const source = { s3: { ...server, serviceAccountName: "backup" } };
   const { env, identity } = accessTo(source, { isReadOnly: true });

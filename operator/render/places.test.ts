@@ -23,7 +23,7 @@ test("members listen on IPv6 when it is the primary IP family, and their address
   assert.equal(endpointOf({ ...observation, pods }, "c-0").address, "[fd00::7]:2379");
 });
 
-test("leaves the UID and GID to the platform on request", () => {
+test("omits the UID and GID from the security context when the platform is configured to assign them", () => {
   assert.equal(specOf({}).securityContext?.runAsUser, 65_532);
   const { securityContext = {} } = specOf({ leavesIdsToPlatform: true });
   assert.deepEqual(Object.keys(securityContext), ["runAsNonRoot", "fsGroupChangePolicy", "seccompProfile"]);
@@ -37,7 +37,7 @@ test("the restore container has default resources, which the spec can override",
   assert.deepEqual(resourcesOf({ template }), agentResources);
 });
 
-test("Job Pods get the agent labels and annotations, and none of the members'", () => {
+test("Job Pods get agentLabels and agentAnnotations, but not the labels of member Pods", () => {
   const template = {
     ...{ labels: { app: "shop" }, agentLabels: { team: "shop" }, agentAnnotations: { inject: "no" } },
     terminationGracePeriodSeconds: 30,

@@ -39,7 +39,7 @@ test("adds containers, environment variables, mounts and a ServiceAccount", () =
   assert.notEqual(templateHashOf(observation, "c-0"), templateHashOf(observationOf({}), "c-0"));
 });
 
-test("rejects a patch that changes the member's command, identity or data, and any patch unless the operator allows it", () => {
+test("rejects a Pod patch if patches are disabled, or if it changes the member's command, identity or volumes", () => {
   const problem = (pod: object, isAllowed = true) => problemOfPod(templated(pod, isAllowed), "c-0") ?? "";
   const ours = (change: object) => ({ containers: [{ name: "etcdlike", ...change }] });
   assert.match(problem({ hostname: "x" }), /must not change hostname/);

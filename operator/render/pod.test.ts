@@ -63,7 +63,7 @@ const fullSpec = {
   },
 };
 
-test("keeps the hashes of the Pods and other objects of a cluster that sets most options", () => {
+test("the hashes of the rendered Pods and other objects stay the same for a spec that sets most options", () => {
   const observation = observationOf({ spec: fullSpec });
   const { cluster, settings } = observation;
   const spec = must(cluster.spec.backup?.continuous, "the cluster has an archive");
@@ -106,7 +106,7 @@ test("the template hash changes only with fields that require a rolling update",
   assert.equal(hash({ unreachable: ["c-1"], leader: "c-2" }), plain);
 });
 
-test("configures members to exit on a cluster ID mismatch, and to accept learners while a member is lost", () => {
+test("configures members to exit on a cluster ID mismatch, and to accept learners while another member is down", () => {
   const { env } = containerOf({});
   assert.deepEqual(env.slice(-3), [
     { name: "ETCD_EXIT_ON_CLUSTER_MISMATCH", value: "true" },
@@ -256,7 +256,7 @@ test("spreads members according to spec.spread", () => {
   assert.equal(rules("None"), undefined);
 });
 
-test("the spread constraints of a replacement ignore the replaced member, without changing the template hash", () => {
+test("the spread constraints of a replacement Pod exclude the member that it replaces, without changing the template hash", () => {
   const spec = { spread: { mode: "Required", topologyKeys: ["a"] } };
   const operation = { type: "Replace", member: "old", replacement: "c-0" } as NonNullable<
     ClusterStatus["operation"]

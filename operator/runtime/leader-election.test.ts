@@ -70,7 +70,7 @@ test("a leader that resumes after losing the Lease cannot write", async () => {
   await assert.rejects(fenced.request({ method: "DELETE", path: "/x" }), /this operator is not the leader/);
 });
 
-test("waits a full Lease duration by its own clock, however old the Lease's renewTime is", async () => {
+test("a candidate waits a full Lease duration on its own clock before it takes over, however old renewTime is", async () => {
   const [api, clock, signal] = [new LeaseApi(), new ManualClock(), new AbortController().signal];
   api.lease = {
     metadata: { name: "operator", resourceVersion: "old" },
@@ -90,7 +90,7 @@ test("waits a full Lease duration by its own clock, however old the Lease's rene
   assert.equal(leads, true);
 });
 
-test("stops acting while the Lease cannot be renewed, and resumes if no other candidate held it", async () => {
+test("a leader pauses while it cannot renew the Lease, and resumes only if no other candidate held the Lease meanwhile", async () => {
   const [api, clock] = [new LeaseApi(), new ManualClock()];
   let reconnects = 0;
   const election = candidate(api, clock, "first", () => reconnects++);
@@ -118,7 +118,7 @@ test("stops acting while the Lease cannot be renewed, and resumes if no other ca
   assert.equal(outcome, "lost", "somebody had it meanwhile, and gave it up");
 });
 
-test("a write delayed by a slow webhook continues while the operator leads, and is aborted once leadership is uncertain", async () => {
+test("a slow API write keeps running while the Lease is renewed, and is aborted once renewal fails", async () => {
   const [api, clock] = [new LeaseApi(), new ManualClock()];
   const election = candidate(api, clock, "first");
   await election.acquire(new AbortController().signal);

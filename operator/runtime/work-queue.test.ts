@@ -30,7 +30,7 @@ test("a key that is added while it is processed is queued again only when it is 
   assert.equal(queue.depth, 1);
 });
 
-test("a delayed key is queued at the earliest requested time, and adding it cancels the delay", async () => {
+test("a delayed key is queued at the earliest requested time, and add() cancels the delay", async () => {
   const { queue, clock } = queueOn();
   queue.addAfter("a", 1_000);
   queue.addAfter("a", 500);
@@ -49,7 +49,7 @@ test("a delayed key is queued at the earliest requested time, and adding it canc
   assert.equal(queue.depth, 0);
 });
 
-test("the backoff doubles up to a minute, and forget resets it", () => {
+test("the retry backoff doubles up to a minute, and forget() resets it", () => {
   const { queue } = queueOn();
   const delays = Array.from({ length: 12 }, () => queue.addAfterFailure("a"));
   assert.deepEqual(delays.slice(0, 4), [200, 400, 800, 1_600]);

@@ -26,7 +26,7 @@ async function reconcileRepeatedly(sim: SnapshotSimulation, count = 3): Promise<
   for (let round = 0; round < count; round++) await sim.reconcile();
 }
 
-test("reports another owner's Job with the same name, and leaves it unchanged", async () => {
+test("reports NameTaken when an unrelated Job has the snapshot Job's name, and leaves that Job unchanged", async () => {
   const sim = new SnapshotSimulation({ cluster });
   await sim.add("jobs", { metadata: { name: "one-take" }, spec: { theirs: true } });
   await sim.create(snapshots, "one", { spec });
@@ -147,7 +147,7 @@ const scheduleSpec = {
   },
 };
 
-test("a schedule does not delete snapshots that an earlier schedule with the same name took of another cluster", async () => {
+test("a schedule's retention ignores snapshots of another cluster, even if they have the schedule's label", async () => {
   const sim = new SnapshotSimulation({ cluster });
   const at = "2026-03-09T03:00:00Z";
   const verifiedCondition = {
@@ -185,7 +185,7 @@ test("skips and reports a scheduled run if another snapshot already has its name
   );
 });
 
-test("a Job does not get the retained password of another cluster", async () => {
+test("does not create a snapshot Job when the credentials Secret belongs to another cluster", async () => {
   const auth = { credentialsSecretRef: { name: "d-root-login" } };
   const sim = new SnapshotSimulation({ cluster: observationOf({ spec: { auth } }).cluster });
   const data = { username: "cm9vdA==", password: "YQ==" };
@@ -199,7 +199,7 @@ test("a Job does not get the retained password of another cluster", async () => 
   assert.deepEqual(sim.names("jobs"), []);
 });
 
-test("an agent that would ignore server-side encryption takes no snapshot", async () => {
+test("does not take a snapshot with server-side encryption if spec.version is too old to support it", async () => {
   const sim = new SnapshotSimulation({
     cluster: { ...cluster, spec: { ...cluster.spec, version: "0.2.0" } },
   });

@@ -18,7 +18,7 @@ function factOf(exitCode: number | undefined, others: readonly string[]) {
   return [outcome, isBlockedBySidecar, result?.artifact?.sizeBytes];
 }
 
-test("a Job's outcome follows its agent, even if a sidecar keeps the Pod running", () => {
+test("a Job counts as finished when its main container exits, even if a sidecar keeps the Pod running", () => {
   assert.deepEqual(factOf(undefined, ["istio-proxy"]), ["Active", undefined, undefined]);
   assert.deepEqual(factOf(0, ["istio-proxy"]), ["Complete", true, 5]);
   assert.deepEqual(factOf(1, ["istio-proxy"]), ["Failed", true, 5]);

@@ -117,7 +117,7 @@ async function started(change: Partial<ContinuousSpec> = {}): Promise<ArchiveSim
   return sim;
 }
 
-test("the archiver Job of 0.2.0 runs until the Deployment has a Pod, and is deleted after a running rehearsal", async () => {
+test("deletes the archiver Job of version 0.2.0 only after the new Deployment has a Pod and no trial restore is running", async () => {
   const sim = new ArchiveSimulation();
   await sim.addJobOf020("c-archive-x", "run");
   await sim.addJobOf020("c-rehearse-7", "rehearse");
@@ -144,7 +144,7 @@ test("the archiver Job of 0.2.0 runs until the Deployment has a Pod, and is dele
   assert.equal(sim.health(), "Unknown NoReport undefined");
 });
 
-test("leaves another owner's Deployment with the archiver's name alone", async () => {
+test("does not modify or delete an unrelated Deployment that has the archiver's name", async () => {
   const sim = new ArchiveSimulation();
   await sim.add("deployments", { metadata: { name: "c-archiver" }, spec: { replicas: 3 } });
   await sim.run(15);
@@ -161,7 +161,7 @@ test("ignores the report of an archiver that still writes to the previous destin
   assert.equal(sim.archive?.archivedUntil, undefined);
 });
 
-test("the archiver may switch to a cluster restored in place without a delay, but only after it has rejected the new ID", async () => {
+test("after an in-place restore, lets the archiver adopt the new cluster ID as soon as the archiver reports the mismatch", async () => {
   const sim = await started();
   await sim.run(15, () => sim.written(own));
   sim.becomes("c3");
@@ -185,7 +185,7 @@ test("the archiver may switch to a cluster restored in place without a delay, bu
   assert.equal(sim.adoptableClusterId, undefined, "consent does not carry over to another location");
 });
 
-test("the archiver may switch to a recreated cluster after three minutes without a write or a failure", async () => {
+test("lets the archiver take over a previous cluster's archive after three minutes without a write to it or a storage error", async () => {
   const sim = await started();
   // The time is old, but the other cluster's clock may be behind.
   const lastMs = sim.nowMs - 86_400_000;
@@ -201,7 +201,7 @@ test("the archiver may switch to a recreated cluster after three minutes without
   assert.equal(sim.adoptableClusterId, own);
 });
 
-test("never takes over a location where another cluster was seen writing, even after a restore or after the writes stop", async () => {
+test("never takes over an archive location where another cluster was seen writing, even after those writes stop", async () => {
   const sim = await started();
   await sim.run(600, () => sim.rejecting(own, other, sim.nowMs - (sim.nowMs % 60_000)));
   const lastMs = sim.nowMs;
@@ -213,7 +213,7 @@ test("never takes over a location where another cluster was seen writing, even a
   assert.deepEqual(sim.reasons, ["ArchiveLocationInUse"]);
 });
 
-test("does not attribute another cluster's history to this cluster before the archiver has reached a member", async () => {
+test("does not report an archive as restorable while its current timeline belongs to another cluster", async () => {
   const sim = await started();
   await sim.run(15, () => sim.written(other));
   assert.deepEqual([sim.health(), sim.archive?.archivedUntil], ["False NotRestorable false", undefined]);
@@ -222,7 +222,7 @@ test("does not attribute another cluster's history to this cluster before the ar
   assert.equal(sim.health(), "True Restorable true", "the timeline that is being written counts");
 });
 
-test("archive damage shows in the status, the condition, the metric and one Event, even after it is repaired", async () => {
+test("reports archive damage in the status, a metric and one Event, and keeps it in the status after the repair", async () => {
   const sim = await started();
   await sim.run(15, () => sim.written(own));
   assert.equal(sim.health(), "True Restorable true");

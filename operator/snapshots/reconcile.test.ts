@@ -134,7 +134,7 @@ test("ignores the snapshots of a cluster that another live operator manages", as
   }
 });
 
-test("a snapshot in a terminating namespace is deleted without its file, with a warning", async () => {
+test("deleting an EtcdLikeSnapshot in a terminating namespace leaves the snapshot file in storage and emits a warning", async () => {
   const sim = new SnapshotSimulation({ cluster });
   await sim.create(snapshots, "one", { spec });
   await sim.until(() => verified(sim, "one") === "True");

@@ -19,7 +19,7 @@ function listenFlags(port: number): readonly string[] {
   return ["--listen-client-urls", url, "--advertise-client-urls", url, "--listen-peer-urls", peerUrl];
 }
 
-test("--version prints etcd's four lines first, and exits 0", async () => {
+test("--version prints the same four fields as etcd, then the etcdlike version, and exits with 0", async () => {
   const { code, stdout } = await runCommand(["--version"]);
   assert.equal(code, 0);
   const lines = stdout.trimEnd().split("\n");
@@ -51,7 +51,7 @@ test("an invalid flag value is rejected with the usage and exit code 2", async (
   assert.match(stderr, /\ninvalid value "many" for flag -snapshot-count: .*\n$/);
 });
 
-test("an unimplemented flag is rejected by name with exit code 1, and no data directory is created", async (t) => {
+test("an unimplemented flag causes exit code 1 and an error that names the flag, and no data directory is created", async (t) => {
   const cwd = scratchDir(t);
   for (const flag of ["--memory-mlock", "--discovery=x"]) {
     const { code, stderr } = await runCommand([flag], { cwd });
@@ -212,7 +212,7 @@ test("--log-format=console and --log-outputs set the format and the destinations
   assert.equal(await readFile(`${cwd}/log`, "utf8"), stdout);
 });
 
-test("a port that is in use fails the start with exit code 1, is named in the error, and leaves no lock behind", async (t) => {
+test("a member whose port is in use exits with 1, names the port in the error, and leaves its data directory unlocked", async (t) => {
   const cwd = scratchDir(t);
   const port = await freePort();
   const first = startCommand([...listenFlags(port), "--data-dir", `${cwd}/one`], { cwd });

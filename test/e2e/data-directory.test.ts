@@ -125,7 +125,7 @@ test("snapshots are saved, older WAL segments are released, and etcd-dump-logs r
   reader.close();
 });
 
-test("a truncated store is rejected with STORE_DAMAGED, the file and the offset", async (t) => {
+test("a member with a truncated store exits with STORE_DAMAGED, and reports the file and the offset", async (t) => {
   const scratch = scratchDir(t);
   const dataDir = `${scratch}/data`;
   await fill(t, dataDir);
@@ -143,7 +143,7 @@ test("a truncated store is rejected with STORE_DAMAGED, the file and the offset"
   assert.equal((await stat(file)).size, left, "the file is left as it was found");
 });
 
-test("a flipped byte in the middle of the WAL is rejected with WAL_DAMAGED, the file and the offset", async (t) => {
+test("a member with a flipped byte in the middle of its WAL exits with WAL_DAMAGED, and reports the file and the offset", async (t) => {
   const scratch = scratchDir(t);
   const dataDir = `${scratch}/data`;
   await fill(t, dataDir);

@@ -13,7 +13,7 @@ import { revisionOf, succeed } from "./support/kv.ts";
 
 const reserveBytes = 64 * 1024 * 1024;
 
-test("with values that fill half a page, a defragmentation requires twice the size in use, and succeeds with it", async (t) => {
+test("a defragmentation needs free disk space of twice dbSizeInUse when each value fills half a page", async (t) => {
   const disk = mkdtempSync(join(tmpdir(), "etcdlike-disk-"));
   execFileSync("mount", ["-t", "tmpfs", "-o", "size=512m,mode=0700", "tmpfs", disk]);
   const member = await start({ kind: "etcdlike", dataDir: disk });

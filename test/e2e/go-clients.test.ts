@@ -15,7 +15,7 @@ interface Outcome {
 
 const checkCount = 18;
 
-test("clientv3", async (t) => {
+test("etcd's Go client (clientv3) passes all checks against a member", async (t) => {
   const program = await toolPath("clientv3-checks");
   const member = await startMember(t, { kind: subject });
   const { stdout, stderr } = await new Running([program, member.endpoint], { timeoutMs: 180_000 }).finished;

@@ -185,7 +185,7 @@ test("every watcher gets a large deletion as one response, although a compaction
   );
 });
 
-test("a client that stops reading mid-response neither blocks compaction nor gets half a revision", async (t) => {
+test("a watcher that stops reading in the middle of a response does not block compaction or receive a partial revision", async (t) => {
   const { member, client } = await filledMember(t);
   const grpc = new GrpcWatch(t, member, { prev_kv: true });
   const json = new JsonWatch(t, member, { prev_kv: true });

@@ -35,7 +35,7 @@ test("every sort option returns the same result as in etcd 3.7", async (t) => {
   }
 });
 
-test("a stream is sorted as a whole, or rejected if it is too large for one chunk", async (t) => {
+test("a streamed range with a custom sort order is fully sorted, or is rejected if it exceeds one chunk", async (t) => {
   const member = await startMember(t, { kind: "etcdlike", flags: ["--max-request-bytes=200000"] });
   await fill(member, 100, 1_000);
   assert.equal(await get(member, "--stream", "--sort-by=VALUE"), await get(member, "--sort-by=VALUE"));

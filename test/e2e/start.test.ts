@@ -40,7 +40,7 @@ interface Store {
   readonly keys: number;
 }
 
-test(`starting with ${manyKeys} keys costs the same as starting with ${fewKeys}`, async (t) => {
+test(`a member with ${manyKeys} keys needs about the same disk reads and memory at startup as a member with ${fewKeys}`, async (t) => {
   const scratch = scratchDir(t);
   const few: Store = { name: "few", dataDir: `${scratch}/few`, keys: fewKeys };
   const many: Store = { name: "many", dataDir: `${scratch}/many`, keys: manyKeys };

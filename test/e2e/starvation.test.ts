@@ -73,7 +73,7 @@ const pausedClients: Record<string, (member: Member) => Promise<() => Promise<vo
   },
 };
 
-test("a member with 512 MiB serves all clients, whatever one of them does", async (t) => {
+test("one misbehaving client cannot starve the other clients of a member with 512 MiB of memory", async (t) => {
   const group = new MemoryGroup(limitBytes);
   const member = await start({ kind: "etcdlike", prefix: group.prefix });
   const client = new TestClient(member.endpoint, 120_000);

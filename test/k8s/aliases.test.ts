@@ -53,7 +53,7 @@ async function recreationEventOf(name: string): Promise<string> {
   return message();
 }
 
-test("a deleted alias gets its cluster IP, its port name and its node port again", async () => {
+test("a deleted alias Service is recreated with the same cluster IP, port name and node port", async () => {
   const before = await aliasOfType("kept", "NodePort");
   assert.match(before, /^NodePort [\d.]+ etcd-client \d+$/);
   await kubectl("delete", "service/kept");
@@ -61,7 +61,7 @@ test("a deleted alias gets its cluster IP, its port name and its node port again
   assert.equal(await addressesOf("kept"), before);
 });
 
-test("a load balancer that is not in the spec is not recreated", async () => {
+test("a deleted LoadBalancer alias Service is recreated as NodePort when the spec does not request a load balancer", async () => {
   const before = await aliasOfType("balanced", "LoadBalancer");
   await kubectl("delete", "service/balanced");
   assert.match(await recreationEventOf("balanced"), /lost its load balancer/);

@@ -64,7 +64,7 @@ test("a cluster with spec.auth.enabled requires passwords from the start", async
   assert.equal(await etcdctl(root, "put", "/orders/1", "new"), "OK\n");
 });
 
-test("a user has the permissions of its roles, follows its Secret's password, and is deleted with its resource", async () => {
+test("an EtcdLikeUser creates an etcd user with its roles and its Secret's password, and deleting it deletes the user", async () => {
   const clusterRef = { name: "db" };
   await declare("EtcdLikeUser", "shop", { clusterRef, roles: ["orders"] });
   await declare("EtcdLikeRole", "orders", {
@@ -96,7 +96,7 @@ test("a user has the permissions of its roles, follows its Secret's password, an
   });
 });
 
-test("root's password follows its Secret, and stays valid when the Secret is deleted", async () => {
+test("root's password changes when its Secret changes, and stays valid when the Secret is deleted", async () => {
   const data = { data: { password: Buffer.from("chosen").toString("base64") } };
   await kubectl("patch", "secret", "db-root-login", "-p", JSON.stringify(data));
   await eventually("the new password works", async () => {

@@ -145,7 +145,7 @@ for (const [mode, namespace, first, tool] of [
   ["Helm 4 with client-side apply", "client", "helm-3", "helm"],
   ["Helm 4 with server-side apply", "server", "helm", "helm"],
 ] as const) {
-  test(`${mode}: the documented steps apply the values, and later upgrades change and remove them`, async () => {
+  test(`${mode}: the documented adoption steps apply the chart's values to the migrated cluster, and so do later upgrades`, async () => {
     const shop = new Shop(namespace);
     await shop.begin(first, "Completed", { healing: { maxReplacementsPerHour: 5 } });
     const connection = await shop.connection();
@@ -174,7 +174,7 @@ for (const [mode, namespace, first, tool] of [
   });
 }
 
-test("values that change before any Helm revision has recorded the cluster are still applied", async () => {
+test("the chart applies the latest values when they change between failed attempts to adopt the cluster", async () => {
   const shop = new Shop("changed");
   const attempt = (retention: string, ...flags: string[]) =>
     shop.helm("helm-3", [...upgrade, ...flags], { ...values, autoCompactionRetention: retention });
@@ -196,7 +196,7 @@ test("values that change before any Helm revision has recorded the cluster are s
   assert.equal((await shop.cluster()).spec.options.autoCompaction?.retention, "5h");
 });
 
-test("the chart rejects adoption during a migration, and values that would disrupt the cluster", async () => {
+test("the chart rejects adoption while a migration is in progress, and rejects values that would disrupt the cluster", async () => {
   const shop = new Shop("harmful");
   const problemsOf = async (given: object) => {
     const message = await shop.helm("helm", upgrade, given).catch((error: Error) => error.message);
@@ -249,7 +249,7 @@ test("the chart's default does not turn authentication on in a cluster that has 
   assert.equal((await shop.cluster()).spec.auth?.enabled, false);
 });
 
-test("without spec.bootstrap and the old Secrets, the chart compares the values with the operator's copies", async () => {
+test("after the source's Secrets are deleted, the chart checks the password and JWT key against the copied Secrets", async () => {
   const shop = new Shop("copies");
   const attempt = (auth: object) => shop.helm("helm", upgrade, { ...values, auth });
   const createSecret = (name: string, entry: string) =>
@@ -277,7 +277,7 @@ test("without spec.bootstrap and the old Secrets, the chart compares the values 
   await attempt(auth("the old password", "same-key"));
 });
 
-test("Argo CD's engine applies the values after the migration, and prunes nothing during it", async () => {
+test("an Argo CD sync prunes nothing during a migration, and applies the chart's values afterwards", async () => {
   const shop = new Shop("argo");
   const argo = cliOf(await toolPath("gitops-sync"), plane.adminKubeconfig);
   const sync = async (source: string, given: object) => {

@@ -302,7 +302,7 @@ async function usedByReconciles(): Promise<Set<string>> {
   return used;
 }
 
-test("every verb that is granted is used, and every verb that is used is granted", async (t) => {
+test("the chart's RBAC rules grant exactly the permissions that the operator uses", async (t) => {
   const token = await kubectl("create", "token", "one-etcdlike-operator", "-n", "system");
   const kubeconfig = await plane.kubeconfig("operator", { token: token.trim() });
   const port = await freePort();
@@ -385,7 +385,7 @@ test("a cluster gets its Services, a PodDisruptionBudget and a NetworkPolicy tha
   assert.ok(peer?.from, "the peer port is for members only");
 });
 
-test("upgrade, rollback and uninstall keep the CRDs and the clusters, as NOTES says", async () => {
+test("helm upgrade, rollback and uninstall keep the CRDs and the clusters", async () => {
   await helm("upgrade", "one", chart, "--namespace", "system", "--set", "scope.namespaces={apps},workers=8");
   const args = await kubectl(
     ...["get", "deployment", "one-etcdlike-operator", "-n", "system"],
@@ -431,7 +431,7 @@ test("upgrade, rollback and uninstall keep the CRDs and the clusters, as NOTES s
   assert.match(await kubectl("get", "pvc", "-n", "apps", "-o", "name"), /data-first-0-/);
 });
 
-test("firstCluster creates a cluster once, and upgrades and uninstalls do not change it", async () => {
+test("the firstCluster value creates a cluster once, and helm upgrade and uninstall do not change that cluster", async () => {
   const install = ["install", "one", chart, "--namespace", "system", "--set", "scope.namespaces={apps}"];
   const firstClusterFlags = ["--set", "firstCluster.enabled=true,firstCluster.name=mine"];
   const replicas = () => kubectl("get", "elc", "mine", "-n", "apps", "-o", "jsonpath={.spec.replicas}");

@@ -53,7 +53,7 @@ test("without the operator's CRDs, the installation fails with an explanation", 
   await installCrds(kubectl);
 });
 
-test("the defaults give the names of Bitnami's chart, and upgrades keep the password and the key", async () => {
+test("objects get the same default names as in Bitnami's chart, and upgrades keep the root password and the JWT key", async () => {
   await install("shop");
   const { replicas, auth, services, access } = await specOf("shop-etcd");
   assert.deepEqual([replicas, access?.from], [1, "Anywhere"]);
@@ -82,7 +82,7 @@ test("the defaults give the names of Bitnami's chart, and upgrades keep the pass
   await kubectl("get", "secret", "shop-etcd");
 });
 
-test("names follow the release name and the overrides, even at the maximum length", async () => {
+test("Service names are derived from the release name, nameOverride or fullnameOverride, even at the maximum length", async () => {
   const long = `a${"b".repeat(49)}`;
   for (const [release, values, service] of [
     ["my-etcd", {}, "my-etcd"],
@@ -98,7 +98,7 @@ test("names follow the release name and the overrides, even at the maximum lengt
   }
 });
 
-test("the values that applications set reach the cluster", async () => {
+test("values that parent charts commonly set are mapped to the EtcdLikeCluster's spec", async () => {
   const resources = { limits: { cpu: 2, memory: "4Gi" } };
   const values = {
     enabled: true,
@@ -153,7 +153,7 @@ test("the values that applications set reach the cluster", async () => {
   assert.notEqual((await kubectl.attempt("get", "secret", "search-etcd")).code, 0);
 });
 
-test("all unsupported values are rejected by name in one error, unless they are listed in ignoredValues", async () => {
+test("the chart lists all unsupported values in one error, except those in ignoredValues", async () => {
   const foreign = {
     image: { tag: "latest" },
     schedulerName: "mine",
@@ -188,7 +188,7 @@ async function dataOf(kind: "configmap" | "secret", name: string): Promise<Recor
   return JSON.parse(await kubectl("get", kind, name, "-o", "jsonpath={.data}")) as Record<string, string>;
 }
 
-test("a parent chart with APISIX's values finds the Service, and root's password if authentication is enabled", async () => {
+test("with APISIX's values, the chart creates the Service and the root password Secret that the parent chart refers to", async () => {
   const values = (create: boolean) => ({
     ...{ replicaCount: 3, service: { port: 2379 }, prefix: "/routes", timeout: 30 },
     image: { registry: "registry.example.com", repository: "mirror/etcd", tag: "3.6" },
@@ -210,7 +210,7 @@ test("a parent chart with APISIX's values finds the Service, and root's password
   assert.equal(image.repository, undefined);
 });
 
-test("a parent chart with Milvus' values finds the host name of each member", async () => {
+test("with Milvus' values, the chart provides the per-member host names that the parent chart refers to", async () => {
   await install("vectors", {
     ...{ name: "etcd", replicaCount: 3, service: { port: 2379, peerPort: 2380 }, pdb: { create: false } },
     image: { repository: "vendor/etcd", tag: "3.5", pullPolicy: "IfNotPresent" },
@@ -228,7 +228,7 @@ test("a parent chart with Milvus' values finds the host name of each member", as
   );
 });
 
-test("other subcharts keep the common.names.fullname of their own library, however deep it is", async () => {
+test("the chart does not override the common.names.fullname template of another subchart's nested library", async () => {
   const copy = join(plane.dir, "with-library");
   cpSync(parent, copy, { recursive: true });
   const queue = join(copy, "charts", "queue");
@@ -264,7 +264,7 @@ test("dots in the name of a release become dashes", async () => {
   );
 });
 
-test("values that Bitnami's chart renders as templates are rendered, and common metadata is applied", async () => {
+test("the chart renders templates in the same values as Bitnami's chart, and applies commonLabels and commonAnnotations", async () => {
   const release = "{{ .Release.Name }}";
   const near = (name: string) => ({
     podAffinity: { requiredDuringSchedulingIgnoredDuringExecution: [{ topologyKey: name }] },
@@ -318,7 +318,7 @@ test("values that Bitnami's chart renders as templates are rendered, and common 
   assert.equal(atob((await dataOf("secret", "tpl-etcd"))["etcd-root-password"] ?? ""), "{{ as it is }}");
 });
 
-test("another program's templates in annotations are preserved, whether or not they are escaped for Bitnami's chart", async () => {
+test("the chart preserves Vault templates in Pod annotations, whether or not they are escaped", async () => {
   const inject = '{{ with secret "db" }}{{ .Data.password }}{{ end }}';
   for (const given of [inject, `{{ \`${inject}\` }}`]) {
     await install("vault", { podAnnotations: { inject: given }, auth: { token: simple } });

@@ -25,7 +25,7 @@ async function errorOf(name: string, spec: object): Promise<string> {
   return (await apply(kubectl, cluster)).stderr;
 }
 
-test("mistakes in a migration or an alias are rejected by name", async () => {
+test("an invalid migration or alias is rejected with an error that says what is wrong", async () => {
   for (const [spec, expected] of [
     [migrating({ endpoints: [] }), /endpoints must not be empty/],
     [migrating({ endpoints: ["etcd:2379"] }), /endpoints\[0\]/],
@@ -61,7 +61,7 @@ test("an alias cannot change between headless and not headless", async () => {
   );
 });
 
-test("the goal of a migration can change, but not to Abort once old members leave", async () => {
+test("a migration's goal can change, but not to Abort once source members are being removed", async () => {
   const enter = (phase: string) => {
     const status = { clusterId: "c1", migration: { phase, since: "2026-01-01T00:00:00Z" } };
     return kubectl(
@@ -86,7 +86,7 @@ test("the goal of a migration can change, but not to Abort once old members leav
   assert.match(await errorOf("moving", migrating({ goal: "Abort" })), /cannot be aborted/);
 });
 
-test("migrateFrom can be removed once the migration is completed and the password is copied", async () => {
+test("migrateFrom can be removed only after the migration is completed and the source's password Secret is copied", async () => {
   const setStatus = (status: object) =>
     kubectl(
       "patch",

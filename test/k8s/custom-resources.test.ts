@@ -179,7 +179,7 @@ test("every TLS mode and certificate source is accepted", async () => {
   }
 });
 
-test("an unknown field is rejected by name", async () => {
+test("an unknown field is rejected with an error that names the field", async () => {
   const outcome = await apply(kubectl, cluster("refused", { replicaz: 3 }));
   assert.notEqual(outcome.code, 0);
   assert.match(outcome.stderr, /unknown field "(spec\.)?replicaz"/);
@@ -290,7 +290,7 @@ test("a running cluster rejects changes to its immutable fields", async (t) => {
   });
 });
 
-test("a formed cluster can change its storage class and enable client TLS, which is correctable until a member serves it", async () => {
+test("a formed cluster can change its storage class and enable client TLS, but cannot disable TLS once a member serves it", async () => {
   assert.equal((await apply(kubectl, cluster("later"))).code, 0);
   const patch = (body: object, ...more: readonly string[]) =>
     kubectl("patch", "elc", "later", "--type=merge", "-p", JSON.stringify(body), ...more);
@@ -306,7 +306,7 @@ test("a formed cluster can change its storage class and enable client TLS, which
   await assert.rejects(setClient({ mode: "None" }), /cannot change to None/);
 });
 
-test("kubectl scale goes through the scale subresource and its rules", async () => {
+test("kubectl scale changes spec.replicas, and rejects an even number of replicas", async () => {
   await apply(kubectl, cluster("scaled"));
   await kubectl("scale", "elc", "scaled", "--replicas=5");
   assert.equal((await get("scaled")).spec["replicas"], 5);
@@ -315,7 +315,7 @@ test("kubectl scale goes through the scale subresource and its rules", async () 
   assert.match(outcome.stderr, /replicas must be odd/);
 });
 
-test("status is a subresource: only its own endpoint writes it", async () => {
+test("a cluster's status can be written only through the status subresource", async () => {
   await apply(kubectl, cluster("reported"));
   const patch = JSON.stringify({ status: { replicas: 3, readyReplicas: 2, quorum: "2/2 (+0)" } });
   await kubectl("patch", "elc", "reported", "--type=merge", "-p", patch);

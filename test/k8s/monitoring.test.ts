@@ -148,7 +148,7 @@ test("the alerts and the dashboard query only metrics that members and the opera
   );
 });
 
-test("every alert has a severity, a text and a runbook, and every runbook an alert", async () => {
+test("every alert has a severity, a description and a runbook, and every runbook belongs to an alert", async () => {
   const alerts = (await rule()).spec.groups.flatMap(({ rules }) => rules);
   for (const { alert, labels, annotations } of alerts) {
     assert.ok(["critical", "warning"].includes(labels.severity), alert);

@@ -97,7 +97,7 @@ test("a PVC is expanded if its storage class allows it, and StorageReady follows
   await eventually("the status reports Sized", async () => (await storageReady("grows")) === "Sized");
 });
 
-test("a size that the storage cannot provide can be corrected downwards", async () => {
+test("a storage size that cannot be provisioned can be lowered again", async () => {
   const pvc = await pvcOf("grows");
   const requested = () => kubectl("get", "pvc", pvc, "-o", "jsonpath={.spec.resources.requests.storage}");
   for (const size of ["100Ti", "3Gi"]) {

@@ -72,7 +72,7 @@ test("existing objects with conflicting names are not modified, and outlive the 
   assert.equal(await specs(), before);
 });
 
-test("a mistyped field in spec.access is reported by name, and correcting it unblocks the cluster", async () => {
+test("the status names a mistyped field in spec.access, and correcting the field unblocks the cluster", async () => {
   const listed = (selector: object) => {
     const access = { from: "Listed", peers: [{ namespaceSelector: selector }] };
     return { ...cluster("typo"), spec: { ...cluster("typo").spec, access } };
@@ -131,7 +131,7 @@ test("spec.objectLabels satisfies an admission policy that requires a label on e
   );
 });
 
-test("the status reports why a PVC is unbound, and replaces an earlier reason", async () => {
+test("StorageReady reports why a PVC is unbound, and is updated when the reason changes", async () => {
   const of = (storage: object) => {
     const { spec, ...rest } = cluster("claims");
     return { ...rest, spec: { ...spec, storage: { ...spec.storage, ...storage } } };
@@ -199,7 +199,7 @@ function podOf(name: string): Promise<string> {
   );
 }
 
-test("a namespace with a stored snapshot can be deleted, and an Event names the remaining file", async () => {
+test("a namespace with an EtcdLikeSnapshot can be deleted, and an Event names the snapshot file that is left behind", async () => {
   await kubectl("create", "namespace", "gone");
   const destination = { pvc: { claimName: "backups" } };
   const snapshot = {

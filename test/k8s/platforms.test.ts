@@ -123,7 +123,7 @@ test("Pods are admitted on a platform that rejects explicit user and group IDs",
   assert.equal(await ofPod("ids", ".spec.securityContext.runAsNonRoot"), "true");
 });
 
-test("a template gives members a service account, a variable and a native sidecar", async () => {
+test("spec.template.pod adds a ServiceAccount, an environment variable and a native sidecar to member Pods", async () => {
   await kubectl("create", "serviceaccount", "db");
   const pod = {
     serviceAccountName: "db",
@@ -136,7 +136,7 @@ test("a template gives members a service account, a variable and a native sideca
   assert.equal(await ofPod("template", '.spec.containers[0].env[?(@.name=="ETCD_LOG_LEVEL")].value'), "warn");
 });
 
-test("a webhook that takes 6 s to prepend a sidecar neither blocks a member nor hides its termination reason", async (t) => {
+test("a member's Pod is created and its termination reason is reported even if a slow webhook injects a sidecar", async (t) => {
   const key = readFileSync(join(plane.dir, "certs", "apiserver.key"));
   const patch = [{ op: "add", path: "/spec/containers/0", value: { name: "injected", image: "proxy" } }];
   const webhook = createServer({ cert: plane.ca, key }, async (incoming, reply) => {
@@ -175,7 +175,7 @@ test("a webhook that takes 6 s to prepend a sidecar neither blocks a member nor 
   await waitForStatusText("mesh", "OOMKilled");
 });
 
-test("a ResourceQuota's rejection of a member without resources is reported, and with resources the member and its Jobs run", async (t) => {
+test("reports that a ResourceQuota rejects Pods without resource limits, and runs the member and its Jobs once limits are set", async (t) => {
   const hard = {
     "limits.cpu": "100",
     "limits.memory": "100Gi",

@@ -59,7 +59,7 @@ test("a credential plugin next to the kubeconfig runs once, with the same KUBERN
   }
 });
 
-test("a bare command is looked up in the user's PATH, not in the one that the kubeconfig sets", async () => {
+test("a credential plugin without a path is looked up in the user's PATH, not in the PATH that the kubeconfig sets", async () => {
   const env = [
     { name: "PATH", value: "/nonexistent" },
     { name: "RUNS", value: "/dev/null" },
@@ -68,7 +68,7 @@ test("a bare command is looked up in the user's PATH, not in the one that the ku
   await assertBothWork({ ...variables, PATH: `${home}/bin:${home}/kubectl-bin:${home}/kube/tools` });
 });
 
-test("a credential plugin can prompt on the terminal and read the reply, also in a command that forwards ports", async () => {
+test("a credential plugin can prompt for input on the terminal, even for a command that uses port forwarding", async () => {
   const script = `#!/bin/sh
 test -t 0 && test -t 2 || exit 1
 printf '%s Password: ' "$KUBERNETES_EXEC_INFO" >&2
@@ -134,7 +134,7 @@ test("a token or certificate in the kubeconfig or a flag skips the credential pl
   assert.deepEqual(await runs(), []);
 });
 
-test("a credential plugin's client certificate is used, and replaced when it has expired, also behind a proxy", async (t) => {
+test("an expired client certificate from a credential plugin is replaced, with or without a proxy", async (t) => {
   const proxy = await startProxy(plane.port);
   t.after(() => proxy.close());
   const statusOf = async (name: string) => {

@@ -48,7 +48,7 @@ test("a list of kubeconfigs is merged, and paths are relative to the file that h
   assert.equal((await assertBothWork({ KUBECONFIG: files.join(":") })).username, "ann");
 });
 
-test("YAML may have anchors, repeated keys, empty values and yes for true", async () => {
+test('a kubeconfig may contain YAML anchors, duplicate keys, empty values and "yes" as a boolean', async () => {
   const text = `
 current-context: old
 current-context: main
@@ -66,7 +66,7 @@ test("flags supply the cluster and user that a context names but the kubeconfig 
   await assertBothWork(await using({ ...configOf(), users: null, clusters: null }), ...flags);
 });
 
-test("--server drops the kubeconfig's tls-server-name, which is verified otherwise", async () => {
+test("the kubeconfig's tls-server-name is verified unless --server is given", async () => {
   const variables = await using(configOf({ token }, { "tls-server-name": "other.invalid" }));
   await assertBothFail(variables, /other\.invalid.* is not in the cert's altnames/);
   await assertBothWork(variables, `--server=${plane.server}`);
@@ -89,7 +89,7 @@ test("tokenFile takes precedence over token, and --token over tokenFile", async 
   await assertBothFail(await using(configOf({ tokenFile: "gone" })), /no such file.*gone/);
 });
 
-test("as, as-uid, as-groups and as-user-extra impersonate, and flags replace them one by one", async () => {
+test("the kubeconfig's impersonation fields are applied, and a flag overrides only its own field", async () => {
   const extra = { "example.com/team": ["a", "ü"], "100% sure": ["yes"] };
   const fields = { as: "zoë", "as-uid": "7", "as-groups": ["one", "two"], "as-user-extra": extra };
   const variables = await using(configOf({ token, ...fields }));
@@ -111,7 +111,7 @@ test("a plain HTTP server, such as kubectl proxy, needs no scheme and gets no cr
 });
 
 for (const scheme of ["http", "socks5"]) {
-  test(`a proxy-url with ${scheme} gets its password and resolves the name, whatever NO_PROXY says`, async () => {
+  test(`the ${scheme} proxy in proxy-url receives its credentials and the unresolved server name, regardless of NO_PROXY`, async () => {
     const url = `${scheme}://ann:p%40ss@127.0.0.1:${proxy.port}`;
     const variables = await using(configOf({ token }, { ...hidden, "proxy-url": url }));
     destinations();
@@ -119,7 +119,7 @@ for (const scheme of ["http", "socks5"]) {
     assert.deepEqual(destinations(), ["ann:p@ss@api.invalid:6443"]);
   });
 
-  test(`behind a proxy-url with ${scheme}, the certificate must be valid for the server's IP address`, async () => {
+  test(`the API server's certificate must be valid for its IP address, even behind the ${scheme} proxy in proxy-url`, async () => {
     const cluster = { "proxy-url": `${scheme}://127.0.0.1:${proxy.port}` };
     await assertBothWork(await using(configOf({ token }, cluster)));
     const other = configOf({ token }, { ...cluster, server: `https://127.0.0.2:${plane.port}` });
@@ -164,7 +164,7 @@ test("HTTPS_PROXY is not used for the loopback address, or for hosts in NO_PROXY
   assert.deepEqual(destinations(), [`0.0.0.0:${plane.port}`]);
 });
 
-test("logs and the etcdlike command work behind https_proxy, which gets none of the forwarded ports", async () => {
+test("the logs, etcdctl and undo commands work behind https_proxy, and do not send local port-forward traffic to the proxy", async () => {
   const https_proxy = `http://127.0.0.1:${proxy.port}`;
   const variables = { ...(await using(configOf({ token }, hidden))), https_proxy };
   const run = async (words: string) => {
@@ -181,7 +181,7 @@ test("logs and the etcdlike command work behind https_proxy, which gets none of 
   assert.deepEqual(destinations(), ["api.invalid:6443"]);
 });
 
-test("errors quote neither the kubeconfig nor a proxy's password", async () => {
+test("error messages reveal neither the kubeconfig's content nor a proxy's password", async () => {
   await assertBothFail(
     await using("token: [SECRET\nusers: {"),
     /^Error: cannot read the kubeconfig (?!.*SECRET)/s,

@@ -164,7 +164,7 @@ function assertKept(found: unknown, wanted: unknown, path: string): void {
   }
 }
 
-test("every released field is accepted and stored", async () => {
+test("the current CRDs accept and store every spec field of earlier releases", async () => {
   const items = manifests.map(([kind, name, spec]) => ({
     ...{ apiVersion: "etcdlike.io/v1alpha1", kind, metadata: { name, namespace: "default" }, spec },
   }));

@@ -70,7 +70,7 @@ test("AuthReady is Changing until root's new password is applied", () => {
   assert.deepEqual([done, auth], [["SetPassword root"], "Changing"]);
 });
 
-test("creates a user once its password exists, and records its name first", () => {
+test("creates an etcd user only after its password Secret exists, and records the user in the status", () => {
   const shop = userOf("shop");
   assert.deepEqual(outcomeOf({ users: [shop] }).done, ["make shop-login"]);
   const { done, record } = outcomeOf({
@@ -81,7 +81,7 @@ test("creates a user once its password exists, and records its name first", () =
   assert.ok(record?.includes("shop"));
 });
 
-test("does not regenerate a lost password unless the user's object is recreated", () => {
+test("does not regenerate a deleted password Secret unless the EtcdLikeUser is recreated", () => {
   const before = { auth: liveOf({ shop: ["reader"] }) };
   const accounts = recordOf({ name: "shop", password: "s1", object: "uid-of-shop" });
   const lost = outcomeOf({ ...before, users: [userOf("shop")], status: { accounts } });
@@ -108,7 +108,7 @@ test("adopts an existing user only on request, and never one with the root role"
   assert.deepEqual([outcome(true, ["root"]).done, outcome(true, ["root"]).reported], [[], ["NameTaken"]]);
 });
 
-test("renaming users never exceeds the capacity of status.accounts", () => {
+test("status.accounts stays within its limit of 1,000 entries when many users are renamed", () => {
   const numbers = Array.from({ length: 600 }, (_, number) => number);
   const accounts = recordOf(...numbers.map((number) => ({ name: `old-${number}` })));
   const users = numbers.map((number) =>
@@ -124,7 +124,7 @@ test("renaming users never exceeds the capacity of status.accounts", () => {
   assert.equal(reported.filter((reason) => reason === "Applied").length, 10, "those on record stay");
 });
 
-test("sets every password again after a restore, because the snapshot's may be older", () => {
+test("sets every password again after a restore, because the snapshot may contain older passwords", () => {
   const accounts = { ...recordOf(), clusterId: "c0" };
   assert.deepEqual(outcomeOf({ status: { accounts } }).done, [
     "SetPassword etcdlike-operator",

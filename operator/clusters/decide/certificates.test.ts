@@ -138,7 +138,7 @@ test("performs a requested certificate rotation once", () => {
   );
 });
 
-test("a new CA is distributed before it signs, and the old one stays trusted until it is unused", () => {
+test("a CA rotation distributes the new CA before it signs certificates, and trusts the old CA until all are reissued", () => {
   const asked = { ...base, annotations: { "etcdlike.io/rotate-authorities": "1" } };
   const ca = (phase: CaPhase, given: Given = {}) =>
     caSecret("peer", { phase, request: "1", trusted: ["one", "two"], ...given });
@@ -162,7 +162,7 @@ test("a new CA is distributed before it signs, and the old one stays trusted unt
   assert.equal(next(asked, steady, leaf("peer", { signer: "two", trusted: ["two"] })), "Idle");
 });
 
-test("clients get caOverlapSeconds both before and after the new CA starts signing", () => {
+test("a client CA rotation waits caOverlapSeconds both before and after the new CA starts signing", () => {
   const trusted = ["one", "two"];
   const others = [caSecret("peer"), leaf("peer")];
   for (const [phase, signer, to] of [
@@ -256,7 +256,7 @@ test("the status shows the earliest expiry and the phase of a CA rotation", () =
   assert.ok(!withoutTls.conditions?.some((one) => one.type === "CertificatesReady"));
 });
 
-test("changes nothing if the members' peer URLs have another scheme than the spec", () => {
+test("changes nothing if the scheme of the members' peer URLs does not match the TLS mode in the spec", () => {
   const { step } = decide({
     ...observationOf({ ...base, secrets: [caSecret("peer"), leaf("peer")] }),
     memberList: {

@@ -112,7 +112,7 @@ test("waits maintenanceSeconds for an unschedulable member while a node is cordo
   assert.equal(next({ ...impatient, unhealthySeconds: 900 }), "Begin Replace c-1");
 });
 
-test("an unschedulable learner is reported as blocking, and abandoned at the deadline", () => {
+test("an unschedulable learner is reported as Blocked, and is abandoned at its join deadline", () => {
   const message = "0/3 nodes are available: 3 node(s) didn't match pod anti-affinity rules.";
   const adding = (startedAt: string): Situation => ({
     replicas: 4,
@@ -198,7 +198,7 @@ test("transfers leadership before the leader's Pod is deleted", () => {
   );
 });
 
-test("retries a rejected Pod update without starting an operation, after leadership has moved to another member", () => {
+test("after a Pod update was rejected, moves leadership off the member and retries the update without a new operation", () => {
   const rejections = [
     { action: "ReplacePod c-0", reason: "QuotaExceeded", message: "exceeded quota" },
   ] as const;
@@ -217,7 +217,7 @@ test("retries a rejected Pod update without starting an operation, after leaders
   assert.equal(led("c-1"), "DeletePod c-0");
 });
 
-test("ends an operation that would break quorum, so that another member is healed first", () => {
+test("stops an update or a removal that would break quorum, and replaces the failed member first", () => {
   const exits = { "c-2": { reason: "DATA_LOST", restarts: 1 } } as const;
   for (const type of ["Update", "Remove"] as const) {
     const operation = { type, member: "c-0", reason: "r", startedAt: "2026-01-01T12:00:00Z", holder: "h" };
@@ -234,14 +234,14 @@ test("a waiting scale-out does not block a rolling update", () => {
   assert.equal(next({ ...growing, outdated: [] }), "Wait Waiting");
 });
 
-test("scaling in removes unhealthy members first, then the highest slot, and the leader last", () => {
+test("scaling in removes unhealthy members first, then followers by descending ordinal, and the leader last", () => {
   const target = { replicas: 5, spec: { replicas: 3 } };
   assert.equal(next({ ...target, leader: "c-0" }), "Begin Remove c-4");
   assert.equal(next({ ...target, leader: "c-4" }), "Begin Remove c-3");
   assert.equal(next({ ...target, unreachable: ["c-1"] }), "Begin Remove c-1");
 });
 
-test("hibernation deletes only Pods, the leader's last", () => {
+test("hibernation deletes only Pods, and deletes the leader's Pod last", () => {
   assert.equal(next({ spec: { replicas: 0 }, leader: "c-0" }), "DeletePod c-1");
   assert.equal(next({ spec: { replicas: 0 }, leader: "c-0", withoutPod: ["c-1", "c-2"] }), "DeletePod c-0");
   assert.equal(next({ spec: { replicas: 0 }, withoutPod: ["c-0", "c-1", "c-2"], hasQuorum: false }), "Idle");

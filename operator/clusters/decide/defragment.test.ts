@@ -130,7 +130,7 @@ test("defragments nothing while a member is unhealthy or other work is pending",
   assert.equal(stepOf({ defrags: [run], spec: { paused: true } }).kind, "Wait");
 });
 
-test("marks a member as Running before defragmenting it, and stops early when a member fails", () => {
+test("marks a member as Running before defragmenting it, and stops the defragmentation when a member becomes unreachable", () => {
   const with_ = (status: DefragStatus, more: Situation = {}) =>
     stepOf({ defrags: [runOf(status)], status: { operation: inFlight }, ...more });
   const marked = with_(outcomes("Pending", "Pending", "Pending"));

@@ -14,7 +14,7 @@ function withStatus(observation: Observation, status: Partial<ClusterStatus>): O
   return { ...observation, cluster: { ...cluster, status: { ...cluster.status, ...status } } };
 }
 
-test("truncates a long scheduler message to 256 characters, so that the replacement can be recorded", () => {
+test("truncates a long scheduler message, so that status.operation.reason stays within 256 characters", () => {
   const schedulerMessage = "0/9 nodes are available: 9 node(s) had volume node affinity conflict. ".repeat(
     20,
   );

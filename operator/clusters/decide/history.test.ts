@@ -18,7 +18,7 @@ const compacted = (minutesAgo: number): Situation => ({
 });
 const grown = { revision: 50_000, compactRevision: 0, keyCount: 10 };
 
-test("reports a large history that is not being compacted", () => {
+test("reports NotCompacted when a large revision history is not being compacted", () => {
   assert.equal(reasonFor(grown), "NotCompacted");
   assert.equal(reasonFor({ ...grown, revision: 500 }), "Small");
   assert.equal(

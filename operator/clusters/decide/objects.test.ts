@@ -23,7 +23,7 @@ function conditionOf(observation: Observation, type: string) {
   return decide(observation).status.conditions?.find((one) => one.type === type);
 }
 
-test("leaves another owner's object unchanged, and names it in a condition", () => {
+test("does not modify a conflicting object that the cluster does not own, and reports NameTaken", () => {
   for (const key of Object.keys(observationOf({}).objects)) {
     const observation = withObject(key, { owner: "Other", hash: undefined, content: { spec: {} } });
     assert.equal(decide(observation).action, undefined);
@@ -34,7 +34,7 @@ test("leaves another owner's object unchanged, and names it in a condition", () 
   }
 });
 
-test("starts no member while another owner has the peer Service", () => {
+test("does not bootstrap a cluster while an unrelated Service has the name of its peer Service", () => {
   const fresh = observationOf({ members: [], status: { clusterId: undefined }, hasQuorum: false });
   const key = "Service/c-peer";
   const fact = fresh.objects[key];
@@ -67,7 +67,7 @@ test("reports an object that drifts again within a minute, instead of reverting 
   assert.equal(conditionOf(observation, "Ready")?.status, "True");
 });
 
-test("keeps an existing PodDisruptionBudget and NetworkPolicy that have the cluster's name without a suffix", () => {
+test("keeps using the legacy name of an existing PodDisruptionBudget or NetworkPolicy", () => {
   const observation = observationOf({});
   const kinds = ["PodDisruptionBudget", "NetworkPolicy"];
   const renamed = Object.entries(observation.objects).map(([key, fact]) => {
@@ -105,7 +105,7 @@ test("Services select by the cluster's UID once every Pod has that label", () =>
   });
 });
 
-test("deletes a Service that is no longer an alias, if the cluster owns it", () => {
+test("deletes a Service that was removed from spec.services.aliases, but only if the cluster owns it", () => {
   const observation = observationOf({});
   const fact = observation.objects[client];
   assert.ok(fact);
@@ -121,7 +121,7 @@ test("deletes a Service that is no longer an alias, if the cluster owns it", () 
   assert.equal(actionFor("Ours", {}), undefined);
 });
 
-test("ignores fields that others have added", () => {
+test("drift detection ignores fields that the operator did not set", () => {
   const wanted = { a: 1, list: [{ port: 1 }], none: {} };
   assert.equal(differenceOf(wanted, { a: 1, b: 2, list: [{ port: 1, nodePort: 3 }] }), undefined);
   assert.equal(differenceOf(wanted, { a: 1, list: [{ port: 2 }] }), "list[0].port");

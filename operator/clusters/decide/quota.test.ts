@@ -24,7 +24,7 @@ test("the derived quota leaves space for a copy of the database and the WAL at e
 
 const unformed: Situation = { members: [], hasQuorum: false, status: { clusterId: undefined } };
 
-test("blocks a new cluster whose quota does not fit its volumes, and derives one if none is set", () => {
+test("blocks a new cluster whose backend quota exceeds what its volumes can hold, and derives an unset quota from their size", () => {
   const options = { quotaBackendBytes: 8 * gibibyte };
   const { step } = decide(observationOf({ ...unformed, spec: sized("1Gi", { options }) }));
   assert.ok(step.kind === "Wait" && step.reason === "QuotaTooLarge", JSON.stringify(step));
@@ -38,7 +38,7 @@ function quotaFlag(situation: Situation): string | undefined {
   return containers[0]?.args?.find((arg) => arg.startsWith("--quota-backend-bytes="));
 }
 
-test("older clusters keep their quota, and report if it does not fit", () => {
+test("an existing cluster keeps its backend quota, and reports QuotaTooLarge if its volumes are too small for it", () => {
   assert.equal(quotaFlag({}), undefined);
   assert.equal(quotaFlag({ status: { quotaBackendBytes: 7 } }), "--quota-backend-bytes=7");
   const { status, step } = decide(observationOf({}));
@@ -47,7 +47,7 @@ test("older clusters keep their quota, and report if it does not fit", () => {
   assert.deepEqual([reported?.status, reported?.reason], ["False", "QuotaTooLarge"]);
 });
 
-test("does not roll out a quota that cannot fit, but still updates members that already run with it", () => {
+test("does not roll out a backend quota that is too large for the volumes, unless the members already run with it", () => {
   const options = { quotaBackendBytes: 8 * gibibyte };
   const stepWith = (running: number) =>
     decide(observationOf({ spec: sized("1Gi", { options }), outdated: ["c-1"], sizes: [1, 1, running] }))
@@ -69,7 +69,7 @@ test("the quota grows once all volumes have grown", () => {
   assert.equal(decide({ ...grown, volumes }).status.quotaBackendBytes, quotaBytesFor(4 * gibibyte));
 });
 
-test("an adopted database keeps space for writes, because it may have grown under etcd's default quota", () => {
+test("a cluster that adopts PVCs gets a larger backend quota if their database is already large", () => {
   const startedAt = new Date(nowMs).toISOString();
   const adopt = { type: "Adopt", member: "c-0", clusterId: "c1", reason: "", holder: "", startedAt } as const;
   const found: Situation = { spec: sized("1Gi"), hasQuorum: false, unreachable: ["c-0", "c-1", "c-2"] };
@@ -93,7 +93,7 @@ const claimed = (volume: VolumeFact, slot: number): VolumeFact => ({
   ...{ clusterToken: "token", clusterUid: "uid", member: `c-${slot}`, slot },
 });
 
-test("a cluster whose quota was derived with the former maximum of 8 GiB keeps it", () => {
+test("a cluster keeps a backend quota of 8 GiB, the former maximum, even if its volumes allow more", () => {
   const large = observationOf({ spec: sized("100Gi"), status: { quotaBackendBytes: 8 * gibibyte } });
   const bound = { requestedBytes: 100 * gibibyte, capacityBytes: 100 * gibibyte, isFileSystemPending: false };
   const volumes = large.volumes.map((volume) => ({ ...volume, bound }));

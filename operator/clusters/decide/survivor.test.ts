@@ -51,7 +51,7 @@ function chosen(...given: Parameters<typeof stepFor>): string | undefined {
   return step.kind === "Begin" ? step.operation.survivor : step.kind;
 }
 
-test("chooses the most up-to-date member, and accepts a lagging member only with acceptBehind", () => {
+test("a restore uses the most up-to-date member as the survivor, and accepts a lagging member only with acceptBehind", () => {
   assert.equal(chosen({}, { ...left, withoutVolume: ["c-2"] }), "c-1");
   assert.equal(chosen({ member: "c-1" }), "c-1");
   assert.equal(chosen({ member: "c-0" }), "RejectRestore");
@@ -60,7 +60,7 @@ test("chooses the most up-to-date member, and accepts a lagging member only with
   assert.equal(chosen({}, { ...left, withoutVolume: ["c-1", "c-2"] }), "c-0");
 });
 
-test("waits a minute for an unreachable member, and never prefers it to a member that responds", () => {
+test("a restore waits a minute for an unreachable survivor, and is then rejected if other members respond", () => {
   assert.notEqual(chosen({ member: "c-2" }), "c-2");
   assert.notEqual(chosen({ member: "c-2" }), "RejectRestore");
   assert.equal(chosen({ member: "c-2" }, left, 61), "RejectRestore");
@@ -69,7 +69,7 @@ test("waits a minute for an unreachable member, and never prefers it to a member
   assert.equal(chosen({}, unreachable, 61), "RejectRestore");
 });
 
-test("uses the log position on an unreachable member's volume, and does not skip an unreadable volume", () => {
+test("the choice of a survivor uses the Raft log position on an unreachable member's volume, and fails if it is unreadable", () => {
   const given = (survivor: RestoreSpec["survivor"], c2?: readonly [number, number], ageSeconds?: number) => {
     const restores = [restoreOf(survivor, ageSeconds, c2 === undefined ? {} : { "c-2": c2 })];
     return chosen(survivor, { ...left, restores });
@@ -83,18 +83,18 @@ test("uses the log position on an unreachable member's volume, and does not skip
   assert.equal(given({ member: "c-1" }), "c-1");
 });
 
-test("does not assume that a member is behind when its log position cannot be read", () => {
+test("does not choose a survivor automatically while a member's Raft log position is unknown", () => {
   const busy = { ...left, withoutVolume: ["c-2"], withoutLastLog: ["c-1"] };
   assert.notEqual(chosen({}, busy), "c-0");
   assert.equal(chosen({}, busy, 61), "RejectRestore");
   assert.equal(chosen({ member: "c-0" }, busy), "c-0");
 });
 
-test("accepts any member that is part of a quorum", () => {
+test("accepts a lagging member as the survivor while the cluster has a quorum", () => {
   assert.equal(chosen({ member: "c-0" }, { raftIndexes: { "c-0": 24, "c-1": 25 } }), "c-0");
 });
 
-test("after quorum loss the status has exact log positions, and a rejected restore says why", () => {
+test("after quorum loss, the cluster's status and a rejected restore's message show each member's Raft log position", () => {
   const before = ["c-0", "c-1", "c-2"].map((name) => ({
     ...{ name, health: "Healthy" as const, since: "2026-01-01T11:00:00Z", raftIndex: 20 },
   }));

@@ -23,7 +23,7 @@ const enablingAuth: Situation = {
   auth: { isEnabled: false, users: new Map(), roles: new Map() },
 };
 
-test("orders versions numerically, and sorts the first build of 0.1.0 before the second", () => {
+test("sorts versions numerically, with pre-releases before their release", () => {
   const ordered = [firstRelease, "0.1.0", "0.2.0-rc.1", "0.2.0", "0.10.0", "1.0.0"];
   assert.deepEqual(ordered.toReversed().toSorted(compareVersions), ordered);
 });
@@ -54,7 +54,7 @@ test("CRDs that are newer than the operator make a cluster not Ready, and its me
   assert.equal(withRevision(newer, { withoutPod: ["c-1"], unreachable: ["c-1"] }).action?.kind, "CreatePod");
 });
 
-test("does not enable authentication while any member, even a stopped one, is too old for it", () => {
+test("does not enable authentication while any member, even a stopped one, runs a version that lacks support for it", () => {
   const decision = decide(observationOf({ ...enablingAuth, releases: mixed }));
   assert.deepEqual(conditionValuesOf(decision), ["False MemberTooOld", "False MemberTooOld"]);
   assert.match(

@@ -44,7 +44,7 @@ test("leaves PVCs alone that have the desired size", () => {
   assert.equal(actionOf(withVolumes({}, bound(5, 5))), "Idle", "one that is larger stays");
 });
 
-test("removes the label by which Argo CD would prune a PVC without an owner", () => {
+test("removes the instance label from a PVC without an owner, so that Argo CD does not prune the PVC", () => {
   assert.equal(actionOf(withVolumes({}, {}, { hasInstanceLabel: true })), "UnlabelVolume data-c-1");
 });
 
@@ -113,7 +113,7 @@ function after(spec: object, ...volumes: readonly Partial<VolumeFact>[]): Observ
 
 const adopting = { bootstrap: { adoptFrom: { clusterId: "c9" } } };
 
-test("PVCs of a previous cluster block a new one, and the message says how to adopt them", () => {
+test("leftover PVCs of a previous cluster block the bootstrap, and the message says how to adopt them", () => {
   const { step, status } = decide(after({}, {}, { isQuarantined: true }));
   assert.ok(step.kind === "Wait" && step.reason === "VolumesExist");
   assert.match(step.message, /data-c-0-old \(of cluster c9\), data-c-1-old \(of cluster c9, quarantined\)/);
@@ -145,7 +145,7 @@ test("adopts PVCs under their old member names, except quarantined ones and thos
   );
 });
 
-test("does not bootstrap a new cluster if the cluster to adopt has no PVCs", () => {
+test("does not bootstrap an empty cluster when adoptFrom matches no PVC", () => {
   for (const observation of [after(adopting), after(adopting, { clusterId: "c8" })]) {
     const { step } = decide(observation);
     assert.ok(step.kind === "Wait" && step.reason === "VolumesExist");

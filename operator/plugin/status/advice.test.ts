@@ -51,7 +51,7 @@ test("the status command warns about a failed migration check and names it", asy
   assert.match(text, /^Versions +FAILED +.*3\.4\.37/m);
 });
 
-test("the status command does not warn about a paused or aborted migration, even with a pending update or a waiting archive", async () => {
+test("the status command shows a paused or aborted migration as a notice, not as a warning", async () => {
   const { run, old } = await migrationIn("Paused");
   run.set({ options: { logLevel: "debug" } });
   await run.runFor(5);
@@ -171,7 +171,7 @@ test("the status command does not suggest replacing a member while its Pod is be
   assert.match(statusOf(cluster, { nowMs: nowMs + 120_000 }).text, /delete elm c-2/);
 });
 
-test("the status command suggests neither reading an unschedulable Pod's log nor recovering a deleted node", () => {
+test("the status command suggests describing an unschedulable Pod, and replacing a member whose node was deleted", () => {
   const pending = clusterIn({ unreachable: ["c-2"], unschedulable: { "c-2": "0/3 nodes are available" } });
   assert.match(statusOf(pending).text, /^(?!.*Read its log).*kubectl describe pod c-2 -n default/s);
   const nodeProblems = new Map([["node-c-2", "no longer exists"]]);

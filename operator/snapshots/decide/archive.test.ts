@@ -82,7 +82,7 @@ function decided(change: Partial<ArchiveObservation>) {
   return { status, did: action && `${action.kind} ${target}`, body: JSON.stringify(action) };
 }
 
-test("the archiver gets only the public key, and the members' Pods stay as they are", () => {
+test("enabling the archive creates an archiver that has only the public encryption key, and does not change member Pods", () => {
   const { did, body, status } = decided({ deployment: undefined, before: undefined, report: undefined });
   assert.equal(did, "PutDeployment c-archiver");
   assert.match(body, /--age-recipient=age1public/);
@@ -120,13 +120,13 @@ test("an outdated archiver is updated and an unwanted one is deleted, unless the
   assert.equal(decided({ cluster: clusterWith({ backup: {}, paused: true }) }).did, undefined);
 });
 
-test("a Pod that outlives its grace period is removed, so that the next one can be scheduled", () => {
+test("deletes an archiver Pod that is still terminating after its grace period", () => {
   const did = (graceEndsAt: string) => decided({ pods: [pod, { ...pod, name: "old", graceEndsAt }] }).did;
   assert.equal(did("2026-01-01T12:00:00Z"), "Delete old");
   assert.notEqual(did("2026-01-01T12:00:25Z"), "Delete old");
 });
 
-test("the archive's lag grows while the archiver does not report, and a new destination resets the recovery window", () => {
+test("the archive lag grows while the archiver does not respond, and changing the destination resets the recovery window", () => {
   const { status } = decided({ pods: [{ ...pod, problem: "Access Denied" }], report: undefined });
   assert.deepEqual(status, { ...known, message: "the archiver does not respond: Access Denied" });
   assert.equal(archiveMetricValues(clusterWith({}, { archive: known }), nowMs)?.lagSeconds, 30);
@@ -136,7 +136,7 @@ test("the archive's lag grows while the archiver does not report, and a new dest
   assert.equal(decided({ cluster: moved, report: undefined }).status?.firstRecoverableTime, undefined);
 });
 
-test("a rehearsal runs once when it is due, and its Job stays until the cluster's status has the result", () => {
+test("a scheduled trial restore runs once when it is due, and its Job is deleted only after the status has the result", () => {
   const { did = "", body } = decided({});
   assert.match(did, /^CreateJob c-rehearse-\d+$/);
   assert.match(body, /ETCDLIKE_AGE_IDENTITY/);
@@ -173,7 +173,7 @@ test("a rehearsal runs once when it is due, and its Job stays until the cluster'
   }
 });
 
-test("rounds a report's times to restorable seconds, and drops invalid fields", () => {
+test("parsing the archiver's report rounds the recovery window inward to whole seconds, and drops invalid fields", () => {
   const moment = { time: "2026-01-01T12:00:00.500Z", revision: 3 };
   assert.deepEqual(
     archiverReportOf(

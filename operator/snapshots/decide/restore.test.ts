@@ -134,7 +134,7 @@ test("fails a restore that is older than its cluster", () => {
   assert.equal(conditionOf(decided({ withoutCluster: true })), "False ClusterNotFound");
 });
 
-test("the latest snapshot is chosen once, by the trial restore, and that file is restored", () => {
+test("with spec.latest, the restore uses exactly the snapshot file that its trial restore selected", () => {
   const spec = { latest: { pvc: { claimName: "backups", subPath: "etcd" }, before: made } };
   const cluster = { spec: { version: "0.2.0" } };
   assert.deepEqual(decided({ spec, cluster }).action, {
@@ -159,7 +159,7 @@ test("the latest snapshot is chosen once, by the trial restore, and that file is
   assert.match(decided({ spec }).status.conditions?.[0]?.message ?? "", /needs etcdlike 0\.2\.0/);
 });
 
-test("a recreated restore never runs, and reports the outcome of the original", () => {
+test("a recreated EtcdLikeRestore does not run again, and reports whether the original was already restored", () => {
   const original = restoreOf({});
   const annotations = { "etcdlike.io/origin": restoreOriginToWrite(original) ?? "" };
   const copy = { ...original, metadata: { ...original.metadata, uid: "another", annotations } };
@@ -248,7 +248,7 @@ test("a restore fails once a newer restore has run, and the cluster does not sta
   assert.equal(ended({ ...newer, refusal: "it is behind another" }), false);
 });
 
-test("a rejected restore does not supersede older restores, even if an old CRD pruned the rejection", () => {
+test("a rejected restore does not supersede older restores, even if an old CRD dropped the rejection from the status", () => {
   const other = restoreOf({ spec: { survivor: { member: "c-1" } }, status: { phase: "Failed" } });
   const rejected = { ...other, metadata: { ...other.metadata, name: "refused", uid: "uid-n" } };
   const lastRestore = { name: "refused", uid: "uid-n", completedAt: later };
@@ -258,7 +258,7 @@ test("a rejected restore does not supersede older restores, even if an old CRD p
   assert.deepEqual(last("default-c-uid-uid-n"), { ...lastRestore, createdAt: later });
 });
 
-test("accepts an existing member as the survivor, and records its PVC before anything is stopped", () => {
+test("a restore from a survivor requires an existing member, and creates the first new member from the survivor's PVC", () => {
   const spec = { survivor: { member: "c-1" } };
   const accepted = decided({ spec });
   assert.deepEqual([accepted.action, conditionOf(accepted, "Verified")], [undefined, "Unknown Survivor"]);
@@ -347,7 +347,7 @@ test("only the bootstrapping Pod has the restore container, which does not chang
   assert.equal(templateHashOf(observation, "c-0"), templateHashOf(plain, "c-0"));
 });
 
-test("a point-in-time restore is verified in the archive, and restores exactly the verified entry", () => {
+test("a point-in-time restore uses exactly the archive position that its trial restore verified", () => {
   const toTime = "2026-01-01T11:15:00Z";
   const cluster = { spec: { version: "0.2.0" } };
   assert.equal(conditionOf(decided({ spec: { toTime }, cluster })), "False SnapshotNotUsable");
@@ -386,7 +386,7 @@ function clusterWith(
   };
 }
 
-test("a restore fails while members reject the login, unless it resets root's password or checks the backup", () => {
+test("a restore fails while members reject the operator's credentials, unless it can reset root's password or test them first", () => {
   const sources = { survivor: { survivor: {} }, snapshot: { source } };
   for (const [version, enabled, from, isRejected] of [
     ["0.3.0", false, "survivor", true],
@@ -407,7 +407,7 @@ test("a restore fails while members reject the login, unless it resets root's pa
   }
 });
 
-test("a restore fails when its backup rejects the operator's login", () => {
+test("a restore fails when the trial restore finds that the operator's credentials are invalid in the backup", () => {
   const verification = { ...trialResult.verification, loginProblem: "the password of root differs" };
   const decision = decided({ jobs: [{ result: agentResultOf(JSON.stringify({ verification })) }] });
   assert.deepEqual(
@@ -417,7 +417,7 @@ test("a restore fails when its backup rejects the operator's login", () => {
   assert.match(decision.status.conditions?.[0]?.message ?? "", /the password of root differs/);
 });
 
-test("a restore from a survivor waits until a serving cluster runs the current spec", () => {
+test("a restore from a survivor waits for a pending rolling update, unless the cluster has lost its quorum", () => {
   const outdated = ["AllMembersUpdated", "False", "Outdated"] as const;
   const spec = { survivor: {} };
   const serving = decided({

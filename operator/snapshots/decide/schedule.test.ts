@@ -140,7 +140,7 @@ function deletedBy(retention: ScheduleSpec["retention"], snapshots: readonly Sna
   }
 }
 
-test("keeps the last verified snapshots, and deletes a failed snapshot when a verified snapshot of its age would expire", () => {
+test("keepLast keeps the newest verified snapshots, and deletes older snapshots whether they are verified or failed", () => {
   const hours = ["00:00:00", "01:00:00", "02:00:00", "03:00:00"];
   assert.deepEqual(
     deletedBy(
@@ -165,7 +165,7 @@ test("always keeps the newest verified snapshot", () => {
   assert.deepEqual(deletedBy({}, snapshots), []);
 });
 
-test("keeps a snapshot that is being verified again, and the previous verified snapshot, until there is a result", () => {
+test("retention keeps a snapshot that is being reverified, and also keeps the previous verified snapshot meanwhile", () => {
   const asked = (time: string): Snapshot => {
     const { status = {}, ...rest } = snapshot(time);
     const conditions = status.conditions?.map((condition) => ({ ...condition, status: "Unknown" as const }));

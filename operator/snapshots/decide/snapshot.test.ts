@@ -78,7 +78,7 @@ function conditionOf({ status }: SnapshotDecision, type: string): string | undef
   return found && `${found.status} ${found.reason}`;
 }
 
-test("creates a Job for the healthy members, and records its start in the status first", () => {
+test("creates a snapshot Job with the endpoints of the healthy members, and sets the phase to Running", () => {
   const { status, action } = decide({ unreachable: ["c-0"] });
   assert.deepEqual(action, {
     kind: "CreateJob",
@@ -152,7 +152,7 @@ test("a new value of the verify annotation triggers one more verification", () =
   assert.equal(decide({ status: found.status, verify: "2" }).action?.kind, "CreateJob");
 });
 
-test("deletes the stored file before the object, and only with deletionPolicy Delete", () => {
+test("with deletionPolicy Delete, deletes the snapshot file before it removes the EtcdLikeSnapshot's finalizer", () => {
   assert.equal(decide({ isDeleted: true, status: taken }).action, undefined);
   assert.deepEqual(decide({ deletionPolicy: "Delete" }).action, { kind: "AddFinalizer" });
   const base: Given = {

@@ -180,7 +180,7 @@ test("restores at random revisions match the cluster's keys, leases, users and K
   );
 });
 
-test("a gap starts a new range, and a restore with the same cluster ID a new timeline", async (t) => {
+test("missed log entries start a new range in the archive, and a restore with the same cluster ID starts a new timeline", async (t) => {
   const dir = scratchDir(t);
   const location = join(dir, "archive");
   const flags = ["--snapshot-count=20", "--snapshot-catchup-entries=5", "--wal-segment-bytes=65536"];

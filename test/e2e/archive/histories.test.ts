@@ -29,7 +29,7 @@ async function verdictOf(location: string, ...target: readonly string[]) {
   return JSON.parse(await mustRun(["archive", "rehearse", location, ...target])).verification;
 }
 
-test("a cluster that restarts empty is archived only with --adopt-cluster, and never replaces a timeline with data", async (t) => {
+test("a cluster that restarts empty is archived only with --adopt-cluster, and its earlier data stays in the archive", async (t) => {
   const location = join(scratchDir(t), "archive");
   const member = await startMember(t, { kind: "etcdlike" });
   const client = connect(t, member.clientUrl);
@@ -66,7 +66,7 @@ test("a cluster that restarts empty is archived only with --adopt-cluster, and n
   assert.equal((await verdictOf(location)).totalKeys, 1);
 });
 
-test("restored clusters with new IDs are archived without --adopt-cluster, and their ancestor timelines expire", async (t) => {
+test("the archiver follows a restored cluster with a new ID without --adopt-cluster, and expires the original timeline", async (t) => {
   const dir = scratchDir(t);
   const location = join(dir, "archive");
   let member = await startMember(t, { kind: "etcdlike" });
@@ -124,7 +124,7 @@ test("restored clusters with new IDs are archived without --adopt-cluster, and t
   );
 });
 
-test("after a member's clock was wrong, a restore or undo by time yields the correct state or is rejected", async (t) => {
+test("a restore or undo by time gives the correct state or is rejected, even if a member's clock was wrong for a while", async (t) => {
   const dir = scratchDir(t);
   const [location, offset] = [join(dir, "archive"), join(dir, "offset")];
   writeFileSync(offset, "+0");
@@ -210,7 +210,7 @@ test("the archiver reports and repairs lost files, survives `auth enable`, and s
   assert.match(await loginProblemOf("root:wrong"), /another password/);
 });
 
-test("an archive written by 0.2.0, with a restore and a lost range record, is continued without a gap", async (t) => {
+test("the archiver continues an archive of version 0.2.0 without a gap, even after a restore and a lost metadata file", async (t) => {
   const dir = scratchDir(t);
   const location = join(dir, "archive");
   const member = await startMember(t, { kind: "etcdlike" });

@@ -29,7 +29,7 @@ async function writeUntilRejected(
   return last;
 }
 
-test("a fenced member acknowledges no later write, and serves logins and reads until the fence expires", async (t) => {
+test("a member with a write fence rejects writes until the fence expires, but still serves reads and authentication", async (t) => {
   const member = await startMember(t, { kind: "etcdlike", dataDir: join(scratchDir(t), "data") });
   await etcdctlLines(member, ["user add root:secret", "user grant-role root root", "auth enable"]);
   const login = { name: "root", password: "secret" };

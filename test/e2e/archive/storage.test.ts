@@ -137,7 +137,7 @@ test("an encrypted archive in a bucket survives an outage, and can only be read 
   ]);
 });
 
-test("old bases and segments are deleted, and the start of the window can still be restored", async (t) => {
+test("the archiver deletes old base snapshots and segments, and the start of the recovery window can still be restored", async (t) => {
   const location = join(scratchDir(t), "archive");
   const member = await startMember(t, { kind: "etcdlike" });
   const client = connect(t, member.clientUrl);

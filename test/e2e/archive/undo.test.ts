@@ -16,7 +16,7 @@ import { runCommand, startCommand } from "../support/command.ts";
 import { connect, mustRun, put, startArchiver, untilArchived, valuesOf } from "./support.ts";
 
 for (const kind of ["etcdlike", "etcd"] as const) {
-  test(`${kind}: undo reverts only the prefix after confirmation, and skips keys that changed or lost their lease`, async (t) => {
+  test(`${kind}: undo reverts only keys under the prefix, and skips keys that changed after the preview or lost their lease`, async (t) => {
     const member = await startMember(t, { kind });
     const client = connect(t, member.clientUrl);
     const [alive, gone, late] = [1n, 2n, 3n].map(leaseId) as [never, never, never];
@@ -64,7 +64,7 @@ for (const kind of ["etcdlike", "etcd"] as const) {
   });
 }
 
-test("a tenant with TLS and a password undoes by time, and from an archive or a snapshot after a compaction", async (t) => {
+test("a user limited to a prefix can run undo over TLS, and can use an archive or a snapshot after a compaction", async (t) => {
   const dir = scratchDir(t);
   const ca = await TestCa.create(dir);
   const pair = await ca.issue({ name: "server", hosts: ["127.0.0.1"] });
@@ -164,7 +164,7 @@ test("undo reverts a single key or an escaped binary prefix, and skips a key tha
   assert.deepEqual(Object.keys(await valuesOf(root)).slice(0, -1), ["app/a", "app/ab", "app/z"]);
 });
 
-test("the archive and the snapshot of another cluster are rejected, even if it has the same IDs", async (t) => {
+test("undo rejects another cluster's archive or snapshot, even if that cluster has the same IDs", async (t) => {
   const dir = scratchDir(t);
   const [location, snapshot] = [join(dir, "archive"), join(dir, "s.db")];
   const theirs = await startMember(t, { kind: "etcdlike" });

@@ -19,7 +19,7 @@ async function agent(env: Readonly<Record<string, string>>, ...args: readonly st
   return JSON.parse(stdout.trim().split("\n").at(-1) ?? "");
 }
 
-test("a surviving member with authentication enabled is salvaged without valid credentials", async (t) => {
+test("salvage recovers the data of a member with authentication enabled, and needs no valid credentials", async (t) => {
   const dir = scratchDir(t);
   const [from, dataDir] = [join(dir, "old"), join(dir, "new", "data")];
   const survivor = await startMember(t, { kind: "etcdlike", dataDir: from });

@@ -55,7 +55,7 @@ async function namesIn(dir: ArtifactStore): Promise<readonly string[]> {
 test("the S3 back end passes the object storage contract suite", async (t) =>
   checkStoreContract(t, await dirIn((await minio.createBucket("contract", {})).bucket)));
 
-test("the probe detects conditional writes and reports its object's modification time, also under Object Lock", async () => {
+test("probing a bucket with Object Lock detects support for conditional writes, and returns the test object's modification time", async () => {
   const locked = await minio.createBucket("probed", { lockDays: 1 });
   const dir = await dirIn(locked.bucket);
   const probe = await dir.extendedBy("probe").probe();
@@ -101,7 +101,7 @@ test("a permanent deletion removes the versions and multipart uploads of that fi
   );
 });
 
-test("a file that a lifecycle rule has expired is missing", async () => {
+test("reading a file fails with MissingArtifact after a lifecycle rule has expired it", async () => {
   const bucket = await minio.createBucket("expiring", { lockDays: 1 });
   const dir = await dirIn(bucket.bucket);
   await dir.extendedBy("a").write([utf8("a")]);
@@ -147,7 +147,7 @@ test("small, multipart and replaced objects are encrypted by the server", async 
   assert.equal(await textOf(dir.extendedBy("small")), "a");
 });
 
-test("upload takes the server-side encryption of a snapshot and its manifest from flags or variables", async (t) => {
+test("snapshot upload reads its server-side encryption settings from flags or environment variables", async (t) => {
   const member = await startMember(t, { kind: "etcdlike" });
   const upload = (key: string, flags: readonly string[], environment: Record<string, string>) => {
     const s3 = ["--s3-endpoint", minio.endpoint, "--s3-path-style", ...flags];
@@ -190,7 +190,7 @@ test("MinIO accepts the documented lifecycle rule for a locked bucket, and sched
   assert.equal(await expiryOf("snapshots/a"), undefined);
 });
 
-test("an upload to a post-quantum recipient is verified without adding a classic key", async (t) => {
+test("a snapshot that is encrypted for a post-quantum age recipient is verified without adding an X25519 recipient", async (t) => {
   const member = await startMember(t, { kind: "etcdlike" });
   const { identity, recipient } = await newIdentity(["age1pq1"]);
   const s3 = ["--s3-endpoint", minio.endpoint, "--s3-path-style"];

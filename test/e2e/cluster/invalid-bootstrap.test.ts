@@ -166,7 +166,7 @@ test("--initial-cluster may list a member under any name that resolves to its ad
   }
 });
 
-test("with --exit-on-cluster-mismatch, a member whose flags yield a different cluster ID than its peer's exits", {
+test("with --exit-on-cluster-mismatch, a new member exits if its peer has a different cluster ID", {
   timeout,
 }, async (t) => {
   for (const kind of ["etcd", "etcdlike"] as const) {
@@ -183,7 +183,7 @@ test("with --exit-on-cluster-mismatch, a member whose flags yield a different cl
   }
 });
 
-test("with --exit-on-cluster-mismatch, a member exits on another cluster's data, and starts again on its own data", {
+test("with --exit-on-cluster-mismatch, a member exits if its data directory belongs to another cluster", {
   timeout,
 }, async (t) => {
   const cluster = await TestCluster.start(t, { kinds: ["etcdlike", "etcdlike", "etcdlike"] });
@@ -214,7 +214,7 @@ test("with --exit-on-cluster-mismatch, a member exits on another cluster's data,
   assert.equal(await keyValue(member.client, "key"), "kept");
 });
 
-test("members are replaced one by one by members of another cluster, which wait for each other", {
+test("members that restart empty with a new cluster token form a new cluster, even while an old member still runs", {
   timeout,
 }, async (t) => {
   const cluster = await TestCluster.start(t, { kinds: ["etcdlike", "etcdlike", "etcdlike"] });

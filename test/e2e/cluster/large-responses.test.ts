@@ -22,7 +22,7 @@ const keyCount = 52_000;
 /** This many 1 MB values exceed the memory pool for responses. */
 const largeCount = 80;
 
-test("a follower with TLS, authentication and 512 MiB serves large responses", {
+test("a follower with 512 MiB of memory serves large responses over TLS with authentication", {
   timeout: 600_000,
 }, async (t) => {
   const groups = [1, 2, 3].map(() => new MemoryGroup(512 * 1024 * 1024));

@@ -31,7 +31,9 @@ async function runDocumented(index: number, env: Readonly<Record<string, string>
   return (await promisify(execFile)("sh", ["-ec", script], { env: { ...process.env, ...env } })).stdout;
 }
 
-test("a managed member changes the membership only with the override", { timeout }, async (t) => {
+test("a member with --membership-manager rejects membership changes unless the request has the override metadata", {
+  timeout,
+}, async (t) => {
   const member = await startMember(t, {
     kind: "etcdlike",
     env: { ETCD_MEMBERSHIP_MANAGER: manager },
@@ -111,7 +113,9 @@ test("a managed member changes the membership only with the override", { timeout
   });
 });
 
-test("a managed leader accepts membership changes that an etcd member forwards", { timeout }, async (t) => {
+test("a leader with --membership-manager accepts membership changes that an etcd member forwards", {
+  timeout,
+}, async (t) => {
   const cluster = await TestCluster.start(t, { kinds: ["etcd", "etcdlike"] });
   const [etcd, ours] = [cluster.member(0), cluster.member(1)];
   await ours.stop();

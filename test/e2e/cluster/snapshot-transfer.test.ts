@@ -128,7 +128,7 @@ for (const signal of ["SIGKILL", "SIGTERM"] as const)
     await expectCaughtUp(cluster, follower);
   });
 
-test("a follower receives a store with postponed index changes while it is compacted, and survives SIGKILL", {
+test("a follower catches up from a snapshot with unmerged key index updates, despite a compaction and a SIGKILL", {
   timeout,
 }, async (t) => {
   const { cluster, leader, follower } = await withLaggingFollower(t);

@@ -247,7 +247,7 @@ for (const kind of ["etcdlike", "etcd"] as const) {
   });
 }
 
-test("Overview explains a database near its quota and the NOSPACE alarm", async (t) => {
+test("the Overview page warns about a database near its quota, and explains the NOSPACE alarm", async (t) => {
   const member = await startMember(t, { kind: "etcdlike", flags: ["--quota-backend-bytes", "20000000"] });
   const client = connect(t, member.clientUrl);
   const console = await startConsole(t, ["--endpoints", member.endpoint]);

@@ -6,7 +6,7 @@ import { must } from "../../../node/lib/assert.ts";
 import { Cluster } from "../../tools/cluster.ts";
 import { api, startConsole } from "./support.ts";
 
-test("the console prefers an etcdlike member at any position in --endpoints, and says why traffic is missing", async (t) => {
+test("the console prefers an etcdlike endpoint to an etcd endpoint, and lists the endpoints that give no traffic statistics", async (t) => {
   const cluster = await Cluster.start({ kinds: ["etcd", "etcdlike", "etcdlike"] });
   t.after(() => cluster.stop());
   const endpoints = cluster.members.map(({ process }) => must(process, "the member runs").clientUrl);

@@ -23,7 +23,7 @@ const stride = isFull ? 1 : 13;
 for (const hasSnapshots of [true, false]) {
   for (const other of ["otherHistory", "otherCluster"] as const) {
     const log = hasSnapshots ? "starts from a snapshot" : "has all entries";
-    test(`any mix of files, also of ${other}, serves the right data or is rejected, when the WAL ${log}`, async (t) => {
+    test(`a member serves correct data or fails to start with any mix of missing, older and ${other} files, when the WAL ${log}`, async (t) => {
       const sources = await createSources(scratchDir(t), hasSnapshots);
       const all = allCombinations(["present", "missing", "older", other], hasSnapshots);
       for (const combination of all.filter((_, i) => i % stride === 0)) {
@@ -33,7 +33,7 @@ for (const hasSnapshots of [true, false]) {
   }
 }
 
-test("a member's own store always matches its WAL, whatever the last requests were", async (t) => {
+test("the startup check of the store against the WAL passes after any sequence of requests", async (t) => {
   const dataDir = join(scratchDir(t), "data");
   const random = new SeededRandom(23);
   const key = (): string => base64(`key${random.below(3)}`);

@@ -36,7 +36,7 @@ function restore(from: string, dataDir: string): ReturnType<typeof runInProcess>
   return runInProcess(["snapshot", "restore", from, "--skip-hash-check", `--data-dir=${dataDir}`, ...urls]);
 }
 
-test("a member checks all files of a data directory against each other", async (t) => {
+test("a member checks at startup that the files in its data directory are consistent with each other", async (t) => {
   const dir = scratchDir(t);
   const sources = await createSources(dir, true);
 
@@ -139,7 +139,7 @@ test("a member checks all files of a data directory against each other", async (
   );
 });
 
-test("the files left by an interrupted first start of etcd count as a new member", async (t) => {
+test("a member starts as a new member on a data directory left by an interrupted first start of etcd", async (t) => {
   const pages: Uint8Array[] = [];
   const writer = new BoltWriter((page) => pages.push(page.slice()));
   for (const bucket of ["key", "meta"]) writer.beginBucket(bucket);

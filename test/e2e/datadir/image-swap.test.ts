@@ -16,7 +16,7 @@ import { exportInPlace } from "./support.ts";
 
 const timeout = 300_000;
 
-test("three etcd members are swapped to etcdlike one by one under load, and back to etcd with an export", {
+test("three members switch from etcd to etcdlike one by one under load, and switch back with export-datadir", {
   timeout,
 }, async (t) => {
   // Small enough that snapshots are saved and WAL segments are released during the test.

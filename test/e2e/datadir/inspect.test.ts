@@ -40,7 +40,7 @@ async function flipByte(file: string, text: string): Promise<number> {
   return at;
 }
 
-test("inspect reports the WAL and the store of an intact directory, also of a running member, and changes nothing", async (t) => {
+test("inspect describes the WAL and the store without modifying them, and also works while the member runs", async (t) => {
   const dataDir = await filled(t);
   const before = await checksums(dataDir);
   const { code, seen } = await inspect(dataDir);

@@ -17,7 +17,7 @@ function logged({ logFile }: Member, message: string) {
   return eventually(message, () => logLines(wholeLines()).find(({ msg }) => msg === message));
 }
 
-test("after a takeover, the log field etcd-can-start-on-it says whether etcd starts on the directory", async (t) => {
+test("on etcd's data directory, etcdlike logs in etcd-can-start-on-it whether etcd can still start on that directory", async (t) => {
   const location = { dataDir: scratchDir(t), ports: await freePorts() };
   const serve = (kind: MemberKind, ...flags: string[]) => startMember(t, { kind, flags, ...location });
   const expectField = async (expected: boolean): Promise<void> => {

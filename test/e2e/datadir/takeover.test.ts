@@ -26,7 +26,7 @@ for (const ending of ["stop", "kill"] as const) {
     ["3.7", "etcd-3.7", "3.7", "etcd-3.7"],
   ] as const) {
     if (!isFull && (ending === "kill") !== (version === "3.6")) continue;
-    test(`a member takes over from etcd ${version} after a ${ending}, with the same state as etcd ${next}`, async (t) => {
+    test(`etcdlike starts on the data directory of etcd ${version} after a ${ending}, and serves the same state as etcd ${next}`, async (t) => {
       const dir = scratchDir(t);
       const dataDir = join(dir, "data");
       const flags = ["--snapshot-count", "20"];
@@ -77,7 +77,7 @@ for (const [version, name] of [
   ["3.6", "etcd"],
 ] as const) {
   if (!isFull && version !== "3.5") continue;
-  test(`a member catches up from the WAL when the database of etcd ${version} is far behind it, as etcd 3.6 does`, async (t) => {
+  test(`etcdlike replays the WAL of etcd ${version} when the database is far behind, and reaches the same state as etcd 3.6`, async (t) => {
     const dir = scratchDir(t);
     const dataDir = join(dir, "data");
     // etcd commits nothing to its backend before it is killed, so members, versions and keys are only in the WAL.
@@ -169,7 +169,7 @@ test("users survive a takeover from etcd and an export back to etcd", async (t) 
   await expectGuarded(await startMember(t, { kind: "etcd", dataDir: out, ports }));
 });
 
-test("a cluster that etcdutl restored with other members is taken over, before and after etcd ran on it", async (t) => {
+test("etcdlike starts on a data directory that etcdutl restored with a new membership, whether or not etcd has run on it", async (t) => {
   const dir = scratchDir(t);
   const source = await startMember(t, { kind: "etcd", dataDir: join(dir, "source") });
   await etcdctl(source, "put", "a", "1");
@@ -190,7 +190,7 @@ test("a cluster that etcdutl restored with other members is taken over, before a
   }
 });
 
-test("v2 keys of etcd 3.5 are rejected in the WAL and in a snapshot, and the advice of each error works", async (t) => {
+test("etcdlike rejects an etcd 3.5 data directory with v2 keys, and starts after the steps that the errors suggest", async (t) => {
   const dir = scratchDir(t);
   const dataDir = join(dir, "data");
   const old = { kind: "etcd", tool: "etcd-3.5", dataDir } as const;
@@ -222,7 +222,7 @@ test("v2 keys of etcd 3.5 are rejected in the WAL and in a snapshot, and the adv
   assert.equal(await etcdctl(ours, "get", "--print-value-only", "a"), "1\n");
 });
 
-test("a snapshot with v2 keys from a 3.5 leader is installed only when the flag drops them", async (t) => {
+test("a snapshot with v2 keys from an etcd 3.5 leader is installed only with --v2-deprecation=write-only-skip-check", async (t) => {
   const dir = scratchDir(t);
   const flags = ["--enable-v2", "--snapshot-count=1"];
   const leader = await startMember(t, {
@@ -350,7 +350,7 @@ test("a takeover uses a snapshot that etcd received but had not installed yet", 
   assert.ok(stale.equals(await readFile(db)));
 });
 
-test("a real etcd opens the WAL and the snapshot files of a member that has released segments", async (t) => {
+test("a real etcd starts on an exported data directory whose oldest WAL segments were purged", async (t) => {
   const dir = scratchDir(t);
   const dataDir = join(dir, "data");
   const flags = [

@@ -66,7 +66,7 @@ async function outputOf(target: Target, ...command: readonly string[]): Promise<
   return stdout;
 }
 
-test("every user may read every file of the programs", async () => {
+test("all program files in the images are world-readable", async () => {
   for (const root of roots.values()) {
     const closed = ["(", "-type", "d", "!", "-perm", "-o=rx", "-o", "-type", "f", "!", "-perm", "-o=r", ")"];
     assert.equal(await run("find", `${root}/opt`, `${root}/usr/local/bin`, ...closed), "");

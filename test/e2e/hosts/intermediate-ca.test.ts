@@ -19,7 +19,7 @@ import { runCommand } from "../support/command.ts";
 
 const read = (path: string): string => readFileSync(path, "utf8");
 
-test("an intermediate CA is a trust anchor", async (t) => {
+test("clients accept an intermediate CA as their trust anchor", async (t) => {
   const root = await TestCa.create(scratchDir(t));
   const { issuer: ca } = await root.intermediate("issuing");
   const { issuer: sibling } = await root.intermediate("sibling");

@@ -99,7 +99,7 @@ function smallDisk(t: TestContext, size: string): string {
   return disk;
 }
 
-test("a disk that is too small for LMDB's lock file or meta pages is reported", (t) => {
+test("opening LMDB fails with ENOSPC on a disk that is too small for the lock file or the meta pages", (t) => {
   for (const size of ["4k", "16k", "24k"]) {
     assert.throws(() => new Environment(smallDisk(t, size)), { code: "ENOSPC" }, size);
   }

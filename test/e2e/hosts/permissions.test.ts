@@ -14,7 +14,7 @@ import { clientOf, keyValue, put, succeed } from "../support/kv.ts";
 const group = 41000;
 const asUser = (uid: number) => ["setpriv", `--reuid=${uid}`, `--regid=${group}`, "--clear-groups"] as const;
 
-test("another user of the group serves and defragments the data, as with fsGroup", async (t) => {
+test("a member with another UID in the same group can serve and defragment the data directory, as with fsGroup", async (t) => {
   const volume = scratchDir(t);
   const dataDir = join(volume, "data");
   const first = await start({ kind: "etcdlike", dataDir });

@@ -20,7 +20,7 @@ const ignoredSignals = ["SIGUSR1", "SIGUSR2", "SIGALRM", "SIGVTALRM", "SIGXCPU",
 const inspectorOnFreePort = { NODE_OPTIONS: "--inspect-port=127.0.0.1:0" };
 
 for (const kind of ["etcd", "etcdlike"] as const) {
-  test(`${kind} ignores user signals`, async (t) => {
+  test(`${kind} ignores SIGUSR1, SIGUSR2 and similar signals`, async (t) => {
     const member = await startMember(t, { kind, env: inspectorOnFreePort });
     for (const signal of ignoredSignals) {
       process.kill(member.pid, signal);
@@ -29,7 +29,7 @@ for (const kind of ["etcd", "etcdlike"] as const) {
     assert.doesNotMatch(readFileSync(member.logFile, "utf8"), /Debugger/);
   });
 
-  test(`${kind} does not warn about probes`, async (t) => {
+  test(`${kind} logs no warnings for TCP and HTTP health probes`, async (t) => {
     const secure = await secureListener();
     t.after(() => secure.remove());
     const member = await startMember(t, { kind, ports: secure.ports, flags: secure.flags });
@@ -50,7 +50,7 @@ test("the members of a new cluster do not warn that the others are not up yet", 
     assert.doesNotMatch(await cluster.member(i).log(), /failed to get cluster response/);
 });
 
-test("the operator ignores user signals, and exits at SIGTERM while its API server hangs", async (t) => {
+test("the operator ignores SIGUSR1 and similar signals, and exits on SIGTERM even while the API server hangs", async (t) => {
   const server = createServer(() => {});
   await once(server.listen(0, "127.0.0.1"), "listening");
   t.after(() => server.close().closeAllConnections());
@@ -87,7 +87,7 @@ function preloading(t: TestContext, script: string): Record<string, string> {
   return { NODE_OPTIONS: `--require=${file}` };
 }
 
-test("a C library that is too old for LMDB is explained in one sentence", async (t) => {
+test("etcdlike exits with a one-line explanation when glibc is too old for LMDB", async (t) => {
   const env = preloading(
     t,
     `process.dlopen = () => {
@@ -99,7 +99,7 @@ test("a C library that is too old for LMDB is explained in one sentence", async 
   assert.match(stderr, /^etcdlike needs Linux .* glibc 2\.34 or newer .*GLIBC_2\.34' not found\.\n$/);
 });
 
-test("macOS with an older Node is explained in one sentence", async (t) => {
+test("etcdlike exits with a one-line explanation on macOS with an unsupported Node version", async (t) => {
   const env = preloading(
     t,
     `Object.defineProperty(process, "platform", { value: "darwin" });

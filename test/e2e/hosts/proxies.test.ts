@@ -14,7 +14,7 @@ import { Running, runCommand } from "../support/command.ts";
 const timeoutMs = 200_000;
 
 for (const word of ["gateway", "grpc-proxy"]) {
-  test(`the ${word} command refers to etcd's, which works in front of etcdlike members`, async (t) => {
+  test(`the ${word} command tells the user to run etcd ${word}, which works in front of etcdlike members`, async (t) => {
     const { code, stderr } = await runCommand([word, "start"]);
     assert.equal(code, 1);
     assert.ok(stderr.includes(`"etcd ${word} start"`), stderr);

@@ -165,7 +165,9 @@ for (const tool of isFull ? ["etcd-3.5", "etcd", "etcd-3.7"] : ["etcd"]) {
   });
 }
 
-test("a follower that lags does not reject a revision that exists", { timeout: 300_000 }, async (t) => {
+test("a lagging follower accepts a transaction that reads a revision that the follower has not applied yet", {
+  timeout: 300_000,
+}, async (t) => {
   const cluster = await TestCluster.start(t, { kinds: ["etcdlike", "etcd", "etcd"] });
   const [ours, etcd] = [cluster.member(0), cluster.member(1)];
   await cluster.moveLeader(etcd);

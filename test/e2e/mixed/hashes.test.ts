@@ -35,7 +35,7 @@ async function expectSame(testMembers: readonly TestMember[]): Promise<void> {
 }
 
 for (const tool of isFull ? ["etcd-3.5", "etcd", "etcd-3.7"] : ["etcd-3.5"]) {
-  test(`${tool} members and an etcdlike learner have the same KV hash under load, and when idle at the compacted revision`, {
+  test(`an etcdlike learner has the same KV hash as ${tool} members, both under load and after a compaction`, {
     timeout,
   }, async (t) => {
     const cluster = await TestCluster.start(t, { kinds: ["etcd", "etcd"], tool });
@@ -63,7 +63,7 @@ test("the hash comparison detects different values and a missing last revision",
   assert.equal(new Set((await hashesOf([one, other])).flatMap(({ hash }) => hash ?? [])).size, 2);
 });
 
-test("the operator changes the membership of a member that rejects such changes from others", {
+test("the operator can change the membership under --membership-manager, while other clients are rejected", {
   timeout,
 }, async (t) => {
   const cluster = await TestCluster.start(t, {

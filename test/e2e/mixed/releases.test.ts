@@ -61,7 +61,7 @@ async function noDowngradeIsLeft(cluster: TestCluster): Promise<void> {
 }
 
 for (const { version, tool } of releasesToTest("3.5")) {
-  test(`three etcd ${version} members are swapped to etcdlike under load, and back with an export`, {
+  test(`three members switch from etcd ${version} to etcdlike under load, and switch back with export-datadir`, {
     timeout,
   }, async (t) => {
     const flags = ["--snapshot-count=200"];

@@ -35,7 +35,9 @@ const sources: readonly (readonly [string, MemberOptions, (t: TestContext) => Pr
   ];
 
 for (const [name, options, flagsOf] of sources) {
-  test(`a member with another CA checks, joins and replaces ${name}`, { timeout: 300_000 }, async (t) => {
+  test(`an etcdlike member with its own peer CA joins and then replaces ${name}`, {
+    timeout: 300_000,
+  }, async (t) => {
     const tls = await flagsOf(t);
     const urlOf = (port: number, scheme = tls.length === 0 ? "http" : "https") =>
       `${scheme}://127.0.0.1:${port}`;

@@ -40,7 +40,7 @@ async function restart(member: TestMember, flags: readonly string[]): Promise<vo
   await member.start("new", { flags });
 }
 
-test("a cluster moves to 3.7 when all members opt in, stays there without the flag, and returns with a downgrade", {
+test("the cluster version rises to 3.7 when all members opt in, and returns to 3.6 only through a downgrade", {
   timeout,
 }, async (t) => {
   const cluster = await TestCluster.start(t, { kinds: ["etcdlike", "etcdlike", "etcdlike"] });
@@ -75,7 +75,7 @@ test("a cluster moves to 3.7 when all members opt in, stays there without the fl
   assert.equal(await hashKv(await startMember(t, { kind: "etcd", dataDir })), await hashKv(first.process));
 });
 
-test("after a downgrade, etcdlike 0.1.0 starts on the data, and etcd 3.6 on an export", {
+test("after a downgrade from 3.7, etcdlike 0.1.0 starts on the data directory, and etcd 3.6 starts on its export", {
   timeout,
 }, async (t) => {
   const dataDir = join(scratchDir(t), "data");
@@ -102,7 +102,7 @@ test("after a downgrade, etcdlike 0.1.0 starts on the data, and etcd 3.6 on an e
   assert.equal(await hashKv(await startMember(t, { kind: "etcd", dataDir, ports })), hash);
 });
 
-test("a snapshot of etcd 3.7 is restored at 3.7, and etcdlike's snapshot of it restores on both implementations", {
+test("an etcd 3.7 snapshot keeps its version and KV hash when it is restored to etcdlike and back to etcd", {
   timeout,
 }, async (t) => {
   const dir = scratchDir(t);

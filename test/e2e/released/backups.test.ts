@@ -11,7 +11,7 @@ import { mustRun } from "../archive/support.ts";
 const hashes = { 10: 3052844561, 33: 3690269774, 60: 78070721 };
 
 for (const name of ["plain", "packed"]) {
-  test(`the ${name} archive of 1b8264f restores to the expected hashes, even without its range record`, async (t) => {
+  test(`the ${name} archive written by release 1b8264f restores to the expected KV hashes, even without its range metadata file`, async (t) => {
     const dir = scratchDir(t);
     execFileSync("tar", ["-xzf", join(import.meta.dirname, "1b8264f-backups.tar.gz"), "-C", dir]);
     const locationArgs = [join(dir, name), "--age-identity", join(dir, "test-key.txt")];

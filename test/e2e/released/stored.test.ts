@@ -22,7 +22,7 @@ const directories = [
 ];
 
 for (const { name, hash, revision, lease, user } of directories) {
-  test(`the data directory ${name} has the expected hash and lease, accepts a write, and restarts`, async (t) => {
+  test(`a member starts on the released data directory ${name}, serves the expected KV hash and lease, and accepts writes`, async (t) => {
     const dataDir = scratchDir(t);
     execFileSync("tar", ["-xJf", join(import.meta.dirname, `${name}.tar.xz`), "-C", dataDir]);
     const login = user === undefined ? [] : ["--user", user];

@@ -8,7 +8,7 @@ import { etcdctl, tool } from "../../tools/etcdctl.ts";
 import { startMember } from "../../tools/member.ts";
 import { etcdlike } from "../support/command.ts";
 
-test("with the output format before the command, snapshot status prints what etcdutl prints", async (t) => {
+test("snapshot status prints the same output as etcdutl when --write-out comes before the subcommand", async (t) => {
   const file = join(scratchDir(t), "snapshot.db");
   await etcdctl(await startMember(t, { kind: "etcd" }), "snapshot", "save", file);
   for (const flags of [["--write-out=table"], ["-w", "json"]]) {

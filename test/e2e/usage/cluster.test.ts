@@ -73,7 +73,7 @@ async function settled(clients: readonly MemberClient[]): Promise<void> {
   for (const client of clients) await scanned(client, "/m/team/none");
 }
 
-test("a user limited to one prefix gets the same responses whatever the other keys are", async (t) => {
+test("usage responses for a user limited to one prefix do not depend on the keys outside that prefix", async (t) => {
   const [team, [root]] = [clientsOf(t, "team"), clientsOf(t, "root")];
   for (const name of ["a", "a", "b/1", "b/2", "c"]) await put(team[0], `/m/team/${name}`, "value");
   const responses = async () => {
@@ -115,7 +115,7 @@ test("a user limited to one prefix gets the same responses whatever the other ke
   assert.match(await mustRun(["top", ...as("root")]), /\/secret\/x/);
 });
 
-test("without credentials nothing is served, and the gateway obeys the permissions too", async () => {
+test("the usage and top commands require credentials, and the JSON gateway applies the user's permissions", async () => {
   for (const command of ["usage", "top"]) {
     const { code, stderr } = await runCommand([command, ...as("").slice(0, 2)]);
     assert.equal(code, 1);
@@ -129,7 +129,7 @@ test("without credentials nothing is served, and the gateway obeys the permissio
   assert.equal((await post(`${url}/etcdlike/usage/children`, request, { token: "old.1" })).status, 401);
 });
 
-test("all members report the same sizes, and top sums their requests but counts a write once", async (t) => {
+test("the usage command gives the same sizes on all members, and the top command counts a replicated write only once", async (t) => {
   const clients = clientsOf(t, "root");
   for (const client of clients) for (let i = 0; i < 20; i++) await put(client, "/hot/key/1", "v");
   await settled(clients);
@@ -141,7 +141,7 @@ test("all members report the same sizes, and top sums their requests but counts 
   assert.match(table, /^60 +1 B +\/hot\/key\/1$/m);
 });
 
-test("a watcher that does not read is reported to root and to its own user only", async (t) => {
+test("the top command shows a slow watcher to root, but not to an unrelated user", async (t) => {
   const [root] = clientsOf(t, "root");
   const { token } = await root.call(services.auth.authenticate, { name: "root", password: "secret" });
   const session = connectHttp2(urls[0] as string, { ca: readFileSync(tls.caFile ?? "") });
@@ -165,7 +165,7 @@ test("a watcher that does not read is reported to root and to its own user only"
   assert.deepEqual((await topJson(as("team"))).slowWatchers, []);
 });
 
-test("top reports a member that is down, usage fails over to the next endpoint, and a member without quorum responds", async (t) => {
+test("when members are down, top reports the missing member, and usage fails over and works without a quorum", async (t) => {
   const [, , last] = clientsOf(t, "root");
   await cluster.member(0).kill();
   await eventually(() => put(last, "/after", "v").catch(() => false as const));

@@ -21,7 +21,7 @@ const keyCount = isFull ? 1_000_000 : 200_000;
 const readCount = 40_000;
 const everything = codecs.ChildrenRequest.create({ view: ChildrenView.BY_SIZE });
 
-test(`among ${keyCount} keys, the largest key and a hot client are found, and the totals match a range scan`, async (t) => {
+test(`the usage and top commands find the largest key and the busiest client among ${keyCount} keys`, async (t) => {
   const member = await startMember(t, { kind: "etcdlike" });
   const [client, at] = [connect(t, member.clientUrl), `--endpoints=${member.endpoint}`];
   await putRegistryKeys(client, { count: keyCount, valueBytes: 32, isSorted: false });
@@ -69,7 +69,7 @@ test(`among ${keyCount} keys, the largest key and a hot client are found, and th
   assert.ok(revisions.length - earlierCount > keyCount / 50_000, `${revisions.length} puts during the scan`);
 });
 
-test("with 128 MiB of memory, a member survives a flood of scans, and rejects those beyond its queue", async (t) => {
+test("a member with 128 MiB of memory survives a flood of usage scans, and rejects scans when its queue is full", async (t) => {
   const group = new MemoryGroup(128 * mebibyte);
   let member: Member | undefined;
   t.after(async () => {

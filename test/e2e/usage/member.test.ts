@@ -18,7 +18,7 @@ async function started(t: TestContext, kind: MemberKind = "etcdlike") {
   return { member, client: connect(t, member.clientUrl), at: `--endpoints=${member.endpoint}` };
 }
 
-test("overwritten values count as history until a compaction, and usage changes neither the hash nor the snapshot", async (t) => {
+test("the usage command counts overwritten values as history until a compaction, and does not modify the store", async (t) => {
   const { client, at } = await started(t);
   assert.equal(await mustRun(["usage", at]), "No keys were found that the user may read.\n");
   await put(client, "app/a", "x".repeat(50_000));
@@ -59,7 +59,7 @@ LIVE  HISTORY  KEY
   assert.deepEqual((await usageJson([at, "--sort=key"])).children, [{ ...app, historyBytes: 0 }, flag]);
 });
 
-test("the table descends past levels with one child, and JSON does not", async (t) => {
+test("the usage table skips prefix levels that have only one child, and the JSON output does not", async (t) => {
   const { client, at } = await started(t);
   for (const key of ["/registry/pods/a", "/registry/secrets/a"]) await put(client, key, "x");
   assert.match(
@@ -73,7 +73,7 @@ test("the table descends past levels with one child, and JSON does not", async (
   );
 });
 
-test("the command reads several pages, and warns when it truncates a list", async (t) => {
+test("the usage command fetches several pages, and warns when --limit truncates the list", async (t) => {
   const { client, at } = await started(t);
   await putRegistryKeys(client, { count: 5000, valueBytes: 1, isSorted: false });
   const all = await usageJson([at, "/registry/", "--sort=key", "--separator=:", "--limit=5000"]);
@@ -85,7 +85,7 @@ test("the command reads several pages, and warns when it truncates a list", asyn
   assert.match(cut.stderr, /Raise --limit/);
 });
 
-test("keys with escape sequences and invalid UTF-8 are printed as text, which works as a prefix", async (t) => {
+test("usage and top escape control characters and invalid UTF-8 in keys, and usage accepts the escaped form as a prefix", async (t) => {
   const { client, at } = await started(t);
   const key = Buffer.concat([utf8("\x1b[2J\u009b\u202e\n\\"), Uint8Array.of(0xff), utf8("/é")]);
   for (const value of ["1", "2"]) await put(client, "", value, { key });
@@ -99,7 +99,7 @@ test("keys with escape sequences and invalid UTF-8 are printed as text, which wo
   assert.equal((await usageJson([at, prefix])).children[0]?.key, `${prefix}é`);
 });
 
-test("the gateway serves the three methods as JSON, and its requests are attributed to the client's address", async (t) => {
+test("the gateway serves the children, search and top RPCs as JSON, and attributes requests to the client's address", async (t) => {
   const { member, at } = await started(t);
   const url = (path: string) => `${member.clientUrl}/v3/${path}`;
   for (const key of ["a/1", "a/2", "b"]) await post(url("kv/put"), { key: btoa(key) }, { from: "127.0.0.7" });
@@ -159,7 +159,7 @@ test("an invalid request gets an error with the actual and the expected value, a
   assert.equal((await topJson([at])).largestKeys[0]?.key, "k".repeat(512));
 });
 
-test("wrong arguments exit with 2, and an unreachable member with 1", async (t) => {
+test("the usage and top commands exit with 2 on invalid arguments, and with 1 when the member is unreachable", async (t) => {
   const { member, at } = await started(t);
   const wrong: readonly (readonly [string, RegExp])[] = [
     ["usage a b", /at most one argument/],
@@ -184,7 +184,7 @@ test("wrong arguments exit with 2, and an unreachable member with 1", async (t) 
   }
 });
 
-test("against etcd, the commands say that they need etcdlike", async (t) => {
+test("the usage and top commands fail against etcd with an error that says that they need etcdlike", async (t) => {
   const [etcd, ours] = await Promise.all([started(t, "etcd"), started(t)]);
   for (const command of ["usage", "top"]) {
     const { code, stdout, stderr } = await runCommand([command, etcd.at]);
