@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { ApiError, type ApiErrorName, apiError, apiErrors, errorCodes, rpcErrorText } from "./errors.ts";
 
-test('error messages are unique and start with "etcdserver: ", except those that etcd passes through', () => {
+test('error messages are unique and start with "etcdserver: ", unless etcd sends them without that prefix', () => {
   const texts = Object.values(apiErrors).map((entry) => entry.message);
   assert.deepEqual(
     texts.filter((text) => !text.startsWith("etcdserver: ")),
@@ -18,7 +18,7 @@ test('error messages are unique and start with "etcdserver: ", except those that
   assert.equal(new Set(texts).size, texts.length);
 });
 
-test("a named error carries its code and text", () => {
+test("apiError returns etcd's gRPC code and message for an error name", () => {
   const expected: [ApiErrorName, number, string][] = [
     ["compacted", 11, "etcdserver: mvcc: required revision has been compacted"],
     ["leaseNotFound", 5, "etcdserver: requested lease not found"],

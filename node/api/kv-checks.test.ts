@@ -114,7 +114,7 @@ test("--max-txn-ops limits each branch, and a parent's operations count against 
   );
 });
 
-test("checks tens of thousands of puts and deletes in nested transactions for duplicate keys", () => {
+test("the duplicate key check handles nested transactions with tens of thousands of puts and deletes", () => {
   const many = (count: number, one: (i: number) => RequestOp): RequestOp[] =>
     Array.from({ length: count }, (_, i) => one(i));
   const tree = (leaf: (i: number) => RequestOp): RequestOp =>

@@ -36,17 +36,17 @@ before(async () => {
 
 after(() => member.stop());
 
-test("a transaction that reads no explicit revision is proposed immediately and unchanged", () => {
+test("a transaction with no range at an explicit revision is proposed unchanged, without a precheck", () => {
   const txn = txnOf([write], [read(0)]);
   assert.equal(needsPrecheck(member.api, txn, anonymous), false);
   assert.equal(withRevisionGuards(txn), txn);
 });
 
-test("a transaction whose revisions exist needs no read barrier", () => {
+test("a transaction that reads only at existing revisions needs no read barrier", () => {
   assert.equal(needsPrecheck(member.api, txnOf([read(3), read(4), write]), anonymous), false);
 });
 
-test("a branch that reads at explicit revisions gets a guard that checks the lowest and the highest revision", () => {
+test("a transaction branch that reads at explicit revisions gets an extra operation that checks its lowest and highest revision", () => {
   const ops = [read(10), write, read(0), read(9), read(200), read(30)];
   const guard = { request: { case: "requestTxn", value: txnOf([read(9, true), read(200, true)]) } } as const;
   assert.deepEqual(withRevisionGuards(txnOf([write], ops)), txnOf([write], [...ops, guard]));
@@ -59,7 +59,7 @@ test("a transaction that reads a compacted or future revision is not proposed", 
   assert.equal(member.api.replica.appliedIndex, appliedIndex);
 });
 
-test("the response has one item per client operation, and omits the revision guard", async () => {
+test("a transaction's response has one result per client operation, and omits the result of the added revision check", async () => {
   assert.equal((await send(txnOf([read(3), write], [read(2)]))).responses.length, 2);
   const compare = [codecs.Compare.create({ key })];
   const { succeeded, responses } = await send({ ...txnOf([read(2), write], [read(3)]), compare });

@@ -39,7 +39,7 @@ test("adds a voter or learner only if the cluster would keep its quorum with the
   }
 });
 
-test("without the strict check for learners, a learner is added as long as there is a quorum", () => {
+test("when the strict reconfiguration check is off for learners, adding a learner requires only a quorum", () => {
   const learner = { isLearner: true, isStrictWithLearners: false };
   assert.equal(errorOf({ voters: 3, down: 1 }, learner), undefined);
   assert.equal(errorOf({ voters: 3, down: 2 }, learner), "unhealthy");

@@ -105,7 +105,7 @@ test("aborts a slow snapshot client (one chunk every 10 s) only if a compaction 
   assert.deepEqual(open, { snapshots: 0, files: 0 });
 });
 
-test("a snapshot waits for a compaction that an earlier snapshot has paused", async () => {
+test("a new snapshot does not start while an earlier snapshot is blocking a compaction", async () => {
   const { service, clock, compaction, open } = setUp();
   compaction.heldRevision = 5;
   const pieces = service.snapshot({}, new FakeCall())[Symbol.asyncIterator]();

@@ -152,7 +152,7 @@ test("rejects invalid or contradictory settings with etcd's error messages", () 
   for (const [argv, text] of cases) assert.equal(errorOf(argv), text);
 });
 
-test("rejects an unimplemented flag by name, unless it is set to its default", () => {
+test("an unimplemented flag causes an error that names the flag, unless the flag is set to its default", () => {
   for (const flag of ["discovery=http://x", "experimental-memory-mlock"]) {
     assert.match(errorOf([`--${flag}`]), new RegExp(`^--${flag.split("=")[0]}.* is not implemented yet`));
   }
@@ -187,7 +187,7 @@ test("rejects incompatible TLS flags with etcd's error messages", () => {
   for (const [argv, expected] of cases) assert.equal(errorOf(argv), expected);
 });
 
-test("an allow list keeps its names verbatim, and an empty string becomes a list with the empty name", () => {
+test("names in an allow list are kept verbatim, and an empty flag value becomes a list with one empty name", () => {
   const lists = ({ clientTls, peerTls, hostWhitelist }: MemberConfig): unknown => [
     clientTls.allowedCns,
     clientTls.allowedHostnames,
@@ -213,12 +213,12 @@ test("an allow list keeps its names verbatim, and an empty string becomes a list
   ]);
 });
 
-test("flags without effect are accepted with any value", () => {
+test("etcd flags that have no effect in etcdlike are accepted with any value", () => {
   configOf(["--max-wals=3", "--max-snapshots", "3", "--backend-bbolt-freelist-type=array", "--enable-v2"]);
   configOf(["--v2-deprecation=not-yet", "--feature-gates=StopGRPCServiceOnDefrag=true"]);
 });
 
-test("logs etcd's warnings for deprecated settings, regardless of their value", () => {
+test("a deprecated setting logs etcd's deprecation warning, regardless of its value", () => {
   const warned = (argv: readonly string[], given: Given = {}): readonly string[] =>
     noticesOf(argv, given)
       .map(({ message }) => message)
@@ -238,7 +238,7 @@ test("logs etcd's warnings for deprecated settings, regardless of their value", 
   ]);
 });
 
-test("rejects a misspelled security or cluster variable, unless the correct variable is also set", () => {
+test("a misspelled environment variable for a security or cluster setting is rejected, unless the correct variable is also set", () => {
   const cases: [Record<string, string>, string | undefined][] = [
     [{ ETCD_CA_FILE: "ca.crt" }, "ETCD_TRUSTED_CA_FILE"],
     [{ ETCD_CLIENT_CERT_AUHT: "true" }, "ETCD_CLIENT_CERT_AUTH"],
@@ -255,7 +255,7 @@ test("rejects a misspelled security or cluster variable, unless the correct vari
   }
 });
 
-test("zero and negative values have the same meaning as in etcd", () => {
+test("zero and negative flag values have the same meaning as in etcd", () => {
   const defaults = configOf([]);
   for (const flag of [
     "max-concurrent-streams=0",
@@ -388,7 +388,7 @@ test("--initial-cluster must list this member with its advertised peer URLs", as
   }
 });
 
-test("--version starts with etcd's line, and --help lists flags", () => {
+test('--version prints the "etcd Version" line first, and --help lists the flags', () => {
   const version = decideOn(["--version"]);
   assert.ok(version.kind === "print" && version.text.startsWith("etcd Version: 3.6.17\nGit SHA: "));
   for (const raised of [

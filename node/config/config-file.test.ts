@@ -80,7 +80,7 @@ test("reads security settings in all common spellings and YAML forms", () => {
   for (const [text, expected] of cases) assert.deepEqual(settingsOf(text), expected, text);
 });
 
-test("never ignores an unknown or misplaced key about access control or cluster membership", () => {
+test("an unknown or misplaced key is an error if it concerns access control or cluster membership", () => {
   const cases: [string, RegExp][] = [
     [
       "client-transport-security: { client-cert-auht: true }",
@@ -124,7 +124,7 @@ test("never ignores an unknown or misplaced key about access control or cluster 
   }
 });
 
-test("ignores other unknown keys, and unknown keys with empty values, with a warning", () => {
+test("an unknown key only causes a warning if it is empty or unrelated to access control and cluster membership", () => {
   const notices: Notice[] = [];
   const text = [
     "debug: false",

@@ -38,7 +38,7 @@ test("URL lists are equal in any order if they match literally or after DNS reso
   for (const [some, others] of cases) assert.equal(await same.difference(some, others), undefined);
 });
 
-test("URL lists differ in scheme, host, port or length, and localhost is not resolved", async () => {
+test("two URL lists do not match if their schemes, hosts, ports or lengths differ, and localhost is not resolved", async () => {
   const cases: [string[], string[], RegExp][] = [
     [
       ["http://a:1"],
@@ -70,7 +70,7 @@ test("retries a DNS lookup until it succeeds, and logs each failure", async () =
   assert.deepEqual(warnings, ["late", "late"]);
 });
 
-test("failing and hanging DNS lookups share one deadline, and report the reason", async () => {
+test("failing and hanging DNS lookups share one deadline, and the error says why the lookup failed", async () => {
   const lookups: string[] = [];
   const addressOf = (host: string): Promise<string> => {
     lookups.push(host);

@@ -38,7 +38,7 @@ test("integers accept Go's base prefixes and saturate beyond 2^53", () => {
   assert.equal(value("1e3"), "parse error");
 });
 
-test("URLs are sorted, unique, and keep their text", () => {
+test("parseUrls sorts URLs, removes duplicates, and keeps the original text of each URL", () => {
   const parsed = parseUrls("http://b:2, http://[::1]:1,http://b:2,unix://sock:1");
   assert.ok(parsed.ok);
   assert.deepEqual(parsed.value, [

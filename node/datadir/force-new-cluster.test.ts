@@ -75,14 +75,14 @@ test("removes the other members in ID order, including learners, and drops an un
   ]);
 });
 
-test("takes the members to remove from a snapshot at the commit index", (t) => {
+test("finds the members to remove in the snapshot's ConfState when the snapshot is at the commit index", (t) => {
   const changes = [member(self), member(second), member(learner, true), member(nodeId(7n))];
   const confState = confStateOf([self, second], [learner]);
   const options = logWith(t, { changes, commit: 3, snapshot: { index: 3, confState } });
   assert.deepEqual(forced(options, 3), ["ConfChangeRemoveNode 2", "ConfChangeRemoveNode 4"]);
 });
 
-test("takes earlier removals and promotions into account", (t) => {
+test("does not remove an already removed member again, and removes a promoted learner", (t) => {
   const changes: MembershipChange[] = [
     ...[member(self), member(second), member(learner, true)],
     ...([
@@ -106,7 +106,7 @@ test("promotes the local learner before it removes the voters", (t) => {
   assert.deepEqual(forced(options, 2), ["ConfChangeAddNode 1", "ConfChangeRemoveNode 2"]);
 });
 
-test("is idempotent, and a single-member cluster loses only uncommitted entries", (t) => {
+test("forcing a single-member cluster drops only uncommitted entries, and is idempotent", (t) => {
   const options = logWith(t, { changes: [member(self)], commit: 1 });
   assert.deepEqual(forced(options, 1), ["empty"]);
   assert.deepEqual(forced(options, 1), ["empty"]);

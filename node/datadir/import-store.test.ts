@@ -128,7 +128,7 @@ test("aligns the stored members with Raft's configuration when etcd 3.5 missed a
   });
 });
 
-test("takes a missing term from the WAL and a missing configuration from the stored members", async (t) => {
+test("when etcd's store lacks a term and a ConfState, the import takes the term from the WAL and the ConfState from the member list", async (t) => {
   const { consistent_index: index } = metaAt(7, 3);
   const members = { ...memberRecord(first), ...memberRecord(second) };
   const at = etcdDirWith(t, { meta: { consistent_index: index ?? emptyBytes }, members, key: {} });
@@ -155,7 +155,7 @@ test("rejects a store that does not match the WAL, and leaves the directory unch
   }
 });
 
-test("uses the store with the higher applied index, regardless of which program ran last", async (t) => {
+test("when both etcd and etcdlike have left a store, the store with the higher applied index is used", async (t) => {
   const at = etcdDirWith(t, {
     meta: metaAt(7, 3),
     members: memberRecord(first),
@@ -185,7 +185,7 @@ test("uses the store with the higher applied index, regardless of which program 
   assert.deepEqual([last.own?.index, last.takeover], [9, undefined]);
 });
 
-test("rejects a store with a newer version and names the version, and rejects a damaged store if there is no other store", async (t) => {
+test("the import rejects an etcd store that is damaged or has an unsupported newer version", async (t) => {
   const rejected = async (buckets: Readonly<Record<string, Records>>, reason: string, text: RegExp) => {
     const at = etcdDirWith(t, { members: memberRecord(first), key: {}, ...buckets });
     await assert.rejects(checked(at, logOf(9, 3)), (error) => {
@@ -208,7 +208,7 @@ test("rejects a store with a newer version and names the version, and rejects a 
   await rejected({ meta: broken }, "STORE_DAMAGED", /stored counter of 1 bytes, expected 8/);
 });
 
-test("replaces the old cluster's configuration, left by etcdutl's restore, with the configuration from the WAL", async (t) => {
+test("the import replaces the stale ConfState that an etcdutl restore leaves in the store with the ConfState from the WAL", async (t) => {
   const restored = { ...confState, voters: [first] };
   const snapshot = { index: 5, term: 3, confState: restored, data: emptyBytes };
   const data = raftCodecs.ConfChange.encode({
@@ -229,7 +229,7 @@ test("replaces the old cluster's configuration, left by etcdutl's restore, with 
   }
 });
 
-test("v2 keys, users and roles in a snapshot are rejected, unless the flag drops them", () => {
+test("v2 keys, users and roles in a snapshot are rejected, unless --v2-deprecation=write-only-skip-check is set", () => {
   const tree = (path: string, ...names: readonly string[]): object => {
     const [name, ...rest] = names;
     return {
@@ -256,7 +256,7 @@ test("v2 keys, users and roles in a snapshot are rejected, unless the flag drops
   assert.equal(outcome("1/_hidden"), "warned");
 });
 
-test("v2 requests after the snapshot are rejected, except those about members", async (t) => {
+test("v2 requests in the WAL after the last snapshot are rejected, unless they change cluster metadata", async (t) => {
   const at = etcdDirWith(t, { meta: metaAt(7, 3), members: memberRecord(first), key: {} });
   const check = async (
     Method: string,
@@ -293,7 +293,7 @@ test("rejects a store with data but no WAL instead of creating an empty WAL", as
   );
 });
 
-test("a store whose index and term match the WAL is rejected only if the WAL's entries cannot have produced its last change", async (t) => {
+test("a store whose index and term match the WAL is still rejected if the WAL's entries cannot have produced the store's last change", async (t) => {
   const entry = (request: Partial<InternalRaftRequest>): Partial<Entry> => ({
     data: codecs.InternalRaftRequest.encode(codecs.InternalRaftRequest.create(request)),
   });

@@ -10,7 +10,7 @@ const plugin = "age1yubikey1qwtgxfv2hyw68xcwu7neekp7n27p7cdwdrpm0lfpxkd3upsnr6u5
 /** Well-formed, but not a point on the curve. */
 const offCurve = "age1tag1llllllllllllllllllllllllllllllllllllllllllllllllllll79zczy2";
 
-test("accepts native age recipients without a warning if they are all classic or all post-quantum", async () => {
+test("accepts native age recipients without a warning unless classic and post-quantum recipients are mixed", async () => {
   for (const recipients of [[], [classic], [postQuantum], [classic, hardware]])
     assert.deepEqual(await checkRecipients(recipients), []);
 });
@@ -43,7 +43,7 @@ test("rejects an identity file with a plugin identity, without printing the iden
   });
 });
 
-test("a temporary key does not add a classic recipient to a post-quantum file", async () => {
+test("a temporary age key is post-quantum when the file's other recipient is post-quantum", async () => {
   const { recipient } = await newIdentity([postQuantum]);
   const { value: header } = await encrypted([], [postQuantum, recipient]).next();
   assert.deepEqual(

@@ -13,7 +13,7 @@ const busyProgram = `
   exitProcess(held.length);
 `;
 
-test("the process exits while V8 compiles with a full heap", () => {
+test("exitProcess exits cleanly while V8's compiler threads are busy and the heap is almost full", () => {
   const exited = spawnSync(process.execPath, ["--input-type=module-typescript", "-e", busyProgram], {
     encoding: "utf8",
     timeout: 60_000,

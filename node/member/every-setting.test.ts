@@ -56,7 +56,7 @@ function configOf(dataDir: string): MemberConfig {
   return decision.config;
 }
 
-test("a first start and a restart together read every configuration field", async (t) => {
+test("every configuration field is read during a member's first start or its restart", async (t) => {
   const dir = scratchDir(t);
   const config = configOf(`${dir}/data`);
   const read = new Set<string>();

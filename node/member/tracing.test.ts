@@ -12,7 +12,7 @@ import { startMember } from "./start-member.ts";
 const traceId = "0af7651916cd43dd8448eb211c80319c";
 const spanId = "b7ad6b7169203331";
 
-test("exports spans like etcd's for the requests of sampled traces only", async (t) => {
+test("a member exports the same spans as etcd, and only for requests that belong to a sampled trace", async (t) => {
   const dir = scratchDir(t);
   const collector = await startCollector();
   t.after(() => collector.stop());

@@ -111,7 +111,7 @@ test("reads the member's status once per scrape", async () => {
   assert.match(first, /^process_resident_memory_bytes [1-9]\d*$/m);
 });
 
-test("every measured method has a series for each code, and a duration histogram only with --metrics=extensive", async () => {
+test("every instrumented gRPC method has a series for each status code, and has a duration histogram only with --metrics=extensive", async () => {
   const count = (text: string, start: string): number =>
     text.split("\n").filter((line) => line.startsWith(start)).length;
   const measured = methods.filter(({ service }) => !/Lock|Election|Archive|Usage/.test(service)).length;

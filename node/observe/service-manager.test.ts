@@ -13,7 +13,7 @@ function recorder(): { readonly log: Logger; readonly warnings: LogFields[] } {
   return { warnings, log: { ...silentLogger, warn: (_message, fields = {}) => warnings.push(fields) } };
 }
 
-test("sends each state as one datagram, to a socket path or an abstract socket name", () => {
+test("sends each systemd notification as one datagram, to a socket path or an abstract socket name", () => {
   const dir = mkdtempSync(join(tmpdir(), "etcdlike-notify-"));
   try {
     const path = join(dir, "notify");

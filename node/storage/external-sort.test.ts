@@ -46,7 +46,7 @@ test("returns entries in order, whether sorted in memory, in one merge or in sev
   assert.deepEqual([...filesSeen], [0, 1]);
 });
 
-test("a run that was damaged on disk is detected", (t) => {
+test("the sort fails with the file name and offset when a sorted run was corrupted on disk", (t) => {
   const path = `${scratchDir(t)}/runs`;
   const sort = new ExternalSort(nodeDisk, path, memoryBytes);
   fill(sort, 1000, new SeededRandom(1));

@@ -61,7 +61,7 @@ test("a command on the missing member/snap/db of an etcdlike data directory sugg
 
 const run = (line: string, environment = {}) => runInProcess(line.split(" "), { environment });
 
-test("help lists every command, and an unknown command lists them and suggests the closest", async () => {
+test("help lists every command, and the error for an unknown command suggests the closest match", async () => {
   const help = await run("help");
   for (const name of Object.keys(program.commands))
     assert.match(help.stdout, new RegExp(`^  ${name}  +[A-Z]`, "m"));
@@ -91,7 +91,7 @@ test("help lists every command, and an unknown command lists them and suggests t
   }
 });
 
-test("a command's flags may precede its name, and a member's flag values are not mistaken for commands", async () => {
+test("a command's flags may precede the command name, and values of server flags are not mistaken for commands", async () => {
   for (const [line, name] of [
     ["--write-out table snapshot status F", "snapshot status"],
     ["-wjson snapshot status F", "snapshot status"],
@@ -113,7 +113,7 @@ test("a command's flags may precede its name, and a member's flag values are not
     assert.equal(await runTool(line.split(" "), terminal), undefined, line);
 });
 
-test("a released flag that a command ignores causes a warning, and the command still runs", async (t) => {
+test("a flag that has no effect on a command but was accepted by an earlier release causes only a warning", async (t) => {
   const path = join(scratchDir(t), "a.db");
   writeFileSync(path, "");
   const { exitCode, stderr } = await runInProcess(["snapshot", "delete", path, "--bump-revision", "5"]);

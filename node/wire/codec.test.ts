@@ -46,7 +46,7 @@ test("every API message and Raft entry message has a codec", () => {
   assert.deepEqual(missing, ["membershippb.Member"]);
 });
 
-test("every message decodes to the plain value of what protobuf-es encoded", () => {
+test("every message that protobuf-es encodes is decoded to the original field values", () => {
   const random = new SeededRandom(1);
   for (const { schema, codec } of allCodecs) {
     for (let round = 0; round < 25; round++) {
@@ -264,7 +264,7 @@ test("integers beyond the safe range saturate, and unknown enum numbers are pres
   assert.equal(request.sortTarget, 9);
 });
 
-test("decoding follows Go: sub-messages merge, the last value wins, enums are truncated, groups are skipped", () => {
+test("the decoder handles duplicate fields, oversized enum values and groups in the same way as Go", () => {
   const merged = codecs.PutResponse.decode(bytesOf("0a0208010a021002"));
   assert.deepEqual(merged.header, codecs.ResponseHeader.create({ clusterId: 1n, memberId: nodeId(2) }));
   const last = codecs.RequestOp.decode(bytesOf("0a030a01410a021802"));
@@ -323,7 +323,7 @@ function nestedTxn(levels: number): TxnRequest {
   return txn;
 }
 
-test("nesting depth is limited, and the deepest request from a client fits into a Raft entry", () => {
+test("the decoder limits nesting depth, and the most deeply nested client request is still decodable inside a Raft entry", () => {
   const deepest = nestedTxn(nestingLevelsMax);
   const bytes = codecs.TxnRequest.encode(deepest);
   assert.equal(hex(codecs.TxnRequest.encode(codecs.TxnRequest.decode(bytes))), hex(bytes));

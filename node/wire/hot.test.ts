@@ -127,7 +127,7 @@ test("a range response built from stored KeyValue bytes equals the response enco
   });
 });
 
-test("a shared range is encoded once, and its responses share every piece but the header", () => {
+test("a range result shared by several requests is encoded once, and the responses share all encoded chunks except the header", () => {
   const random = new SeededRandom(10);
   for (const keys of [3000, 9000, 0]) {
     const kvs = Array.from({ length: keys }, () =>
@@ -242,7 +242,7 @@ function readsAsPut(entry: Uint8Array): boolean {
   }
 }
 
-test("an entry that is not exactly a put and a header is left to the generic codec", () => {
+test("the fast decoder leaves an entry to the generic codec unless the entry has exactly a header and a put", () => {
   const { InternalRaftRequest } = genericCodecs;
   const put = codecs.PutRequest.create({ key: utf8("k") });
   const header = { ID: 7n, username: "", authRevision: 0 };

@@ -26,7 +26,7 @@ function varint(value: bigint): number[] {
   return [...bytes, Number(rest)];
 }
 
-test("an inbound integer is exact inside the safe range and saturates outside", () => {
+test("a decoded 64-bit integer is exact within JavaScript's safe integer range, and is clamped outside that range", () => {
   for (const value of samples) {
     const bounded = value > safe ? safe : value < -safe ? -safe : value;
     assert.equal(int64.saturatedInt64(...halves(value)), Number(bounded), `${value}`);
@@ -39,7 +39,7 @@ test("an inbound integer is exact inside the safe range and saturates outside", 
   }
 });
 
-test("an id keeps all 64 bits", () => {
+test("a 64-bit ID is decoded without losing any bits", () => {
   for (const value of samples) {
     assert.equal(int64.bigInt64(...halves(value)), value);
     assert.equal(int64.bigUint64(...halves(value)), BigInt.asUintN(64, value));

@@ -5,7 +5,7 @@ import { codecs } from "./codecs.ts";
 import { methods, services } from "./services.ts";
 import { methodByPath } from "./testing/method-by-path.ts";
 
-test("the table holds the methods of all services", () => {
+test("the method table lists every method of every gRPC service", () => {
   const counts = new Map<string, number>();
   for (const { service } of methods) counts.set(service, (counts.get(service) ?? 0) + 1);
   assert.deepEqual(Object.fromEntries(counts), {

@@ -23,7 +23,7 @@ function seedsThatFailed(): { readonly seed: number; readonly events: number }[]
 const seeds = isFull ? seedsDefault : 5;
 
 // With 200 or more seeds, a run also fails unless every fault has occurred and every guarantee was checked.
-test(`${seeds} seeds violate no guarantee`, () => {
+test(`simulations with ${seeds} different seeds violate no guarantee`, () => {
   const { lines, isGood } = runSeeds({ first: 1, seeds, events: eventsDefault });
   assert.ok(isGood, lines.join("\n"));
 });

@@ -85,7 +85,7 @@ for (const [name, held, granted, expected, entries] of [
   });
 }
 
-test("concurrent grants that narrow the same permission all succeed", async () => {
+test("concurrent grants that all narrow one permission to read-only succeed", async () => {
   await addRoleWithDuplicates("same", [READWRITE]);
   await Promise.all([grant("same", READ), grant("same", READ)]);
   assert.deepEqual(new Set(await typesOfPrefix("same")), new Set([READ]));
@@ -119,7 +119,7 @@ test("Authenticate issues a token only for the correct password", async () => {
   }
 });
 
-test("Authenticate survives one leader change, but fails if the leader keeps changing", async (t) => {
+test("Authenticate succeeds despite one leader change, but fails if the leader keeps changing", async (t) => {
   const login = () => service.authenticate({ name: "root", password: "secret" }, call);
   const changed = () => Promise.reject(apiError("leaderChanged"));
   const { mock } = t.mock.method(member.api, "readBarrier");
@@ -129,7 +129,7 @@ test("Authenticate survives one leader change, but fails if the leader keeps cha
   await assert.rejects(login(), /leader changed/);
 });
 
-test("rejects a password that was changed during the comparison", async () => {
+test("Authenticate rejects a password that is changed while it is being verified", async () => {
   const change = (password: string) =>
     service.userChangePassword({ name: "ada", password, hashedPassword: "" }, call);
   duringCompare = async () => {

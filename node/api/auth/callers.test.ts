@@ -11,7 +11,7 @@ import type { Reply } from "../call.ts";
 import { rangeOp } from "../concurrency/key-queue.ts";
 import { FakeCall, responseOf } from "../testing/member.ts";
 
-test("a token whose auth revision is above the store's is rejected for reads and accepted for writes, as in etcd", async (t) => {
+test("a token from a future auth revision is rejected for reads and accepted for writes, as in etcd", async (t) => {
   const signing = { method: "HS256", canSign: true, sign: () => Buffer.of(1), verify: () => true };
   const tokens = new JwtProvider({ signing, ttlMs: 60_000, nowMs: () => 0 });
   const simpleTokens = new SimpleTokens({ ttlMs: 60_000, nowMs: () => 0 });

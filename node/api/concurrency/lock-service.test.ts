@@ -124,7 +124,7 @@ test("on shutdown, waiting and new Lock requests delete their keys before they f
   for (const call of calls) assert.equal(call.aborted?.message, "etcdserver: server stopped");
 });
 
-test("enforces the caller's permissions, and deletes the key of a cancelled request even if its token has expired", async () => {
+test("Lock enforces the caller's permissions, and a cancelled Lock deletes its key even if the auth token has expired", async () => {
   const asRoot = () => ({ username: root, authRevision: member.api.replica.applier.auth.revision });
   const perm = { permType: PermissionType.READWRITE, key: utf8("e/"), rangeEnd: utf8("e0") };
   for (const request of [

@@ -77,7 +77,7 @@ function harness(limits: Partial<BudgetLimits> = {}) {
 
 const newConnection = () => ({ isOverloaded: false });
 
-test("a large request is not overtaken by later ones that would fit", async () => {
+test("a queued large request is not overtaken by later requests that would fit in the memory pool", async () => {
   const { admission, clock, send, after } = harness();
   const requests = [send(40), send(150), send(10), send(20)];
   assert.equal(await after(0, ...requests), "sending waiting waiting waiting");
@@ -90,7 +90,7 @@ test("a large request is not overtaken by later ones that would fit", async () =
   assert.deepEqual([admission.budgets.encoded.bytes, clock.timers.size], [0, 0]);
 });
 
-test("small requests bypass the queue by using their reserved memory, and do not delay queued requests", async () => {
+test("small requests use reserved memory to bypass the queue, and do not delay queued requests", async () => {
   const { send, after } = harness({ reserveBytes: 8 * mebibyte });
   const requests = [send(150), send(160), send(5), send(5)];
   assert.equal(await after(0, ...requests), "sending waiting sending waiting");
@@ -98,7 +98,7 @@ test("small requests bypass the queue by using their reserved memory, and do not
   assert.equal(await after(0, ...requests), "done sending sending waiting");
 });
 
-test("evicts stalled responses only when a request waits, and only as many as it needs", async () => {
+test("stalled responses are evicted only while a request waits for memory, and only until that request fits", async () => {
   const { send, after } = harness();
   const stalled = [send(45), send(45)];
   assert.equal(await after(100, ...stalled), "sending sending");
@@ -110,7 +110,7 @@ for (const [bytesPerSecond, expected] of [
   [50_000, "evicted sending"],
   [250_000, "sending waiting"],
 ] as const) {
-  test(`when a client reads 90 MiB at ${bytesPerSecond} bytes/s and a second request waits, the two end up as: ${expected}`, async () => {
+  test(`when a client reads a 90 MiB response at ${bytesPerSecond} bytes/s while a second request waits, the final states of the two requests are: ${expected}`, async () => {
     const { send, after } = harness();
     const requests = [send(90), send(90)] as const;
     requests[0].readBytesPerSecond = bytesPerSecond;
@@ -119,7 +119,7 @@ for (const [bytesPerSecond, expected] of [
   });
 }
 
-test("one connection may fill only half of the pool, and does not block other connections", async () => {
+test("one connection may use only half of the memory pool, and does not block other connections", async () => {
   const { send, after } = harness();
   const connection = newConnection();
   const many = Array.from({ length: 4 }, () => send(25, connection));
@@ -151,7 +151,7 @@ test("a canceled request leaves the queue and fails with an error", async () => 
   assert.equal(await after(0, ...requests), "sending etcdserver: request canceled sending");
 });
 
-test("the queue is bounded, and one connection can fill only half of it", async () => {
+test("the request queue has a size limit, and one connection can fill only half of the queue", async () => {
   const { send, after } = harness();
   send(100);
   const [one, two] = [newConnection(), newConnection()];

@@ -36,7 +36,7 @@ for (const [name, open] of Object.entries<(store: Store) => { close(): void }>({
   "range streams": (store) => jobOf(store.startRangeStream(all, 1000)),
   "KV hashes": (store) => jobOf(store.startHashKv(0)),
 })) {
-  test(`a compaction waits for the ${name} that started before it, and not for later ones`, () => {
+  test(`a compaction waits only for the ${name} that started before it`, () => {
     const store = newStore();
     let reader = open(store);
     const txn = store.beginWrite();
@@ -54,7 +54,7 @@ for (const [name, open] of Object.entries<(store: Store) => { close(): void }>({
   });
 }
 
-test("a view that is opened during a compaction reads the compact revision while records are removed", () => {
+test("a read view opened during a compaction can still read at the compact revision while older records are removed", () => {
   const store = newStore();
   const revision = store.currentRevision - 1;
   store.compact(revision);
@@ -68,7 +68,7 @@ test("a view that is opened during a compaction reads the compact revision while
   assert.equal(store.compaction.removed, 1000);
 });
 
-test("a compaction finishes between overlapping Hash requests, which all succeed", async () => {
+test("a continuous series of overlapping Hash requests does not starve a compaction, and every request succeeds", async () => {
   const store = newStore();
   const clock = new TurnClock();
   const service = new MaintenanceService(memberApiOf({ store }, clock));
@@ -88,7 +88,7 @@ test("a compaction finishes between overlapping Hash requests, which all succeed
   assert.equal(store.pinCount, 0);
 });
 
-test("a request that waits for a paused compaction fails when its client cancels", async () => {
+test("a request that is waiting for a paused compaction fails when the client cancels the request", async () => {
   const store = newStore();
   const clock = new TurnClock();
   store.holdRemovals();

@@ -4,7 +4,7 @@ import { type Access, OverBudget, ResponseBudget } from "./response-budget.ts";
 
 const all = (): Access => "all";
 
-test("the total size of responses is limited to the pool, and released memory can be reused", () => {
+test("the total size of responses is limited to the size of the memory pool, and released memory can be reused", () => {
   const budget = new ResponseBudget({ poolBytes: 100, loneBytesMax: 1_000, reserveBytes: 0 });
   const [one, two] = [budget.open(all), budget.open(all)];
   one.resize(60);
@@ -30,7 +30,7 @@ test("a single response may exceed the pool size, up to a limit that the error m
   assert.throws(() => alone.resize(2_001), { code: "ResourceExhausted", message: /more than 2000 bytes/ });
 });
 
-test("small responses use their reserved memory, and neither wait for an oversized response nor block its growth", () => {
+test("small responses use reserved memory, so they and an oversized response do not block each other", () => {
   const budget = new ResponseBudget({ poolBytes: 100, loneBytesMax: 1_000, reserveBytes: 10 });
   const [large, small] = [budget.open(all), budget.open(() => "reserve")];
   large.resize(5);

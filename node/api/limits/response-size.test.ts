@@ -52,7 +52,7 @@ test("the size estimate of a deletion includes the previous values only with pre
   assert.equal(isTooLarge(opsOfDelete({ ...request, prevKv: true })), true);
 });
 
-test("the size estimate of a transaction includes the ranges of both branches, up to their limits", () => {
+test("the size estimate of a transaction includes the results of its range operations, and respects their limits", () => {
   assert.deepEqual(txn(range({ countOnly: true })), []);
   assert.equal(isTooLarge(txn(range({ keysOnly: true }))), false);
   assert.equal(isTooLarge(txn(...Array(10).fill(range({ keysOnly: true })))), true);
@@ -70,7 +70,7 @@ test("the size estimate of a sorted range includes all sorted records, regardles
   assert.equal(isTooLarge(txn(range({ ...first, sortTarget: SortTarget.MOD }))), false);
 });
 
-test("a range is estimated at its requested revision, and as empty if that revision is unavailable", () => {
+test("the size estimate of a range uses the requested revision, and treats a compacted or future revision as empty", () => {
   const store = newStore();
   const deletion = store.beginWrite();
   deletion.deleteRange(all);
@@ -90,7 +90,7 @@ test("the size estimate of a range includes earlier puts of the same transaction
   assert.equal(isTooLarge(txn(nested(large, ...Array(4).fill(range(one))))), false);
 });
 
-test("a transaction that returns a few single keys needs no size check", () => {
+test("a transaction that returns only a few individual keys needs no response size check", () => {
   const get = range(one);
   const failure = [nested(get, put({ prevKv: true }))];
   const request = codecs.TxnRequest.create({ success: [get, put({})], failure });
@@ -99,7 +99,7 @@ test("a transaction that returns a few single keys needs no size check", () => {
   assert.equal(returnsFewRecords(codecs.TxnRequest.create({ success: [range()] }), 1000), false);
 });
 
-test("estimates many single keys in one slice, and long ranges in several slices", () => {
+test("the size estimate takes one batch for many single-key reads, and several batches for long ranges", () => {
   const store = newStore();
   const slices = (ops: readonly SizedOp[], recordsMax: number): number => {
     const size = new ResponseSize(store.openView(), ops);

@@ -22,7 +22,7 @@ function responseOf<Response>(send: (reply: Reply<Response>) => void): Promise<R
   });
 }
 
-test("transactions and deletions whose responses do not fit together run sequentially, and each is applied once", async (t) => {
+test("transactions and deletions whose responses together exceed the memory budget all succeed, and each deletion is applied once", async (t) => {
   const simpleTokens = new SimpleTokens({ ttlMs: 60_000, nowMs: () => 0 });
   const tokens = new SimpleTokenProvider(simpleTokens);
   const { api, stop } = await startOneMember({ tokens, simpleTokens, usesCertificates: false });

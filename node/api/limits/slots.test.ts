@@ -3,7 +3,7 @@ import { test } from "node:test";
 import { setImmediate as turn } from "node:timers/promises";
 import { Slots } from "./slots.ts";
 
-test("excess requests wait in order, a cancelled one leaves the queue, and a full queue rejects new ones", async () => {
+test("requests above the concurrency limit wait in order, leave the queue when cancelled, and are rejected when the queue is full", async () => {
   const slots = new Slots({ runningMax: 2, waitingMax: 64 });
   const cancels: (() => void)[] = [];
   const releases = new Map<number, () => void>();

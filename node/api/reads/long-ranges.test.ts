@@ -124,7 +124,7 @@ test("identical concurrent ranges share one read and one response, whose memory 
   assert.equal(harness.store.pinCount, 0);
 });
 
-test("a range fails if the store is replaced after any of its slices", async () => {
+test("a range request fails with Unavailable if the store is replaced while the range is being read", async () => {
   for (const turnsBefore of [0, 1]) {
     const harness = new Harness();
     const requests = harness.send();
@@ -224,7 +224,7 @@ test("concurrent ranges all succeed within a budget that fits only one response"
   for (const [i, { outcome }] of requests.entries()) assert.equal(outcome.response?.kvs.length, keyCount - i);
 });
 
-test("new requests for a response that is being sent do not starve a queued range", async () => {
+test("a queued range request is not starved by new requests that could share a response that is already being sent", async () => {
   const harness = new Harness(keyCount * valueBytes);
   const first = harness.send();
   await harness.clock.settle();
@@ -282,7 +282,7 @@ test("rejects a range above the limit for a single response, even if no other ra
   assert.equal(harness.store.pinCount, 0);
 });
 
-test("when many long ranges arrive together, only the first reads a full slice synchronously", async () => {
+test("when many long range requests arrive together, only the first request reads a full batch of records synchronously", async () => {
   const harness = new Harness();
   const { store } = harness;
   let records = 0;

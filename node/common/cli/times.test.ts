@@ -35,7 +35,7 @@ test("rejects a time without a zone as ambiguous, and rejects impossible times",
   }
 });
 
-test("requires a duration to have a unit and to meet the lower bound", () => {
+test("a duration flag must have a unit and must not be below the flag's minimum", () => {
   const duration = (text: string) => read(text).durationMs("flag", "1s");
   for (const text of ["7d", "7 days", "168h", "1w", "6d 24h"])
     assert.equal(duration(text), 604_800_000, text);

@@ -124,7 +124,7 @@ async function serverCertificate(t: TestContext) {
   return { caFile: ca.caFile, options };
 }
 
-test("a failed connection is reported in plain words, not in those of the gRPC library", async (t) => {
+test("a failed connection is reported with a plain reason instead of the gRPC library's error text", async (t) => {
   const { caFile, options } = await serverCertificate(t);
   const http1 = await listening(
     t,
@@ -227,7 +227,7 @@ for (const text of ["user name not found", "permission denied"]) {
     assert.equal(await send(), "one");
   });
 
-  test(`a session does not retry a request with a token that fails with "${text}"`, async () => {
+  test(`a session does not retry a request that carried a token and failed with "${text}"`, async () => {
     const session = new Session([root]);
     let calls = 0;
     const send = async () => {
@@ -252,7 +252,7 @@ test("sends requests without a token when the login fails, and reports why it fa
   assert.equal(await send(), "");
 });
 
-test("without the fallback, a session never sends a request without a token after a failed login", async () => {
+test("a session with fallsBack disabled returns the login error instead of sending the request without a token", async () => {
   const { member, ask: send } = memberOf(undefined, "user name is empty", false);
   member.isWithoutQuorum = true;
   await assert.rejects(send(), /request timed out/);

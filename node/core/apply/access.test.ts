@@ -63,7 +63,7 @@ class Harness {
   }
 }
 
-test("checks each key of a large lease only once while a user attaches more keys", () => {
+test("the permission check does not reread all keys of a large lease each time a user attaches another key", () => {
   const harness = new Harness();
   const count = 3000;
   for (let i = 0; i < count; i++) assert.ok(harness.applier.apply(harness.put(`k${i}`)).ok);

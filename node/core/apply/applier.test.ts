@@ -75,7 +75,7 @@ test("a rejected put creates no revision", () => {
   assert.equal(store.currentRevision, 1);
 });
 
-test("a plain put checks its lease first, while a put in a transaction checks its key first", () => {
+test("a put with a missing lease and a missing key fails with leaseNotFound, but with keyNotFound inside a transaction", () => {
   const { apply } = setup();
   const wrongTwice = { ignoreValue: true, lease: leaseId(7n) };
   assert.equal(rejectionOf(apply({ put: putOf("a", "", wrongTwice) })), "leaseNotFound");
@@ -172,7 +172,7 @@ test("revoking a lease deletes its keys in one revision, and spares keys that we
   assert.equal(rejectionOf(apply({ leaseRevoke: { ID: leaseId(1n) } })), "leaseNotFound");
 });
 
-test("NOSPACE rejects new data until it is disarmed with the exact member ID and type", () => {
+test("a NOSPACE alarm blocks puts until it is disarmed with the exact member ID and alarm type", () => {
   const { apply, applier } = setup();
   const memberID = nodeId(5n);
   apply({ alarm: { action: AlarmAction.ACTIVATE, memberID, alarm: AlarmType.NOSPACE } });
@@ -217,7 +217,7 @@ test("alarms survive a restart", () => {
   );
 });
 
-test("metrics count each operation, and count a request with several operations as a transaction", () => {
+test("metrics count every operation, and count a transaction only if it runs several operations", () => {
   const counts: Record<string, number> = { puts: 0, putBytes: 0, deletes: 0, ranges: 0, txns: 0 };
   const counter = (name: string) => ({
     increment(by = 1): void {
@@ -352,7 +352,7 @@ test("only a compare by value reads the value of its key", (t) => {
   );
 });
 
-test("each operation of a short transaction is charged to the apply budget", () => {
+test("every operation of a short transaction counts towards the limit on apply work per event loop iteration", () => {
   const { applier, apply } = setup();
   const success = Array.from({ length: 125 }, (_, i) => putOp(`k${i}`, "1"));
   applier.budget.begin();
@@ -360,7 +360,7 @@ test("each operation of a short transaction is charged to the apply budget", () 
   assert.ok(applier.budget.isSpent);
 });
 
-test("a transaction with an unknown sort target or order is applied, since etcd 3.5 proposes it unchecked", () => {
+test("a transaction with an unknown sort target or sort order is applied, since etcd 3.5 proposes it without validation", () => {
   const { apply } = setup();
   for (const sort of [{ sortTarget: 99 }, { sortTarget: -1, sortOrder: 2 }, { sortOrder: 99 }]) {
     const value = codecs.RangeRequest.create({ key: utf8("a"), rangeEnd: utf8("z"), ...sort });

@@ -38,7 +38,7 @@ test("decodes a put with its request ID", () => {
   assert.equal(textOf(request.put?.key ?? utf8("")), "k");
 });
 
-test("decodes the v2 requests with which 3.5 members publish attributes and version, with or without an InternalRaftRequest wrapper", () => {
+test("decodes the v2 requests that etcd 3.5 uses for member attributes and the cluster version, with or without an InternalRaftRequest wrapper", () => {
   for (const data of [codecs.Request.encode(attributes), encode({ v2: attributes })]) {
     const request = read(data);
     assert.deepEqual([request.idLow, request.idHigh], [9, 0]);
@@ -54,7 +54,7 @@ test("decodes the v2 requests with which 3.5 members publish attributes and vers
   }
 });
 
-test("accepts other v2 requests, since any client of a 3.5 member can cause them", () => {
+test("decodes v2 requests for ordinary keys, since any client of an etcd 3.5 member can send them", () => {
   for (const Method of ["PUT", "POST", "DELETE", "QGET", "SYNC"]) {
     const request = v2({ Method, Path: Method === "SYNC" ? "" : "/1/a" });
     for (const data of [codecs.Request.encode(request), encode({ v2: request })]) {
@@ -72,7 +72,7 @@ test("an unknown field at any position is a fatal error that names the field num
   }
 });
 
-test("ignores an unknown field inside a client's message, as etcd does", () => {
+test("ignores an unknown field inside the client request that an entry contains, as etcd does", () => {
   // Field 200 of a put, a varint.
   const put = concatBytes([
     codecs.PutRequest.encode(codecs.PutRequest.create({ key: utf8("k") })),
@@ -128,7 +128,7 @@ test("an enabled downgrade must have a valid target version", () => {
   assert.equal(fatalMessageOf(encode({ downgradeInfoSet: { enabled: true, ver: "3.5.0" } })), "read");
 });
 
-test("decodes the entry that etcd's own tests inject", () => {
+test("decodes the DowngradeVersionTest entry that etcd's tests inject", () => {
   assert.equal(
     fatalMessageOf(encode({ downgradeVersionTest: codecs.DowngradeVersionTestRequest.create() })),
     "read",

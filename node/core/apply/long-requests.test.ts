@@ -180,7 +180,7 @@ for (const [name, request] of Object.entries<Partial<InternalRaftRequest>>({
   "a historical range": betweenPuts(read({ revision: 25 })),
   "many single keys": betweenPuts(...gets),
 })) {
-  test(`${name} above the response limit drops its response, but changes the store as on other members`, () => {
+  test(`when ${name} exceeds the response size limit, the member drops the response but still applies the same changes as other members`, () => {
     const [large, small] = [
       new TestMember(new MemoryEngine(), 100_000),
       new TestMember(new MemoryEngine(), 1000),
@@ -193,7 +193,7 @@ for (const [name, request] of Object.entries<Partial<InternalRaftRequest>>({
   });
 }
 
-test("a member skips a transaction's single-key reads when none of its clients waits for the response", () => {
+test("a member skips a transaction's single-key reads when no local client is waiting for the response", () => {
   const member = new TestMember(new MemoryEngine());
   member.fill();
   const work = member.applier.begin(codecs.InternalRaftRequest.create(betweenPuts(...gets)), 0, () => false);
@@ -240,7 +240,7 @@ for (const [name, request] of Object.entries(requests)) {
   });
 }
 
-test("a long request that is rejected or changes nothing leaves the store unchanged", () => {
+test("a long-running request that is rejected or matches no keys leaves the store unchanged", () => {
   const member = new TestMember(new MemoryEngine());
   member.fill();
   const before = member.dump();
@@ -292,7 +292,7 @@ test("a lease with more keys than one sort batch is revoked in key order, even a
   }
 });
 
-test("a watcher gets the events of a long request once and in order, even if it is created meanwhile", () => {
+test("a watcher gets each event of a long-running request once and in order, even if the watcher is created during the request", () => {
   const member = new TestMember(new MemoryEngine());
   member.fill();
   const stream = member.hub.openStream(() => {}, 0);
@@ -319,7 +319,7 @@ test("a watcher gets the events of a long request once and in order, even if it 
   for (const list of seen.values()) assert.deepEqual(list, keys);
 });
 
-test("a long request that changed nothing does not make later watchers unsynced", () => {
+test("watchers stay synced when they are created after a long-running request that changed nothing", () => {
   const member = new TestMember(new MemoryEngine());
   member.fill();
   const nothing = codecs.DeleteRangeRequest.create({ key: utf8("x"), rangeEnd: utf8("y") });

@@ -19,7 +19,7 @@ function rejectionOf(key: string, value: Uint8Array): string {
   return "served";
 }
 
-test("rejects the store of a newer cluster version and names the downgrade command", () => {
+test("a store with an unsupported newer cluster version is rejected with an error that suggests the downgrade command", () => {
   assert.match(rejectionOf("clusterVersion", utf8("3.8.0")), /3\.8\.0, .*downgrade enable 3\.7/);
   assert.equal(rejectionOf("clusterVersion", utf8("3.7.0")), "served");
   assert.equal(rejectionOf("clusterVersion", utf8("3.6.0")), "served");

@@ -45,7 +45,7 @@ test("every change increments the auth revision, except rejected changes and no-
   assert.equal(auth.revision, before + 1);
 });
 
-test("enabling auth requires a root user with the root role, and then neither can be removed", () => {
+test("enabling auth requires a root user with the root role, and neither can be deleted while auth is enabled", () => {
   const { auth, change } = setup();
   change({ authUserRevokeRole: { name: "root", role: "root" } });
   assert.equal(auth.change(enable), "rootRoleNotExist");

@@ -36,7 +36,7 @@ function keysOf(lessor: Lessor, id: LeaseId): string[] {
 const one = leaseId(1);
 const two = leaseId(2);
 
-test("validates grants, and raises a short TTL to the minimum", () => {
+test("a grant rejects an invalid lease ID or an excessive TTL, and raises a short TTL to the minimum", () => {
   const table = [
     { id: 1n, ttl: 10, outcome: { ok: true, ttlSeconds: 10 } },
     { id: 1n, ttl: 0, outcome: { ok: true, ttlSeconds: 2 } },
@@ -170,7 +170,7 @@ test("grants, attachments, checkpoints and revocations survive a restart", () =>
   assert.deepEqual(after.status(three, 1_000), { ttlSeconds: 600, remainingSeconds: 100 });
 });
 
-test("the stored lease does not depend on the clock", () => {
+test("the stored lease record does not depend on the time of the grant or renewal", () => {
   const stored = [0, 1e12].map((nowMs) => {
     const { backend, lessor } = setup();
     lessor.grant(one, 10, nowMs);
@@ -328,7 +328,7 @@ test("a renewed lease is checkpointed again, from its new deadline", () => {
   assert.deepEqual(lessor.checkpointsDue(610_000), [{ id: one, remainingTtlSeconds: 100 }]);
 });
 
-test("a lease that was just renewed skips one checkpoint but gets the next", () => {
+test("a lease that was just renewed is left out of the current checkpoint round, and included in the next round", () => {
   const { lessor } = setup({ checkpointIntervalMs: 300_000 });
   lessor.grant(one, 1_000, 0);
   lessor.renew(one, 300_000);
@@ -345,7 +345,7 @@ test("returns at most the requested number of checkpoints, and none after a demo
   assert.deepEqual(lessor.checkpointsDue(300_000), []);
 });
 
-test("a checkpoint shortens the next leader's deadline until a zero checkpoint clears it", () => {
+test("a new leader uses the checkpointed remaining TTL of a lease, until a checkpoint of zero restores the full TTL", () => {
   const { lessor } = setup();
   lessor.grant(one, 1_000, 0);
   assert.equal(lessor.applyCheckpoint({ id: one, remainingTtlSeconds: 700 }, false), true);

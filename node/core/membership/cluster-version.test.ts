@@ -10,7 +10,7 @@ import {
   type VersionDecision,
 } from "./cluster-version.ts";
 
-test("parses any complete release version and formats it as major.minor.0", () => {
+test("a full semantic version is parsed and formatted as major.minor.0, and any other text is rejected", () => {
   const cases: readonly [string, string | undefined][] = [
     ["3.6.14", "3.6.0"],
     ["3.6.0-rc.1", "3.6.0"],
@@ -26,7 +26,7 @@ test("parses any complete release version and formats it as major.minor.0", () =
   }
 });
 
-test("a downgrade is exactly one minor version", () => {
+test("a version change counts as a downgrade only if it goes down by exactly one minor version", () => {
   const from = { major: 3, minor: 6 };
   assert.ok(isDowngrade(from, { major: 3, minor: 5 }));
   for (const to of [
@@ -76,7 +76,7 @@ test("the leader decides the cluster version as etcd does", () => {
   }
 });
 
-test("the data version follows the cluster version, or the snapshot's until a restored cluster has one", () => {
+test("a store is written at the cluster version (at least 3.6), or at the snapshot's storage version while the cluster version is undecided", () => {
   for (const [cluster, storage, expected] of [
     [undefined, undefined, "3.6.0"],
     [undefined, "3.7.0", "3.7.0"],

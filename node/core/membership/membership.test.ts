@@ -18,7 +18,7 @@ const member: Member = {
   isLearner: false,
 };
 
-test("ids equal those that etcd 3.6.14 derived from the same flags", () => {
+test("the member ID and cluster ID equal the IDs that etcd 3.6.14 derives from the same flags", () => {
   const id = bootstrapMemberId(member.peerUrls, "etcd-cluster", sha1);
   assert.equal(hexId(id), "bdae9bbc11dd390d");
   assert.equal(hexId(bootstrapClusterId([id], sha1)), "d1cfaf999eb97a2a");
@@ -43,7 +43,7 @@ test("encodes a member as the same JSON bytes as etcd", () => {
   assert.match(encodeMember({ ...member, name: "a<b&\u2028" }), /"name":"a\\u003cb\\u0026\\u2028"/);
 });
 
-test("an id above 2^53 survives reading and writing", () => {
+test("a member ID above 2^53 survives an encoding round trip", () => {
   const read = decodeMember(encodeMember(member));
   assert.equal(read.id, member.id);
   assert.deepEqual({ ...read }, { ...member, isPromote: false });
@@ -55,7 +55,7 @@ test("rejects an invalid member document and quotes it in the error", () => {
   assert.throws(() => decodeMember('{"id":1,"peerURLs":[3]}'), /expected a string/);
 });
 
-test("the v2 document holds every member's attributes and the version", () => {
+test("the v2store JSON contains every member's attributes and the cluster version", () => {
   const document = JSON.parse(
     encodeV2Document([member, { ...member, id: nodeId(1n), isLearner: true }], "3.6.0"),
   );
@@ -73,7 +73,7 @@ test("the v2 document holds every member's attributes and the version", () => {
   assert.equal(document.WatcherHub.EventHistory.Queue.Events.length, 1000);
 });
 
-test("every member enforces the proposer's learner limit instead of its own flag", () => {
+test("a member enforces the learner limit that a membership change carries, instead of its own --max-learners", () => {
   const learner = (id: bigint): Member => {
     return { id: nodeId(id), name: "", peerUrls: [`http://m${id}:2380`], clientUrls: [], isLearner: true };
   };

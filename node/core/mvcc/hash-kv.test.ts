@@ -115,7 +115,7 @@ test("a compaction stores a hash only if the previous compaction had finished", 
   assert.equal(harness.store.compaction.hashAt(7)?.compactRevision, 5);
 });
 
-test("a compaction at revision 0 stores no hash that HashKV(0) could return", () => {
+test("after a compaction at revision 0, HashKV(0) still hashes the current revision", () => {
   const harness = new Harness();
   harness.compact(0);
   harness.txn(put("a", "1"));

@@ -143,7 +143,7 @@ const allKeys: RangeRequest = {
   maxCreateRevision: 0,
 };
 
-test("a fresh store is at revision 1, was never compacted, and can be compacted at 0 once", () => {
+test("a new store is at revision 1, has no compact revision, and can be compacted once at revision 0", () => {
   const { store } = new Harness();
   assert.equal(store.currentRevision, 1);
   assert.equal(store.compactRevision, -1);
@@ -195,7 +195,7 @@ test("every page of a paginated range reports the count at the requested revisio
   }
 });
 
-test("a count matches the revision it is read at, including a revision that is still being written", () => {
+test("a range's key count is correct for the requested revision, even inside an open write transaction", () => {
   const harness = new Harness();
   harness.txn(put("a"), put("b"), put("c"));
   const page = { limit: 1, key: utf8("a") };
@@ -257,7 +257,7 @@ test("a descending range with a limit neither buffers nor sorts the other keys",
   assert.ok(slices < 35, `${slices} slices`);
 });
 
-test("each slice of a long job stays within its record limit", () => {
+test("ranges, hashes and compactions read a bounded number of records in each batch", () => {
   const harness = new Harness();
   for (let i = 0; i < 300; i++) harness.txn(put(`k${i % 150}`, "value"));
   for (let i = 0; i < 100; i++) harness.backend.put("lease", utf8(`lease${i}`), utf8("value"));
@@ -290,7 +290,7 @@ test("each slice of a long job stays within its record limit", () => {
   assert.equal(harness.store.compaction.finishedRevision, 300);
 });
 
-test("nothing is removed below a revision that is still being read", () => {
+test("a compaction waits to remove records while a range is still reading an older revision", () => {
   const harness = new Harness();
   for (const value of ["1", "2", "3"]) harness.txn(put("a", value));
   const started = harness.store.startRange({ ...allKeys, revision: 3 });

@@ -14,7 +14,7 @@ function entry(term: number, index: number, length: number, type: Entry["type"] 
   return { type, term, index, data: new Uint8Array(length) };
 }
 
-test("a varint takes a byte per seven bits", () => {
+test("a varint takes one byte for every seven bits of its value", () => {
   assert.equal(varintBytes(0), 1);
   for (let bytes = 1; bytes <= 7; bytes++) {
     assert.equal(varintBytes(2 ** (7 * bytes) - 1), bytes);
@@ -34,7 +34,7 @@ test("an entry's size is that of its protobuf encoding", () => {
   assert.equal(payloadBytesOf([entry(1, 1, 0), entry(1, 200, 10)]), 10);
 });
 
-test("countWithin returns the entries that fit the byte limit, but at least one", () => {
+test("countWithin counts the entries that fit the byte limit, and always counts at least one entry", () => {
   const entries = [entry(1, 1, 10), entry(1, 2, 10), entry(1, 3, 10)];
   const counts = (bytesMax: number): number => countWithin(entries, 0, 3, bytesMax);
   assert.deepEqual([0, 16, 31, 32, 47, 48, noLimit].map(counts), [1, 1, 1, 2, 2, 3, 3]);

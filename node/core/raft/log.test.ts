@@ -50,7 +50,7 @@ function someWrites(random: Random, log: RaftLog, storage: MemoryStorage, model:
   if (random.below(3) > 0) log.stableTo(last.index, last.term);
 }
 
-test("size-limited slices across storage and the unstable tail match slices of a single list", () => {
+test("slice() returns the same entries as a plain array, across stable and unstable entries and with any size limit", () => {
   const random = new SeededRandom(7);
   for (let round = 0; round < 200; round++) {
     const storage = new MemoryStorage();
@@ -100,7 +100,7 @@ test("a conflict hint skips entries whose term is too high to match the other me
   assert.deepEqual(log.findConflictByTerm(6, 0), { index: 0, term: 0 });
 });
 
-test("a storage response for an overwritten entry does not make its replacement stable", () => {
+test("a storage acknowledgement for an overwritten entry does not mark the replacement entry as stable", () => {
   const log = newLog();
   log.append(entries(1, 1, 4));
   log.acceptUnstable();
@@ -114,7 +114,7 @@ test("a storage response for an overwritten entry does not make its replacement 
   assert.equal(log.hasUnstable(), false);
 });
 
-test("an entry that replaces an in-progress entry is returned for writing", () => {
+test("nextUnstable returns an entry that replaces an entry whose write is still in progress", () => {
   const log = newLog();
   log.append(entries(1, 1, 6));
   log.acceptUnstable();
@@ -123,7 +123,7 @@ test("an entry that replaces an in-progress entry is returned for writing", () =
   assert.deepEqual(log.nextUnstable(), entries(2, 4, 5));
 });
 
-test("unstable committed entries are returned for applying only when allowUnstable is set", () => {
+test("nextCommitted returns unstable entries only when allowUnstable is set", () => {
   const log = newLog();
   log.append(entries(1, 1, 4));
   log.commitTo(3);
@@ -131,7 +131,7 @@ test("unstable committed entries are returned for applying only when allowUnstab
   assert.deepEqual(log.nextCommitted(true), entries(1, 1, 4));
 });
 
-test("no more entries are returned for applying while applyingBytesMax is used up", () => {
+test("nextCommitted returns no more entries while the entries being applied reach applyingBytesMax", () => {
   const storage = new MemoryStorage();
   const log = newLog(storage, 10);
   log.append(entries(1, 1, 6));

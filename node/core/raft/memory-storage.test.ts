@@ -47,7 +47,7 @@ test("an append ignores entries that are already compacted", () => {
   assert.deepEqual(storage.entries(5, 8, noLimit), entries(1, 5, 8));
 });
 
-test("a snapshot is created at a known entry and replaces only an older snapshot", () => {
+test("createSnapshot and applySnapshot accept only a snapshot that is newer than the current snapshot", () => {
   const storage = new MemoryStorage();
   storage.append(entries(1, 1, 6));
   assert.deepEqual(storage.createSnapshot(4, { data: utf8("state") }), {
@@ -87,7 +87,7 @@ test("tracks the size of the retained entries across appends, overwrites and com
   assert.equal(storage.indexBeforeLast(0), 9);
 });
 
-test("packed entries read the same as unpacked entries, even after their blocks are reused", () => {
+test("entries packed into memory blocks read back unchanged, even after the blocks are reused", () => {
   for (let seed = 1; seed <= 6; seed++) {
     const random = new SeededRandom(seed);
     const [packing, plain] = [new MemoryStorage(), new MemoryStorage()];

@@ -14,7 +14,7 @@ function newProgress(): Progress {
   });
 }
 
-test("match stays below next through any sequence of events", () => {
+test("a follower's match index stays below its next index through any sequence of events", () => {
   const random = new SeededRandom(4);
   for (let round = 0; round < 500; round++) {
     const progress = newProgress();

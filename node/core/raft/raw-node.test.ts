@@ -321,7 +321,7 @@ test("proposals are dropped without a leader, forwarded with one, and not forwar
   assert.equal(strict.node.propose(utf8("x")), "proposalDropped");
 });
 
-test("a leader drops proposals above the uncommitted size limit, but accepts one of any size while nothing is uncommitted", () => {
+test("a leader drops proposals above the uncommitted size limit, but accepts a proposal of any size while nothing is uncommitted", () => {
   const member = lead([one, two, three], { uncommittedBytesMax: 100 });
   acknowledge(member, two, 2);
   assert.equal(member.node.propose(new Uint8Array(500)), "accepted");
@@ -351,7 +351,7 @@ test("append messages respect the message size limit and the inflight window", (
   assert.equal(member.node.status().progress[1]?.inflightIsFull, true);
 });
 
-test("a repeated probe omits its entries, which are sent once the follower responds", () => {
+test("a leader repeats an unacknowledged probe without entries, and sends the entries once the follower responds", () => {
   const member = lead([one, two], { repeatsProbesEmpty: true });
   const { term } = member.node.basicStatus().hardState;
   for (let beat = 0; beat < 2; beat++) {
@@ -367,7 +367,7 @@ test("a repeated probe omits its entries, which are sent once the follower respo
   assert.deepEqual(counts(), [1, 0, 0, 3]);
 });
 
-test("if the snapshot sent was newer than the MsgSnap's index, the leader does not resend the entries in that snapshot", () => {
+test("a leader resumes replication after the index of the snapshot that was actually sent, even if MsgSnap had an older index", () => {
   const member = lead([one, two, three]);
   member.node.proposeAll(["a", "b", "c", "d"].map(utf8));
   run(member);
@@ -449,7 +449,7 @@ test("a read is confirmed only when a quorum responds to a heartbeat that was se
   assert.deepEqual(confirmed(), ["second"]);
 });
 
-test("a removed leader confirms a read with the one remaining voter", () => {
+test("a leader that was removed from the cluster confirms a read only after the remaining voter responds", () => {
   const member = lead([one, two]);
   acknowledge(member, two, 2);
   const removal = { id: 0n, type: "ConfChangeRemoveNode", nodeId: one, context: new Uint8Array(0) } as const;
@@ -483,7 +483,7 @@ test("a forged heartbeat context does not confirm future reads", () => {
   );
 });
 
-test("reads left pending from an earlier term as leader are not served in a later term", () => {
+test("a re-elected leader discards the reads that were pending in its earlier term", () => {
   const member = lead([one, two, three]);
   member.node.readIndex(utf8("old"));
   member.node.step(newMessage({ type: "MsgHeartbeat", to: one, from: two, term: 9 }));

@@ -42,7 +42,7 @@ function follower() {
   return { replica, log, acknowledged, receive };
 }
 
-test("an entry and its commit cost a follower one sync and one message", () => {
+test("a follower needs only one WAL sync and one response to append and commit an entry", () => {
   const { replica, log, acknowledged, receive } = follower();
   receive({ after: 3, count: 1, commit: 3 });
   assert.deepEqual([log.waitingCount, acknowledged], [1, []]);

@@ -76,16 +76,16 @@ function pausesOf(compactionPauseMs: number | undefined, { hasWrites }: { readon
   return [reading, removing].map((some) => [...new Set(some.map(({ ms }) => ms))]);
 }
 
-test("a compaction uses the configured pause after a slice that removes records, but not after a slice that only hashes", () => {
+test("a compaction sleeps for the configured interval after a batch that removes records, but not after a batch that only hashes records", () => {
   assert.deepEqual(pausesOf(pauseMs, { hasWrites: true }), [[3], [pauseMs]]);
 });
 
-test("by default a compaction pauses as long as its last slice took, and for less time when there are no writes", () => {
+test("by default a compaction sleeps for as long as its last batch took, and sleeps less when there are no writes", () => {
   assert.deepEqual(pausesOf(undefined, { hasWrites: true }), [[3], [3]]);
   assert.deepEqual(pausesOf(undefined, { hasWrites: false }), [[3, 0.75], [0.75]]);
 });
 
-test("unsynced watchers get one sync step per event loop iteration, however often a sync is requested", () => {
+test("unsynced watchers are synced at most once per event loop iteration, however often a sync is requested", () => {
   let timers: (() => void)[] = [];
   let deferred: (() => void)[] = [];
   const clock: Clock = {

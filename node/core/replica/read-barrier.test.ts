@@ -74,7 +74,7 @@ test("a read is served only when its index is applied", () => {
   assert.deepEqual(outcomes, [{ ok: true }]);
 });
 
-test("a retried round has a new context, and the response to the first attempt confirms nothing", () => {
+test("a retried ReadIndex request has a new context, and a response to the first attempt is ignored", () => {
   const { barrier, rounds, outcomes, add, advance, round } = setup();
   add();
   barrier.begin();
@@ -113,7 +113,7 @@ test("a read times out while it waits for a round or for its index to be applied
   ]);
 });
 
-test("a full barrier rejects reads immediately", () => {
+test("a read is rejected with tooManyRequests when the limit of waiting reads is reached", () => {
   const { outcomes, add } = setup(10, 1);
   add();
   add();

@@ -74,7 +74,7 @@ test("a store that is behind the WAL resumes from its applied index", () => {
   assert.equal(hardState.commit, 9);
 });
 
-test("rejects a store that does not match the WAL, and reports both positions", () => {
+test("a store that does not match the WAL is rejected with an error that says which indexes the store and the WAL hold", () => {
   const log = () => contents({ snapshotIndex: 5, lastIndex: 9, commit: 9 });
   assert.equal(
     reasonOf(undefined, log()),

@@ -16,7 +16,7 @@ function marksWithClock() {
   return { clock, marks, note };
 }
 
-test("the applied state at every whole second can be looked up for hours, with bounded memory", () => {
+test("the applied index and revision can be looked up for every whole second of the last hours, with bounded memory", () => {
   const random = new SeededRandom(1);
   const { marks, note } = marksWithClock();
   const all: { timeMs: number; index: number; revision: number }[] = [];
@@ -60,7 +60,7 @@ test("reports the time at which an entry was applied", () => {
 });
 
 for (const offsetMs of [-86_400_000, -3_000, 3_000, 86_400_000]) {
-  test(`a temporary clock jump of ${offsetMs} ms discards the marks of all earlier times`, () => {
+  test(`after a temporary clock jump of ${offsetMs} ms, earlier times can no longer be mapped to a revision`, () => {
     const { clock, marks, note } = marksWithClock();
     note(100_000, 1);
     note(110_000, 2);

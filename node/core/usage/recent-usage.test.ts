@@ -6,7 +6,7 @@ import { RecentUsage } from "./recent-usage.ts";
 
 const read = { readCount: 1, writeCount: 0, receivedBytes: 10, sentBytes: 100 };
 
-test("a lightly loaded member counts exactly, and drops each minute's counts four minutes later", () => {
+test("usage counts are exact under light load, and each minute's counts expire four minutes later", () => {
   const usage = new RecentUsage(0);
   for (let minute = 1; minute <= 7; minute++) {
     for (let i = 0; i < 100; i++) usage.noteWrite(utf8("hot"), minute === 1 ? 5000 : i);
@@ -20,7 +20,7 @@ test("a lightly loaded member counts exactly, and drops each minute's counts fou
   }
 });
 
-test("with many keys and clients, the tables stay bounded and keep the top entries", () => {
+test("with many keys and clients, the usage tables stay bounded and keep the busiest keys, clients and prefixes", () => {
   const usage = new RecentUsage(0);
   const count = 100_000;
   for (let i = 0; i < count; i++) {
@@ -56,7 +56,7 @@ test("only the first 512 bytes of a key are kept", () => {
   assert.deepEqual([...usage.rows().keys], [["k".repeat(512), { writeCount: 2, largestValueBytes: 1 }]]);
 });
 
-test("traffic is grouped by the prefix that names a kind of object", () => {
+test("traffic is grouped by key prefix, such as /registry/pods/ for Kubernetes Pods", () => {
   const groups = {
     "/registry/pods/default/web-0": "/registry/pods/",
     "/registry/cilium.io/ciliumnodes/node-1": "/registry/cilium.io/ciliumnodes/",

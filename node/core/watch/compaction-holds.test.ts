@@ -76,7 +76,7 @@ for (const [how, options, remove] of [
   ],
 ] as const satisfies [string, Partial<WatchHubOptions>, (harness: WatchHarness) => unknown][]) {
   for (const compactRevision of [3, 5]) {
-    test(`all watchers of a stream survive a compaction at ${compactRevision} after a deletion ${how}`, () => {
+    test(`no watcher of a stream is canceled by a compaction at revision ${compactRevision} that follows a deletion ${how}`, () => {
       const harness = filledHarness(options);
       const stream = open(harness);
       stream.create(createRequest("k", { ...all, prevKv: true }));
@@ -99,7 +99,7 @@ for (const [how, options, remove] of [
   }
 }
 
-test("an unsynced watcher survives a compaction once the large revision is being read for it", () => {
+test("a compaction does not cancel an unsynced watcher that has already started to read a large revision", () => {
   const harness = filledHarness();
   deleteInSlices(harness);
   const stream = open(harness);
@@ -159,7 +159,7 @@ test("a compaction stops waiting for a consumer that reads too slowly", () => {
   assert.deepEqual(drain(stream), ["0@0 canceled compacted 4"]);
 });
 
-test("a consumer does not count as idle while it waits for the member, or while the member is stalled", () => {
+test("time that a watch consumer spends waiting for a busy or stalled member does not count as idle time", () => {
   const harness = filledHarness();
   const stream = heldStream(harness);
   harness.hub.tick(1_000);
@@ -180,7 +180,7 @@ test("a compaction does not wait for a consumer that was already idle", () => {
   assert.deepEqual(drain(stream), ["0@2 created", "0@0 canceled compacted 4"]);
 });
 
-test("retaining history for a slow stream at a later compaction does not delay an earlier compaction", () => {
+test("an earlier compaction is not delayed when a later compaction has to retain history for a slow stream", () => {
   const harness = filledHarness();
   deleteInSlices(harness);
   harness.compact(3);

@@ -13,7 +13,7 @@ test("appending the same events to an EventChain twice returns the same chain an
   deepEqual(one.list, [a, b, c]);
 });
 
-test("extending a chain leaves it unchanged, even when it is extended in two ways", () => {
+test("appending an event returns a new chain and leaves the original unchanged, even when two chains branch from it", () => {
   const first = new EventChain(a);
   const left = first.with(b);
   const list = left.list;

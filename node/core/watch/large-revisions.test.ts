@@ -49,7 +49,7 @@ test("many watchers that each match a few events of a large revision share the h
   assert.ok(history.records <= 3 * keys, `${history.records} records were read for ${keys} events`);
 });
 
-test("a sync step reads only one part of a large revision, however many consumers are waiting", () => {
+test("each syncStep call reads a bounded part of a large revision, however many streams are waiting for it", () => {
   const history = new CountingHistory();
   const harness = watchHarness(options, history);
   harness.commit(...Array.from({ length: keys }, (_, i) => [name(i), "1"] as const));
@@ -94,7 +94,7 @@ function harnessWithRevision(more: Partial<WatchHubOptions>): WatchHarness {
   return harness;
 }
 
-test("without fragments, every part of a large revision carries the total size of the message that the parts form", () => {
+test("for a watcher without fragmentation, a large revision is queued in parts that each carry the size of the whole response", () => {
   const parts = responsesOf(harnessWithRevision({ batchBytesMax: 500 }), {});
   const events = parts.flatMap((part) => part.events);
   assert.equal(events.length, keys);
@@ -106,7 +106,7 @@ test("without fragments, every part of a large revision carries the total size o
   );
 });
 
-test("with fragments, each part of a large revision is a separate message within the request size limit", () => {
+test("for a watcher with fragmentation, a large revision is sent as separate responses that each fit the request size limit", () => {
   const parts = responsesOf(harnessWithRevision({ fragmentBytesMax: 500, messageBytesMax: 500 }), {
     fragment: true,
   });

@@ -27,7 +27,7 @@ test("watchers of an unread stream become unsynced, and get every event in order
   );
 });
 
-test("the hub requests a sync only when a slow stream becomes writable again", () => {
+test("a sync of a slow stream's watchers is requested only when the stream becomes writable again", () => {
   const harness = watchHarness({ streamBudgetBytes: 2_000 });
   const stream = open(harness);
   stream.create(createRequest("a"));
@@ -42,7 +42,7 @@ test("the hub requests a sync only when a slow stream becomes writable again", (
   assert.equal(harness.syncsWanted(), 1);
 });
 
-test("one slow stream does not hold up another", () => {
+test("a slow watch stream does not delay another stream", () => {
   const harness = watchHarness({ streamBudgetBytes: 1_000 });
   const slow = open(harness);
   const quick = open(harness);

@@ -140,7 +140,7 @@ test("a watch below the compact revision is created and then canceled, while a w
   assert.equal(harness.hub.watcherCount, 1);
 });
 
-test("a compacted watch keeps its ID and blocks progress responses until the client cancels it", () => {
+test("a watch canceled by compaction keeps its ID and blocks progress responses until the client also cancels it", () => {
   const harness = harnessWithHistory();
   harness.compact(4);
   const stream = open(harness);
@@ -169,7 +169,7 @@ test("a cancel gets one response, and an unknown watch ID is ignored", () => {
   assert.equal(harness.hub.watcherCount, 0);
 });
 
-test("a create request that the API rejects gets a created and canceled response with the reason", () => {
+test("a rejected create request gets a response with created and canceled both set, and with the cancel reason", () => {
   const harness = watchHarness();
   let isReadable = false;
   const stream = open(harness, () => {
@@ -207,7 +207,7 @@ test("a stream sends the created response, then the events in order, then progre
   assert.deepEqual(drain(stream), ["0@1 created", "0@4: PUT a=1, PUT a=2", "-1@4"]);
 });
 
-test("events are merged into an unread response, but never overtake a later progress response", () => {
+test("new events are merged into a response that is still queued, but never overtake a progress notification", () => {
   const harness = watchHarness();
   const stream = open(harness);
   stream.create(createRequest("a"));
@@ -234,7 +234,7 @@ test("events are merged into an unread response, but never overtake a later prog
   assert.deepEqual(drain(stream), ["0@7: PUT a=6", "1@7: PUT a=6"]);
 });
 
-test("a queued response grows to 256 events, and watchers of one range share its event list", () => {
+test("a queued response collects up to 256 events, and watchers of the same range share one event list", () => {
   const harness = watchHarness();
   const streams = [open(harness), open(harness)];
   for (const stream of streams) {
@@ -294,7 +294,7 @@ test("prev_kv is absent when the previous revision is compacted", () => {
   assert.deepEqual(drain(stream), ["0@5 created", "0@5: DELETE a"]);
 });
 
-test("a delete's event holds the key and the revision, nothing else", () => {
+test("a delete event contains only the key and the revision", () => {
   const harness = harnessWithHistory();
   const stream = open(harness);
   stream.create(createRequest("a", { startRevision: 5 }));
@@ -316,7 +316,7 @@ test("the events of one transaction arrive in one response, in transaction order
   assert.deepEqual(drain(stream), ["0@1 created", "0@2: PUT b=1, PUT a=1, DELETE b, PUT c=1"]);
 });
 
-test("a large revision is fragmented only for watchers that asked, and all but the last fragment are marked", () => {
+test("a large revision is fragmented only for watchers that enabled fragmentation, and the last response has no fragment flag", () => {
   const harness = watchHarness({ fragmentBytesMax: 500 });
   const stream = open(harness);
   stream.create(createRequest("", { rangeEnd: "\0", fragment: true }));
@@ -349,7 +349,7 @@ test("a single event is never split, and every fragment has at least one event",
   );
 });
 
-test("periodic progress notifications go to idle, synced watchers that asked for them, once per interval", () => {
+test("an idle, synced watcher with progress_notify gets one progress notification per interval", () => {
   const harness = watchHarness();
   const stream = open(harness);
   stream.create(createRequest("a", { progressNotify: true }));

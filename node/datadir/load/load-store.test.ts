@@ -67,7 +67,7 @@ function applyHistory(store: Store, random: SeededRandom, txnCount: number): voi
   }
 }
 
-test("a loaded store equals the store that applied the history, in every bucket", async () => {
+test("a store loaded from another store's records equals the original store in every bucket", async () => {
   for (const [seed, txnCount] of [0, 1, 700].entries()) {
     const random = new SeededRandom(seed);
     const original = new Overlay(new MemoryEngine());

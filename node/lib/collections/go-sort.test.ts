@@ -52,7 +52,7 @@ for (const [name, given, up, down] of fromGo) {
   });
 }
 
-test("sorts random items, with the same result in many steps as in one", () => {
+test("an incremental sort of random items gives the same order as an uninterrupted sort", () => {
   const random = new SeededRandom(11);
   for (let round = 0; round < 300; round++) {
     const most = 1 + random.below(round % 2 === 0 ? 5 : 1000);
@@ -69,7 +69,7 @@ test("sorts random items, with the same result in many steps as in one", () => {
   }
 });
 
-test("one step stays close to its budget of comparisons", () => {
+test("each call of GoSort.step makes at most slightly more comparisons than it was asked to make", () => {
   let comparisons = 0;
   const items = kinds(20_000, (i) => (i * 7919) % 20_011);
   const sort = new GoSort(items, (a, b) => {

@@ -3,7 +3,7 @@ import { test } from "node:test";
 import { SimpleTokens } from "../../core/auth/simple-tokens.ts";
 import { SimpleTokenProvider } from "./simple-token-provider.ts";
 
-test("accepts simple tokens that end in the preceding entry's index (etcd) or the Authenticate entry's index (release 0.1.0)", () => {
+test("a simple token may end in the index of its Authenticate entry (etcdlike 0.1.0) or of the entry before that (etcd)", () => {
   const simpleTokens = new SimpleTokens({ ttlMs: 1000, nowMs: () => 0 });
   const tokens = new SimpleTokenProvider(simpleTokens);
   simpleTokens.assign("letters.41", "ada");

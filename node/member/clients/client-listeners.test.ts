@@ -54,7 +54,7 @@ async function firstResponse(target: { port: number } | { path: string }, text: 
 const preface = "PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n";
 const get = "GET / HTTP/1.1\r\n\r\n";
 
-test("each listen flag serves its own kind of traffic", async () => {
+test("the client, client HTTP and metrics URLs each serve only their own kind of traffic", async () => {
   const [client, http, metrics] = (await freePorts(3)) as [number, number, number];
   const listeners = await openListeners(
     configOf(

@@ -121,7 +121,7 @@ for (const transport of transports) {
     assert.deepEqual(fakeMember.ended, ["LeaseKeepAlive NotFound"]);
   });
 
-  test(`${transport}: a stream that fails before its first message has the status of its error`, async () => {
+  test(`${transport}: a stream that fails before its first message responds with the HTTP status that matches the error`, async () => {
     const { status, text } = await post("/v3/lease/keepalive", `{"ID":404}`);
     assert.equal(status, 404);
     assert.equal(text, `{"error":{"code":5,"message":"etcdserver: requested lease not found"}}\n`);

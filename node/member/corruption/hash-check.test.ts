@@ -68,7 +68,7 @@ test("the initial check passes when no peer's hash differs, and skips peers that
   ]);
 });
 
-test("the initial check fails on a hash mismatch, with STORE_DAMAGED if a majority agrees on another hash", async () => {
+test("the initial corruption check fails on a hash mismatch, and reports STORE_DAMAGED if a majority agrees on a different hash", async () => {
   const message = "1 found data inconsistency with peers";
   const damaged = check({ peers: [hashOf({ hash: bad }), hashOf({ hash: bad })] });
   await assert.rejects(damaged.hashes.beforeServing(), (error) => {
@@ -85,7 +85,7 @@ test("the initial check fails on a hash mismatch, with STORE_DAMAGED if a majori
   }
 });
 
-test("the periodic check raises one alarm for a mismatching follower, or for the leader if its own hash changes", async () => {
+test("the periodic corruption check raises an alarm for a follower whose hash differs, or for the leader if the leader's two hashes differ", async () => {
   const cases: readonly (Scenario & { readonly alarmed: readonly string[] })[] = [
     { peers: [hashOf(), hashOf({ currentRevision: 19 }), undefined], alarmed: [] },
     // A different compact revision means a different revision range, so the hashes are not comparable.
@@ -110,7 +110,7 @@ test("the periodic check raises one alarm for a mismatching follower, or for the
   }
 });
 
-test("the compaction check raises alarms for members that differ from the majority, or for member ID 0 if there is no majority", async () => {
+test("the compaction hash check raises an alarm for each member that differs from the majority, or for member ID 0 if there is no majority", async () => {
   const compactions = [{ hash: good, compactRevision: 10, hashRevision: 20 }];
   const other = hashOf({ hash: bad });
   const third = hashOf({ hash: 9 });
@@ -132,7 +132,7 @@ test("the compaction check raises alarms for members that differ from the majori
   }
 });
 
-test("the compaction check stops at the newest compaction that all members have hashed, and does not repeat it", async () => {
+test("the compaction hash check stops at the newest compaction that all members have hashed, and does not check that compaction again", async () => {
   const compactions = [20, 30].map((hashRevision) => ({ hash: good, compactRevision: 10, hashRevision }));
   const whole = check({ peers: [hashOf(), hashOf()], compactions });
   await whole.hashes.compactions();
@@ -144,7 +144,7 @@ test("the compaction check stops at the newest compaction that all members have 
   assert.deepEqual(partly.requested, [30, 20, 30, 20]);
 });
 
-test("without CompactHashCheck, only the newest compaction is compared, and only once", async () => {
+test("without the CompactHashCheck feature gate, only the hash of the newest compaction is compared, and only once", async () => {
   const compactions = [20, 30].map((hashRevision) => ({ hash: good, compactRevision: 10, hashRevision }));
   const { hashes, requested, warnings } = check({ peers: [hashOf({ hash: bad }), undefined], compactions });
   await hashes.newestCompaction();

@@ -28,7 +28,7 @@ test("parses every gofail action and value", () => {
   for (const [text, action] of table) assert.deepEqual(actions(text, 1), [action], text);
 });
 
-test("terms with a count run in order until they are used up", () => {
+test("failpoint terms such as 2*return run in order, each as many times as its count says", () => {
   const terms = new Terms('2*return("a")->1*sleep(5)');
   const kinds = Array.from({ length: 5 }, () => terms.next(never).kind);
   assert.deepEqual(kinds, ["return", "return", "sleep", "none", "none"]);

@@ -97,12 +97,12 @@ test("object allocation triggers an early minor GC only while the member is not 
   assert.equal(run({ objects: 20 }).young.length, 40);
 });
 
-test("an idle member is checked 5 times per second, and runs no GC", () => {
+test("an idle member checks its memory 5 times per second, and runs no GC", () => {
   const { check, young, all } = run({});
   assert.deepEqual([check.length, young, all], [52, [], []]);
 });
 
-test("under a low memory limit, every check caps garbage, and heap growth is set only if the limit is at least 512 MiB", () => {
+test("under a low memory limit, garbage is capped at every memory check, and V8's heap growth is tuned only if the limit is at least 512 MiB", () => {
   const low = run({ ...fullLoad, limit: 128, dropped: 100 });
   assert.deepEqual([low.cap.length, low.spacing.length], [1_000, 0]);
   assert.equal(run({ limit: 512 }).spacing.length, 20);
@@ -113,7 +113,7 @@ test("returns freed memory to the OS only while the member is not busy", () => {
   assert.equal(run(fullLoad).trim.length, 0);
 });
 
-test("drops store pages every second, and every 20 ms while they are mapped fast", () => {
+test("drops the store's mapped pages from the RSS every second, or every 20 ms while new pages are being mapped quickly", () => {
   const { pages } = run({ arePagesUrgent: (second) => second < 3 });
   const within = (from: number, to: number) => pages.filter((second) => from <= second && second < to).length;
   assert.deepEqual([within(2, 3), within(6, 10)], [50, 4]);
@@ -131,7 +131,7 @@ test("does not shrink a small heap", () => {
   assert.deepEqual(shrinksOf({ youngResident: 1 }), []);
 });
 
-test("runs only one full GC for buffers that turn out to be live", () => {
+test("does not repeat a full GC when the buffers that triggered it turn out to be live", () => {
   assert.deepEqual(shrinksOf({ youngResident: 1, buffers: 500 }), [20]);
 });
 

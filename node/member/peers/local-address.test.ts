@@ -11,7 +11,7 @@ for (const [urls, address] of [
   [["https://[::1]:2380", "https://[2001:db8::1]:2380"], "2001:db8::1"],
   [["https://member.example:2380"], undefined],
 ] as const) {
-  test(`peers are dialed from ${address ?? "any address"} with ${urls.join(" ")}`, () => {
+  test(`peers are dialed from ${address ?? "any address"} when the advertised peer URLs are ${urls.join(" ")}`, () => {
     assert.equal(localAddressOf({ initialAdvertisePeerUrls: urls, featureGates: on }), address);
   });
 }

@@ -36,7 +36,7 @@ async function find(
   }
 }
 
-test("a member finds its own SRV record by address, and gives the other members numbers as names", async () => {
+test("a member identifies its own SRV record by address, and names the other members 0, 1 and so on", async () => {
   const found = await find({ "_etcd-server._tcp.example.test": three });
   assert.equal(
     found,
@@ -44,7 +44,7 @@ test("a member finds its own SRV record by address, and gives the other members 
   );
 });
 
-test("members with TLS use the -ssl service, and a service name adds a suffix", async () => {
+test("a member with TLS looks up the etcd-server-ssl SRV records, with the configured service name as a suffix", async () => {
   const found = await find(
     { "_etcd-server-ssl-blue._tcp.example.test": three.slice(1) },
     {
@@ -55,7 +55,7 @@ test("members with TLS use the -ssl service, and a service name adds a suffix", 
   assert.equal(found, "b=https://b.example.test:2380,0=https://c.example.test:2480");
 });
 
-test("a host without an address is left out", async () => {
+test("an SRV target that does not resolve to an address is left out of the cluster", async () => {
   const gone = { port: 2380, target: "gone.example.test" };
   const found = await find({ "_etcd-server._tcp.example.test": [gone, ...three.slice(0, 2)] });
   assert.equal(found, "0=http://a.example.test:2380,b=http://b.example.test:2380");

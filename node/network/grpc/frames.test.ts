@@ -18,13 +18,13 @@ test("a frame consists of a zero flag byte, the length and the message, for any 
   }
 });
 
-test("a large message is framed in place, even when framed twice", () => {
+test("a large message gets its gRPC length prefix without being copied, even when it is framed twice", () => {
   const message = messageOf(100_000);
   assert.equal(framed(message).buffer, message.buffer);
   assert.deepEqual(framed(message), framed(message));
 });
 
-test("a view into a buffer without reserved prefix space is copied", () => {
+test("a large message is copied if its buffer has no space reserved for the gRPC length prefix", () => {
   const whole = messageOf(100_000);
   for (const view of [whole.subarray(0, 50_000), whole.subarray(1), Buffer.from(new Uint8Array(100_000))]) {
     const before = Buffer.from(view);

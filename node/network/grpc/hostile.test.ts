@@ -110,7 +110,7 @@ test("floods of no-op frames (CVE-2019-9512, 9513, 9515, 9518) close the connect
   }
 });
 
-test("pings are accepted when the server sent a response in between", async () => {
+test("frequent pings are accepted if the server sends a response between them", async () => {
   await hostile(async (client) => {
     for (let i = 0; i < 20; i++) {
       await client.call(2 * i + 1, range.path, rangeBody);
@@ -175,7 +175,7 @@ test("an oversized header list is rejected, and the connection stays usable", as
   });
 });
 
-test("windows cannot overflow (CVE-2026-21714)", async () => {
+test("overflowing a flow-control window (CVE-2026-21714) causes FLOW_CONTROL_ERROR", async () => {
   await hostile(async (client) => {
     client.frame(FrameType.windowUpdate, 0, 0, uint32(0x7fff_ffff));
     await endsWith(client, ErrorCode.flowControlError);

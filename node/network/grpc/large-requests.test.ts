@@ -12,7 +12,7 @@ after(stopServer);
 const { range } = services.kv;
 const body = message(range.request.encode(range.request.create({ key: new Uint8Array(1_000_000) })));
 
-test("a high-latency client waits for a window once, and sends its next large request without waiting", () =>
+test("a high-latency client waits for a WINDOW_UPDATE only during its first large request", () =>
   hostile(async (client) => {
     const send = (streamId: number, bytes: Buffer): void => {
       for (let at = 0; at < bytes.length; at += frameBytesMax)

@@ -37,7 +37,7 @@ test("messages are returned unchanged, regardless of how the input is split and 
   }
 });
 
-test("the queue reports the missing bytes, and detects an oversized message from its length prefix", () => {
+test("the queue reports how many bytes of a message are missing, and detects an oversized message from its length prefix", () => {
   const queue = new MessageQueue(bytesMax);
   const bytes = framed(Buffer.alloc(1000));
   queue.push(bytes, 0, 3);

@@ -297,7 +297,7 @@ test("a call past its deadline is cancelled", async () => {
   await new Promise<void>((resolve) => open?.onCancel(resolve));
 });
 
-test("without a leader, calls with hasleader metadata are rejected and their open streams fail", async () => {
+test("when the member has no leader, new calls and open streams with the hasleader metadata fail", async () => {
   const metadata = new Metadata();
   metadata.set("hasleader", "true");
   fake.hasLeader = false;

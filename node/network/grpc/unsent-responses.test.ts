@@ -49,7 +49,7 @@ async function sendAndSettle(
   await client.settle();
 }
 
-test("with too many unsent responses, requests from a client that does not read are queued while others run", async () => {
+test("when too many responses are unsent, requests from a client that does not read are queued, and other clients are still served", async () => {
   let begunCount = 0;
   const server = startGrpcServer({
     waitingBytesMax: 2_000_000,
@@ -189,7 +189,7 @@ test("an applied put gets its response while a large range response to the same 
   await close();
 });
 
-test("tracks how much of each response the client has read, and evicting a response resets only its stream and releases it", async () => {
+test("the server tracks how much of each response the client has read, and evicting a response resets only that response's stream", async () => {
   const deliveries: (() => Delivery)[] = [];
   let releaseCount = 0;
   const server = startGrpcServer({

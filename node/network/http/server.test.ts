@@ -191,7 +191,7 @@ test("/metrics returns the text of the metrics registry", () =>
     assert.equal(headers["content-type"], "text/plain; version=0.0.4; charset=utf-8");
   }));
 
-test("a metrics listener has health and metrics, and neither version nor CORS", () =>
+test("a metrics listener serves /health and /metrics, but does not serve /version or send CORS headers", () =>
   withServer({ kind: "metrics" }, async (send) => {
     assert.equal((await send("/health")).status, 200);
     assert.equal((await send("/metrics")).headers["access-control-allow-origin"], undefined);
@@ -232,7 +232,7 @@ test("the CORS origins and the host whitelist are enforced", () =>
     assert.equal((await send("/health", { headers: { host: "bad.example" } })).status, 421);
   }));
 
-test("the host check prefers an absolute URL's host, ignores port and brackets, and is skipped over TLS", () => {
+test("the host whitelist check prefers the host of an absolute URL to the Host header, ignores the port, and is skipped over TLS", () => {
   const guard = guardOf({
     kind: "client",
     log: silentLogger,

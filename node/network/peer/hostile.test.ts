@@ -71,7 +71,7 @@ async function flood(member: TestMember, start: string | Uint8Array): Promise<st
   return closed;
 }
 
-test("an endless body is aborted on every path, even if it is not read", liveness, async (t) => {
+test("every route aborts an endless body, even a route that ignores it", liveness, async (t) => {
   const disk = new SmallDisk();
   const member = await startMember(t, 1, { snapshots: disk, limits: { readTimeoutMs: 200 } });
   member.transport.addPeer(two, ["http://127.0.0.1:1"]);
@@ -163,7 +163,7 @@ test("out-of-range terms and indexes are rejected before they reach Raft", async
   assert.deepEqual([member.received, disk.beganCount], [[], 0]);
 });
 
-test("a message's sender is trusted only if the message arrives on that sender's stream", async (t) => {
+test("the From field of a message is trusted only if the message arrives on that member's stream", async (t) => {
   const [to, from] = await startPair(t);
   const passedOn = message("MsgProp", {
     from: nodeId(3),
@@ -181,7 +181,7 @@ test("a message's sender is trusted only if the message arrives on that sender's
   assert.deepEqual(to.proven, to.received.slice(0, 1));
 });
 
-test("rejects messages with an invalid term for their type, and empty proposals", async (t) => {
+test("rejects empty proposals, and messages whose term is invalid for their message type", async (t) => {
   const member = await startMember(t, 1);
   const entry = { type: "EntryNormal", term: 0, index: 0, data: utf8("x") } as const;
   for (const [type, fields] of [

@@ -57,7 +57,7 @@ async function post(
   return `${status} ${text}`.trim();
 }
 
-test("two etcdlike members transfer LMDB pages in pieces of the size that the receiver asks for", async (t) => {
+test("etcdlike members transfer a snapshot as LMDB pages, in chunks whose size the receiver chooses", async (t) => {
   const pair = await startSnapshotPair(t, { limits: smallPieces });
   const { receiver, sent, got } = pair;
   assert.deepEqual(await send(pair), [two, true, 80]);
@@ -133,7 +133,7 @@ test("does not install a snapshot whose transfer fails at the sender or the rece
   assert.deepEqual([sent.closedCount, got.abortedCount, got.finished, receiver.received], [2, 1, [], []]);
 });
 
-test("a snapshot of the same or a later term, as pages or a bbolt file, replaces an unfinished transfer", async (t) => {
+test("a new snapshot from the same or a later term replaces an unfinished transfer, whether it arrives as LMDB pages or as a bbolt file", async (t) => {
   const { receiver, got } = await startSnapshotPair(t);
   const later = { ...snapshotMessage, term: 4 };
   assert.equal(await post(receiver, "a", 0, later), "204");

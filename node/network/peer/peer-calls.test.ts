@@ -82,7 +82,7 @@ test("every result of a peer request reaches the caller unchanged", async (t) =>
   assert.deepEqual(requests.at(-1), [leaseId(8), true]);
 });
 
-test("a hash request to another cluster reports a mismatch, and an unreachable peer is an error", async (t) => {
+test("a HashKV request to another cluster returns clusterMismatch, and a request to an unreachable peer throws", async (t) => {
   const one = await startMember(t, 1, { clusterId: 1n });
   const two = await startMember(t, 2);
   const calls = new PeerCalls(two.transport.settings);
@@ -90,7 +90,7 @@ test("a hash request to another cluster reports a mismatch, and an unreachable p
   await assert.rejects(calls.members(new URL("http://127.0.0.1:1")), /ECONNREFUSED/);
 });
 
-test("a hash request with isPatient waits beyond the normal response timeout", async (t) => {
+test("a HashKV request with the isPatient option waits longer than the normal response timeout", async (t) => {
   let responds = false;
   const server = createServer((request, response) => {
     request.resume();

@@ -163,7 +163,7 @@ test("a probe response has the format that etcd's prober expects", async (t) => 
   assert.ok(Math.abs(Date.parse(Now) - Date.now()) < 60_000);
 });
 
-test("replies to a limited number of unknown senders at the URLs that they provide", async (t) => {
+test("a member remembers the X-PeerURLs of only a limited number of unknown senders, and sends its replies to those URLs", async (t) => {
   const one = await startMember(t, 1, { limits: { remotesMax: 2 } });
   const asker = await startMember(t, 12);
   for (let id = 10; id < 20; id++) {

@@ -48,7 +48,7 @@ test("a snapshot arrives intact, reaches the receiver's Raft, and is reported to
   );
 });
 
-test("the store is opened before the snapshot format is negotiated", async (t) => {
+test("the sender opens its store before it negotiates the snapshot format", async (t) => {
   const { sender, sent } = await startPair(t);
   sender.transport.send([snapshotMessage]);
   assert.deepEqual([sent.openCount, sent.opened], [1, []]);
@@ -92,7 +92,7 @@ test("a truncated snapshot is not installed", async (t) => {
   assert.deepEqual(sender.unreachable, [two]);
 });
 
-test("a snapshot that stalls in its message or its data is aborted, but a slow steady one is accepted", {
+test("a snapshot transfer that stalls is aborted, but a slow and steady transfer is accepted", {
   timeout: 60_000,
 }, async (t) => {
   const got = new Snapshots();
@@ -144,7 +144,7 @@ test("a snapshot that the receiver cannot install is reported as failed on the s
   assert.ok(sender.warnings.some((text) => text.includes("failed to save KV snapshot (no space left)")));
 });
 
-test("a snapshot fails immediately if the peer is unreachable or the sender has no snapshot port", async (t) => {
+test("sending a snapshot fails immediately if the peer is unreachable or the sender has no snapshot source", async (t) => {
   const snapshots = new Snapshots();
   const sender = await startMember(t, 1, { snapshots });
   sender.transport.addPeer(two, ["http://127.0.0.1:1"]);

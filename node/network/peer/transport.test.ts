@@ -32,7 +32,7 @@ async function fakePeer(t: TestContext, onRequest: Parameters<typeof createServe
   return `http://127.0.0.1:${(server.address() as AddressInfo).port}`;
 }
 
-test("messages arrive in order and intact on both streams", async (t) => {
+test("messages arrive in order and intact on both the msgapp stream and the message stream", async (t) => {
   const [one, two] = await startPair(t);
   const fields = { from: one.id, to: two.id, term: 2, logTerm: 2, commit: 3 };
   const appends = [
@@ -274,7 +274,7 @@ test("a removed member learns of its removal from both stream and pipeline respo
   assert.deepEqual(one.received, []);
 });
 
-test("members of two clusters never exchange a message", async (t) => {
+test("members of two different clusters never exchange a message", async (t) => {
   const one = await startMember(t, 1);
   const two = await startMember(t, 2, { clusterId: 1n });
   introduce(one, two);
@@ -354,7 +354,7 @@ class FailedDials {
   }
 }
 
-test("an exited peer is reported as gone once per outage", async (t) => {
+test("a peer whose process has exited is reported as gone when the outage begins, and not on every redial", async (t) => {
   const dials = new FailedDials();
   const [one, two] = await startPair(t, { connect: dials.connect });
   for (let round = 1; round <= 2; round++) {
@@ -370,7 +370,7 @@ test("an exited peer is reported as gone once per outage", async (t) => {
   }
 });
 
-test("a peer that was never reached, or resets connections, is not reported as gone", async (t) => {
+test("a peer is not reported as gone if it was never reachable or if it resets connections", async (t) => {
   const dials = new FailedDials();
   const one = await startMember(t, 1, { connect: dials.connect });
   const resetting = createSocketServer((socket) => socket.resetAndDestroy());

@@ -12,7 +12,7 @@ import { TestCa } from "./testing/test-ca.ts";
 /** Clients send immediately. Data that the server leaves unread must not cause the alert to be lost. */
 const talk = (socket: Socket): unknown => socket.write("x".repeat(100_000));
 
-test("a rejected client gets the matching alert with every TLS 1.3 cipher suite", async (t) => {
+test("a rejected client gets the TLS alert that matches the reason for the rejection, with every TLS 1.3 cipher suite", async (t) => {
   const harness = await createHarness(t);
   const port = await serve(t, harness, { allowedCns: ["good"] });
   const untrusted = await (await TestCa.create(harness.dir, "other")).issue({ name: "good" });

@@ -28,7 +28,7 @@ test("a peer is reached at its second address after ECONNREFUSED at the first", 
   assert.equal(String(await once(socket, "data")), "hello");
 });
 
-test("the certificate at the second address is verified, and the peer gets an alert on rejection", async (t) => {
+test("the dialer verifies the certificate at a peer's second address, and sends a TLS alert when it rejects the certificate", async (t) => {
   const harness = await createHarness(t);
   const port = await serve(t, harness, {}, { onConnection: (socket) => socket.resume() });
   const credentials = await Credentials.open(harness.settings, "client", silentLogger);

@@ -15,7 +15,7 @@ import { selfSignedFiles } from "./self-signed.ts";
 import { ask, createHarness, serve } from "./testing/harness.ts";
 import { TestCa } from "./testing/test-ca.ts";
 
-test("a client with a certificate from the trusted CA is served with its ALPN protocol", async (t) => {
+test("a client with a certificate from the trusted CA is accepted, and negotiates its protocol with ALPN", async (t) => {
   const harness = await createHarness(t);
   const port = await serve(t, harness);
   const client = await harness.ca.issue({ name: "client" });
@@ -222,7 +222,7 @@ test("a trusted CA file without a valid certificate fails startup", async (t) =>
   await assertRejected("-----BEGIN CERTIFICATE-----\nbm9uZQ==\n-----END CERTIFICATE-----\n");
 });
 
-test("a self-signed key pair is generated once, is valid for the member's hosts, and only the owner can read its key file", async (t) => {
+test("a self-signed certificate is generated only once, is valid for the member's hosts, and has an owner-only key file", async (t) => {
   const harness = await createHarness(t);
   const dir = `${harness.dir}/fixtures/client`;
   const files = await selfSignedFiles(dir, ["127.0.0.1", "localhost"], 1, silentLogger);

@@ -53,7 +53,7 @@ function numbered(count: number, valueBytes: (i: number) => number): [Uint8Array
   ]);
 }
 
-test("round-trips empty, small, deep and overflowing buckets", () => {
+test("empty buckets, small buckets, multi-level buckets and buckets with overflow pages can be written and read back", () => {
   const content: Content = [
     ["a", []],
     ["deep", numbered(40_000, () => 20)],
@@ -112,7 +112,7 @@ test("decodes a meta record with a non-default page size", () => {
   assert.deepEqual(decodeMeta(page.subarray(pageHeaderBytes, pageHeaderBytes + metaBytes)), meta);
 });
 
-test("an inline bucket is read", () => {
+test("the reader decodes an inline bucket", () => {
   // Page 2 is the root bucket's leaf. It holds one bucket, whose single-record leaf is inlined in its value.
   const inline = new Uint8Array(16 + 16 + 2);
   const inlineView = new DataView(inline.buffer);

@@ -136,7 +136,7 @@ test("rejects a data file that is filled with zeros or another constant byte", (
   }
 });
 
-test("get and cursors report and throw on a flipped bit in a record, and never return the record", async () => {
+test("a flipped bit in a record makes get and cursor reads throw STORE_DAMAGED instead of returning the record", async () => {
   const n = 123;
   const at = pristine.lastIndexOf(value(n));
   assert.ok(at > 0);
@@ -225,7 +225,7 @@ test("maps LMDB and file system errors to fatal reasons, and rethrows other erro
   assert.throws(() => fatalOfStoreError(bug, "data.mdb"), bug);
 });
 
-test("reports an I/O error as a full disk when the flush exceeded the free space", () => {
+test("an I/O error is reported as DISK_FULL when the flush needed more than the free disk space", () => {
   const error = Object.assign(new Error("failed"), { code: 5 });
   const reason = (availableBytes: number): string =>
     fatalOfFailedWrite(error, "data.mdb", { flushBytes: 5_000_000, availableBytes }).reason;

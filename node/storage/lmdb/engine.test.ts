@@ -61,7 +61,7 @@ test("lastKeyOf finds a bucket's last key in a closed store", async () => {
   await walkAndRemove(memberPath);
 });
 
-test("FORMAT is 2.0 while the store has postponed index changes, including after a defragmentation", async () => {
+test("the FORMAT file says 2.0 only while the store has postponed index changes, even across a defragmentation", async () => {
   const memberPath = newMemberPath();
   const engine = openEngine(memberPath);
   const format = (): string => readFileSync(`${memberPath}/${liveStore(memberPath)}/FORMAT`, "utf8");
@@ -89,7 +89,7 @@ function liveStore(memberPath: string): string {
   return readFileSync(`${memberPath}/CURRENT`, "utf8").trim();
 }
 
-test("the reported size excludes the pages of an empty store", async () => {
+test("the reported database size excludes the fixed overhead of an empty store", async () => {
   const memberPath = newMemberPath();
   const engine = openEngine(memberPath);
   const file = `${memberPath}/store-1/data.mdb`;
@@ -211,7 +211,7 @@ test("once the store is open, the calling thread neither writes nor syncs", asyn
   await walkAndRemove(memberPath);
 });
 
-test("failing to create a generation fails the defragmentation or snapshot transfer, but not the engine", async () => {
+test("a failure to create a new store directory fails the defragmentation or snapshot transfer, but the engine keeps working", async () => {
   const memberPath = newMemberPath();
   const engine = openEngine(memberPath);
   engine.discardGeneration(await engine.beginGeneration());

@@ -15,7 +15,7 @@ const workerSource = `
   });
 `;
 
-test("process exit waits until the worker releases the lock, which cannot be acquired afterwards", async () => {
+test("process exit waits until the worker releases the lock, and the lock cannot be acquired afterwards", async () => {
   const lock = new ExitLock();
   const steps = new Int32Array(new SharedArrayBuffer(8));
   const worker = new Worker(workerSource, {

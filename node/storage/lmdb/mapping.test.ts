@@ -32,7 +32,7 @@ test("the lock file is fully allocated, so writing to it cannot fail on a full d
   assert.ok(blocks * 512 >= size, `${blocks} blocks for ${size} bytes`);
 });
 
-test("under an address space limit, the mapping covers the store and leaves space for a second store if possible", () => {
+test("under ulimit -v, the memory map covers the store and leaves address space for a second store if possible", () => {
   const gib = 2 ** 30;
   const mapGib = (storeGib: number, limitGib: number): number =>
     fitMapping(

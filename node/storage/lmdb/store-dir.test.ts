@@ -107,7 +107,7 @@ test("syncs a generation's directory before it creates FORMAT, which marks the g
     assert.deepEqual(inStore, ["create S/data.mdb", "sync S", "create S/FORMAT.tmp", "sync S"]);
   }));
 
-test("a crash at any step of a switch leaves the old store or the new one", () => {
+test("a crash at any point while switching to a new store leaves either the old store or the new store", () => {
   const seen = new Set<string | undefined>();
   crashAtEveryStep({
     prepare: (path) => {
@@ -155,7 +155,7 @@ function loggedIndex(path: string): number {
   return existsSync(`${path}/logged`) ? receivedIndex : 0;
 }
 
-test("a crash during a snapshot install leaves the old store until the WAL has the snapshot, and the received store after", () => {
+test("after a crash during a snapshot install, the received store is live only if the WAL has recorded the snapshot", () => {
   const seen = new Set<string | undefined>();
   crashAtEveryStep({
     prepare: (path) => {
@@ -205,7 +205,7 @@ test("a crash at any step of finishInstall does not change its outcome", () => {
   }
 });
 
-test("finishing a defragmentation keeps the pending install of a received store", () =>
+test("finishing a defragmentation does not cancel the pending install of a received snapshot", () =>
   withTempDir((path) => {
     const dir = new StoreDir(path);
     switchTo(dir, nodeStoreDisk, "old");
@@ -223,7 +223,7 @@ test("finishing a defragmentation keeps the pending install of a received store"
     assert.deepEqual(storesIn(path), ["store-2"]);
   }));
 
-test("discarding a generation keeps the pending install of another generation", () =>
+test("discarding an unused store directory does not cancel the pending install of a received snapshot", () =>
   withTempDir((path) => {
     const dir = new StoreDir(path);
     switchTo(dir, nodeStoreDisk, "old");
@@ -252,7 +252,7 @@ test("rejects a malformed INSTALL file, naming the file", () =>
     assert.equal(existsSync(`${path}/INSTALL`), true);
   }));
 
-test("a crash at any step of removing leftovers keeps the live store", () => {
+test("a crash at any point while removing obsolete store directories leaves the live store intact", () => {
   crashAtEveryStep({
     prepare: (path) => {
       switchTo(new StoreDir(path), nodeStoreDisk, "live");

@@ -7,7 +7,7 @@ import { ReceivedFile } from "./received-file.ts";
 
 const mebibyte = 1024 * 1024;
 
-test("rejects a snapshot of known size before writing if the file and its store would not fit on the disk", async (t) => {
+test("a snapshot of known size is rejected up front if the disk cannot hold both the file and the store built from it", async (t) => {
   const dir = scratchDir(t);
   const free = async (): Promise<number> => spareBytes + 1999;
   await assert.rejects(ReceivedFile.create(dir, "file", 1000, free), {
@@ -22,7 +22,7 @@ test("rejects a snapshot of known size before writing if the file and its store 
   assert.deepEqual(readdirSync(dir), []);
 });
 
-test("stops writing a snapshot of unknown size when only the disk reserve is left", async (t) => {
+test("writing a snapshot of unknown size fails with ENOSPC when free disk space falls to the reserved minimum", async (t) => {
   const dir = scratchDir(t);
   let freeBytes = spareBytes + 40 * mebibyte;
   const file = await ReceivedFile.create(dir, "file", undefined, async () => freeBytes);
@@ -42,7 +42,7 @@ test("stops writing a snapshot of unknown size when only the disk reserve is lef
   assert.deepEqual(readdirSync(dir), []);
 });
 
-test("keeps a complete file until it is removed, and requires free space for its store", async (t) => {
+test("finishing a snapshot file keeps it on disk, and fails if there is no space for the store that will be built from it", async (t) => {
   const dir = scratchDir(t);
   let freeBytes = spareBytes + 10;
   const file = await ReceivedFile.create(dir, "file", undefined, async () => freeBytes);

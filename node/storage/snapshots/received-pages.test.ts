@@ -78,7 +78,7 @@ async function allPages(engine: LmdbEngine): Promise<Uint8Array> {
   return concatBytes(pieces);
 }
 
-test("the copy equals the store as of the final read view despite concurrent writes, and LMDB can write to it", async (t) => {
+test("the received store is writable and equals the sender's store at the end of the copy, despite concurrent writes", async (t) => {
   for (const [seed, count] of [1, 800, 800].entries()) {
     const random = new SeededRandom(seed);
     const [source, target] = [startStore(t), startStore(t)];
@@ -119,7 +119,7 @@ test("the copy equals the store as of the final read view despite concurrent wri
   }
 });
 
-test("the sender's file does not grow with the duration of a copy, and free pages are not sent", async (t) => {
+test("a slow page transfer does not make the sender's data file keep growing, and free pages are not sent", async (t) => {
   const source = startStore(t);
   const records = Array.from({ length: 3000 }, (_, i) => put("key", `${i}`, "v".repeat(3000)));
   const rewrite = (): Promise<void> => flushed(source, [put("lease", "large", "v".repeat(400_000))]);
@@ -142,7 +142,7 @@ test("the sender's file does not grow with the duration of a copy, and free page
   assert.ok((await allPages(source)).length < 1_000_000);
 });
 
-test("a copy fails when the store is defragmented", async (t) => {
+test("a page transfer fails when the sender's store is defragmented during the transfer", async (t) => {
   const source = startStore(t);
   await flushed(source, changes(new SeededRandom(1), 300));
   const onCaughtUp = (): Promise<void> => assert.fail("the copy continued");
@@ -155,7 +155,7 @@ test("a copy fails when the store is defragmented", async (t) => {
   );
 });
 
-test("a copy that holds its final read view completes even if the store is defragmented", async (t) => {
+test("a page transfer that has reached its final read view completes even if the sender's store is defragmented", async (t) => {
   const source = startStore(t);
   const random = new SeededRandom(1);
   await flushed(source, changes(random, 300));

@@ -92,7 +92,7 @@ test("the file holds the records flushed before it was opened, despite concurren
   );
 });
 
-test("reuses the buffer of a piece that the caller has released", async (t) => {
+test("the snapshot file reuses the buffer of a chunk that the caller has released", async (t) => {
   const engine = await startStore(t);
   const count = 2_000;
   await flushed(
@@ -140,7 +140,7 @@ test("opening a canceled snapshot returns no file", async (t) => {
   assert.equal(await new StoreFiles(() => engine.pages).open(sourceOf(1), () => true), undefined);
 });
 
-test("a damaged record fails the engine and is not sent", async (t) => {
+test("a damaged record is not sent, and causes a fatal STORE_DAMAGED error", async (t) => {
   const fatal: FatalError[] = [];
   const engine = await startStore(t, (error) => fatal.push(error));
   await flushed(

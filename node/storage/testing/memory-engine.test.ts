@@ -45,7 +45,7 @@ test("a crash during a flush leaves the state before it or after it", async () =
   assert.deepEqual(kept.get("meta", utf8("applied")), utf8("2"));
 });
 
-test("a snapshot is unaffected by writes to the engines that it was taken from or loaded into", async () => {
+test("an engine image is unaffected by later writes to its source engine or to an engine loaded from it", async () => {
   const engine = new MemoryEngine();
   await flushed(engine, [put("key", "a", "1")]);
   const image = engine.image();
@@ -55,7 +55,7 @@ test("a snapshot is unaffected by writes to the engines that it was taken from o
   assert.deepEqual(recordsOf(new MemoryEngine({ image }), "key", { start: utf8("") }), [["a", "1"]]);
 });
 
-test("operations that are out of order or not grouped are rejected", () => {
+test("a flush fails an assertion if its operations are not grouped by bucket and sorted by key", () => {
   const engine = new MemoryEngine();
   const nothing = () => {};
   const outOfOrder = [put("key", "b", ""), put("key", "a", "")];

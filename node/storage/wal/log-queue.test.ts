@@ -8,7 +8,7 @@ function queueOf(ringBytes: number): readonly [QueueSender, QueueReceiver] {
   return [new QueueSender(memory), new QueueReceiver(memory)];
 }
 
-test("commands that are consumed immediately use only the start of the ring", () => {
+test("the ring buffer restarts at its beginning whenever the receiver has consumed all commands", () => {
   const [sender, receiver] = queueOf(1 << 20);
   for (let number = 0; number < 1000; number++) {
     assert.equal(sender.put(commandKinds.entry, number, 3000), 16);

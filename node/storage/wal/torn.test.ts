@@ -125,7 +125,7 @@ test("truncates an unsynced batch at a lost sector, even if later records reache
   }
 });
 
-test("rejects a changed byte in an unsynced batch when a later record is intact", () => {
+test("a corrupted byte in an unsynced batch is treated as damage when a later record is intact", () => {
   const log = logWithTail([entry(6, 700), entry(7, 700)]);
   expectRejected(log, log.path, log.bytes.with(log.start + 10, 0xff), log.start);
   const offset = log.start + 200;
@@ -151,7 +151,7 @@ function committedLog(): { log: Tail; segments: Map<string, { bytes: Uint8Array;
   return { log, segments };
 }
 
-test("rejects any flipped sector in committed records with file and offset, and changes nothing", () => {
+test("a corrupted sector in committed records causes an error with the file and offset, and the WAL is left unchanged", () => {
   const { log, segments } = committedLog();
   assert.ok(segments.size >= 3);
   for (const [path, { bytes, end }] of segments) {
@@ -196,7 +196,7 @@ test("rejects any lost sector in committed records", () => {
   }
 });
 
-test("rejects a huge record length mid-WAL and drops it at the tail, without allocating that length", () => {
+test("a record with a huge length field is dropped at the end of the WAL and rejected elsewhere, without a huge allocation", () => {
   for (const length of [0xffff_ffff, 0x7fff_ffff, 1 << 30]) {
     const log = logWithTail([entry(6, 1200)]);
     const atTail = log.bytes.slice();
@@ -208,7 +208,7 @@ test("rejects a huge record length mid-WAL and drops it at the tail, without all
   }
 });
 
-test("without sync marks, rejects a torn region that is followed by intact records", () => {
+test("a WAL that does not mark its sync points is rejected if a torn region is followed by intact records", () => {
   const log = logWithTail([entry(6, 700), entry(7, 700), entry(8, 700)]);
   const { disk } = log;
   const unmarked = withoutMarks(log.bytes);

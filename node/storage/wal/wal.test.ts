@@ -76,7 +76,7 @@ test("a WAL grows over several segments, named by sequence and first index", () 
   assert.equal(log.contents.entries.length, 30);
 });
 
-test("holds one segment in memory at a time, and rereads only segments with entries after the snapshot", () => {
+test("reading a WAL verifies every segment once, and rereads only the segments with entries after the snapshot", () => {
   const read: string[] = [];
   class WatchedDisk extends SimDisk {
     override open(path: string, mode: "readOnly" | "readWrite"): DiskFile {
@@ -106,7 +106,7 @@ test("holds one segment in memory at a time, and rereads only segments with entr
   assert.deepEqual(read, all);
 });
 
-test("preallocated zeros and segments do not affect the entries that are read", () => {
+test("preallocated space and preallocated segment files do not affect the entries that are read", () => {
   const { options, wal, disk } = newLog(3 << 20);
   for (let index = 1; index <= 12; index++) {
     appendSynced(wal, [entry(index, 600_000)]);
@@ -169,7 +169,7 @@ test("appends continue after the last record each time the WAL is reopened", () 
   assert.equal(openLog(options).contents.entries.length, 25);
 });
 
-test("a snapshot advances the first entry that is read, and releases older segments", () => {
+test("after a snapshot is saved, older segments are released and reopening returns only the entries after the snapshot", () => {
   const { disk, options, wal } = newLog();
   for (let index = 1; index <= 40; index++) appendSynced(wal, [entry(index, 400)]);
   const segmentsBefore = wal.segments.length;
@@ -208,7 +208,7 @@ test("skips a damaged snapshot file if the WAL reaches back to an older snapshot
   assert.deepEqual(contents.entries, [entry(2), entry(3)]);
 });
 
-test("the error names the missing snapshot file that the WAL starts from", () => {
+test("opening a WAL fails with an error that names the file when its snapshot file is missing", () => {
   const { disk, options, wal } = newLog();
   for (let index = 1; index <= 30; index++) appendSynced(wal, [entry(index, 400)]);
   saveSnapshot(wal, options, snapshotAt(29), 29);
@@ -217,7 +217,7 @@ test("the error names the missing snapshot file that the WAL starts from", () =>
   assert.throws(() => openLog(options), fatal("WAL_DAMAGED", /000000000000001d\.snap: the file is missing/));
 });
 
-test("a snapshot with a different term discards the existing entries", () => {
+test("a snapshot whose term differs from that of the entry at its index discards the existing entries", () => {
   const { options, wal } = newLog();
   appendSynced(wal, [entry(1), entry(2), entry(3), entry(4)]);
   wal.appendHardState(hardState(3, 5));

@@ -212,7 +212,7 @@ test("writes from the main thread and from the worker form one consistent WAL", 
   assert.ok(position.segments.length > 1);
 });
 
-test("only a single-member cluster writes on the main thread, and it backs off after a disk stall", async (t) => {
+test("the WAL is written on the main thread only in a single-member cluster, and writes move back to the worker after a disk stall", async (t) => {
   let isAlone = false;
   let here = 0;
   let nowMs = 0;

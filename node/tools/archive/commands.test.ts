@@ -25,7 +25,7 @@ function copy(t: TestContext): { readonly dir: string; readonly location: string
   return { dir, location: join(dir, "archive") };
 }
 
-test("the checked-in archive restores its cluster's KV hash, and each target restores the expected revision", async () => {
+test("the archive fixture restores to the original cluster's KV hash, and each --to-* flag restores the expected revision", async () => {
   const { revision, hash, position } = await rehearsed(stored);
   assert.deepEqual([revision, hash, position], [7, 1676296272, "1:10"]);
   for (const [flag, wanted, keyCount] of [
@@ -141,7 +141,7 @@ for (const [index, [name, damage, message]] of faults.entries()) {
   });
 }
 
-test("an archive from 0.2.0 restores without its range record, and status and verify report the missing record", async (t) => {
+test("an archive from release 0.2.0 can be restored without its ranges/ file, and status and verify report that file as missing or damaged", async (t) => {
   for (const damage of [rmSync, (path: string) => writeFileSync(path, "{")]) {
     const { location } = copy(t);
     damage(join(location, names.range(1)));
@@ -168,7 +168,7 @@ test("--check exits with 1 for a stale archive or a failed rehearsal", async () 
     assert.equal((await archive(...argv, stored)).exitCode, exitCode, argv.join(" "));
 });
 
-test("rehearse --check reports damage that the rehearsed restore does not read", async (t) => {
+test("rehearse --check reports a missing segment even if the trial restore does not need that segment", async (t) => {
   const { location } = copy(t);
   rmSync(join(location, names.segment(1, 5)));
   assert.equal((await rehearsed(location, "--to-revision=3")).isSound, true);
@@ -194,7 +194,7 @@ test("points in time before a missing segment can still be restored", async (t) 
   }
 });
 
-test("with a damaged head record, intact segments still restore and missing segments are still reported", async (t) => {
+test("when head.json is damaged, intact segments can still be restored and verify still reports missing segments", async (t) => {
   const { location } = copy(t);
   writeFileSync(join(location, names.head(1)), "");
   assert.equal((await rehearsed(location, "--to-revision=7")).hash, 1676296272);

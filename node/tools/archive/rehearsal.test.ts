@@ -50,7 +50,7 @@ test("ETCDCTL_ENDPOINTS makes a rehearsal compare KV hashes, as --endpoints does
   }
 });
 
-test("a rehearsal without endpoints, or of an earlier revision, reports that it compared no KV hash", async (t) => {
+test("a trial restore reports that it compared no KV hash if it has no endpoints or targets an earlier revision", async (t) => {
   const environment = { ETCDCTL_ENDPOINTS: await memberWith(t, 1) };
   for (const { isSound, isCompared } of [await rehearse({}), await rehearse(environment, "--to-revision=3")])
     assert.deepEqual({ isSound, isCompared }, { isSound: true, isCompared: false });

@@ -88,7 +88,7 @@ async function pruneWith(archive: Archive, windowMs: number): Promise<number> {
   return prune(archive, overview, { current, windowMs, stop: new AbortController().signal });
 }
 
-test("after retention, every time in the recovery window is still restorable, and older ranges are deleted", async (t) => {
+test("pruning deletes old archive files, and every point in time in the recovery window stays restorable", async (t) => {
   let deletedCount = 0;
   for (let seed = 0; seed < (isFull ? 12 : 3); seed++) {
     const dir = scratchDir(t);
@@ -133,7 +133,7 @@ test("after retention, every time in the recovery window is still restorable, an
   assert.ok(deletedCount > (isFull ? 50 : 0));
 });
 
-test("nothing is deleted while the current range has no base snapshot", async (t) => {
+test("pruning deletes nothing while the newest part of the archive has no base snapshot", async (t) => {
   const dir = scratchDir(t);
   writeArchive(dir, new SeededRandom(1));
   for (const name of globSync(`${dir}/bases/00000${rangeCount}-*.db`)) rmSync(name);

@@ -91,7 +91,7 @@ test("the editor keeps line endings and control characters, and uses hex only fo
   assert.equal(shown("a\r\nb\n").text, "a\\u000d\nb\n");
 });
 
-test("reports that CORRUPT still allows reads, and does not treat one leaderless member as a lost quorum", () => {
+test("the problem list says that a CORRUPT alarm still allows reads, and does not conclude from one leaderless member that quorum is lost", () => {
   const unchecked: MemberRow = {
     id: "b",
     name: "b",

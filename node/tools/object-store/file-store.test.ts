@@ -24,7 +24,7 @@ const namesIn = (dir: string) => readdirSync(dir, { recursive: true }).sort();
 test("the file store passes the contract tests for all storage back ends", (t) =>
   checkStoreContract(t, new FileStore(`${scratchDir(t)}/`)));
 
-test("the probe reports exclusive creates and the file system's time, and leaves no file", async (t) => {
+test("probe() reports that creates are exclusive, returns the file system's time, and leaves no file behind", async (t) => {
   const dir = scratchDir(t);
   const beforeMs = statSync(dir).mtimeMs;
   t.mock.timers.enable({ apis: ["Date"], now: 0 });

@@ -237,7 +237,7 @@ test("works with Cloudflare R2, which needs equal part sizes and supports neithe
   assert.equal(requestLog.filter((line) => line.includes("versions")).length, 1);
 });
 
-test("a write leaves no listener on the signal, which would keep its bytes in memory", async (t) => {
+test("a finished write leaves no listener on the AbortSignal, since a listener would keep the written bytes in memory", async (t) => {
   const { signal } = new AbortController();
   const { store } = await storeWith(t, () => undefined, signal);
   for (const name of ["1", "2", "3"]) assert.equal(await store.extendedBy(name).write(bytes(name)), true);
@@ -254,7 +254,7 @@ async function readAll(store: ArtifactStore): Promise<void> {
   for await (const _ of store.read());
 }
 
-test("the probe detects whether the server rejects a second create, and deletes its file", async (t) => {
+test("probe() detects whether the server enforces If-None-Match, and deletes its test object", async (t) => {
   const secondPuts: readonly (readonly [MockResponse, boolean])[] = [
     [failure(412, "PreconditionFailed"), true],
     [failure(403, "RetentionPolicyNotMet"), true],
@@ -270,14 +270,14 @@ test("the probe detects whether the server rejects a second create, and deletes 
   }
 });
 
-test("the probe succeeds without the permission to delete, and fails without the permission to write", async (t) => {
+test("probe() succeeds without the permission to delete, and fails without the permission to write", async (t) => {
   const denying = (denied: string) =>
     storeWith(t, ({ method }) => (method === denied ? failure(403, "AccessDenied") : undefined));
   assert.equal((await (await denying("DELETE")).store.probe()).isExclusive, true);
   await assert.rejects((await denying("PUT")).store.probe(), isRejectedCredentials);
 });
 
-test("after the probe has seen a conditional write work, a small write is one request", async (t) => {
+test("a small write takes a single request once probe() has confirmed that the server supports conditional writes", async (t) => {
   const { store, requestLog } = await storeWith(t, () => undefined);
   await store.extendedBy("probe").probe();
   requestLog.length = 0;
@@ -287,7 +287,7 @@ test("after the probe has seen a conditional write work, a small write is one re
   assert.deepEqual(requestLog, ["PUT ", "PUT ", "HEAD "]);
 });
 
-test("after the probe, a server that ignores conditions still does not overwrite a file", async (t) => {
+test("a write does not overwrite an existing object, even if probe() found that the server ignores If-None-Match", async (t) => {
   const { store, objects } = await storeWith(t, ({ method, url, body }) => {
     if (method !== "PUT") return undefined;
     objects.set(url.pathname, body);
@@ -298,7 +298,7 @@ test("after the probe, a server that ignores conditions still does not overwrite
   assert.equal(await store.write(bytes("b")), false);
 });
 
-test("a write that loses a race in a locked bucket reports that the file exists", async (t) => {
+test("a write that gets 403 because another writer created the object first reports that the object exists", async (t) => {
   const { store, objects } = await storeWith(t, ({ method, url }) => {
     if (method !== "PUT") return undefined;
     objects.set(url.pathname, utf8("of the other writer"));
@@ -307,7 +307,7 @@ test("a write that loses a race in a locked bucket reports that the file exists"
   assert.equal(await store.write(bytes("a")), false);
 });
 
-test("a write closes its source when the file already exists", async (t) => {
+test("a write closes its input stream when the object already exists", async (t) => {
   const { store } = await storeWith(t, () => undefined);
   await store.write(bytes("a"));
   let isOpen = false;
@@ -405,7 +405,7 @@ test("an expired session token is recognized in the response to a HEAD, which ha
   }
 });
 
-test("an object in Glacier counts as missing, and a missing bucket does not", async (t) => {
+test("an object in Glacier is reported as a missing file, but a missing bucket is reported as a different error", async (t) => {
   const archived = await storeWith(t, () => failure(403, "InvalidObjectState"));
   await assert.rejects(
     readAll(archived.store),
@@ -431,7 +431,7 @@ test("the bucket's region is cached for all files, even after concurrent redirec
   assert.equal(redirectCount, 0);
 });
 
-test("a manifest in Glacier is reported for its snapshot, and does not fail the listing", async (t) => {
+test("a snapshot whose manifest is in Glacier is listed with that problem, and the listing succeeds", async (t) => {
   const files = ["a.db/1.db", "a.db/1.db.manifest.json"].map(
     (key) => `<Contents><Key>${key}</Key></Contents>`,
   );

@@ -135,7 +135,7 @@ test("a failed restore leaves no files, so it can be retried", async (t) => {
   assert.equal((await snapshot("restore", path, "--data-dir", dataDir)).exitCode, 0);
 });
 
-test("after a bit flip, restore fails the checksum, and status either succeeds or prints a one-line error", async (t) => {
+test("after a bit flip in a snapshot file, restore reports a checksum mismatch, and status either succeeds or prints a one-line error", async (t) => {
   const dir = scratchDir(t);
   const path = join(dir, "s.db");
   const many = Array.from({ length: 300 }, (_, i) => kv(`key${i}`, "v".repeat(50), i + 2));

@@ -95,7 +95,7 @@ test("--latest chooses one cluster's newest verified snapshot, optionally before
   assert.equal(await latest("--cluster", "db/c"), "z.db");
 });
 
-test("upload --reuse-before reuses only an earlier file with the same name, and delete removes the manifest", async (t) => {
+test("upload --reuse-before reuses only a snapshot of the same name taken before that time, and delete also removes the manifest", async (t) => {
   const { dir, store } = bucketOf(t);
   const named = (name: string, digit: string) =>
     `${name}-${"00000000-0000-0000-0000-000000000000".replaceAll("0", digit)}.db`;

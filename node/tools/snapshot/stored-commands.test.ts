@@ -60,7 +60,7 @@ async function run(...argv: readonly string[]): Promise<Outcome> {
   return { exitCode, stderr, result: JSON.parse(stdout || "{}") };
 }
 
-test("a location is a path or s3://BUCKET/KEY", () => {
+test("a snapshot location must be a file path or s3://BUCKET/KEY", () => {
   const server = { endpoint: undefined, region: "r", isPathStyle: false };
   assert.deepEqual(parseLocation("/a/b.db", server), { scheme: "file", bucket: "", key: "/a/b.db", server });
   assert.deepEqual(parseLocation("s3://b/c/d.db", server), {
@@ -74,7 +74,7 @@ test("a location is a path or s3://BUCKET/KEY", () => {
   }
 });
 
-test("takes a snapshot from an up-to-date follower, and from the leader only if there is none", () => {
+test("a snapshot is taken from an up-to-date follower, or from the leader if no follower is up to date", () => {
   const member = (endpoint: string, given: Partial<MemberStatus> = {}): MemberStatus => ({
     ...{ endpoint, memberId: "1", clusterId: "c", isLeader: false, hasLeader: true, isLearner: false },
     ...{ raftIndex: 50_000, ...given },
@@ -170,7 +170,7 @@ test("verify distinguishes a wrong checksum, unexpected content and an unrestora
   assert.match(missing.result.error ?? "", /there is no artifact at/);
 });
 
-test("bootstrap restores once, and never over existing data or for an existing cluster", async (t) => {
+test("bootstrap restores a snapshot only if the data directory has no data and the cluster is new", async (t) => {
   const dir = scratchDir(t);
   const path = join(dir, "a.db");
   const bytes = snapshotFile();

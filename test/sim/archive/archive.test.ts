@@ -3,7 +3,7 @@ import { test } from "node:test";
 import { isFull } from "../../../node/lib/testing/mode.ts";
 import { runSeeds } from "./runs.ts";
 
-test("the archive satisfies its five rules for a range of seeds that covers restores, rejections and deletions", async () => {
+test("the archive keeps its invariants in simulated runs that include restores, rejected restores and pruning", async () => {
   const { failures, counts } = await runSeeds(isFull ? { first: 1, seeds: 100 } : { first: 26, seeds: 20 });
   assert.deepEqual(failures, []);
   for (const what of [

@@ -16,7 +16,7 @@ function seedsThatFailed(): { readonly seed: number; readonly events: number }[]
 }
 
 // `npm run test:sim` runs many more, and checks that every fault happens in them.
-test("a range of cluster seeds violates no rule, and exercises every rule", () => {
+test("seeded cluster simulations check every invariant and violate none", () => {
   const { counts, failures } = runClusters({
     first: 1,
     seeds: isFull ? 200 : 10,

@@ -39,7 +39,7 @@ test("a leader's log must contain all writes acknowledged before its term", () =
   assert.throws(() => lead(two, 3, 7), /leaderCompleteness/);
 });
 
-test("a leader elected after a later term's leader needs only the writes acknowledged before its own term", () => {
+test("a leader whose election completes after a later term has begun needs only the writes acknowledged before its own term", () => {
   const { lead, acknowledge } = historyOf();
   lead(one, 2, 5);
   acknowledge(8);

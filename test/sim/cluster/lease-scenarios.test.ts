@@ -63,7 +63,7 @@ test("a write that a leader acknowledged while its disk stalled survives a power
   for (const { nodeId } of [leader, follower]) assert.equal(cluster.readServed(nodeId, "k"), "v");
 });
 
-test("a leader that cannot apply expires no lease while a renewal waits, and fails the renewal on leadership transfer", () => {
+test("a leader that cannot apply entries expires no lease while a renewal is waiting, and fails the renewal when it transfers leadership", () => {
   const { cluster, leader, follower } = withLease({ voters: 3, settings: { flushBytesMax: 1_000 } });
   cluster.runFor(1_000);
   cluster.member(leader.nodeId).diskStalledUntilMs = cluster.nowMs + 60_000;
@@ -80,7 +80,7 @@ test("a leader that cannot apply expires no lease while a renewal waits, and fai
   assert.equal(again.isRenewed, true);
 });
 
-test("a pause longer than the TTL does not count against a lease in a single-member cluster", () => {
+test("a lease in a single-member cluster survives a process pause that is longer than its TTL", () => {
   const { cluster, leader } = withLease({ voters: 1 });
   cluster.pause(leader.nodeId, 9_000);
   cluster.runFor(9_000 + 1_500);

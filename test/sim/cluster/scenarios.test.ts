@@ -47,7 +47,7 @@ test("a single-member cluster loses no acknowledged write in a power cut", () =>
   }
 });
 
-test("a candidate whose term is not yet durable is not elected, so it cannot lead that term twice", () => {
+test("a candidate is not elected until its new term is on disk, so a crash cannot make it lead the same term twice", () => {
   const cluster = new ScriptedCluster({ voters: 3 });
   const leader = cluster.awaitLeader();
   const slow = othersThan(cluster, leader.nodeId)[0] as NodeId;
@@ -182,7 +182,7 @@ test("only one of two membership changes by different leaders takes effect, and 
   }
 });
 
-test("a leader without a quorum responds to every request, keeps none pending, and recovers afterwards", () => {
+test("a leader that has lost quorum leaves no request pending, and the cluster recovers when quorum returns", () => {
   const cluster = new ScriptedCluster({ voters: 3 });
   const leader = cluster.awaitLeader();
   const others = othersThan(cluster, leader.nodeId);
@@ -199,7 +199,7 @@ test("a leader without a quorum responds to every request, keeps none pending, a
   cluster.awaitAgreement();
 });
 
-test("a follower whose snapshot response was lost catches up, although the log has advanced", () => {
+test("a follower catches up even if its acknowledgement of a snapshot was lost and the leader's log has since advanced", () => {
   let isLosing = true;
   const cluster = new ScriptedCluster({
     voters: 3,
@@ -290,7 +290,7 @@ test("followers that detect the leader's exit elect a new leader before the elec
   cluster.write(next.nodeId, "k", "after");
 });
 
-test("a false exit report to one follower does not depose the leader, and the cluster survives reports to all", () => {
+test("one follower's false belief that the leader has exited causes no election, and the cluster recovers if all followers believe it", () => {
   const cluster = new ScriptedCluster({ voters: 3 });
   const leader = cluster.awaitLeader();
   const [one, two] = othersThan(cluster, leader.nodeId) as [NodeId, NodeId];

@@ -84,7 +84,7 @@ test("a member keeps the entries that it acknowledged while a received snapshot 
   assert.ok(appended > 0, "entries came while a store was installed");
 });
 
-test("vote requests issued in the same event loop turn as a snapshot arrives are sent after the snapshot is installed", () => {
+test("a member that starts a campaign just as a snapshot arrives sends its vote requests only after installing the snapshot", () => {
   const cluster = new ScriptedCluster({ voters: 3, settings: shortLog });
   const leader = cluster.awaitLeader();
   const lagging = followerOf(cluster, leader);
@@ -117,7 +117,7 @@ test("vote requests issued in the same event loop turn as a snapshot arrives are
   cluster.awaitAgreement();
 });
 
-test("members killed at random moments under load never differ at the same index", () => {
+test("members have equal hashes at the same applied index, even when they are killed at random moments under load", () => {
   const cluster = new ScriptedCluster({
     voters: 3,
     settings: { ...shortLog, snapshotCount: 50, logStepMsMax: 5 },
@@ -158,7 +158,7 @@ test("a membership change that Raft drops does not reset lease deadlines", () =>
   assert.ok(status !== undefined && status.remainingSeconds <= 5, `${status?.remainingSeconds} s are left`);
 });
 
-test("leases are unchanged when the WAL is replayed, over two restarts", () => {
+test("leases are unchanged after each of two restarts that replay the WAL", () => {
   const cluster = new ScriptedCluster({ voters: 1, settings: { flushIntervalMs: 1_000_000 } });
   const id = cluster.awaitLeader().nodeId;
   grant(cluster, id, leaseId(1n), 100);
@@ -247,7 +247,7 @@ for (const isCutOff of [true, false]) {
   });
 }
 
-test("a leader whose disk hangs transfers leadership when others write, and leases are renewed meanwhile", () => {
+test("a leader whose disk hangs transfers leadership when a write arrives through a follower, and renewed leases do not expire", () => {
   const cluster = new ScriptedCluster({ voters: 3 });
   const old = cluster.awaitLeader();
   const follower = cluster.running.find((one) => one !== old) as Replica;

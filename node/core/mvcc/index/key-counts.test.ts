@@ -13,7 +13,7 @@ import { KeyCounts } from "./key-counts.ts";
 
 const name = (i: number): string => `k${String(i).padStart(5, "0")}`;
 
-test("segment counts match a plain set at current and past revisions, under random writes and splits", () => {
+test("key counts of ranges match a reference model at current and past revisions, under random writes", () => {
   let checked = 0;
   for (let seed = 1; seed <= 20; seed++) {
     const random = new SeededRandom(seed);
@@ -60,7 +60,7 @@ test("segment counts match a plain set at current and past revisions, under rand
   assert.ok(checked > 100, `${checked} counts were checked`);
 });
 
-test("creating and deleting keys does not leak segments", () => {
+test("the number of key space segments stays bounded while keys are continually created and deleted", () => {
   const backend = new Overlay(new MemoryEngine());
   const store = new Store(backend);
   const counts = new KeyCounts(backend, 4);
@@ -113,7 +113,7 @@ function assertQuickCount(store: Store, options: Partial<RangeRequest>, count: n
   assert.equal(progress.kind === "chunk" && progress.chunk.end?.count, count);
 }
 
-test("a range with a limit counts without a full scan: initially, at an older revision, and after many inserts", () => {
+test("a range with a limit gets its total key count without a full scan, even at an older revision or after many inserts", () => {
   const store = new Store(new Overlay(new MemoryEngine()));
   put(store, 0, 20_000);
   while (store.stepCounts());

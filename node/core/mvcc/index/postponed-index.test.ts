@@ -104,7 +104,7 @@ test("postponed index changes are readable, survive crashes, and are eventually 
   assert.ok(settledTimes > (5 * seeds) / 6, `all changes were merged ${settledTimes} times`);
 });
 
-test("index changes that fall on the same disk pages are not postponed", () => {
+test("index changes are written immediately instead of being postponed when they share a disk page", () => {
   class OnePage extends MemoryEngine {
     override sharePage(): boolean {
       return true;
@@ -145,7 +145,7 @@ function batchBytes(engine: MemoryEngine): number {
   return bytes;
 }
 
-test("the batches of postponed changes stay bounded in size for every key order, even with a crash every few flushes", () => {
+test("the stored batches of postponed index changes stay bounded in size for any key order, even with frequent crashes", () => {
   const small = { changesMin: 3, roundBytes: 20_000 };
   for (const [name, keyOf] of Object.entries(orders)) {
     for (const flushesPerCrash of [Number.POSITIVE_INFINITY, 7]) {
@@ -176,7 +176,7 @@ test("the batches of postponed changes stay bounded in size for every key order,
   }
 });
 
-test("the index filter avoids most lookups of new keys during a random load, and hides no stored key", () => {
+test("the index filter avoids most engine lookups for new random keys, and never reports a stored key as absent", () => {
   let lookups = 0;
   class CountingEngine extends MemoryEngine {
     override get(...args: Parameters<MemoryEngine["get"]>): Uint8Array | undefined {
@@ -205,7 +205,7 @@ test("the index filter avoids most lookups of new keys during a random load, and
   assert.ok(lookups < 250, `${lookups} lookups for 5,000 new keys`);
 });
 
-test("an unusually large flush merges only slightly more changes than an average flush", () => {
+test("an unusually large flush merges only slightly more postponed changes into the index than an average flush does", () => {
   const engine = new MemoryEngine();
   const overlay = new Overlay(engine, { ...postponing, roundBytes: 200_000 });
   let count = 0;

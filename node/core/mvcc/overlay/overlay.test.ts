@@ -82,7 +82,7 @@ test("reads match a plain map while flushes start and complete at random points"
   }
 });
 
-test("a point-in-time view of the buckets other than key is unaffected by later writes and flushes", () => {
+test("a point-in-time view of the lease bucket is unaffected by later writes and flushes", () => {
   for (let seed = 1; seed <= (isFull ? 30 : 6); seed++) {
     const random = new SeededRandom(seed);
     const { overlay, finishing } = open();
@@ -148,7 +148,7 @@ test("reads match a plain map when keys mostly ascend, as revisions do", () => {
   }
 });
 
-test("packing a layer gives the same bytes as packing its operations", () => {
+test("Layer.pack produces the same bytes as packArena does for the layer's operations", () => {
   for (let seed = 1; seed <= (isFull ? 40 : 8); seed++) {
     const random = new SeededRandom(seed);
     const layer = new Layer();
@@ -176,7 +176,7 @@ test("packing a layer gives the same bytes as packing its operations", () => {
   }
 });
 
-test("a layer yields each key once, in order, with its newest change, for any order of writes and lookups", () => {
+test("iterating over a layer yields each key once, in key order and with its newest value, after any writes and lookups", () => {
   for (let seed = 1; seed <= 300; seed++) {
     const random = new SeededRandom(seed);
     const layer = new Layer();
@@ -212,7 +212,7 @@ test("later writes do not modify a value that was already returned", () => {
   assert.deepEqual(read, utf8("1"));
 });
 
-test("a delete hides the key in the flushing layer and in the engine", () => {
+test("a delete hides the key's older value, whether that value is being flushed or is already in the engine", () => {
   const { overlay, finishing } = open();
   overlay.put("key", utf8("a"), utf8("engine"));
   overlay.put("key", utf8("b"), utf8("engine"));
@@ -229,7 +229,7 @@ test("a delete hides the key in the flushing layer and in the engine", () => {
   assert.deepEqual(recordsOf(overlay, "key", { start: utf8("") }), [["b", "active"]]);
 });
 
-test("the engine gets each key once, grouped by bucket, in key order, with its newest value", () => {
+test("a flush passes each key to the engine once, with its newest value, grouped by bucket and in key order", () => {
   const { overlay, engine } = open();
   const submitted: EngineOperation[] = [];
   const flush = engine.flush.bind(engine);
@@ -269,7 +269,7 @@ test("writes during a flush belong to the next flush", () => {
   assert.equal(overlay.activeBytes, 0);
 });
 
-test("a synchronous engine flush is no longer in progress when its callback runs", () => {
+test("isFlushing is already false in the flush callback when the engine flushes synchronously", () => {
   const overlay = new Overlay(new MemoryEngine());
   overlay.put("key", utf8("a"), utf8("1"));
   let isDone = false;
@@ -331,7 +331,7 @@ test("buckets do not see each other's keys", () => {
   for (const bucket of buckets) assert.deepEqual(overlay.get(bucket, utf8("k")), utf8(bucket));
 });
 
-test("finds each of many randomly ordered keys, whether or not it was looked up before the write", () => {
+test("every key written in random order can be read back, whether or not it was looked up before the write", () => {
   const overlay = new Overlay(new MemoryEngine());
   const keyOf = (i: number) => utf8(String((i * 7_919) % 3_000));
   for (let i = 0; i < 3_000; i++) {

@@ -70,7 +70,7 @@ test("a packed map behaves as a plain map that is sorted on every read", () => {
   assert.ok(mostPages > 50, `${mostPages} pages`);
 });
 
-test("overwriting a key repeatedly keeps one page and does not modify a returned value", () => {
+test("overwriting a key repeatedly uses only one page, and does not modify a previously returned value", () => {
   const map = new PackedMap();
   map.set(utf8("key"), utf8("first"));
   const first = map.get(utf8("key"));

@@ -4,7 +4,7 @@ import { utf8 } from "../../../lib/bytes.ts";
 import { SeededRandom } from "../../../lib/random.ts";
 import { KeyPattern } from "./key-pattern.ts";
 
-test("globs and substrings match the same keys as regular expressions, also with more than 32 states", () => {
+test("glob and substring patterns match the same keys as reference implementations, even for patterns with more than 32 states", () => {
   const random = new SeededRandom(1);
   let matchCount = 0;
   for (let round = 0; round < 600; round++) {

@@ -150,7 +150,7 @@ function forRandomStores(check: (harness: Harness, parent: Parent, readable: Key
   assert.ok(postponedCount > seedCount, "some scans ran while index changes were postponed");
 }
 
-test("sizes match the model at the scan's revision, despite concurrent writes and compactions", () => {
+test("the sizes that a scan reports match a reference model at the scan's revision, despite concurrent writes and compactions", () => {
   forRandomStores((harness, parent, readable) => {
     const spans = readable.within(parent.prefix, prefixEnd(parent.prefix));
     const request = { spans, limit: 1 + harness.random.below(8), hasWrites: true };
@@ -174,7 +174,7 @@ test("sizes match the model at the scan's revision, despite concurrent writes an
   });
 });
 
-test("paginated children, names and matches add up to the full list, and each nextKey is readable", () => {
+test("the pages of a key listing or search add up to the full result, and nextKey never reveals a key that the user may not read", () => {
   forRandomStores((harness, parent, readable) => {
     const limit = 1 + harness.random.below(5);
     const paged = <Item>(

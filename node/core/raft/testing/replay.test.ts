@@ -18,12 +18,12 @@ for (const form of forms) {
   }
 }
 
-test("a difference is reported with its line, its command and both texts", () => {
+test("an output mismatch is reported with the line number, the command, and the expected and actual output", () => {
   const result = replay("quorum", "# a comment\n\nvote cfg=(1) votes=(y)\n----\nVoteLost\n");
   assert.deepEqual(result, { ok: false, line: 3, command: "vote", problem: "- VoteLost\n+ VoteWon\n" });
 });
 
-test("an unknown command fails with its name in every transcript form", () => {
+test("an unknown command causes an error that names the command, in every type of transcript", () => {
   for (const form of forms) {
     const result = replay(form, "frobnicate 1\n----\nok\n");
     assert.deepEqual(result, {
@@ -35,7 +35,7 @@ test("an unknown command fails with its name in every transcript form", () => {
   }
 });
 
-test("a broken invariant fails the transcript with its message", () => {
+test("a failed assertion fails the replay and reports the assertion's message", () => {
   const result = replay("interaction", "add-nodes 1 voters=(1) index=3\n----\n\ncompact 1 9\n----\nok\n");
   assert.equal(result.ok, false);
   assert.match(result.ok ? "" : result.problem, /compaction|add|voters/);
@@ -49,13 +49,13 @@ test("a broken invariant fails the transcript with its message", () => {
   );
 });
 
-test("the nearest parent directory determines the transcript form", () => {
+test("the nearest parent directory with a known name determines the type of a transcript", () => {
   assert.equal(formOf("/a/quorum/b/interaction/x/confchange.txt"), "interaction");
   assert.equal(formOf("/a/confchange/x.txt"), "confchange");
   assert.equal(formOf("/a/b/interaction"), undefined);
 });
 
-test("rewriting replaces the expected outputs and keeps everything else", () => {
+test("rewriting a transcript replaces the expected outputs and keeps everything else", () => {
   const before = "# why\nvote cfg=(1) votes=(y)\n----\nVoteLost\n\n\n# more\nvote cfg=(1) votes=(n)\n----\n";
   const after =
     "# why\nvote cfg=(1) votes=(y)\n----\nVoteWon\n\n\n# more\nvote cfg=(1) votes=(n)\n----\nVoteLost\n";
@@ -63,7 +63,7 @@ test("rewriting replaces the expected outputs and keeps everything else", () => 
   assert.equal(rewrite("quorum", after), after);
 });
 
-test("arguments are keys, values and lists with nested parentheses", () => {
+test("command arguments are parsed as bare keys, key=value pairs and lists with nested parentheses", () => {
   const [command] = parseTranscript(
     "do 1 a=b list=(x, (y, z)) empty= \\\n  more\ninput 1\ninput 2\n----\nout\n",
   );
@@ -79,7 +79,7 @@ test("arguments are keys, values and lists with nested parentheses", () => {
   assert.throws(() => parseTranscript("do list=(x, y\n----\n"), TranscriptError);
 });
 
-test("fenced output may hold blank lines", () => {
+test("expected output between double ---- separators may contain blank lines", () => {
   const commands = parseTranscript("a\n----\n----\none\n\ntwo\n----\n----\n\nb\n----\nthree\n");
   assert.deepEqual(
     commands.map((command) => [command.name, command.expected]),

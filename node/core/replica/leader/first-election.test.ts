@@ -45,12 +45,12 @@ function advanced(situation: Situation): readonly { readonly ticks: number; read
   return advances;
 }
 
-test("fast-forwards the election timer to two ticks before its timeout when two peers are connected, and only once", () => {
+test("once two peers are connected, the election timer is fast-forwarded a single time, to two ticks before its timeout", () => {
   assert.deepEqual(advanced({}), [{ ticks: 8, poll: 1 }]);
   assert.deepEqual(advanced({ peersAtPoll: 7 }), [{ ticks: 8, poll: 7 }]);
 });
 
-test("does not fast-forward the election timer with only one peer, with a leader, after a stop, or after 5 s", () => {
+test("the election timer is not fast-forwarded if only one peer is connected, a leader is known, the member has stopped, or 5 s have passed", () => {
   const cases: Situation[] = [
     { peers: 1 },
     { peersAtPoll: 3, leaderAtPoll: 2 },

@@ -8,7 +8,7 @@ import { RequestIds } from "./request-ids.ts";
 
 const applied: Outcome = { ok: true, revision: 2, applied: { case: "leaseRevoke" } };
 
-test("a proposal is completed once, by its own entry", () => {
+test("a proposal is completed only once, and only by the entry with its request ID", () => {
   const proposals = new Proposals(10);
   const results: string[] = [];
   proposals.add(1, 100, (outcome) => results.push(`1 ${outcome.ok}`));

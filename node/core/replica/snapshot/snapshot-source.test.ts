@@ -136,7 +136,7 @@ test("a snapshot opened during a compaction never holds a put without its later 
   }
 });
 
-test("a snapshot includes every bucket other than key, even empty buckets", () => {
+test('a snapshot lists every bucket besides the "key" bucket, even if the bucket is empty', () => {
   const { store, backend } = newStore();
   assert.deepEqual([...new SnapshotSource(backend, store, state).small.keys()], smallBucketsByName);
 });

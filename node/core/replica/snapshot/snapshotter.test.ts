@@ -156,7 +156,7 @@ test("entries pinned for an in-flight snapshot are retained above catchupBytesMa
   assert.ok(fixture.storage.firstIndex() > 100, `${fixture.storage.firstIndex()}`);
 });
 
-test("entries are not released until Raft knows that they are applied", () => {
+test("Raft log entries stay in memory until Raft knows that they are applied", () => {
   const fixture = new Fixture();
   fixture.raftAppliedIndex = 3;
   for (let index = 1; index <= 50; index++) {
@@ -166,7 +166,7 @@ test("entries are not released until Raft knows that they are applied", () => {
   assert.equal(fixture.storage.firstIndex(), 4);
 });
 
-test("between snapshots, entries older than the catch-up window are released unless a follower still needs them", () => {
+test("between snapshots, entries older than the catch-up window are dropped from memory unless a follower still needs them", () => {
   let match = 100;
   const fixture = new Fixture({ matchIndexes: () => [900, match] });
   fixture.grow(900, 10);
@@ -178,7 +178,7 @@ test("between snapshots, entries older than the catch-up window are released unl
   assert.equal(fixture.saved.length, 0);
 });
 
-test("released entries still count towards the next snapshot, because a restart reads them from the WAL", () => {
+test("entries dropped from memory still count towards the next snapshot's threshold, because a restart reads them from the WAL", () => {
   const fixture = new Fixture({ matchIndexes: () => [] });
   for (let index = 1; index <= 110; index++) {
     fixture.grow(index, 10 * kilobyte);

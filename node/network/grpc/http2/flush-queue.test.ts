@@ -28,7 +28,7 @@ class FakeConnection implements Flushable {
   }
 }
 
-test("a connection flushes once per turn, or early if it has a large backlog when another connection sends", async () => {
+test("a connection flushes once per event loop iteration, but a large backlog is flushed as soon as another connection sends data", async () => {
   const queue = new FlushQueue();
   const [a, b, c] = [new FakeConnection(queue), new FakeConnection(queue), new FakeConnection(queue)];
   for (let i = 0; i < 20; i++) a.send(50);

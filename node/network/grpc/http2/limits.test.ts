@@ -58,7 +58,7 @@ test("the fourth ping in quick succession closes a connection, unless a response
   assert.equal(policy.onPing(6000, calling), false);
 });
 
-test("pings at the minimum interval are accepted with active calls, and are too frequent without calls", () => {
+test("a client may ping at the minimum interval while it has active calls, but not while it has no calls", () => {
   const policy = new PingPolicy(5000);
   for (let i = 0; i < 100; i++) assert.ok(policy.onPing(i * 5000, calling));
   const idle = new PingPolicy(5000);

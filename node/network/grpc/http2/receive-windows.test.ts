@@ -134,7 +134,7 @@ test("the first message larger than the window takes two round trips, and later 
   assert.deepEqual([tripsOf(), tripsOf(), tripsOf()], [2, 1, 1]);
 });
 
-test("1,000 concurrent large messages share the link, and memory stays within its limit", () => {
+test("1,000 concurrent uploads of large messages all complete, and the buffered bytes stay within the memory limit", () => {
   const link = new Link();
   for (let i = 0; i < 3; i++) link.upload(2 * megabyte);
   while (link.roundTrip()) {}

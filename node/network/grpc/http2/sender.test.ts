@@ -35,7 +35,7 @@ const pieces = Array.from({ length: 10_000 }, (_, i) => Buffer.from(String(i).pa
 const whole = Buffer.concat(pieces);
 const sizes = [16_384, 16_384, 16_384, whole.length - 3 * 16_384];
 
-test("frames are as full as the windows allow, regardless of the size of the queued pieces", () => {
+test("DATA frames are as large as flow control allows, regardless of the size of the queued chunks", () => {
   const sender = new Sender({ waiting: { bytes: 0 }, onDirty: () => {}, onSent: () => {} });
   const stream = openStream();
   for (const piece of pieces) sender.body(stream, piece);
@@ -47,7 +47,7 @@ test("frames are as full as the windows allow, regardless of the size of the que
   );
 });
 
-test("frames are also full when the pieces are produced on demand", () => {
+test("DATA frames are as large as flow control allows when the body is produced on demand", () => {
   const sent: Stream[] = [];
   const sender = new Sender({
     waiting: { bytes: 0 },
@@ -69,7 +69,7 @@ test("frames are also full when the pieces are produced on demand", () => {
   assert.equal(sender.queuedBytes, 0);
 });
 
-test("a stream message is written directly only if it fits the windows, and never ahead of queued bytes", () => {
+test("a message is written directly to the output buffer only if it fits the flow-control windows and no earlier bytes are queued", () => {
   const sender = new Sender({ waiting: { bytes: 0 }, onDirty: () => {}, onSent: () => {} });
   const stream = openStream();
   const at = sender.reserveMessage(stream, 2);

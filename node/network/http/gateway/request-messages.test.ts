@@ -65,7 +65,7 @@ test("partially received messages of all request bodies share one memory budget"
   assert.ok(budget.open(() => {}).take(20_000));
 });
 
-test("a message that stays unfinished is evicted when another one needs its memory, and not before", async () => {
+test("a stalled partial message is evicted only when another message needs its memory", async () => {
   let nowMs = 0;
   const budget = new RequestBudget(20_000, () => nowMs);
   const begun = async (bytes: number) => {
@@ -92,7 +92,7 @@ test("a message above the size limit is rejected before it is complete", async (
   await assert.rejects(next(), code("ResourceExhausted"));
 });
 
-test("times out on an incomplete message or a missing required first message, but not on an idle stream", async () => {
+test("an incomplete message or a missing required first message causes a timeout, but an idle stream does not time out", async () => {
   const ioTimeoutMs = 50;
   const begun = reading({ ioTimeoutMs });
   begun.body.write(`{"ID":1}{"ID"`);

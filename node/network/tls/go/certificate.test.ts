@@ -5,7 +5,7 @@ import { scratchDir } from "../../../lib/testing/scratch.ts";
 import { TestCa } from "../testing/test-ca.ts";
 import { readCertificate } from "./certificate.ts";
 
-test("the last of several common names is used, including any commas in it", async (t) => {
+test("when a subject has several common names the last is used, and a common name may contain commas", async (t) => {
   const dir = scratchDir(t);
   const ca = await TestCa.create(dir);
   for (const [subject, commonName] of [

@@ -30,7 +30,7 @@ function judge(
   return chainError({ sent: [own, ...intermediates], trusted, usage, nowMs }) ?? "trusted";
 }
 
-test("a trusted intermediate CA is enough, but an unrelated CA with the same name is not", async (t) => {
+test("a chain may end at a trusted intermediate CA, but not at an unrelated CA that has the same name as the issuer", async (t) => {
   const root = await createCa(t);
   const { issuer: below } = await root.intermediate("below");
   const { certFile } = await below.issue({ name: "client" });
@@ -48,7 +48,7 @@ test("a trusted intermediate CA is enough, but an unrelated CA with the same nam
   assert.equal(judge([sentCa], [own]), unknown);
 });
 
-test("a certificate is valid for its extended key usages, and for all if it lists none or anyExtendedKeyUsage", async (t) => {
+test("a certificate is valid only for its extended key usages, or for any usage if it lists none or lists anyExtendedKeyUsage", async (t) => {
   const root = await createCa(t);
   const trusted = read(root.caFile);
   const issue = async (usages: IssueOptions["usages"] = []): Promise<readonly Certificate[]> =>

@@ -87,7 +87,7 @@ test("a CA whose only key usage is decipherOnly cannot sign certificates", () =>
   );
 });
 
-test("a required policy must be valid from the CA to the leaf", () => {
+test("when a CA requires an explicit certificate policy, the leaf must have the CA's policy or the policy that it is mapped to", () => {
   const withPolicy = (id: string, mappings = ""): string =>
     verdict(({ leaf, ca }) => {
       setExtension(ca, "policyConstraints", "3003800100", true);

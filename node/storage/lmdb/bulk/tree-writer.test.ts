@@ -39,7 +39,7 @@ const shapes = [
   { count: 5_000, keyBytes: [8, 9, 200], valueBytes: [1, 300, 1_000] },
 ];
 
-test("LMDB reads, changes and empties the trees that a defragmentation has written", async () => {
+test("LMDB can read, update and delete the records in the B-trees that a defragmentation has written", async () => {
   const memberPath = newMemberPath();
   const engine = openEngine(memberPath);
   const random = new SeededRandom(1);

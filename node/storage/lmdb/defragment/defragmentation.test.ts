@@ -39,7 +39,7 @@ async function filled(engine: LmdbEngine, count: number) {
   return { model, change };
 }
 
-test("records that change between copy batches end up with the same values as in the live store", async () => {
+test("the defragmented store has the latest values of records that changed during the copy", async () => {
   const memberPath = newMemberPath();
   const engine = openEngine(memberPath);
   const { model, change } = await filled(engine, 30_000);
@@ -55,7 +55,7 @@ test("records that change between copy batches end up with the same values as in
   await walkAndRemove(memberPath);
 });
 
-test("the copy holds each read view for only one batch, and the record count check detects missing records", async () => {
+test("the defragmentation copy holds a read view for only one batch, and its record count check detects missing records", async () => {
   const [memberPath, targetPath] = [newMemberPath(), newMemberPath()];
   const engine = openEngine(memberPath);
   const { change } = await filled(engine, 4000);
@@ -80,7 +80,7 @@ test("the copy holds each read view for only one batch, and the record count che
   for (const path of [memberPath, targetPath]) await walkAndRemove(path);
 });
 
-test("the reported size excludes file growth caused by a held read view, but includes new data", async () => {
+test("the reported database size excludes file growth caused by a long-lived read view, but includes new data", async () => {
   const memberPath = newMemberPath();
   const engine = openEngine(memberPath);
   const { change } = await filled(engine, 4000);

@@ -12,13 +12,13 @@ function reported(overhead: MaintenanceOverhead, isDefragmenting: boolean, ...fi
   });
 }
 
-test("free pages that a defragmentation causes do not raise the reported size, even after it fails", () => {
+test("free pages caused by a defragmentation do not raise the reported database size, even after the defragmentation fails", () => {
   const overhead = new MaintenanceOverhead(size(100, 90));
   assert.deepEqual(reported(overhead, true, [120, 95], [150, 105]), [100, 105]);
   assert.deepEqual(reported(overhead, false, [150, 105], [150, 148], [160, 150]), [105, 148, 158]);
 });
 
-test("the reported size does not rise after the switch to a defragmented file, or when delayed flushes are written to it", () => {
+test("the reported database size does not rise when the defragmented file goes live, or when delayed flushes are written to that file", () => {
   const overhead = new MaintenanceOverhead(size(102, 90), size(100, 92));
   assert.deepEqual(overhead.size, size(100, 90));
   const files: [number, number][] = [

@@ -26,7 +26,7 @@ async function fill(memberPath: string): Promise<void> {
   await closed(engine);
 }
 
-test("a file truncated at any page is either rejected with its size, or opens and accepts writes", async () => {
+test("a data file truncated at any page is either rejected as damaged, or opens and accepts writes", async () => {
   const intact = newMemberPath();
   const copy = `${newMemberPath()}/member`;
   await fill(intact);

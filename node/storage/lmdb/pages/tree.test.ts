@@ -261,7 +261,7 @@ test("a flipped bit in a page's structure is reported as corruption, or at least
   await walkAndRemove(memberPath);
 });
 
-test("rejects a page with a newer transaction ID or the wrong page number", async () => {
+test("rejects a page whose transaction ID is newer than the store's, or whose page number is wrong", async () => {
   const memberPath = newMemberPath();
   await closed(await filled(memberPath));
   const path = `${memberPath}/store-1/${dataFileName}`;
