@@ -1,4 +1,5 @@
 // Runs every unit and simulation test that needs only npm packages. Arguments narrow the run to matching paths.
+// The operator's long scenarios run only if an argument selects them; the gate does that.
 // With ETCDLIKE_TEST_MODE=full, it runs the long variants of the tests.
 // node:fs is imported as a whole: an older Node does not export globSync, and would exit before the version check
 // below.
@@ -22,7 +23,7 @@ if (difference < 0) {
 
 /** These files take longest. They start first, so that none of them is still running alone at the end. */
 const slow =
-  /^(operator\/clusters\/[^/]*|test\/sim\/.*|node\/tools\/archive\/commands.*|node\/storage\/lmdb\/(engine|build-generation).*)$/;
+  /^(operator\/clusters\/(scenarios\/)?[^/]*|test\/sim\/.*|node\/tools\/archive\/commands.*|node\/storage\/lmdb\/(engine|build-generation).*)$/;
 /** A file that measures or modifies its process runs in a separate process. */
 const needsOwnProcess = /process\.(memoryUsage|env)|setFlagsFromString/;
 
@@ -33,8 +34,9 @@ const needsOwnProcess = /process\.(memoryUsage|env)|setFlagsFromString/;
 function batchesOf(files) {
   const alone = files.filter((file) => needsOwnProcess.test(fs.readFileSync(join(root, file), "utf8")));
   const shared = files.filter((file) => !alone.includes(file));
+  const sizeOf = (first) => (first.startsWith(scenarios) ? 2 : slow.test(first) ? 6 : 16);
   const batches = [];
-  while (shared.length > 0) batches.push(shared.splice(0, slow.test(shared[0]) ? 6 : 16));
+  while (shared.length > 0) batches.push(shared.splice(0, sizeOf(shared[0])));
   return [...batches, ...alone.map((file) => [file])];
 }
 
@@ -57,13 +59,16 @@ function writeBatch(path, files) {
   return path;
 }
 
+const scenarios = "operator/clusters/scenarios/";
 const wanted = process.argv.slice(2);
 const files = fs
   .globSync(
     ["node/**/*.test.ts", "operator/**/*.test.ts", "test/*.test.ts", "test/{sim,chaos}/**/*.test.ts"],
     { cwd: root },
   )
-  .filter((file) => wanted.length === 0 || wanted.some((part) => file.includes(part)))
+  .filter((file) =>
+    wanted.length === 0 ? !file.startsWith(scenarios) : wanted.some((part) => file.includes(part)),
+  )
   .sort()
   .sort((a, b) => Number(slow.test(b)) - Number(slow.test(a)));
 if (files.length === 0) {

@@ -66,7 +66,7 @@ test("an edit affects exactly the suites that depend on the file", () => {
     suitesOf("release")
       .filter(({ name }) => inputs.get(name)?.has(file))
       .map(({ name }) => name);
-  const always = ["format-and-lint", "types", "test"];
+  const always = ["format-and-lint", "types", "test", "operator-scenarios"];
   assert.deepEqual(affected("ARCHITECTURE.md"), always);
   assert.deepEqual(affected("node/network/tls/tls.test.ts"), always);
   assert.deepEqual(affected("docs/kubernetes/migration.md"), [...always, "k8s", "nodes"]);

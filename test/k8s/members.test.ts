@@ -128,7 +128,7 @@ for (const [build, release] of [
   ["this checkout", buildVersion],
   ["etcd", undefined],
 ] as const) {
-  test(`the operator's probe reports the etcdlike version ${release} for a member that runs ${build}`, async (t) => {
+  test(`the operator's probe reports ${release ?? "no version"} as the etcdlike version of a member that runs ${build}`, async (t) => {
     const program = /^[0-9a-f]{7}$/.test(build) ? { program: await releasedProgram(build) } : {};
     const member = await start({ kind: build === "etcd" ? "etcd" : "etcdlike", ...program });
     const members = new GrpcMembers();

@@ -72,6 +72,13 @@ const gate: readonly Omit<Suite, "tier">[] = [
     covers: everything,
   },
   {
+    name: "operator-scenarios",
+    checks: "The operator's long scenarios, with crashes and stale caches, in a simulated cluster.",
+    command: "node test/run.mjs operator/clusters/scenarios/",
+    minutes: 1,
+    covers: everything,
+  },
+  {
     name: "sim-slice",
     checks: "The first 600 seeds of the cluster simulator.",
     command: "node test/sim/choose.ts --seeds 600",

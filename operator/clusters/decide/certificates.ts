@@ -1,6 +1,6 @@
 // Decides which certificates to issue or renew, and when to rotate a CA. Secrets are created before the Pods that mount them. A
 // certificate is only overwritten when it is due, and an unusable Secret is reported and left unchanged. Tested by tables
-// (certificates.test.ts) and in the simulated cluster (../certificates.test.ts).
+// (certificates.test.ts) and in the simulated cluster (../scenarios/certificates.test.ts).
 
 import { annotations } from "../../api/group.ts";
 import type { PlaneStatus } from "../../api/tls-status.ts";

@@ -3,11 +3,11 @@
 import assert from "node:assert/strict";
 import { generateKeyPairSync, sign } from "node:crypto";
 import { test } from "node:test";
-import { isFull } from "../../node/lib/testing/mode.ts";
-import { readJwt } from "./jwt.ts";
-import { aborted, completed } from "./testing/migration-scenarios.ts";
-import { Run } from "./testing/run.ts";
-import { addressOfOld, OldCluster, peerUrlOfOld } from "./testing/source.ts";
+import { isFull } from "../../../node/lib/testing/mode.ts";
+import { readJwt } from "../jwt.ts";
+import { aborted, completed } from "../testing/migration-scenarios.ts";
+import { Run } from "../testing/run.ts";
+import { addressOfOld, OldCluster, peerUrlOfOld } from "../testing/source.ts";
 
 function begin(count = 3, spec: object = {}): readonly [Run, OldCluster] {
   const run = new Run({ spec });

@@ -2,10 +2,10 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { gzipSync } from "node:zlib";
-import { isFull } from "../../node/lib/testing/mode.ts";
-import { aborted, completed, deleteCluster } from "./testing/migration-scenarios.ts";
-import { Run } from "./testing/run.ts";
-import { addressOfOld, OldCluster } from "./testing/source.ts";
+import { isFull } from "../../../node/lib/testing/mode.ts";
+import { aborted, completed, deleteCluster } from "../testing/migration-scenarios.ts";
+import { Run } from "../testing/run.ts";
+import { addressOfOld, OldCluster } from "../testing/source.ts";
 
 function begin(spec: object = {}): readonly [Run, OldCluster] {
   const run = new Run({ spec });

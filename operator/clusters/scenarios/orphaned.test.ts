@@ -2,8 +2,8 @@
 // lost with the status, and the cluster must still converge.
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { isFull } from "../../node/lib/testing/mode.ts";
-import { Run } from "./testing/run.ts";
+import { isFull } from "../../../node/lib/testing/mode.ts";
+import { Run } from "../testing/run.ts";
 
 const stride = isFull ? 1 : 11;
 

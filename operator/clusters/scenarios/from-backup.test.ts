@@ -1,8 +1,8 @@
 // Tests objects that are recreated from a backup or from Git, with new UIDs and without status.
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { Run } from "./testing/run.ts";
-import { backUpAndDelete } from "./testing/velero.ts";
+import { Run } from "../testing/run.ts";
+import { backUpAndDelete } from "../testing/velero.ts";
 
 const beforeUsers = ["secrets", "services", "poddisruptionbudgets", "networkpolicies", "etcdlikeclusters"];
 

@@ -1,9 +1,9 @@
 // Tests changes to a running cluster with authentication: scaling out, rolling updates, another StorageClass, client TLS, fencing.
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import type { Member } from "../model/objects.ts";
-import { containerOf, variableOf } from "./testing/kubelet.ts";
-import { Run } from "./testing/run.ts";
+import type { Member } from "../../model/objects.ts";
+import { containerOf, variableOf } from "../testing/kubelet.ts";
+import { Run } from "../testing/run.ts";
 
 async function ready(spec: object = {}): Promise<Run> {
   const run = new Run({ spec: { auth: { enabled: true }, ...spec }, allowsPodTemplates: true });

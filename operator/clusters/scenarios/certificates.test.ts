@@ -2,11 +2,11 @@
 // another, or if a certificate in use has expired.
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { isFull } from "../../node/lib/testing/mode.ts";
-import type { Observation } from "../model/observation.ts";
-import { createPki } from "../pki/issuer.ts";
-import { actOnCertificates } from "./act-certificates.ts";
-import { Run } from "./testing/run.ts";
+import { isFull } from "../../../node/lib/testing/mode.ts";
+import type { Observation } from "../../model/observation.ts";
+import { createPki } from "../../pki/issuer.ts";
+import { actOnCertificates } from "../act-certificates.ts";
+import { Run } from "../testing/run.ts";
 
 const mutual = {
   peer: { mode: "Mutual", source: "Auto" },

@@ -1,8 +1,8 @@
 // No member is stopped for a replacement Pod that would be rejected, and such a Pod blocks no other work.
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { ApiError } from "../kube/client.ts";
-import { Run } from "./testing/run.ts";
+import { ApiError } from "../../kube/client.ts";
+import { Run } from "../testing/run.ts";
 
 const noClass = new ApiError({
   status: 403,

@@ -2,12 +2,12 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { isDeepStrictEqual } from "node:util";
-import { ApiError } from "../kube/client.ts";
-import { must } from "../lib/assert.ts";
-import type { Role, User } from "../model/objects.ts";
-import { crashPoints } from "./testing/crash-points.ts";
-import type { StoredObject } from "./testing/memory-api.ts";
-import { Run, type RunOptions } from "./testing/run.ts";
+import { ApiError } from "../../kube/client.ts";
+import { must } from "../../lib/assert.ts";
+import type { Role, User } from "../../model/objects.ts";
+import { crashPoints } from "../testing/crash-points.ts";
+import type { StoredObject } from "../testing/memory-api.ts";
+import { Run, type RunOptions } from "../testing/run.ts";
 
 const base64 = (text: string) => Buffer.from(text).toString("base64");
 const group = "/apis/etcdlike.io/v1alpha1/namespaces/default";

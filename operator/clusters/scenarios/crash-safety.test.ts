@@ -4,11 +4,11 @@
 
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { isFull } from "../../node/lib/testing/mode.ts";
-import type { Defrag, Member } from "../model/objects.ts";
-import { crashPoints } from "./testing/crash-points.ts";
-import { migrationScenarios } from "./testing/migration-scenarios.ts";
-import { Run, type RunOptions, snapshotFile } from "./testing/run.ts";
+import { isFull } from "../../../node/lib/testing/mode.ts";
+import type { Defrag, Member } from "../../model/objects.ts";
+import { crashPoints } from "../testing/crash-points.ts";
+import { migrationScenarios } from "../testing/migration-scenarios.ts";
+import { Run, type RunOptions, snapshotFile } from "../testing/run.ts";
 
 /** A run with repeated crashes has one at every fifth change. A restarted operator needs a few changes to make progress. */
 const crashInterval = 5;
