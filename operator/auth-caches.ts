@@ -7,9 +7,9 @@ import { type Clock, pause } from "./lib/clock.ts";
 import { describeError, type Logger } from "./lib/log.ts";
 import type { Reflector } from "./runtime/reflector.ts";
 
-/** The first poll interval is short, because CRDs and RBAC roles installed with the operator may appear late. */
-const firstPauseMs = 1_000;
-const longestPauseMs = 60_000;
+/** The initial poll interval. It is short because CRDs and RBAC roles installed with the operator may appear late. */
+const initialPollMs = 1_000;
+const maxPollMs = 60_000;
 
 export interface AuthCachesOptions<W extends Cache> {
   readonly client: KubeClient;
@@ -30,7 +30,7 @@ export class AuthCaches<W extends Cache> {
   readonly #options: AuthCachesOptions<W>;
   #watched: readonly W[] = [];
   #obstacle: string | undefined = "they have not been listed yet";
-  #isDecided = false;
+  #hasPolled = false;
 
   constructor(options: AuthCachesOptions<W>) {
     this.#options = options;
@@ -41,17 +41,17 @@ export class AuthCaches<W extends Cache> {
     return this.#watched;
   }
 
-  /** Why the caches cannot be trusted to list all users and roles; undefined if they can. */
+  /** The reason why the cached users and roles may be incomplete; undefined if the caches are complete. */
   get obstacle(): string | undefined {
-    return this.#obstacle ?? this.#unsynced;
+    return this.#obstacle ?? this.#unsyncedNames;
   }
 
-  /** Names the caches that have not synced yet. Kinds that cannot be listed do not count. */
+  /** The names of the caches that have not synced yet. Kinds that cannot be listed are not included. */
   get missing(): string | undefined {
-    return this.#isDecided ? this.#unsynced : "users and roles";
+    return this.#hasPolled ? this.#unsyncedNames : "users and roles";
   }
 
-  get #unsynced(): string | undefined {
+  get #unsyncedNames(): string | undefined {
     const names = this.#watched.filter(({ reflector }) => !reflector.hasSynced).map(({ name }) => name);
     return names.length === 0 ? undefined : names.join(", ");
   }
@@ -61,12 +61,12 @@ export class AuthCaches<W extends Cache> {
     const { clock, log } = this.#options;
     let stopped = new AbortController();
     let watching: Promise<unknown> = Promise.resolve();
-    let pauseMs = firstPauseMs;
+    let pollMs = initialPollMs;
     while (!signal.aborted) {
       const found = await this.#poll(signal);
-      if (found.hasResponded && !(this.#isDecided && found.obstacle === this.#obstacle)) {
+      if (found.hasResponded && !(this.#hasPolled && found.obstacle === this.#obstacle)) {
         const { obstacle } = found;
-        this.#isDecided = true;
+        this.#hasPolled = true;
         if (obstacle !== undefined) {
           this.#obstacle = obstacle;
           const effect = "clusters are still reconciled, but their users and roles are not changed";
@@ -87,8 +87,8 @@ export class AuthCaches<W extends Cache> {
           this.#obstacle = undefined;
         }
       }
-      await pause(clock, found.hasResponded ? pauseMs : firstPauseMs, signal);
-      if (found.hasResponded) pauseMs = Math.min(2 * pauseMs, longestPauseMs);
+      await pause(clock, found.hasResponded ? pollMs : initialPollMs, signal);
+      if (found.hasResponded) pollMs = Math.min(2 * pollMs, maxPollMs);
     }
     await watching;
   }
@@ -103,7 +103,7 @@ export class AuthCaches<W extends Cache> {
       for (const path of paths) await client.request({ method: "GET", path, query: { limit: "1" }, signal });
       return { hasResponded: true };
     } catch (error) {
-      // The API server may be unreachable, which the caches of the other kinds already report.
+      // Other errors may mean that the API server is unreachable, which the main reflectors already report.
       return isForbiddenOrMissing(error)
         ? { hasResponded: true, obstacle: describeError(error) }
         : { hasResponded: false };

@@ -19,7 +19,7 @@ for (const signal of ["SIGUSR1", "SIGUSR2", "SIGALRM", "SIGVTALRM", "SIGXCPU", "
 const shutdownMsMax = 20_000;
 
 const output = destination(1);
-const lines = pino(
+const logger = pino(
   {
     base: null,
     timestamp: () => `,"ts":"${new Date().toISOString()}"`,
@@ -29,9 +29,9 @@ const lines = pino(
   { write: (line) => output.write(`${plainLine(line.trimEnd())}\n`) },
 );
 const log: Logger = {
-  info: (message: string, fields?: LogFields) => lines.info(fields ?? {}, message),
-  warn: (message: string, fields?: LogFields) => lines.warn(fields ?? {}, message),
-  error: (message: string, fields?: LogFields) => lines.error(fields ?? {}, message),
+  info: (message: string, fields?: LogFields) => logger.info(fields ?? {}, message),
+  warn: (message: string, fields?: LogFields) => logger.warn(fields ?? {}, message),
+  error: (message: string, fields?: LogFields) => logger.error(fields ?? {}, message),
 };
 
 if (process.argv.includes("--help")) {

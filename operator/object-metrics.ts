@@ -44,7 +44,7 @@ export function snapshotMetricValues({ metadata, spec, status }: Snapshot): Snap
   };
 }
 
-/** The lag is computed here, so that it also grows while no archiver reports. */
+/** Returns an archive's metrics. The lag is computed from `nowMs`, so that it keeps growing while the archiver is down. */
 export function archiveMetricValues(
   { metadata, spec, status }: Cluster,
   nowMs: number,

@@ -50,8 +50,8 @@ import { type NamespaceCaches, Scope } from "./scope.ts";
 import type { OperatorSettings } from "./settings.ts";
 import { SnapshotController } from "./snapshots/controller.ts";
 
-/** A watch that is silent for this long, far beyond its watchdog's limit, means that the process is unhealthy. */
-const silenceMaxMs = 300_000;
+/** The liveness probe fails if a watch receives no data for this long, far beyond the reflector's own timeout. */
+const watchStallMs = 300_000;
 const responseAgeMaxMs = 60_000;
 const crdPollMs = 5_000;
 
@@ -118,12 +118,12 @@ export async function runOperator(
   });
   const cachesIn = (namespace: string | undefined): NamespaceCaches => {
     const cachesFor = (resources: readonly Resource[]) =>
-      resources.map((resource) => watchedOf({ client, queue, log, namespace, resource, snapshots }));
-    const ofSnapshots = snapshots.watched.filter((one) => one.namespace === namespace);
+      resources.map((resource) => createCache({ client, queue, log, namespace, resource, snapshots }));
+    const snapshotCaches = snapshots.watched.filter((one) => one.namespace === namespace);
     const paths = accountKinds.map((kind) => resourcePath(kind, { namespace }));
     return {
       namespace,
-      watched: [...cachesFor([kinds.cluster, ...ownedKinds, kinds.defrag]), ...ofSnapshots],
+      watched: [...cachesFor([kinds.cluster, ...ownedKinds, kinds.defrag]), ...snapshotCaches],
       accounts: new AuthCaches({ client, clock, log, paths, createCaches: () => cachesFor(accountKinds) }),
     };
   };
@@ -131,36 +131,36 @@ export async function runOperator(
     (settings.namespaces.length === 0 ? [undefined] : settings.namespaces).map(cachesIn),
   );
 
-  const ended = new AbortController();
-  const end = () => ended.abort();
+  const shutdown = new AbortController();
+  const end = () => shutdown.abort();
   signal.addEventListener("abort", end, { once: true });
   if (signal.aborted) end();
   const server = await startHttpServer({
     host: settings.listenHost,
     port: settings.listenPort,
     registry: metrics.registry,
-    // Liveness ignores silent watches while the API server is unreachable, because a restart would not help.
+    // Liveness ignores stalled watches while the API server is unreachable, because a restart would not help.
     live: [
       {
         name: "watches",
         problem: () =>
-          clock.nowMs() - respondedAtMs > responseAgeMaxMs ? undefined : silentWatch(scope.accessible),
+          clock.nowMs() - respondedAtMs > responseAgeMaxMs ? undefined : stalledWatchError(scope.accessible),
       },
     ],
     ready: [{ name: "copies", problem: () => scope.problem }],
   });
-  const reflecting = scope.run({ clock, log }, ended.signal);
+  const reflectorsDone = scope.run({ clock, log }, shutdown.signal);
   const members = new GrpcMembers();
   let outcome: "stopped" | "lost" = "stopped";
   try {
-    await waitForCrds(client, log, ended.signal);
-    if (await election.acquire(ended.signal)) {
+    await waitForCrds(client, log, shutdown.signal);
+    if (await election.acquire(shutdown.signal)) {
       log.info("leading", { identity, namespaces: settings.namespaces });
-      const keeping = election.keep(ended.signal).then((how) => {
+      const leaseRenewal = election.keep(shutdown.signal).then((how) => {
         outcome = how;
         end();
       });
-      while (!ended.signal.aborted && scope.problem !== undefined) await pause(clock, 50, ended.signal);
+      while (!shutdown.signal.aborted && scope.problem !== undefined) await pause(clock, 50, shutdown.signal);
       const fenced = fencedClient(client, election, clock);
       const recorder = new EventRecorder({
         client: fenced,
@@ -203,14 +203,14 @@ export async function runOperator(
           log.info("action", { namespace, cluster, member, kind, why, result });
         },
       };
-      const takingSnapshots = snapshots.run(
+      const snapshotsDone = snapshots.run(
         {
           client: fenced,
           settings: memberSettings,
           fetchPage,
           recordEvent: (resource, about, event) => void recorder.recordEvent(resource, about, event),
         },
-        ended.signal,
+        shutdown.signal,
       );
       await runController(
         {
@@ -226,18 +226,18 @@ export async function runOperator(
           reconcile: async (key) => {
             const [namespace = "", name = ""] = key.split("/");
             if (scope.isSynced(namespace)) return reconcile(ports, namespace, name);
-            // A binding Secret may name a namespace outside of the scope.
+            // A binding Secret can enqueue a cluster in an unwatched namespace. Such a key is not requeued.
             const isInScope = settings.namespaces.length === 0 || settings.namespaces.includes(namespace);
             return isInScope ? unsyncedRetryMs : undefined;
           },
         },
-        ended.signal,
+        shutdown.signal,
       );
-      await Promise.all([keeping, takingSnapshots]);
+      await Promise.all([leaseRenewal, snapshotsDone]);
     }
   } finally {
     end();
-    await reflecting;
+    await reflectorsDone;
     await election.release();
     members.close();
     await server.close();
@@ -245,7 +245,7 @@ export async function runOperator(
   return outcome;
 }
 
-function watchedOf(of: {
+function createCache(of: {
   readonly client: KubeClient;
   readonly queue: WorkQueue;
   readonly log: Logger;
@@ -284,8 +284,8 @@ function cachesOf(watched: readonly Watched[]) {
   return watched.map(({ resource, reflector }) => ({ resource, all: () => reflector.all() }));
 }
 
-function silentWatch(watched: readonly Watched[]): string | undefined {
-  const silent = watched.filter(({ reflector }) => reflector.hasSynced && reflector.silenceMs > silenceMaxMs);
+function stalledWatchError(watched: readonly Watched[]): string | undefined {
+  const silent = watched.filter(({ reflector }) => reflector.hasSynced && reflector.silenceMs > watchStallMs);
   return silent.length === 0
     ? undefined
     : `watches without recent data: ${silent.map(({ name }) => name).join(", ")}`;

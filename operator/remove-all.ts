@@ -14,15 +14,15 @@ export interface RemoveAllPorts {
   readonly namespaces: readonly string[];
 }
 
-interface Round {
+interface DeletionPhase {
   readonly declared: readonly Resource[];
   readonly owned: readonly Resource[];
-  /** If no object disappears for this long, no operator is assumed to be running. */
+  /** If no object disappears for this long, the operator is presumed down and its finalizers are removed. */
   readonly timeoutMs: number;
 }
 
-/** Snapshots are deleted with their schedules, while their clusters still exist. Members are garbage-collected with their cluster. */
-const rounds: readonly Round[] = [
+/** The deletion order. Backups go first, while their clusters exist. Members are garbage-collected with their cluster. */
+const phases: readonly DeletionPhase[] = [
   // A Job deletes each snapshot's file, and may have to pull its image first.
   { declared: [kinds.schedule, kinds.restore, kinds.defrag, kinds.snapshot], owned: [], timeoutMs: 180_000 },
   { declared: [kinds.cluster], owned: [kinds.member], timeoutMs: 60_000 },
@@ -35,38 +35,38 @@ const ownFinalizers: readonly string[] = [
   snapshotFinalizer,
 ];
 
-interface Found {
+interface Listed {
   readonly resource: Resource;
   readonly object: KubeObject;
 }
 
 /** Resolves when nothing is left, or when the signal is aborted. */
 export async function removeAll(ports: RemoveAllPorts, signal: AbortSignal): Promise<void> {
-  for (const { declared, owned, timeoutMs } of rounds) {
+  for (const { declared, owned, timeoutMs } of phases) {
     let count = Number.POSITIVE_INFINITY;
-    let movedAtMs = ports.clock.nowMs();
+    let progressAtMs = ports.clock.nowMs();
     while (!signal.aborted) {
       const found = await findAll(ports, [...declared, ...owned]);
       if (found.length === 0) break;
-      if (found.length < count) movedAtMs = ports.clock.nowMs();
+      if (found.length < count) progressAtMs = ports.clock.nowMs();
       count = found.length;
       for (const { resource, object } of found) {
-        const isLeft = object.metadata.deletionTimestamp === undefined;
-        if (isLeft && declared.includes(resource)) await remove(ports, resource, object);
+        const needsDelete = object.metadata.deletionTimestamp === undefined;
+        if (needsDelete && declared.includes(resource)) await remove(ports, resource, object);
       }
-      if (ports.clock.nowMs() - movedAtMs >= timeoutMs) {
-        for (const one of found) await release(ports, one);
+      if (ports.clock.nowMs() - progressAtMs >= timeoutMs) {
+        for (const one of found) await dropFinalizers(ports, one);
         // Owned objects are garbage-collected whenever their owners are finally deleted.
         const left = found.filter(({ resource }) => declared.includes(resource));
-        if (left.length > 0 && left.every(isHeldByOthers)) break;
+        if (left.length > 0 && left.every(hasOnlyForeignFinalizers)) break;
       }
       await pause(ports.clock, pollMs, signal);
     }
   }
 }
 
-/** Whether only other controllers' finalizers keep the object. Those controllers remove them without this operator. */
-function isHeldByOthers({ object: { metadata } }: Found): boolean {
+/** Whether the object's deletion is blocked only by other controllers' finalizers, which do not need this operator. */
+function hasOnlyForeignFinalizers({ object: { metadata } }: Listed): boolean {
   const { deletionTimestamp, finalizers = [] } = metadata;
   const isOurs = finalizers.some((one) => ownFinalizers.includes(one));
   return deletionTimestamp !== undefined && finalizers.length > 0 && !isOurs;
@@ -75,8 +75,8 @@ function isHeldByOthers({ object: { metadata } }: Found): boolean {
 async function findAll(
   { client, namespaces }: RemoveAllPorts,
   resources: readonly Resource[],
-): Promise<readonly Found[]> {
-  const found: Found[] = [];
+): Promise<readonly Listed[]> {
+  const found: Listed[] = [];
   for (const namespace of namespaces.length === 0 ? [undefined] : namespaces) {
     for (const resource of resources) {
       try {
@@ -104,7 +104,7 @@ async function remove(
   await ignoreGoneOrReplaced(() => client.request({ method: "DELETE", path, body: deleteOptionsOf(uid) }));
 }
 
-async function release({ client, log }: RemoveAllPorts, { resource, object }: Found): Promise<void> {
+async function dropFinalizers({ client, log }: RemoveAllPorts, { resource, object }: Listed): Promise<void> {
   const { namespace, name, uid, finalizers = [] } = object.metadata;
   const others = finalizers.filter((one) => !ownFinalizers.includes(one));
   if (others.length === finalizers.length) return;

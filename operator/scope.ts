@@ -5,7 +5,7 @@ import { type Clock, pause } from "./lib/clock.ts";
 import type { Logger } from "./lib/log.ts";
 import type { Watched } from "./runtime/watched.ts";
 
-const reportMs = 1_000;
+const accessCheckIntervalMs = 1_000;
 
 /** The caches of one namespace of --namespaces, or of all namespaces. */
 export interface NamespaceCaches {
@@ -42,21 +42,21 @@ export class Scope {
   get problem(): string | undefined {
     const accessible = this.#namespaceCaches.filter((caches) => rejectionOf(caches) === undefined);
     if (accessible.length === 0) return this.#namespaceCaches.map(rejectionOf).join("; ");
-    const unsynced = accessible.flatMap(unsyncedOf);
+    const unsynced = accessible.flatMap(unsyncedCaches);
     return unsynced.length === 0 ? undefined : `caches not synced yet: ${unsynced.join(", ")}`;
   }
 
   /** Whether the caches of this namespace are synced and current. */
   isSynced(namespace: string): boolean {
     const caches = this.#cachesIn(namespace);
-    return caches !== undefined && rejectionOf(caches) === undefined && unsyncedOf(caches).length === 0;
+    return caches !== undefined && rejectionOf(caches) === undefined && unsyncedCaches(caches).length === 0;
   }
 
   accountsObstacleOf(namespace: string): string | undefined {
     return this.#cachesIn(namespace)?.accounts.obstacle;
   }
 
-  /** Fills the caches until the signal is aborted, and logs when a namespace is lost or comes back. It does not reject. */
+  /** Runs the reflectors until the signal is aborted, and logs when access to a namespace changes. It does not reject. */
   async run(
     { clock, log }: { readonly clock: Clock; readonly log: Logger },
     signal: AbortSignal,
@@ -64,21 +64,21 @@ export class Scope {
     const running = this.#namespaceCaches
       .flatMap(({ watched, accounts }) => [...watched.map(({ reflector }) => reflector), accounts])
       .map((one) => one.run(signal));
-    const lost = new Set<NamespaceCaches>();
+    const inaccessible = new Set<NamespaceCaches>();
     while (!signal.aborted) {
       for (const caches of this.#namespaceCaches) {
         const { namespace } = caches;
         const error = rejectionOf(caches);
-        if (error === undefined && lost.delete(caches))
+        if (error === undefined && inaccessible.delete(caches))
           log.info("a namespace is accessible again", { namespace });
-        if (error === undefined || lost.has(caches)) continue;
-        lost.add(caches);
+        if (error === undefined || inaccessible.has(caches)) continue;
+        inaccessible.add(caches);
         log.error("a namespace is missing or forbidden, so its clusters are not managed", {
           namespace,
           error,
         });
       }
-      await pause(clock, reportMs, signal);
+      await pause(clock, accessCheckIntervalMs, signal);
     }
     await Promise.all(running);
   }
@@ -96,7 +96,7 @@ function rejectionOf({ watched }: NamespaceCaches): string | undefined {
   return watched.find(({ reflector }) => reflector.rejection !== undefined)?.reflector.rejection;
 }
 
-function unsyncedOf({ watched, accounts }: NamespaceCaches): readonly string[] {
+function unsyncedCaches({ watched, accounts }: NamespaceCaches): readonly string[] {
   const names = watched.filter(({ reflector }) => !reflector.hasSynced).map(({ name }) => name);
   return accounts.missing === undefined ? names : [...names, accounts.missing];
 }

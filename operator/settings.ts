@@ -62,7 +62,7 @@ export function settingsOf(
       workers: { type: "string", default: "4" },
     },
   });
-  const isIpv6 = chosen("ip-family", values["ip-family"], ["ipv4", "ipv6"]) === "ipv6";
+  const isIpv6 = parseChoice("ip-family", values["ip-family"], ["ipv4", "ipv6"]) === "ipv6";
   const address = values.listen ?? (isIpv6 ? "[::]:8080" : "0.0.0.0:8080");
   const listen = /^\[?(.+?)\]?:(\d{1,5})$/.exec(address);
   if (listen?.[1] === undefined || listen[2] === undefined || Number(listen[2]) > 65_535) {
@@ -81,14 +81,14 @@ export function settingsOf(
     isIpv6,
     snapshotServiceAccounts: listOf(values["snapshot-service-accounts"]),
     allowsPodTemplates: values["allow-pod-templates"],
-    leavesIdsToPlatform: chosen("pod-ids", values["pod-ids"], ["fixed", "platform"]) === "platform",
+    leavesIdsToPlatform: parseChoice("pod-ids", values["pod-ids"], ["fixed", "platform"]) === "platform",
     listenHost: listen[1],
     listenPort: Number(listen[2]),
     workers,
   };
 }
 
-function chosen(flag: string, value: string, from: readonly string[]): string {
+function parseChoice(flag: string, value: string, from: readonly string[]): string {
   if (from.includes(value)) return value;
   throw new Error(`--${flag} must be ${from.join(" or ")}, got ${JSON.stringify(value)}`);
 }

@@ -10,7 +10,7 @@ const clusterRef = object(
   { description: "The EtcdLikeCluster that this object belongs to. It must be in the same namespace." },
 );
 
-const storedName = (description: string) => optional(string({ description, minLength: 1, maxLength: 253 }));
+const accountName = (description: string) => optional(string({ description, minLength: 1, maxLength: 253 }));
 const adopt = (what: string) =>
   boolean({
     description:
@@ -59,7 +59,7 @@ export type DeclaredPermission = Infer<typeof permission>;
 export const roleSpec = object(
   {
     clusterRef,
-    name: storedName("Name of the role in the cluster. Defaults to metadata.name."),
+    name: accountName("Name of the role in the cluster. Defaults to metadata.name."),
     permissions: list(permission, {
       description:
         "Permissions that the role grants. The operator revokes any permission of the role that is not " +
@@ -77,7 +77,7 @@ export type RoleSpec = Infer<typeof roleSpec>;
 export const userSpec = object(
   {
     clusterRef,
-    name: storedName("User name that clients authenticate with. Defaults to metadata.name."),
+    name: accountName("User name that clients authenticate with. Defaults to metadata.name."),
     roles: list(string({ description: "Name of a role.", minLength: 1, maxLength: 253 }), {
       description:
         "Roles granted to the user. Each must be declared by an EtcdLikeRole of the same cluster. The " +
@@ -126,7 +126,7 @@ const observedGeneration = optional(
   }),
 );
 
-/** These fields mark the user or role as managed by the operator, even if the cluster's status loses its record. */
+/** Status fields that mark a user or role as operator-managed, even if the cluster's status.accounts is lost. */
 const ownership = {
   clusterId: optional(
     string({ description: "ID of the cluster that holds this user or role, in hexadecimal.", maxLength: 16 }),

@@ -13,13 +13,13 @@ import {
 } from "./schema.ts";
 
 const name = (description: string) => string({ description, minLength: 1, maxLength: 253 });
-const oneIdentity: readonly Rule[] = [
+const s3CredentialRules: readonly Rule[] = [
   {
     rule: "has(self.credentialsSecretRef) != has(self.serviceAccountName)",
     message: "exactly one of credentialsSecretRef and serviceAccountName must be set",
   },
 ];
-const exactlyOne: readonly Rule[] = [
+const oneBackendRules: readonly Rule[] = [
   { rule: "has(self.s3) != has(self.pvc)", message: "exactly one of s3 and pvc must be set" },
 ];
 
@@ -117,14 +117,14 @@ const subPath = (description: string) =>
     pattern: "^[A-Za-z0-9_-][A-Za-z0-9._-]*(/[A-Za-z0-9_-][A-Za-z0-9._-]*)*$",
   });
 
-const folder = {
+const directoryFields = {
   s3: optional(
     object(
       {
         ...s3Server,
         prefix: optional(subPath("Prefix of the object keys in the bucket, such as backups/etcd.")),
       },
-      { description: "A bucket in S3-compatible object storage.", rules: oneIdentity },
+      { description: "A bucket in S3-compatible object storage.", rules: s3CredentialRules },
     ),
   ),
   pvc: optional(
@@ -139,9 +139,9 @@ const folder = {
 };
 
 /** A destination for snapshots. Each snapshot gets a unique name in it. */
-export const destination = object(folder, {
+export const destination = object(directoryFields, {
   description: "Where the files are stored. Set exactly one of s3 and pvc.",
-  rules: exactlyOne,
+  rules: oneBackendRules,
 });
 
 export type Destination = Infer<typeof destination>;
@@ -185,8 +185,8 @@ export const packing = {
   ),
 };
 
-const packed = object(packing, { description: "Compression and encryption." });
-export type Packing = Infer<typeof packed>;
+const packingSchema = object(packing, { description: "Compression and encryption." });
+export type Packing = Infer<typeof packingSchema>;
 export type SecretRef = { readonly name: string };
 
 const clusterName = (description: string) =>
@@ -213,7 +213,7 @@ const target = {
 
 const archiveSource = object(
   {
-    ...folder,
+    ...directoryFields,
     cluster: optional(
       clusterName(
         "The cluster that was archived, as NAME or NAMESPACE/NAME. Defaults to the cluster that is being restored.",
@@ -224,11 +224,11 @@ const archiveSource = object(
     description:
       "Restores from a continuous archive. Set s3 or pvc as in spec.backup.continuous.destination of " +
       "the archived cluster. Without toTime and toRevision, the latest state is restored.",
-    rules: exactlyOne,
+    rules: oneBackendRules,
   },
 );
 
-/** The fields of a restore for archives and for encrypted files. */
+/** The spec fields that select a point in a continuous archive, and the key for an encrypted backup. */
 export const pointInTime = {
   archive: optional(archiveSource),
   ...target,
@@ -241,10 +241,10 @@ export const pointInTime = {
   ),
 };
 
-const declaredPoint = object(pointInTime, { description: "A point in an archive." });
-export type PointInTime = Infer<typeof declaredPoint>;
+const pointInTimeSchema = object(pointInTime, { description: "A point in an archive." });
+export type PointInTime = Infer<typeof pointInTimeSchema>;
 
-export const oneTarget: Rule = {
+export const oneTargetRule: Rule = {
   rule: "!has(self.toTime) || !has(self.toRevision)",
   message: "toTime and toRevision exclude each other",
 };
@@ -255,7 +255,7 @@ export const archivePosition = string({
   pattern: "^[0-9]+:[0-9]+$",
 });
 
-const choice = {
+const snapshotFilter = {
   cluster: optional(
     clusterName(
       "The cluster that the snapshots were taken from, as NAME or NAMESPACE/NAME. Defaults to the " +
@@ -265,14 +265,14 @@ const choice = {
   before: optional(dateTime("If set, only snapshots taken before this time (RFC 3339) are considered.")),
 };
 
-/** The newest verified snapshot in a destination. The agent finds it by reading the manifests there. */
+/** Selects the newest verified snapshot in a destination, according to the manifest stored with each snapshot. */
 export const latestSource = object(
-  { ...folder, ...choice },
+  { ...directoryFields, ...snapshotFilter },
   {
     description:
       "Restores the newest verified snapshot in a destination. Set s3 or pvc as in the schedule that " +
       "took the snapshots. Requires a cluster with spec.version 0.2.0 or newer.",
-    rules: exactlyOne,
+    rules: oneBackendRules,
   },
 );
 
@@ -291,7 +291,7 @@ export const artifactSource = object(
             maxLength: 1024,
           }),
         },
-        { description: "A snapshot file in S3-compatible object storage.", rules: oneIdentity },
+        { description: "A snapshot file in S3-compatible object storage.", rules: s3CredentialRules },
       ),
     ),
     pvc: optional(
@@ -315,7 +315,7 @@ export const artifactSource = object(
   },
   {
     description: "Restores a snapshot file written by etcdlike or etcd. Set exactly one of s3 and pvc.",
-    rules: exactlyOne,
+    rules: oneBackendRules,
   },
 );
 
@@ -341,7 +341,7 @@ export const restoreOrigin = object(
   {
     source: optional(artifactSource),
     latest: optional(
-      object(choice, {
+      object(snapshotFilter, {
         description: "If set, source is a directory, and the newest verified snapshot in it is restored.",
       }),
     ),

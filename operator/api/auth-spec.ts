@@ -7,7 +7,7 @@ export const secretRef = (description: string) =>
     { description },
   );
 
-/** Only keys that start with "etcd" are allowed, so that creating a cluster gives no access to unrelated passwords. */
+/** References a password Secret. `passwordKey` must start with "etcd", so that it cannot expose unrelated passwords. */
 export const credentialsRef = (description: string) =>
   object(
     {

@@ -49,7 +49,7 @@ const revision = (description: string) => integer({ description, minimum: 0, for
 const message = (description: string) => string({ description, maxLength: 1024 });
 
 const clusterId = (description: string) => string({ description, maxLength: 16, pattern: "^[0-9a-f]+$" });
-const moment = (description: string) =>
+const recoveryPoint = (description: string) =>
   object({ time: dateTime("Its time."), revision: revision("Its revision.") }, { description });
 
 export const rangesMax = 32;
@@ -60,8 +60,8 @@ const range = object(
     timeline: revision("The timeline that the range belongs to."),
     clusterId: clusterId("ID of the cluster that was archived, in hexadecimal."),
     parentTimeline: optional(revision("The timeline that this one was restored from.")),
-    first: moment("The earliest state that can be restored."),
-    last: moment("The latest state that can be restored."),
+    first: recoveryPoint("The earliest state that can be restored."),
+    last: recoveryPoint("The latest state that can be restored."),
   },
   { description: "A part of a timeline without gaps." },
 );

@@ -1,6 +1,6 @@
 // spec.bootstrap of EtcdLikeCluster: the source of a new cluster's initial data.
 
-import { artifactSource, bumpRevision, latestSource, oneTarget, pointInTime } from "./artifact.ts";
+import { artifactSource, bumpRevision, latestSource, oneTargetRule, pointInTime } from "./artifact.ts";
 import { migrationSpec } from "./migration-spec.ts";
 import { object, optional, string } from "./schema.ts";
 import { snapshotRef } from "./snapshot.ts";
@@ -48,7 +48,7 @@ export const bootstrapSpec = object(
               rule: "has(self.archive) || !(has(self.toTime) || has(self.toRevision) || has(self.timeline))",
               message: "toTime, toRevision and timeline need archive",
             },
-            oneTarget,
+            oneTargetRule,
           ],
         },
       ),

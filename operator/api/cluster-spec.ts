@@ -20,7 +20,7 @@ import {
 } from "./schema.ts";
 import { servicesSpec } from "./services-spec.ts";
 import { templateSpec } from "./template-spec.ts";
-import { smallText, stringMap } from "./text-fields.ts";
+import { shortString, stringMap } from "./text-fields.ts";
 import { tlsSpec } from "./tls-spec.ts";
 
 /** The default spec.version. The API server stores it in the object, so upgrading the operator does not change it. */
@@ -54,7 +54,7 @@ const image = object(
       default: "IfNotPresent",
     }),
     pullSecrets: optional(
-      list(smallText("Name of a Secret."), {
+      list(shortString("Name of a Secret."), {
         description: "Names of image pull Secrets in the same namespace.",
         maxItems: 8,
       }),
@@ -72,7 +72,7 @@ const storage = object(
       default: "8Gi",
     }),
     storageClassName: optional(
-      smallText(
+      shortString(
         "StorageClass of the PVCs. If unset, the default StorageClass is used. Changing it to another " +
           "class replaces the members one at a time.",
       ),
@@ -353,12 +353,12 @@ export const clusterSpec = object(
       }),
     ),
     restartedAt: optional(
-      smallText(
+      shortString(
         "Set this to a new value, usually the current time, to trigger a rolling restart of the members.",
       ),
     ),
     fencedMembers: optional(
-      list(smallText("Name of a member."), {
+      list(shortString("Name of a member."), {
         description:
           "Names of members to fence. A fenced member is stopped and keeps its PVC. It still counts as a " +
           "voter and is not replaced. The operator only fences as many members as the quorum can " +

@@ -10,14 +10,14 @@ import { certificatesStatus } from "./tls-status.ts";
 /** The maximum number of managed users, and of managed roles, per cluster. */
 export const accountsMax = 1_000;
 
-/** The maximum number of restores in status.restored. */
+/** The maximum number of completed restores that status.restored lists. */
 export const restoredMax = 1_000;
 
 export const operationReasonMax = 256;
 
 const name = (description: string) => string({ description, maxLength: 253 });
 const count = (description: string) => integer({ description, minimum: 0 });
-const large = (description: string) => integer({ description, minimum: 0, format: "int64" });
+const int64 = (description: string) => integer({ description, minimum: 0, format: "int64" });
 /** IDs are strings, because 64-bit integers lose digits as JSON numbers. */
 const id = (description: string) => string({ description, maxLength: 16, pattern: "^[0-9a-f]*$" });
 
@@ -40,21 +40,21 @@ const memberStatus = object(
     since: dateTime("Time when the member last changed between healthy and unhealthy."),
     version: optional(name("The etcd version that the member is compatible with.")),
     release: optional(name("The etcdlike release that the member runs, or ran last.")),
-    dbSizeBytes: optional(large("Size of the member's database, in bytes.")),
-    dbInUseBytes: optional(large("Part of the member's database that is in use, in bytes.")),
+    dbSizeBytes: optional(int64("Size of the member's database, in bytes.")),
+    dbInUseBytes: optional(int64("Part of the member's database that is in use, in bytes.")),
     raftIndex: optional(
-      large(
+      int64(
         "Raft commit index of the member. It is approximate while the cluster has quorum, and exact otherwise.",
       ),
     ),
     revision: optional(
-      large("A revision that the member has reached. It is only updated after large changes."),
+      int64("A revision that the member has reached. It is only updated after large changes."),
     ),
     lastLogTerm: optional(
-      large("Term of the last entry in the member's Raft log. Reported while the cluster has no quorum."),
+      int64("Term of the last entry in the member's Raft log. Reported while the cluster has no quorum."),
     ),
     lastLogIndex: optional(
-      large("Index of the last entry in the member's Raft log. Reported while the cluster has no quorum."),
+      int64("Index of the last entry in the member's Raft log. Reported while the cluster has no quorum."),
     ),
     seenAt: optional(dateTime("Time when the member reported its database sizes and Raft index.")),
     alarms: optional(
@@ -129,7 +129,7 @@ const aliasStatus = object(
 
 export type AliasStatus = Infer<typeof aliasStatus>;
 
-/** The operator only changes or deletes the users and roles that are listed here. */
+/** The schema of status.accounts: the only users and roles that the operator may change or delete. */
 const accountsRecord = object(
   {
     clusterId: id("ID of the cluster that holds these users and roles, in hexadecimal."),
@@ -169,7 +169,7 @@ export type AccountsRecord = Infer<typeof accountsRecord>;
 
 export const clusterStatus = object(
   {
-    observedGeneration: optional(large("The metadata.generation that this status is based on.")),
+    observedGeneration: optional(int64("The metadata.generation that this status is based on.")),
     replicas: optional(count("Current number of members.")),
     readyReplicas: optional(count("Number of healthy members.")),
     updatedReplicas: optional(count("Number of members whose Pod matches the current spec.")),
@@ -199,7 +199,7 @@ export const clusterStatus = object(
       ),
     ),
     quotaBackendBytes: optional(
-      large(
+      int64(
         "Storage quota of each member, in bytes, derived from the volume size. It applies if " +
           "spec.options.quotaBackendBytes is unset.",
       ),
@@ -243,7 +243,7 @@ export const clusterStatus = object(
       ),
     ),
     lastProbeTime: optional(dateTime("Time when the operator last probed the members.")),
-    incarnations: optional(large("Number of member names that the operator has assigned so far.")),
+    incarnations: optional(int64("Number of member names that the operator has assigned so far.")),
     members: optional(
       list(memberStatus, { description: "Status of each member.", maxItems: 20, keys: ["name"] }),
     ),
@@ -294,7 +294,7 @@ export const clusterStatus = object(
       }),
     ),
     revisionCeiling: optional(
-      large(
+      int64(
         "A revision above all that the cluster is known to have had, on any timeline. It never decreases, " +
           "and an in-place restore counts its bumpRevision from it.",
       ),
@@ -311,7 +311,7 @@ export const clusterStatus = object(
           name: name("Name of the EtcdLikeSnapshot."),
           takenAt: dateTime("Time when the snapshot was started."),
           uri: string({ description: "URI of the snapshot file.", maxLength: 2048 }),
-          revision: large("Revision of the snapshot."),
+          revision: int64("Revision of the snapshot."),
         },
         { description: "The newest verified snapshot of this cluster." },
       ),
@@ -327,7 +327,7 @@ export const clusterStatus = object(
     compaction: optional(
       object(
         {
-          revision: large("The compacted revision, or 0 if the history has never been compacted."),
+          revision: int64("The compacted revision, or 0 if the history has never been compacted."),
           since: dateTime("Time when the operator first observed this compacted revision."),
         },
         {

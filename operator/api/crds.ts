@@ -41,8 +41,8 @@ interface CrdSource {
 const age: Column = { name: "Age", type: "date", jsonPath: ".metadata.creationTimestamp" };
 const condition = (type: string) => `.status.conditions[?(@.type=="${type}")].status`;
 
-const isUnformed = "(has(oldSelf.status) && !has(oldSelf.status.clusterId))";
-/** Enabling client TLS can be undone until the first member has been updated to serve it. */
+const hasNoClusterId = "(has(oldSelf.status) && !has(oldSelf.status.clusterId))";
+/** A CEL expression: no member serves client TLS yet, so enabling TLS can still be undone. */
 const hasNoClientTls =
   "(oldSelf.spec.tls.client.mode == 'None' || (has(oldSelf.status) && has(oldSelf.status.plaintextMembers) && " +
   "size(oldSelf.status.plaintextMembers) == oldSelf.status.replicas))";
@@ -60,7 +60,7 @@ const isUnchanged = (field: string) => {
   return `has(${now}) == has(${before}) && (!has(${now}) || ${now} == ${before})`;
 };
 
-/** The limit leaves space for the suffix in the name of the user's password Secret. */
+/** The maximum length of an EtcdLikeUser's name. It leaves space for the suffix of its password Secret's name. */
 const userNameMax = 200;
 
 const accountColumns: readonly Column[] = [
@@ -122,13 +122,13 @@ const crds: readonly CrdSource[] = [
       },
       // Before the cluster is formed, the volumes hold no data, so any version can be corrected.
       {
-        rule: `${isUnformed} || ${partOf("self.spec.version", 0)} == ${partOf("oldSelf.spec.version", 0)}`,
+        rule: `${hasNoClusterId} || ${partOf("self.spec.version", 0)} == ${partOf("oldSelf.spec.version", 0)}`,
         message: "the major version cannot change",
         fieldPath: ".spec.version",
       },
       {
         rule:
-          `${isUnformed} || ${isNextMinor("oldSelf.spec.version")} || ` +
+          `${hasNoClusterId} || ${isNextMinor("oldSelf.spec.version")} || ` +
           // An upgrade that did not reach all members can be rolled back.
           `(has(oldSelf.status) && has(oldSelf.status.settledVersion) && ${isNextMinor("oldSelf.status.settledVersion")})`,
         message: "the minor version can only increase by one at a time, and cannot decrease",
@@ -148,7 +148,7 @@ const crds: readonly CrdSource[] = [
       {
         rule:
           "string(self.spec.storage.size) == string(oldSelf.spec.storage.size) || " +
-          `${isUnformed} || ` +
+          `${hasNoClusterId} || ` +
           "!quantity(string(self.spec.storage.size)).isLessThan(quantity(" +
           "has(oldSelf.status) && has(oldSelf.status.storageSize) ? oldSelf.status.storageSize : string(oldSelf.spec.storage.size)))",
         message: "spec.storage.size cannot be decreased",

@@ -16,7 +16,7 @@ import {
 
 const name = (description: string) => string({ description, maxLength: 253 });
 const bytes = (description: string) => integer({ description, minimum: 0, format: "int64" });
-const space = (description: string, fallback?: string) =>
+const sizeField = (description: string, fallback?: string) =>
   quantity({
     description,
     ...(fallback === undefined ? {} : { default: fallback }),
@@ -31,7 +31,7 @@ const space = (description: string, fallback?: string) =>
 /** The thresholds that select members for defragmentation. EtcdLikeDefrag and spec.maintenance.defrag share them. */
 export const thresholds = {
   freeSpaceAbove: optional(
-    space(
+    sizeField(
       "Selects members whose database has at least this much free space (its size minus the size in " +
         "use), such as 200Mi.",
     ),
@@ -44,7 +44,7 @@ export const thresholds = {
       pattern: "^([1-9][0-9]?|100)%$",
     }),
   ),
-  minReclaim: space(
+  minReclaim: sizeField(
     "Skips members where less than this much space would be reclaimed, even if freeSpaceAbove or " +
       "quotaUsageAbove selects them. Defaults to 32Mi.",
     "32Mi",

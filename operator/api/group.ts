@@ -4,20 +4,20 @@ export const group = "etcdlike.io";
 export const version = "v1alpha1";
 export const apiVersion = `${group}/${version}`;
 
-/** Increment this with every schema change. */
+/** The revision of the CRD schemas. Increment it with every schema change. */
 export const schemaRevision = 19;
 /**
- * The revision of the first release. The operator does not act while older CRDs are installed, because they would prune fields
- * that it depends on, such as status.operation. It can work without the fields of later revisions.
+ * The oldest supported CRD schema revision, that of the first release. The operator does not act on older CRDs, which
+ * would prune required fields such as status.operation. Fields added by later revisions are optional.
  */
 export const schemaRevisionMin = 4;
-/** From this revision on, the CRDs keep status.accounts. Without that field, the operator changes no user or role. */
+/** The first CRD schema revision with status.accounts. Without that field, the operator changes no user or role. */
 export const accountsRevision = 7;
-/** Older CRDs allow only 16 conditions, and would reject a status that also has ArchiveReady. */
+/** The first CRD schema revision that fits the ArchiveReady condition. Older CRDs allow only 16 conditions. */
 export const archiveConditionRevision = 18;
-/** From this revision on the CRDs accept LoginRefused as the health of a member. */
+/** The first CRD schema revision that accepts LoginRefused as a member's health. */
 export const loginHealthRevision = 18;
-/** From this revision on the CRDs keep status.secretCopies and status.aliases, and accept the checks UpgradeHook and Hashes. */
+/** The first CRD schema revision with status.secretCopies, status.aliases and the UpgradeHook and Hashes checks. */
 export const takeoverRevision = 19;
 export const schemaRevisionAnnotation = `${group}/schema-revision`;
 
@@ -51,9 +51,9 @@ export const labels = {
   quarantined: `${group}/quarantined`,
   /** On Pods: `false` if the chart's PodMonitor should ignore them. */
   scrape: `${group}/scrape`,
-  /** On agent Pods and their controllers: the snapshot or restore that they work for, or CLUSTER.archive. */
+  /** On backup Jobs, Deployments and their Pods: the name of their snapshot or restore, or CLUSTER.archive. */
   snapshot: `${group}/snapshot`,
-  /** On the Pods of an archive and their controllers: `archive` or `rehearse`. The Jobs of 0.2.0 lack it. */
+  /** On an archive's workloads and Pods: `archive` or `rehearse`. Jobs created by operator 0.2.0 lack this label. */
   task: `${group}/task`,
   /** On snapshots: the schedule that created them. */
   schedule: `${group}/schedule`,
@@ -61,7 +61,7 @@ export const labels = {
 
 export const annotations = {
   templateHash: `${group}/template-hash`,
-  /** On Pods: the container reads this at every start. It is `new` only until the cluster is formed. */
+  /** On Pods: --initial-cluster-state, read at every container start. It is `new` only until the cluster is formed. */
   initialClusterState: `${group}/initial-cluster-state`,
   initialCluster: `${group}/initial-cluster`,
   clusterId: `${group}/cluster-id`,
@@ -72,7 +72,7 @@ export const annotations = {
   requestedBytes: `${group}/requested-bytes`,
   /** On PVCs: the size, time and message of a rejected expansion, as JSON. */
   resizeRejection: `${group}/resize-refusal`,
-  /** On PVCs: the part of the cluster's status that must survive a backup of the objects, as JSON. */
+  /** On PVCs: a JSON copy of the cluster status fields that must survive a Kubernetes backup and restore. */
   record: `${group}/record`,
   /** On snapshots and restores: JSON that distinguishes an object recreated from a backup from a new one. */
   origin: `${group}/origin`,
@@ -82,7 +82,7 @@ export const annotations = {
   deliveredFrom: `${group}/delivered-from`,
   /** On Services: marks a Service of spec.services.aliases. */
   alias: `${group}/alias`,
-  /** On the source StatefulSet of a migration, set by users: `disabled` confirms that its chart's pre-upgrade hook does not run. */
+  /** On a migration's source StatefulSet, set by users: `disabled` confirms that the Helm pre-upgrade hook is off. */
   preUpgradeHook: `${group}/pre-upgrade-hook`,
   /** On clusters, set by users: `true` lets a deletion proceed during a migration. */
   forceDelete: `${group}/force-delete`,
@@ -118,10 +118,10 @@ export function clusterLabels(cluster: string): Readonly<Record<string, string>>
 /** On members: the operator removes the member from the cluster before its object is deleted. */
 export const memberFinalizer = `${group}/member`;
 
-/** On clusters with a continuous archive: the archiver stores the last write before it is deleted with the cluster. */
+/** On clusters with a continuous archive: delays the deletion until the archiver has stored the last write. */
 export const archiveFinalizer = `${group}/archive`;
 
-/** On clusters in a migration: the new members leave the source before they are deleted with the cluster. */
+/** On clusters in a migration: delays the deletion until the new members have left the source etcd cluster. */
 export const migrationFinalizer = `${group}/migration`;
 
 /** On snapshots with deletionPolicy Delete: the operator deletes the stored file before the object is deleted. */

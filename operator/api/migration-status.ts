@@ -1,7 +1,7 @@
-// status.migration of EtcdLikeCluster: the record of spec.bootstrap.migrateFrom.
+// status.migration of EtcdLikeCluster: the progress of the migration that spec.bootstrap.migrateFrom requests.
 import { boolean, dateTime, type Infer, integer, list, object, oneOf, optional, string } from "./schema.ts";
 
-/** A source with more members fails the checks. */
+/** The maximum number of members in the source etcd cluster. A larger cluster fails the pre-migration checks. */
 export const sourceMembersMax = 9;
 export const sourceUrlMax = 300;
 

@@ -5,14 +5,14 @@ import {
   artifactSource,
   bumpRevision,
   latestSource,
-  oneTarget,
+  oneTargetRule,
   pointInTime,
 } from "./artifact.ts";
 import { conditions } from "./conditions.ts";
 import { dateTime, type Infer, integer, list, object, oneOf, optional, string } from "./schema.ts";
 import { clusterRef, deadline, snapshotRef } from "./snapshot.ts";
 
-/** The length is limited because the name of the restore's Job is derived from it. */
+/** The maximum length of an EtcdLikeRestore's name, from which the name of its Job is derived. */
 export const restoreNameMax = 52;
 
 export const restoreSpec = object(
@@ -85,7 +85,7 @@ export const restoreSpec = object(
         message:
           "exactly one of snapshotRef, source, latest and survivor must be set, or else archive, toTime or toRevision",
       },
-      oneTarget,
+      oneTargetRule,
     ],
   },
 );

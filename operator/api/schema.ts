@@ -11,11 +11,11 @@ export interface Rule {
 export type Json = null | boolean | number | string | readonly Json[] | { readonly [key: string]: Json };
 
 /** A phantom property that carries the type. It exists only at compile time. */
-declare const carried: unique symbol;
+declare const phantomType: unique symbol;
 
 export interface Schema<T> {
   readonly json: { readonly [key: string]: Json };
-  readonly [carried]?: T;
+  readonly [phantomType]?: T;
 }
 
 /** A field that may be absent even after defaulting. */
@@ -37,13 +37,13 @@ export type InferFields<F extends Fields> = Flat<
   }
 >;
 
-interface Common<T> {
+interface CommonOptions<T> {
   readonly description: string;
   readonly default?: T;
   readonly rules?: readonly Rule[];
 }
 
-function common(options: Common<unknown>): { [key: string]: Json } {
+function common(options: CommonOptions<unknown>): { [key: string]: Json } {
   return {
     description: options.description,
     ...(options.default === undefined ? {} : { default: options.default as Json }),
@@ -58,7 +58,7 @@ export function optional<T>(schema: Schema<T>): OptionalField<T> {
 }
 
 export function string(
-  options: Common<string> & {
+  options: CommonOptions<string> & {
     readonly pattern?: string;
     readonly minLength?: number;
     readonly maxLength: number;
@@ -83,13 +83,13 @@ export function dateTime(description: string): Schema<string> {
 
 export function oneOf<const V extends readonly string[]>(
   values: V,
-  options: Common<V[number]>,
+  options: CommonOptions<V[number]>,
 ): Schema<V[number]> {
   return { json: { type: "string", enum: values, ...common(options) } };
 }
 
 export function integer(
-  options: Common<number> & {
+  options: CommonOptions<number> & {
     readonly minimum: number;
     readonly maximum?: number;
     readonly format?: "int64";
@@ -107,12 +107,12 @@ export function integer(
   };
 }
 
-export function boolean(options: Common<boolean>): Schema<boolean> {
+export function boolean(options: CommonOptions<boolean>): Schema<boolean> {
   return { json: { type: "boolean", ...common(options) } };
 }
 
 /** A resource quantity such as 8Gi. Kubernetes accepts a number or a string. */
-export function quantity(options: Common<string>): Schema<string | number> {
+export function quantity(options: CommonOptions<string>): Schema<string | number> {
   return {
     json: {
       "x-kubernetes-int-or-string": true,
@@ -126,7 +126,7 @@ export function quantity(options: Common<string>): Schema<string | number> {
 
 export function object<F extends Fields>(
   fields: F,
-  options: Common<Readonly<Record<string, Json>>>,
+  options: CommonOptions<Readonly<Record<string, Json>>>,
 ): Schema<InferFields<F>> {
   const properties: { [key: string]: Json } = {};
   const required: string[] = [];
@@ -148,7 +148,7 @@ export function object<F extends Fields>(
 
 export function map<T>(
   value: Schema<T>,
-  options: Common<Readonly<Record<string, T>>> & { readonly maxProperties: number },
+  options: CommonOptions<Readonly<Record<string, T>>> & { readonly maxProperties: number },
 ): Schema<Readonly<Record<string, T>>> {
   return {
     json: {
@@ -162,7 +162,7 @@ export function map<T>(
 
 export function list<T>(
   item: Schema<T>,
-  options: Common<readonly T[]> & { readonly maxItems: number; readonly keys?: readonly string[] },
+  options: CommonOptions<readonly T[]> & { readonly maxItems: number; readonly keys?: readonly string[] },
 ): Schema<readonly T[]> {
   return {
     json: {

@@ -1,6 +1,6 @@
 // spec.services of EtcdLikeCluster: the Services through which clients reach the members.
 import { type Infer, integer, list, object, oneOf, optional } from "./schema.ts";
-import { dnsLabel, smallText, stringMap } from "./text-fields.ts";
+import { dnsLabel, shortString, stringMap } from "./text-fields.ts";
 
 const ordinals = object(
   {
@@ -69,7 +69,7 @@ export const servicesSpec = object(
           }),
         ),
         loadBalancerClass: optional(
-          smallText(
+          shortString(
             "Load balancer implementation for a client Service of type LoadBalancer " +
               "(spec.loadBalancerClass of a Service).",
           ),

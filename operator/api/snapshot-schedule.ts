@@ -4,7 +4,7 @@ import { conditions } from "./conditions.ts";
 import { boolean, dateTime, type Infer, integer, list, object, oneOf, optional, string } from "./schema.ts";
 import { clusterRef, deadline, deletionPolicy } from "./snapshot.ts";
 
-/** The length is limited because snapshots are named NAME-TIMESTAMP after their schedule. */
+/** The maximum length of a schedule's name. Its snapshots are named NAME-TIMESTAMP, which must also fit. */
 export const scheduleNameMax = 41;
 
 const template = object(

@@ -3,9 +3,9 @@ import { destination, packing } from "./artifact.ts";
 import { conditions } from "./conditions.ts";
 import { dateTime, type Infer, integer, object, oneOf, optional, string } from "./schema.ts";
 
-const large = (description: string) => integer({ description, minimum: 0, format: "int64" });
+const int64 = (description: string) => integer({ description, minimum: 0, format: "int64" });
 
-/** The limit leaves space for the suffixes of Job and Pod names. */
+/** The maximum length of an EtcdLikeSnapshot's name. It leaves space for the suffixes of Job and Pod names. */
 export const snapshotNameMax = 52;
 
 export const clusterRef = object(
@@ -78,15 +78,15 @@ export const snapshotStatus = object(
       object(
         {
           uri: string({ description: "URI of the snapshot file.", maxLength: 2048 }),
-          sizeBytes: large("Size of the snapshot file, in bytes."),
+          sizeBytes: int64("Size of the snapshot file, in bytes."),
           sha256: string({ description: "SHA-256 of the file, in hexadecimal.", maxLength: 64 }),
         },
         { description: "The stored snapshot file." },
       ),
     ),
-    revision: optional(large("Revision of the snapshot.")),
-    hash: optional(large("KV hash (HashKV) at the revision of the snapshot.")),
-    totalKeys: optional(large("Number of keys that exist at the revision of the snapshot.")),
+    revision: optional(int64("Revision of the snapshot.")),
+    hash: optional(int64("KV hash (HashKV) at the revision of the snapshot.")),
+    totalKeys: optional(int64("Number of keys that exist at the revision of the snapshot.")),
     storageVersion: optional(string({ description: "Storage version of the snapshot.", maxLength: 32 })),
     clusterId: optional(
       string({

@@ -1,7 +1,7 @@
 // spec.template of EtcdLikeCluster: settings for the member Pods and the snapshot agent Pods.
 import type * as k8s from "../lib/manifests.ts";
 import { integer, type Json, list, map, object, optional, quantity, unvalidated } from "./schema.ts";
-import { smallText, stringMap } from "./text-fields.ts";
+import { shortString, stringMap } from "./text-fields.ts";
 
 const containerResources = (description: string) =>
   object(
@@ -73,7 +73,7 @@ export const templateSpec = object(
       ),
     ),
     priorityClassName: optional(
-      smallText("Name of the PriorityClass of the member Pods. Changing it triggers a rolling update."),
+      shortString("Name of the PriorityClass of the member Pods. Changing it triggers a rolling update."),
     ),
     pod: optional(
       unvalidated<Readonly<Record<string, Json>>>(

@@ -1,7 +1,7 @@
 // Declares status.certificates, which describes the certificates of a cluster.
 import { dateTime, type Infer, list, object, oneOf, optional, string } from "./schema.ts";
 
-const planeStatus = object(
+const certificateStatus = object(
   {
     plane: oneOf(["Peer", "Client"], {
       description:
@@ -31,9 +31,9 @@ const planeStatus = object(
   { description: "Status of the peer or the client certificates." },
 );
 
-export type PlaneStatus = Infer<typeof planeStatus>;
+export type PlaneStatus = Infer<typeof certificateStatus>;
 
-export const certificatesStatus = list(planeStatus, {
+export const certificatesStatus = list(certificateStatus, {
   description: "Status of the certificates in use, with one entry each for peer and client TLS.",
   maxItems: 2,
   keys: ["plane"],

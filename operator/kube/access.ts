@@ -15,17 +15,17 @@ export interface ApiAccess {
 }
 
 /** Kubernetes mounts the files of a Pod's service account here. */
-const serviceAccountFolder = "/var/run/secrets/kubernetes.io/serviceaccount";
-/** Kubernetes renews the token long before it expires. Its own clients reread the file at this interval. */
-const rereadMs = 60_000;
+const serviceAccountDir = "/var/run/secrets/kubernetes.io/serviceaccount";
+/** How often the token file is reread, as in client-go. The kubelet rotates the token long before it expires. */
+const tokenRefreshMs = 60_000;
 /** The ports for which Kubernetes' own client assumes plain HTTP. */
-const plainPorts = ["80", "8080", "8001"];
+const httpPorts = ["80", "8080", "8001"];
 
 /** Uses KUBECONFIG if it is set, then ~/.kube/config, then the Pod's ServiceAccount. */
 export async function defaultAccess(): Promise<ApiAccess> {
-  const hasOwn = (process.env["KUBECONFIG"] ?? "") !== "" || hasKubeconfigAtHome();
-  if (!hasOwn && existsSync(join(serviceAccountFolder, "token"))) return new ServiceAccount();
-  // The package takes 15 MB of memory, mostly for its models, so an operator in a Pod does not load it.
+  const hasKubeconfig = (process.env["KUBECONFIG"] ?? "") !== "" || hasKubeconfigAtHome();
+  if (!hasKubeconfig && existsSync(join(serviceAccountDir, "token"))) return new ServiceAccount();
+  // client-node takes 15 MB of memory, so it is loaded on demand and never with in-cluster credentials.
   const { KubeConfig } = await import("@kubernetes/client-node");
   const config = new KubeConfig();
   config.loadFromDefault();
@@ -42,30 +42,30 @@ function hasKubeconfigAtHome(): boolean {
 }
 
 export class ServiceAccount implements ApiAccess {
-  readonly #folder: string;
+  readonly #dir: string;
   readonly #nowMs: () => number;
-  #read: { readonly atMs: number; readonly token: string; readonly ca: Buffer } | undefined;
+  #cached: { readonly atMs: number; readonly token: string; readonly ca: Buffer } | undefined;
 
-  constructor(folder: string = serviceAccountFolder, nowMs: () => number = () => performance.now()) {
-    this.#folder = folder;
+  constructor(dir: string = serviceAccountDir, nowMs: () => number = () => performance.now()) {
+    this.#dir = dir;
     this.#nowMs = nowMs;
   }
 
-  /** Kubernetes sets both variables in every container. */
+  /** Returns the in-cluster API server URL, from two variables that Kubernetes sets in every container. */
   getCurrentCluster(): { readonly server: string } | null {
     const { KUBERNETES_SERVICE_HOST: host, KUBERNETES_SERVICE_PORT: port } = process.env;
     if (host === undefined || port === undefined) return null;
-    const scheme = plainPorts.includes(port) ? "http" : "https";
+    const scheme = httpPorts.includes(port) ? "http" : "https";
     return { server: `${scheme}://${isIPv6(host) ? `[${host}]` : host}:${port}` };
   }
 
   async applyToHTTPSOptions(options: RequestOptions): Promise<void> {
     const nowMs = this.#nowMs();
-    if (this.#read === undefined || nowMs - this.#read.atMs > rereadMs) {
-      const token = readFileSync(join(this.#folder, "token"), "utf8").trim();
-      this.#read = { atMs: nowMs, token, ca: readFileSync(join(this.#folder, "ca.crt")) };
+    if (this.#cached === undefined || nowMs - this.#cached.atMs > tokenRefreshMs) {
+      const token = readFileSync(join(this.#dir, "token"), "utf8").trim();
+      this.#cached = { atMs: nowMs, token, ca: readFileSync(join(this.#dir, "ca.crt")) };
     }
-    options.ca = this.#read.ca;
-    options.headers = { ...options.headers, authorization: `Bearer ${this.#read.token}` };
+    options.ca = this.#cached.ca;
+    options.headers = { ...options.headers, authorization: `Bearer ${this.#cached.token}` };
   }
 }

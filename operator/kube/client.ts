@@ -5,7 +5,7 @@ export interface ApiRequest {
   readonly path: string;
   readonly query?: Readonly<Record<string, string>>;
   readonly body?: unknown;
-  /** Defaults to JSON. For a patch, it selects the patch type. */
+  /** The Content-Type of the body, JSON by default. For a PATCH request, it selects the patch type. */
   readonly contentType?: string;
   readonly signal?: AbortSignal;
   /** The timeout for the request and the whole response; 30 s by default. */

@@ -35,7 +35,7 @@ export function resourcePath(
   return parts.join("/");
 }
 
-/** Reads an object with a list request, which needs no permission to get. */
+/** Reads one object with a list request and a field selector, so the RBAC verb `get` is not needed. */
 export async function listByName<T>(
   client: KubeClient,
   resource: Resource,
@@ -91,7 +91,7 @@ export const kinds = {
 /** The kinds that the operator maintains for a cluster with server-side apply. */
 export const appliedKinds = [kinds.service, kinds.disruptionBudget, kinds.networkPolicy] as const;
 
-/** Returns the resource of an applied kind or of EndpointSlices. Few clusters have slices, so they are not watched. */
+/** Looks up a kind that the operator writes with server-side apply, including EndpointSlice, which is not watched. */
 export function appliedResourceOf(kind: string | undefined): Resource {
   const found = [...appliedKinds, kinds.endpointSlice].find((one) => one.kind === kind);
   return must(found, "objects of this kind are applied", { kind });

@@ -1,6 +1,6 @@
 // A ResourceQuota rejects the dry run of a replacement Pod while the old Pods still count against it. The figures in the error
 // message show whether the Pod fits once they are gone.
-import { thousandthsOf } from "../lib/quantity.ts";
+import { milliValueOf } from "../lib/quantity.ts";
 
 type Amounts = Readonly<Record<string, string | number>>;
 
@@ -22,25 +22,25 @@ export function fitsQuotaWithout(leaving: readonly CountedPod[], rejection: stri
   const [, requested, used, limited] =
     /exceeded quota: .*, requested: (\S+), used: (\S+), limited: (\S+)/.exec(rejection) ?? [];
   if (requested === undefined || used === undefined || limited === undefined) return false;
-  const [before, limits] = [amountsIn(used), amountsIn(limited)];
-  return [...amountsIn(requested)].every(([name, amount]) => {
-    const freed = leaving.reduce((sum, pod) => sum + shareOf(pod, name), 0);
+  const [before, limits] = [parseAmounts(used), parseAmounts(limited)];
+  return [...parseAmounts(requested)].every(([name, amount]) => {
+    const freed = leaving.reduce((sum, pod) => sum + quotaUsageOf(pod, name), 0);
     return (before.get(name) ?? 0) - freed + amount <= (limits.get(name) ?? 0);
   });
 }
 
-/** Returns the amounts in thousandths, by the quota's resource name. */
-function amountsIn(list: string): ReadonlyMap<string, number> {
+/** Parses a list of NAME=QUANTITY pairs into a map from resource name to milli-units. */
+function parseAmounts(list: string): ReadonlyMap<string, number> {
   const pairs = [...list.matchAll(/([^,=]+)=([^,=]+)/g)];
-  return new Map(pairs.map(([, name = "", amount = ""]) => [name, thousandthsOf(amount)]));
+  return new Map(pairs.map(([, name = "", amount = ""]) => [name, milliValueOf(amount)]));
 }
 
-/** Counts as Kubernetes does: the sum of all containers, or an init container's amount if that is larger. */
-function shareOf(pod: CountedPod, name: string): number {
-  if (name === "pods" || name === "count/pods") return thousandthsOf(1);
+/** Returns a Pod's quota usage of one resource: the sum over its containers, or an init container's if larger. */
+function quotaUsageOf(pod: CountedPod, name: string): number {
+  if (name === "pods" || name === "count/pods") return milliValueOf(1);
   const [, kind = "requests", resource = ""] = /^(?:(requests|limits)\.)?(.+)$/.exec(name) ?? [];
   const of = ({ resources = {} }: { readonly resources?: Resources }) =>
-    thousandthsOf(resources[kind as keyof Resources]?.[resource] ?? 0);
+    milliValueOf(resources[kind as keyof Resources]?.[resource] ?? 0);
   let sidecars = 0;
   let peak = 0;
   for (const container of pod.initContainers ?? []) {
@@ -49,5 +49,5 @@ function shareOf(pod: CountedPod, name: string): number {
   }
   const total = (pod.containers ?? []).reduce((sum, container) => sum + of(container), sidecars);
   const own = of(pod) > 0 ? of(pod) : Math.max(peak, total);
-  return own + thousandthsOf(pod.overhead?.[resource] ?? 0);
+  return own + milliValueOf(pod.overhead?.[resource] ?? 0);
 }

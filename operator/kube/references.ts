@@ -5,7 +5,7 @@ import { type KubeObject, kinds, listByName, resourcePath } from "./objects.ts";
 
 export interface References {
   readonly secrets: readonly SecretReference[];
-  /** A PVC with the label `foreignLabel` is in use for something else. */
+  /** The PVCs that must exist. A PVC that has the label `foreignLabel` holds other data and is rejected. */
   readonly pvcs: readonly { readonly name: string; readonly foreignLabel: string }[];
 }
 
@@ -14,7 +14,7 @@ export interface SecretReference {
   readonly keys: readonly string[];
   /** Whether the Pod can run without the Secret. */
   readonly isOptional?: boolean;
-  /** Rejects a Secret that another object of this API group owns, or that has this label with another value. */
+  /** The required owner. The Secret is rejected if another object of `group` owns it, or if its `label` differs. */
   readonly onlyOf?: {
     readonly group: string;
     readonly uid: string;

@@ -48,7 +48,7 @@ export function rejectionOf(error: unknown): Rejection | undefined {
 /** The API server responds with 500 to a server-side apply in which a field has the wrong type. */
 const mistypedField = /failed to create typed patch object/;
 
-/** Parses why a Job's Pod was rejected from an Event. It drops the Pod's name, which differs in each attempt. */
+/** Parses a Job's Event about a rejected Pod. The Pod's name is dropped, because it differs in each attempt. */
 export function rejectionOfPod(event: string): Rejection {
   const message = event.replace(/^Error creating: /, "").replace(/^pods "[^"]*" is/, "its Pod is");
   return { reason: knownReasonOf(message) ?? "Refused", message };
@@ -58,7 +58,7 @@ function knownReasonOf(message: string): RejectionReason | undefined {
   return patterns.find(([, pattern]) => pattern.test(message))?.[0];
 }
 
-/** Returns the error for a name that another owner's object has. */
+/** Creates the error for an object that already exists under this name and has a different owner. */
 export function nameTaken(kind: string, name: string, owner = "cluster"): ApiError {
   const message = `${kind} ${name} already exists and does not belong to this ${owner}, so it is left unchanged`;
   return new ApiError({ status: 409, reason: "NameTaken", message });

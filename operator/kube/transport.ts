@@ -25,7 +25,7 @@ export interface TransportOptions {
 }
 
 export interface Transport extends KubeClient {
-  /** Resolves with the body as it arrives. `timeoutMs` limits only the wait for its start. Rejects as `request` does. */
+  /** Sends a GET and resolves with the response stream. `timeoutMs` covers only the wait for the response headers. */
   stream(request: Omit<ApiRequest, "method">): Promise<IncomingMessage>;
   /** Returns the URL, agent and credentials of a request, for a caller that upgrades the connection. */
   prepared(
@@ -34,9 +34,9 @@ export interface Transport extends KubeClient {
 }
 
 const defaultTimeoutMs = 30_000;
-/** A watch must get its response headers within this time. After that, the reflector's watchdog detects silence. */
+/** The timeout for a watch's response headers. After that, the reflector's watchdog detects a stalled stream. */
 const watchResponseTimeoutMs = 30_000;
-// Objects are at most 1.5 MiB in etcd; managed fields and encoding add to that.
+// The size limit of one watch event. Objects take at most 1.5 MiB in etcd, but more as JSON with managed fields.
 const lineBytesMax = 16 * 1024 * 1024;
 
 export function createTransport(access: ApiAccess, options: TransportOptions): Transport {

@@ -9,10 +9,10 @@ interface Event {
   readonly lastTimestamp?: string | null;
 }
 
-/** The Event for a PVC without a StorageClass, in a cluster without a default class, has the type Normal. */
-const normalProblems = ["FailedBinding"];
+/** Event reasons that report a problem despite having type Normal, as for a PVC that has no StorageClass. */
+const normalTypeFailures = ["FailedBinding"];
 
-/** Returns the text of the last warning about an object, or undefined without any. */
+/** Returns the message of the latest warning Event about an object, or undefined if there is none. */
 export async function lastWarningOf(
   client: KubeClient,
   { kind }: Resource,
@@ -31,7 +31,7 @@ export async function lastWarningOf(
     return { items: [] };
   })) as { readonly items: readonly Event[] };
   const warnings = items.filter(
-    ({ type, reason = "" }) => type !== "Normal" || normalProblems.includes(reason),
+    ({ type, reason = "" }) => type !== "Normal" || normalTypeFailures.includes(reason),
   );
   const last = warnings
     .toSorted((a, b) => (a.lastTimestamp ?? "").localeCompare(b.lastTimestamp ?? ""))

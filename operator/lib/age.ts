@@ -6,6 +6,6 @@ export async function publicKeysOf(text: string): Promise<readonly string[] | un
   const lines = text.split("\n").map((line) => line.trim());
   const identities = lines.filter((line) => line !== "" && !line.startsWith("#"));
   if (identities.length === 0) return undefined;
-  // The library's error can contain the private key.
+  // The error is discarded, because its message can contain the private key.
   return Promise.all(identities.map((one) => identityToRecipient(one))).catch(() => undefined);
 }

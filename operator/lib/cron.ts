@@ -27,7 +27,7 @@ export function parseCron(text: string, timeZone: string): ParsedCron {
 
 function scheduleOf(cron: Cron): CronSchedule {
   return {
-    // The library's bounds are exclusive, and its times whole seconds.
+    // previousRuns excludes its bound and works in whole seconds, so the bound is moved to the next second.
     lastAt: (wallMs) => cron.previousRuns(1, new Date(Math.floor(wallMs / 1000) * 1000 + 1000))[0]?.getTime(),
     nextAfter: (wallMs) => cron.nextRun(new Date(wallMs))?.getTime(),
   };

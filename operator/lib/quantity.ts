@@ -19,21 +19,21 @@ const factors: Readonly<Record<string, number>> = {
   Ei: 2 ** 60,
 };
 
-const form = /^([+-]?(?:\d+(?:\.\d*)?|\.\d+))(?:([eE][+-]?\d+)|([KMGTPE]i|[numkMGTPE]))?$/;
+const quantityPattern = /^([+-]?(?:\d+(?:\.\d*)?|\.\d+))(?:([eE][+-]?\d+)|([KMGTPE]i|[numkMGTPE]))?$/;
 
 /** Returns the amount, rounded up to an integer. Throws an Error that quotes the text if it is not a quantity. */
 export function amountOf(quantity: string | number): number {
-  return wholeOf(quantity, 1);
+  return scaledValueOf(quantity, 1);
 }
 
 /** Returns the amount in thousandths, as for millicores of CPU. */
-export function thousandthsOf(quantity: string | number): number {
-  return wholeOf(quantity, 1_000);
+export function milliValueOf(quantity: string | number): number {
+  return scaledValueOf(quantity, 1_000);
 }
 
-function wholeOf(quantity: string | number, parts: number): number {
+function scaledValueOf(quantity: string | number, parts: number): number {
   const text = String(quantity);
-  const [, digits, exponent, suffix = ""] = form.exec(text) ?? [];
+  const [, digits, exponent, suffix = ""] = quantityPattern.exec(text) ?? [];
   const factor = factors[suffix];
   if (digits === undefined || factor === undefined) {
     throw new Error(`a quantity such as 8Gi was expected, got ${JSON.stringify(text)}`);

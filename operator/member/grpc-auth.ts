@@ -81,7 +81,7 @@ const methods = {
 } as const;
 
 const timeoutMs = 10_000;
-const clustersMax = 1_000;
+const cachedClustersMax = 1_000;
 /** How many users or roles are read concurrently. */
 const readConcurrency = 16;
 
@@ -105,12 +105,12 @@ const alreadyDoneErrors: readonly string[] = [
 ].map((text) => `etcdserver: ${text}`);
 const userExists = "etcdserver: user name already exists";
 
-type Known = Pick<AuthState, "users" | "roles"> & { readonly revision: bigint };
+type CachedAuth = Pick<AuthState, "users" | "roles"> & { readonly revision: bigint };
 
 export class AuthCalls {
   readonly #call: Call;
-  /** By cluster id. */
-  readonly #known = new Map<bigint, Known>();
+  /** The cached users and roles, by cluster ID. */
+  readonly #cache = new Map<bigint, CachedAuth>();
 
   constructor(call: Call) {
     this.#call = call;
@@ -119,27 +119,27 @@ export class AuthCalls {
   async read(at: Endpoint): Promise<AuthState> {
     const { header, enabled, authRevision } = await this.#call(at, methods.status, {}, timeoutMs);
     const clusterId = header?.clusterId ?? 0n;
-    let known = this.#known.get(clusterId);
-    if (known?.revision !== authRevision) {
-      known = { ...(await this.#readAll(at)), revision: authRevision };
+    let cached = this.#cache.get(clusterId);
+    if (cached?.revision !== authRevision) {
+      cached = { ...(await this.#readAll(at)), revision: authRevision };
     }
-    this.#known.delete(clusterId);
-    this.#known.set(clusterId, known);
-    for (const oldest of this.#known.keys()) {
-      if (this.#known.size <= clustersMax) break;
-      this.#known.delete(oldest);
+    this.#cache.delete(clusterId);
+    this.#cache.set(clusterId, cached);
+    for (const oldest of this.#cache.keys()) {
+      if (this.#cache.size <= cachedClustersMax) break;
+      this.#cache.delete(oldest);
     }
-    return { isEnabled: enabled, users: known.users, roles: known.roles };
+    return { isEnabled: enabled, users: cached.users, roles: cached.roles };
   }
 
   async #readAll(at: Endpoint): Promise<Pick<AuthState, "users" | "roles">> {
     const { users } = await this.#call(at, methods.users, {}, timeoutMs);
     const { roles } = await this.#call(at, methods.roles, {}, timeoutMs);
     return {
-      users: await mapOf(users, async (name) => {
+      users: await readInBatches(users, async (name) => {
         return (await this.#call(at, methods.user, { name }, timeoutMs)).roles;
       }),
-      roles: await mapOf(roles, async (role) => {
+      roles: await readInBatches(roles, async (role) => {
         const { perm } = await this.#call(at, methods.role, { role }, timeoutMs);
         return perm.map(({ permType, key, rangeEnd }) => ({
           access: accesses.get(permType) ?? "ReadWrite",
@@ -223,7 +223,7 @@ export class AuthCalls {
   }
 }
 
-async function mapOf<T>(
+async function readInBatches<T>(
   names: readonly string[],
   read: (name: string) => Promise<T>,
 ): Promise<ReadonlyMap<string, T>> {

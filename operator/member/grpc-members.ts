@@ -60,10 +60,10 @@ const changeTimeoutMs = 10_000;
 const connectionsMax = 1_000;
 /** Members with --membership-manager recognize the operator by this header. */
 const operatorHeaders = { "etcdlike-membership-override": "true" };
-// Hashing and defragmentation take longer as the database grows. This timeout only cleans up requests that nothing waits for any
-// more.
-const wholeStoreTimeoutMs = 24 * 3_600_000;
-const hashPauseMs = 250;
+// The timeout of HashKV and Defragment, which take longer as the database grows. It only serves to clean up requests
+// that no caller waits for any more.
+const longRpcTimeoutMs = 24 * 3_600_000;
+const hashRetryDelayMs = 250;
 const defragmentWaitMs = 5_000;
 
 const methods = {
@@ -190,11 +190,11 @@ export class GrpcMembers implements Members {
 
   async defragment(at: Endpoint): Promise<Defragmentation> {
     const outcome = await this.#defragmentations.joinOrStart(at.address, async () => {
-      await this.#call(at, methods.defragment, {}, wholeStoreTimeoutMs);
+      await this.#call(at, methods.defragment, {}, longRpcTimeoutMs);
     });
     if (!outcome.isOver || outcome.error === undefined) return outcome;
     const { error } = outcome;
-    // Either a previous operator process started this defragmentation, or the member became unavailable. The next reconcile retries.
+    // A previous operator process started this defragmentation, or the member is down. The next reconcile retries.
     const shouldRetry =
       error instanceof MemberError &&
       (error.text.includes("another defragmentation") || error.code === codes.unavailable);
@@ -204,7 +204,7 @@ export class GrpcMembers implements Members {
 
   hashKv(at: Endpoint): Promise<string | undefined> {
     return this.#hashes.of(at.address, async () => {
-      const found = await this.#call(at, methods.hashKv, {}, wholeStoreTimeoutMs);
+      const found = await this.#call(at, methods.hashKv, {}, longRpcTimeoutMs);
       return [found.hashRevision, found.compactRevision, found.hash].join("/");
     });
   }
@@ -212,13 +212,13 @@ export class GrpcMembers implements Members {
   hashAll(key: string, members: ReadonlyMap<string, Endpoint>): ReturnType<Members["hashAll"]> {
     const requestHash = async (member: string, revision: number) => {
       const at = must(members.get(member), "only the given members are asked");
-      const found = await this.#call(at, methods.hashKv, { revision: BigInt(revision) }, wholeStoreTimeoutMs);
+      const found = await this.#call(at, methods.hashKv, { revision: BigInt(revision) }, longRpcTimeoutMs);
       // etcd 3.5 has no hashRevision.
       const hashed = found.hashRevision || (found.header?.revision ?? 0n);
       return { revision: Number(hashed), compactRevision: Number(found.compactRevision), hash: found.hash };
     };
     return this.#comparisons.of(key, () =>
-      hashAll([...members.keys()], requestHash, () => sleep(hashPauseMs)),
+      hashAll([...members.keys()], requestHash, () => sleep(hashRetryDelayMs)),
     );
   }
 
@@ -312,10 +312,10 @@ function channelTo({ address, tls }: Endpoint): Channel {
     options: {
       "grpc.enable_retries": 0,
       "grpc.max_receive_message_length": 4 << 20,
-      // Requests fail immediately between reconnect attempts, so the backoff is the delay until a started member is noticed.
+      // Requests fail fast between reconnect attempts, so a short backoff detects a restarted member sooner.
       "grpc.initial_reconnect_backoff_ms": 200,
       "grpc.max_reconnect_backoff_ms": 500,
-      // The members of a migration's source are reached by name, and their Pods get new addresses.
+      // The members of a migration's source cluster are reached by DNS name, and their Pod IPs can change.
       "grpc.dns_min_time_between_resolutions_ms": 2_000,
     },
   });

@@ -1,4 +1,4 @@
-// Hashes several members at one revision while clients write and compact.
+// Gets the KV hashes of several members at the same revision, despite concurrent writes and compactions.
 import type { HashResult } from "../model/observation.ts";
 import { MemberError } from "./port.ts";
 
@@ -12,10 +12,10 @@ export interface KvHash {
 type RequestHash = (member: string, revision: number) => Promise<KvHash>;
 
 const roundsMax = 3;
-/** The maximum number of waits for a member that has not applied the revision yet. */
-const pausesMax = 20;
+/** The maximum number of retries for a member that has not applied the revision yet. */
+const retriesMax = 20;
 
-/** Starts again if a compaction has come between the requests, because a hash depends on the compacted revision. */
+/** Returns each member's KV hash. Retries after a concurrent compaction, as hashes depend on the compacted revision. */
 export async function hashAll(
   members: readonly string[],
   requestHash: RequestHash,
@@ -27,15 +27,15 @@ export async function hashAll(
       return error;
     });
   for (let round = 1; ; round++) {
-    // On an idle cluster these hashes are final. Passing the revision explicitly would not do: at the compacted revision, etcd
-    // returns the hash from before the compaction.
+    // Hash at the current revision (0) first, which is enough on an idle cluster. With an explicit revision that equals
+    // the compacted revision, etcd would return the hash from before the compaction.
     const newest = await Promise.all(members.map((member) => attempt(member, 0)));
     const revision = Math.max(...newest.map((one) => (one instanceof MemberError ? 0 : one.revision)));
     const found = await Promise.all(
       members.map(async (member, i) => {
         let one = newest[i] as KvHash | MemberError;
         if (one instanceof MemberError || one.revision === revision) return [member, one] as const;
-        for (let pauses = 0; pauses <= pausesMax; pauses++) {
+        for (let retries = 0; retries <= retriesMax; retries++) {
           one = await attempt(member, revision);
           if (!(one instanceof MemberError && one.text.includes("future revision"))) break;
           await pause();

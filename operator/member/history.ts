@@ -3,7 +3,7 @@ import type { Clock } from "../lib/clock.ts";
 import type { History } from "../model/observation.ts";
 import { fetchPage, metricValueOf } from "./metrics-page.ts";
 
-const freshMs = 60_000;
+const cacheTtlMs = 60_000;
 
 export class HistoryCache {
   readonly #clock: Pick<Clock, "nowMs">;
@@ -16,7 +16,7 @@ export class HistoryCache {
 
   /** Resolves to values that are at most a minute old, or to undefined if the metrics could not be read. */
   async read(metricsAddress: string): Promise<History | undefined> {
-    if (this.#clock.nowMs() - this.#readAtMs >= freshMs) {
+    if (this.#clock.nowMs() - this.#readAtMs >= cacheTtlMs) {
       this.#history = historyOf((await fetchPage(metricsAddress, "/metrics")) ?? "");
       this.#readAtMs = this.#clock.nowMs();
     }

@@ -2,7 +2,7 @@
 import { LongCalls } from "./long-calls.ts";
 
 const waitMs = 5_000;
-const freshMs = 60_000;
+const cacheTtlMs = 60_000;
 const resultsMax = 1_000;
 
 export class KvHashes<T = string> {
@@ -17,8 +17,8 @@ export class KvHashes<T = string> {
 
   /** Resolves to undefined while the request is running, or if it failed. */
   async of(member: string, requestHash: () => Promise<T>): Promise<T | undefined> {
-    const known = this.#results.get(member);
-    if (known !== undefined && this.#nowMs() - known.atMs < freshMs) return known.hash;
+    const cached = this.#results.get(member);
+    if (cached !== undefined && this.#nowMs() - cached.atMs < cacheTtlMs) return cached.hash;
     this.#results.delete(member);
     await this.#calls.joinOrStart(member, async () => {
       const hash = await requestHash().catch(() => undefined);

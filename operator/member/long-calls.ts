@@ -1,4 +1,4 @@
-// Tracks calls that may take longer than a reconcile can wait. A later reconcile joins the call that an earlier one started.
+// Tracks RPCs that can outlast a reconcile, so that a later reconcile waits for the RPC instead of sending it again.
 
 export type LongCall = { readonly isOver: false } | { readonly isOver: true; readonly error?: unknown };
 

@@ -1,7 +1,7 @@
 // Fetches a member's metrics, for values that etcd's API lacks, or an archiver's status page.
 
 const timeoutMs = 3_000;
-/** The limit is many times the size of a member's metrics page. */
+/** The maximum response size, many times that of a member's metrics page. */
 const bodyBytesMax = 4 << 20;
 
 /** `address` is ADDRESS:PORT. Resolves to undefined when the request fails or the body is too large. */

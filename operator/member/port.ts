@@ -16,7 +16,7 @@ export interface Endpoint {
   readonly address: string;
   /** The address of the member's metrics as ADDRESS:PORT. They are always in clear text. */
   readonly metricsAddress?: string;
-  /** Identifies one run of the container. After a restart, the same address may serve another release. */
+  /** An ID that changes when the container restarts, after which the same address may serve another release. */
   readonly run?: string;
   readonly tls?: MemberAccess & {
     /** The name that the member's certificate must contain. Pods are reached by IP addresses, which no certificate lists. */
@@ -54,13 +54,13 @@ export interface Members {
     key: string,
     members: ReadonlyMap<string, Endpoint>,
   ): Promise<ReadonlyMap<string, HashResult> | undefined>;
-  /** Makes the member reject client writes for this time. Resolves to a revision that no acknowledged write exceeds. */
+  /** Makes the member reject client writes for `ttlSeconds`. Resolves to a revision that no acknowledged write exceeds. */
   fenceWrites(at: Endpoint, ttlSeconds: number): Promise<number>;
   /** Disarms a member's alarm. */
   disarm(at: Endpoint, id: string, alarm: "NOSPACE" | "CORRUPT"): Promise<void>;
   /** Reads all users and roles. Needs the role root while authentication is enabled. */
   readAuth(at: Endpoint): Promise<AuthState>;
-  /** `password` is needed for a change that refers to a Secret. A change that was already made succeeds. */
+  /** Changes a user or role, idempotently. `password` is required if the change refers to a password Secret. */
   changeAuth(at: Endpoint, change: AuthChange, password?: string): Promise<void>;
 }
 
@@ -79,7 +79,7 @@ export class MemberError extends Error {
     this.text = text;
   }
 
-  /** True when the member is a learner, which serves hardly any request. */
+  /** True when the member rejected the RPC because it is a learner. */
   get isRejectedByLearner(): boolean {
     return this.text.includes("rpc not supported for learner");
   }

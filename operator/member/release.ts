@@ -3,13 +3,13 @@ import type { Clock } from "../lib/clock.ts";
 import { firstRelease } from "../model/releases.ts";
 import { fetchPage } from "./metrics-page.ts";
 
-/** A metrics port that a NetworkPolicy blocks must not delay every reconcile. */
+/** The retry delay after a failed metrics request, so that a blocked metrics port does not slow every reconcile. */
 const retryMs = 60_000;
 
-/** Caches the release of the member at one address. It is read once for each run of the container. */
+/** Caches the etcdlike release of the member at one address. The release is read again after a container restart. */
 export class ReleaseCache {
   readonly #clock: Pick<Clock, "nowMs">;
-  #known:
+  #cached:
     | { readonly run: string; readonly release: string | undefined; readonly untilMs: number }
     | undefined;
 
@@ -19,14 +19,14 @@ export class ReleaseCache {
 
   /** Resolves to undefined for a real etcd, and while the metrics cannot be read. */
   async read(metricsAddress: string, run: string): Promise<string | undefined> {
-    if (this.#known?.run !== run || this.#clock.nowMs() >= this.#known.untilMs) {
+    if (this.#cached?.run !== run || this.#clock.nowMs() >= this.#cached.untilMs) {
       const metrics = await fetchPage(metricsAddress, "/metrics");
-      this.#known =
+      this.#cached =
         metrics === undefined
           ? { run, release: undefined, untilMs: this.#clock.nowMs() + retryMs }
           : { run, release: releaseOf(metrics), untilMs: Number.POSITIVE_INFINITY };
     }
-    return this.#known.release;
+    return this.#cached.release;
   }
 }
 

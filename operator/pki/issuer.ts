@@ -4,7 +4,7 @@ import { isIP } from "node:net";
 import type { CertificateRequest, KeyPair, Pki, Validity } from "./port.ts";
 
 const algorithm = { name: "ECDSA", namedCurve: "P-256", hash: "SHA-256" };
-/** RFC 5280 allows 20 bytes. The first bit is 0, because serial numbers are positive. */
+/** The length of a serial number; RFC 5280 allows up to 20 bytes. The top bit is cleared to keep it positive. */
 const serialBytes = 16;
 
 type Keys = Awaited<ReturnType<typeof newKeys>>;
@@ -12,7 +12,7 @@ type Keys = Awaited<ReturnType<typeof newKeys>>;
 export function createPki(): Pki {
   return {
     async createCa(commonName: string, validity: Validity): Promise<KeyPair> {
-      const x509 = await library();
+      const x509 = await loadX509();
       const keys = await newKeys();
       const { keyCertSign, cRLSign } = x509.KeyUsageFlags;
       const certificate = await x509.X509CertificateGenerator.createSelfSigned({
@@ -32,7 +32,7 @@ export function createPki(): Pki {
     },
 
     async issue(ca: KeyPair, { commonName, hosts, ...validity }: CertificateRequest): Promise<KeyPair> {
-      const x509 = await library();
+      const x509 = await loadX509();
       const issuer = new x509.X509Certificate(ca.certPem);
       const keys = await newKeys();
       const names = hosts.map((value) => ({
@@ -64,7 +64,7 @@ export function createPki(): Pki {
   };
 }
 
-async function library() {
+async function loadX509() {
   await import("reflect-metadata");
   return import("@peculiar/x509");
 }

@@ -26,9 +26,9 @@ export type PemContent =
 
 /** Checks that the three files match, and returns their parsed content. */
 export function readPem({ certPem, keyPem, caPem }: PemFiles): PemContent {
-  const chain = parsed("tls.crt", certPem);
+  const chain = parseChain("tls.crt", certPem);
   if (typeof chain === "string") return { isValid: false, problem: chain };
-  const trusted = parsed("ca.crt", caPem);
+  const trusted = parseChain("ca.crt", caPem);
   if (typeof trusted === "string") return { isValid: false, problem: trusted };
   const [leaf] = chain;
   if (leaf === undefined) return { isValid: false, problem: "tls.crt contains no certificate" };
@@ -46,7 +46,7 @@ export function readPem({ certPem, keyPem, caPem }: PemFiles): PemContent {
   };
 }
 
-function parsed(file: string, pem: string | undefined): readonly X509Certificate[] | string {
+function parseChain(file: string, pem: string | undefined): readonly X509Certificate[] | string {
   if (pem === undefined) return `${file} is missing`;
   const texts = pem.match(/-----BEGIN CERTIFICATE-----[\s\S]*?-----END CERTIFICATE-----/g);
   if (texts === null) return `${file} contains no PEM certificate`;

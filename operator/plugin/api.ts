@@ -34,8 +34,8 @@ export class Api {
       return (await this.server.send((to) => to.request({ ...request, timeoutMs: this.timeoutMs }))) as T;
     } catch (error) {
       // The 404 for a missing object names the object. The 404 for an unknown resource type does not.
-      const isUnserved = isStatus(error, 404) && !/" not found/.test(error.message);
-      if (!isUnserved || !request.path.startsWith(`/apis/${group}/`)) throw error;
+      const isUnknownKind = isStatus(error, 404) && !/" not found/.test(error.message);
+      if (!isUnknownKind || !request.path.startsWith(`/apis/${group}/`)) throw error;
       throw new Error(
         `the ${group} CRDs are not installed in this Kubernetes cluster, or are outdated: install or upgrade the operator's chart`,
       );

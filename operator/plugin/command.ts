@@ -35,9 +35,9 @@ export const waitFlags: Flags = {
 };
 
 const pollMs = 1_000;
-const repeatMs = 30_000;
+const progressRepeatMs = 30_000;
 
-/** Returns how long to wait in milliseconds; undefined with `--wait=false`. Call it before anything is changed. */
+/** Returns the wait timeout; undefined with `--wait=false`. Call it first, so that a bad flag fails before any change. */
 export function waitMsOf(given: Arguments): number | undefined {
   const timeoutMs = timeLimitMsOf(given, "timeout") ?? 3_600_000;
   return given.isSet("wait") ? timeoutMs : undefined;
@@ -68,7 +68,7 @@ export async function waitFor<T>(
       throw new Error(
         `stopped waiting after ${durationText(atMs)} (--timeout), but the operator continues: ${text}`,
       );
-    if (text === shown.text && atMs - shown.atMs < repeatMs) continue;
+    if (text === shown.text && atMs - shown.atMs < progressRepeatMs) continue;
     shown = { text: text ?? "", atMs };
     note(`${durationText(atMs).padStart(5)}  ${text}`);
   }

@@ -24,10 +24,10 @@ export const globalFlags: Flags = {
   "request-timeout": { value: "DURATION", help: "time limit of one request; 0 means none (default: 30s)" },
 };
 
-/** Node's timers support at most 24.8 days. */
+/** The longest accepted duration. Node's timers support at most 24.8 days. */
 const durationMsMax = 24 * 86_400_000;
 
-/** Returns milliseconds. A bare number means seconds, and 0 means the longest duration. Throws UsageError. */
+/** Parses a duration flag. A bare number means seconds, and 0 means the maximum. Throws UsageError. */
 export function timeLimitMsOf(given: Arguments, name: string): number | undefined {
   return given.parsed(name, "a duration of at most 24d, such as 30s or 1h30m", (text) => {
     const ms = parseDurationMs(/^\d+$/.test(text) ? `${text}s` : text) ?? Number.POSITIVE_INFINITY;

@@ -17,7 +17,7 @@ import { program } from "./main.ts";
 import { isAbout, logLineOf } from "./pods.ts";
 import { redactedLine, redactedObject } from "./redact.ts";
 import { type CurrentState, planOf, targetOf } from "./restore-plan.ts";
-import type { Facts } from "./status/facts.ts";
+import type { StatusFacts } from "./status/facts.ts";
 import { pageLines, pageOf } from "./status/page.ts";
 import { clusterIn, scheduleNamed, snapshotNamed } from "./testing/objects.ts";
 
@@ -193,7 +193,7 @@ test("log timestamps are normalized to UTC, and the operator's log is filtered b
   );
 });
 
-function statusIn(situation: Situation, more: Partial<Facts> = {}) {
+function statusIn(situation: Situation, more: Partial<StatusFacts> = {}) {
   const cluster = clusterIn(situation);
   const lists = { snapshots: [], schedules: [scheduleNamed("nightly")], restores: [] };
   const page = pageOf({ nowMs, cluster, ...lists, nodeProblems: new Map(), listErrors: new Map(), ...more });

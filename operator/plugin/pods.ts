@@ -60,7 +60,7 @@ export async function operatorPods(api: Api, { metadata, status }: Cluster): Pro
   return api.in(namespace).list(kinds.pod, { labelSelector });
 }
 
-/** Returns whether a line of the operator's log is about this cluster, or about none in particular. */
+/** Returns whether a line of the operator's log concerns this cluster or names no cluster. */
 export function isAbout({ metadata }: Cluster, line: string): boolean {
   const { namespace = metadata.namespace, cluster = metadata.name } = fieldsOf(line) ?? {};
   return namespace === metadata.namespace && cluster === metadata.name;
@@ -99,7 +99,7 @@ export async function* logOf(
   }
 }
 
-/** The kubelet writes its time before each line, in the node's time zone. */
+/** Parses a log line that the kubelet has prefixed with a timestamp in the node's time zone. */
 export function logLineOf(pod: string, line: string): LogLine {
   const [stamp, seconds, fraction = "", zone] =
     /^([\d-]{10}T[\d:]{8})(?:\.(\d{1,9}))?(Z|[+-]\d\d:\d\d) /.exec(line) ?? [];

@@ -5,11 +5,11 @@ import { group } from "../api/group.ts";
 import { fieldsOf } from "./text.ts";
 
 const removed = "[removed]";
-/** The operator writes the arguments of these containers, and `spec.template.pod` cannot change them. */
+/** The containers whose arguments are safe to keep: the operator sets them, and `spec.template.pod` cannot. */
 const ownContainers: readonly unknown[] = ["etcdlike", "restore", "agent", "operator"];
 /** Fields with arbitrary text that is passed to a program. */
-const freeFields = ["command", "args", "httpHeaders", "options", "volumeAttributes"];
-/** A slow or failed request is logged with its keys. */
+const textFields = ["command", "args", "httpHeaders", "options", "volumeAttributes"];
+/** The log fields in which a member records a slow or failed request, including its keys. */
 const requestFields = ["request", "request content"];
 
 /** Returns a copy of a Kubernetes object without env values, third-party annotations and sidecar command lines. */
@@ -21,7 +21,7 @@ export function redactedObject(value: unknown, parent = ""): unknown {
   const isRemoved = (key: string) => {
     if (/annotations$/i.test(parent)) return !key.startsWith(`${group}/`);
     if (parent === "spec") return key === "permissions";
-    return (parent === "env" && key === "value") || (freeFields.includes(key) && !(isOwn && key === "args"));
+    return (parent === "env" && key === "value") || (textFields.includes(key) && !(isOwn && key === "args"));
   };
   const entries = Object.entries(value).filter(([key]) => key !== "managedFields");
   return Object.fromEntries(
@@ -34,9 +34,9 @@ export function redactedLine(line: string): string {
   const fields = fieldsOf(line);
   // A line that the container runtime has truncated is no longer valid JSON.
   if (fields === undefined) return redactUrls(line.replace(/("request(?: content)?":).*/s, `$1"${removed}"`));
-  const quoting = requestFields.filter((name) => name in fields).map((name) => [name, removed]);
+  const redactions = requestFields.filter((name) => name in fields).map((name) => [name, removed]);
   return redactUrls(
-    quoting.length === 0 ? line : JSON.stringify({ ...fields, ...Object.fromEntries(quoting) }),
+    redactions.length === 0 ? line : JSON.stringify({ ...fields, ...Object.fromEntries(redactions) }),
   );
 }
 

@@ -33,7 +33,7 @@ export interface Plan {
 
 /** Reads the source of the restore from the flags. Throws UsageError. */
 export function targetOf(given: Arguments, nowMs: number): Target {
-  // An empty value, as from an unset variable, must not make the restore choose other data.
+  // Reject empty values, such as from an unset shell variable, so that they cannot select the wrong backup.
   for (const name of ["snapshot", "to-time", "to-revision", "timeline", "member"])
     if (given.text(name) === "") throw new UsageError(`--${name} is empty`);
   const chosen = given.oneOf("snapshot", "latest", "to-time", "to-revision", "survivor");

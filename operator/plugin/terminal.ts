@@ -11,7 +11,7 @@ export async function print(lines: readonly string[]): Promise<void> {
     await once(process.stdout, "drain");
 }
 
-/** The escapes of `plainLine` are valid in JSON, so a parser gets the original text. */
+/** Prints a value as JSON. Control characters become JSON escapes, so a parser still gets the original text. */
 export function printJson(value: unknown): Promise<void> {
   return print(JSON.stringify(value, undefined, 2).split("\n"));
 }

@@ -39,16 +39,16 @@ export interface AgentJob {
   readonly archive?: RestoreOrigin["archive"];
   readonly packing?: Packing;
   readonly identitySecretRef?: SecretRef | undefined;
-  /** The verification also checks that the backup accepts the cluster's login. */
+  /** Whether the verification also checks that the cluster's credentials are valid in the backup. */
   readonly checksLogin?: boolean;
   /** NAMESPACE/NAME of the cluster, for the snapshot's manifest. If set, a verification records its result in the manifest. */
   readonly recordsAs?: string;
-  /** If a file with the snapshot's name predates this time, the agent reports that file instead of taking a snapshot. */
+  /** If a file for this snapshot was stored before this time, the agent reuses it instead of taking a new snapshot. */
   readonly reuseBefore?: string | undefined;
   /** The revision and KV hash that were recorded when the snapshot was written. */
   readonly known: { readonly revision?: number; readonly hash?: number };
   readonly activeDeadlineSeconds: number;
-  /** Undefined if the cluster was deleted. Taking a snapshot requires the cluster. */
+  /** The EtcdLikeCluster, or undefined if it was deleted. The Take task requires it. */
   readonly cluster: Cluster | undefined;
   /** The client URLs of the members that the agent may connect to. */
   readonly endpoints: readonly string[];
@@ -64,12 +64,12 @@ export const agentContainer = "agent";
 
 const scratchDir = "/scratch";
 export const scratchArg = `--scratch-dir=${scratchDir}`;
-const tlsFolder = "/etc/etcdlike/client-tls";
+const tlsDir = "/etc/etcdlike/client-tls";
 const retriesMax = 3;
-/** The operator deletes a successful Job once it has the result. A failed Job is kept this long for its logs. */
-const keptSeconds = 3_600;
+/** How long a failed Job is kept for its logs. The operator deletes a successful Job once it has read the result. */
+const failedJobTtlSeconds = 3_600;
 
-/** The name is deterministic, so retrying an unconfirmed creation does not create a second Job. */
+/** Returns a deterministic Job name, so that retrying a create request cannot create a second Job. */
 export function jobNameOf(snapshot: Snapshot, task: Task): string {
   const { name } = snapshot.metadata;
   if (task === "Take") return `${name}-take`;
@@ -81,7 +81,7 @@ export function restoreJobNameOf(restore: string): string {
   return `${restore}-verify`;
 }
 
-/** Returns the user's last request to verify the snapshot again. */
+/** Returns the value of the annotation with which a user requests another verification of the snapshot. */
 export function verifyRequestOf({ metadata }: Snapshot): string | undefined {
   return metadata.annotations?.[annotations.verify]?.slice(0, 253);
 }
@@ -90,13 +90,13 @@ export function agentJobOf(job: AgentJob): k8s.Job {
   return jobWithPodSpec(job, podSpecOf(job));
 }
 
-/** `labels` override or extend the default labels, in which etcdlike.io/snapshot is the owner's name. */
-type Controlled = Pick<AgentJob, "name" | "owner" | "cluster"> & {
+/** The identity of a Job or Deployment. `labels` override or extend its default labels. */
+type Workload = Pick<AgentJob, "name" | "owner" | "cluster"> & {
   readonly labels?: Readonly<Record<string, string>>;
 };
 
 export function jobWithPodSpec(
-  job: Controlled & { readonly activeDeadlineSeconds: number; readonly retries?: number },
+  job: Workload & { readonly activeDeadlineSeconds: number; readonly retries?: number },
   podSpec: k8s.PodSpec,
 ): k8s.Job {
   const { metadata, podMetadata } = agentMetadataOf(job, { isSafeToEvict: false });
@@ -107,14 +107,14 @@ export function jobWithPodSpec(
     spec: {
       backoffLimit: job.retries ?? retriesMax,
       activeDeadlineSeconds: job.activeDeadlineSeconds,
-      ttlSecondsAfterFinished: keptSeconds,
+      ttlSecondsAfterFinished: failedJobTtlSeconds,
       template: { metadata: podMetadata, spec: podSpec },
     },
   };
 }
 
 /** Returns the metadata of a Job or Deployment and of its Pods. The autoscaler waits for a Pod that is not safe to evict. */
-export function agentMetadataOf(job: Controlled, { isSafeToEvict }: { readonly isSafeToEvict: boolean }) {
+export function agentMetadataOf(job: Workload, { isSafeToEvict }: { readonly isSafeToEvict: boolean }) {
   const { owner } = job;
   const { name, namespace, uid } = owner.metadata;
   // Agents do not get the members' labels, because users' Services may select Pods by those.
@@ -195,7 +195,7 @@ export function agentPodOf({
           { name: "scratch", mountPath: scratchDir },
           tmpMount,
           ...access.mounts,
-          ...(secretName === undefined ? [] : [{ name: "client-tls", mountPath: tlsFolder, readOnly: true }]),
+          ...(secretName === undefined ? [] : [{ name: "client-tls", mountPath: tlsDir, readOnly: true }]),
         ],
       },
     ],
@@ -208,7 +208,7 @@ export function agentPodOf({
   };
 }
 
-/** These are environment variables rather than flags, so that the agent of an older image ignores them. */
+/** Returns the snapshot manifest's settings as environment variables, which older agents ignore, unlike flags. */
 function manifestEnvOf({ task, recordsAs, reuseBefore }: AgentJob): readonly k8s.EnvVar[] {
   if (recordsAs === undefined || task === "Delete") return [];
   return [
@@ -259,6 +259,6 @@ function argsOf(job: AgentJob, location: readonly string[]): readonly string[] {
 
 function tlsArgs({ tlsSecret, isCaOnly }: Pick<AgentJob, "tlsSecret" | "isCaOnly">): readonly string[] {
   if (tlsSecret === undefined) return [];
-  const pair = [`--cert-file=${tlsFolder}/tls.crt`, `--key-file=${tlsFolder}/tls.key`];
-  return [`--trusted-ca-file=${tlsFolder}/ca.crt`, ...(isCaOnly === true ? [] : pair)];
+  const pair = [`--cert-file=${tlsDir}/tls.crt`, `--key-file=${tlsDir}/tls.key`];
+  return [`--trusted-ca-file=${tlsDir}/ca.crt`, ...(isCaOnly === true ? [] : pair)];
 }

@@ -13,13 +13,13 @@ export function sliceNameOf(service: string): string {
   return `${service}-etcdlike`;
 }
 
-/** Whether the alias is a Service of the migration source that the operator may take over but has not taken over yet. */
+/** Whether the alias names a Service of the migration's source that the operator is yet to take over. */
 export function awaitsHandOver({ cluster, objects }: Observation, { name }: Alias): boolean {
   const isNamed = migrationOf(cluster)?.takeOver?.services?.includes(name) === true;
   return isNamed && objects[`Service/${name}`]?.owner === "Other";
 }
 
-/** Returns the addresses that the alias' Service has, or had when it was last seen. */
+/** Returns the type, IPs and port of the alias Service, or the values last recorded in the status. */
 export function aliasStatusOf(observation: Observation, alias: Alias): AliasStatus | undefined {
   const { name } = alias;
   const fact = observation.objects[`Service/${name}`];
@@ -72,7 +72,7 @@ export function sliceFieldsOf(
         : [];
     });
   const chosen = voters.some(({ isReady }) => isReady) ? voters.filter(({ isReady }) => isReady) : voters;
-  // The source's members find each other by these names until they have left.
+  // The source cluster's members still use these host names as peer URLs until they are removed.
   const inUse = (isShared ? (cluster.status?.migration?.members ?? []) : []).filter(
     ({ leftAt }) => leftAt === undefined,
   );

@@ -20,19 +20,19 @@ export interface ArchiveJob {
   readonly body: k8s.Job;
 }
 
-export interface Archived {
+export interface ArchiveConfig {
   readonly cluster: Cluster;
   readonly spec: ContinuousSpec;
   readonly settings: Settings;
 }
 
-/** This is an environment variable rather than a flag, so that the agent of 0.2.0 ignores it. */
+/** The variable that lets the archiver switch to a new cluster ID. It is not a flag, so that version 0.2.0 ignores it. */
 export const adoptClusterVariable = "ETCDLIKE_ADOPT_CLUSTER";
 
 const labelSuffix = ".archive";
-const rehearsalSeconds = 2 * 3_600;
+const rehearsalDeadlineSeconds = 2 * 3_600;
 
-/** The archive's path includes the namespace, so that one cluster's retention never deletes another's files. */
+/** Returns the archive's location. It includes the namespace, so that no cluster's retention deletes another's files. */
 export function archiveIn(
   destination: Destination,
   { namespace, name }: { readonly namespace: string; readonly name: string },
@@ -53,51 +53,51 @@ export function archiverNameOf({ metadata }: Cluster): string {
   return `${metadata.name}-archiver`;
 }
 
-/** Returns the Deployment. `adoptableClusterId` lets the archiver switch to that cluster. The template hash omits it. */
-export function archiverOf(archived: Archived, adoptableClusterId?: string) {
-  const hash = fnv1a(canonical(deploymentOf(archived, "", []))).toString(36);
+/** Renders the archiver's Deployment. `adoptableClusterId`, a cluster ID that it may switch to, is not hashed. */
+export function archiverOf(config: ArchiveConfig, adoptableClusterId?: string) {
+  const hash = fnv1a(canonical(deploymentOf(config, "", []))).toString(36);
   const body = deploymentOf(
-    archived,
+    config,
     hash,
     adoptableClusterId ? [{ name: adoptClusterVariable, value: adoptableClusterId }] : [],
   );
-  return { name: archiverNameOf(archived.cluster), hash, body };
+  return { name: archiverNameOf(config.cluster), hash, body };
 }
 
 /** Returns the agent's argument that names the archive. */
-export function locationArgOf({ cluster, spec }: Archived): string | undefined {
+export function locationArgOf({ cluster, spec }: ArchiveConfig): string | undefined {
   return accessTo(archiveIn(spec.destination, cluster.metadata), { isReadOnly: false }).args[0];
 }
 
-function deploymentOf(archived: Archived, hash: string, env: readonly k8s.EnvVar[]): k8s.Deployment {
-  const { cluster, spec } = archived;
+function deploymentOf(config: ArchiveConfig, hash: string, env: readonly k8s.EnvVar[]): k8s.Deployment {
+  const { cluster, spec } = config;
   const args = [`--window=${spec.window}`, `--base-interval=${spec.baseInterval}`, ...packingArgsOf(spec)];
-  const pod = podOf(archived, "run", [...args, `--listen=:${metricsPort}`], env);
+  const pod = podOf(config, "run", [...args, `--listen=:${metricsPort}`], env);
   const tolerations = withFastEviction(pod.tolerations);
   const owned = { ...ownerOf(cluster, "archive"), name: archiverNameOf(cluster) };
   const { metadata, podMetadata } = agentMetadataOf(owned, { isSafeToEvict: true });
-  const hashed = { [annotations.templateHash]: hash };
+  const hashAnnotation = { [annotations.templateHash]: hash };
   // `Recreate` covers only updates: a deleted or evicted Pod is replaced while it still runs. All nodes have the same
   // OS, so this anti-affinity keeps the new Pod pending until the old Pod, or the archiver Job of 0.2.0, is gone.
   const labelSelector: k8s.LabelSelector = {
     matchLabels: { [labels.snapshot]: archiveLabelOf(cluster.metadata.name) },
     matchExpressions: [{ key: labels.task, operator: "NotIn", values: ["rehearse"] }],
   };
-  const alone = [{ labelSelector, topologyKey: "kubernetes.io/os" }];
+  const antiAffinityTerms = [{ labelSelector, topologyKey: "kubernetes.io/os" }];
   const affinity: k8s.Affinity = {
-    podAntiAffinity: { requiredDuringSchedulingIgnoredDuringExecution: alone },
+    podAntiAffinity: { requiredDuringSchedulingIgnoredDuringExecution: antiAffinityTerms },
   };
   return {
     apiVersion: "apps/v1",
     kind: "Deployment",
-    metadata: { ...metadata, annotations: hashed },
+    metadata: { ...metadata, annotations: hashAnnotation },
     spec: {
       replicas: 1,
       revisionHistoryLimit: 0,
       strategy: { type: "Recreate" },
       selector: { matchLabels: owned.labels },
       template: {
-        metadata: { ...podMetadata, annotations: { ...podMetadata.annotations, ...hashed } },
+        metadata: { ...podMetadata, annotations: { ...podMetadata.annotations, ...hashAnnotation } },
         // A restart gives the container the current content of its Secrets.
         spec: { ...pod, restartPolicy: "Always", tolerations, affinity },
       },
@@ -105,18 +105,18 @@ function deploymentOf(archived: Archived, hash: string, env: readonly k8s.EnvVar
   };
 }
 
-export function rehearsalJobOf(archived: Archived, dueMs: number): ArchiveJob {
-  const { cluster } = archived;
+export function rehearsalJobOf(config: ArchiveConfig, dueMs: number): ArchiveJob {
+  const { cluster } = config;
   const name = `${rehearsalPrefixOf(cluster)}${Math.floor(dueMs / 60_000)}`;
-  const activeDeadlineSeconds = secondsForStore(rehearsalSeconds, storeBytesOf(cluster));
-  const pod = podOf(archived, "rehearse", [scratchArg]);
+  const activeDeadlineSeconds = secondsForStore(rehearsalDeadlineSeconds, storeBytesOf(cluster));
+  const pod = podOf(config, "rehearse", [scratchArg]);
   return {
     name,
     body: jobWithPodSpec({ ...ownerOf(cluster, "rehearse"), name, activeDeadlineSeconds }, pod),
   };
 }
 
-/** Returns the scheduled time of a rehearsal Job in Unix time; undefined for the archiver's Job of 0.2.0. */
+/** Parses a rehearsal Job's scheduled time from its name; undefined for the archiver Job of operator 0.2.0. */
 export function dueMsOfJob(cluster: Cluster, name: string): number | undefined {
   const prefix = rehearsalPrefixOf(cluster);
   return name.startsWith(prefix) ? Number(name.slice(prefix.length)) * 60_000 : undefined;
@@ -132,9 +132,9 @@ function ownerOf(cluster: Cluster, task: "archive" | "rehearse") {
   return { owner: { kind: "EtcdLikeCluster", metadata }, labels: own, cluster };
 }
 
-/** The Pods connect through the client Service, so membership changes do not affect them. */
+/** Renders an archiver or rehearsal Pod. It connects through the client Service, so it survives membership changes. */
 function podOf(
-  { cluster, spec, settings }: Archived,
+  { cluster, spec, settings }: ArchiveConfig,
   command: "run" | "rehearse",
   args: readonly string[],
   env: readonly k8s.EnvVar[] = [],

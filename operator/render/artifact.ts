@@ -9,7 +9,7 @@ import type { Snapshot } from "../model/snapshot-objects.ts";
 
 /** The parts of a Pod spec that give the agent access to the storage. */
 export interface Access {
-  /** The location and its options. */
+  /** The agent's command-line arguments: the storage path or URI, and its flags. */
   readonly args: readonly string[];
   readonly env: readonly k8s.EnvVar[];
   readonly volumes: readonly k8s.Volume[];
@@ -19,13 +19,13 @@ export interface Access {
 }
 
 /** Makes a new storage backend in the API a compile error until each function that uses this type handles it. */
-export type NoBackEnd = Record<string, never>;
+export type NoOtherBackend = Record<string, never>;
 
 export const identityKey = "identity";
-const volumeFolder = "/artifacts";
-const caFolder = "/etc/etcdlike/s3-ca";
+const artifactsDir = "/artifacts";
+const caDir = "/etc/etcdlike/s3-ca";
 
-/** The snapshot's path in its destination. It contains the object's UID, or that of the earlier object whose file is reused. */
+/** Returns the snapshot file's relative path. It contains the snapshot's UID, or the original UID if a file is reused. */
 function pathOf({ metadata, spec, status }: Snapshot): string {
   const stem = `${spec.clusterRef.name}/${metadata.name}-`;
   const uid = status?.artifact?.uri
@@ -37,8 +37,8 @@ function pathOf({ metadata, spec, status }: Snapshot): string {
 
 /** Returns the file or directory at `path` below a destination. */
 export function sourceIn({ s3, pvc, ...others }: Destination, path: string): ArtifactSource {
-  others satisfies NoBackEnd;
-  const below = (folder: string | undefined) => (folder === undefined ? path : `${folder}/${path}`);
+  others satisfies NoOtherBackend;
+  const below = (dir: string | undefined) => (dir === undefined ? path : `${dir}/${path}`);
   if (s3 === undefined) return { pvc: { claimName: pvc?.claimName ?? "", path: below(pvc?.subPath) } };
   const { prefix, ...server } = s3;
   return { s3: { ...server, key: below(prefix) } };
@@ -68,13 +68,13 @@ export function pointArgsOf({
   );
 }
 
-/** These are flags rather than environment variables, so that an older agent fails instead of storing unencrypted data. */
+/** Returns the compression and encryption flags. An older agent fails on them, instead of storing unencrypted data. */
 export function packingArgsOf({ compression, encryption }: Packing): readonly string[] {
   const recipients = (encryption?.recipients ?? []).map((key) => `--age-recipient=${key}`);
   return [...(compression === "Zstd" ? ["--compression=zstd"] : []), ...recipients];
 }
 
-/** Passes the age key. Its Secret is optional, because a restore's init container reruns at each start of its Pod. */
+/** Passes the age private key. The Secret is optional, as it may be gone when a restore's init container reruns. */
 export function identityEnvOf(secret: SecretRef | undefined): readonly k8s.EnvVar[] {
   if (secret === undefined) return [];
   const secretKeyRef = { name: secret.name, key: identityKey, optional: true };
@@ -86,7 +86,7 @@ export function uriOf(snapshot: Snapshot): string {
 }
 
 export function uriOfSource({ s3, pvc, sha256, ...others }: ArtifactSource): string {
-  others satisfies NoBackEnd;
+  others satisfies NoOtherBackend;
   return s3 === undefined ? `pvc://${pvc?.claimName}/${pvc?.path}` : `s3://${s3.bucket}/${s3.key}`;
 }
 
@@ -108,11 +108,11 @@ function caVolumeOf(secretName: string): k8s.Volume {
 }
 
 /** Escapes `$`, because Kubernetes would replace $(NAME) with an environment variable, which may hold credentials. */
-function literalOf(text: string): string {
+function escapeDollars(text: string): string {
   return text.replaceAll("$", "$$$$");
 }
 
-/** Returns an error if the ServiceAccount is not allowed. A user who chooses the Pod's image would get its permissions. */
+/** Returns an error unless the ServiceAccount is allowlisted, since a user-chosen image would get its permissions. */
 export function problemOfIdentity(
   { s3 }: ArtifactSource,
   { snapshotServiceAccounts: allowed = [] }: Settings,
@@ -127,7 +127,7 @@ export function referencesOf(
   { s3, pvc, sha256, ...others }: ArtifactSource,
   identity?: SecretRef,
 ): References {
-  others satisfies NoBackEnd;
+  others satisfies NoOtherBackend;
   const keys = identity === undefined ? [] : [{ name: identity.name, keys: [identityKey] }];
   if (s3 === undefined) {
     return { secrets: keys, pvcs: [{ name: pvc?.claimName ?? "", foreignLabel: labels.member }] };
@@ -151,15 +151,15 @@ export function sseVariablesOf({ serverSideEncryption: sse }: NonNullable<Artifa
 
 export function accessTo(source: ArtifactSource, options: { readonly isReadOnly: boolean }): Access {
   const { s3, pvc, sha256, ...others } = source;
-  others satisfies NoBackEnd;
+  others satisfies NoOtherBackend;
   if (s3 === undefined) {
     const { claimName, path } = pvc ?? { claimName: "", path: "" };
     const { isReadOnly } = options;
     return {
-      args: [`${volumeFolder}/${path}`],
+      args: [`${artifactsDir}/${path}`],
       env: [],
       volumes: [{ name: "artifacts", persistentVolumeClaim: { claimName } }],
-      mounts: [{ name: "artifacts", mountPath: volumeFolder, readOnly: isReadOnly }],
+      mounts: [{ name: "artifacts", mountPath: artifactsDir, readOnly: isReadOnly }],
       identity: {},
     };
   }
@@ -175,18 +175,18 @@ export function accessTo(source: ArtifactSource, options: { readonly isReadOnly:
       `--s3-region=${region}`,
       ...(endpoint === undefined ? [] : [`--s3-endpoint=${endpoint}`]),
       ...(forcePathStyle ? ["--s3-path-style"] : []),
-    ].map(literalOf),
+    ].map(escapeDollars),
     env: [
       ...credentialKeys.flatMap((name) => fromSecret(name)),
       // Only temporary credentials have a session token.
       ...fromSecret("AWS_SESSION_TOKEN", { optional: true }),
       ...Object.entries({ ...sseVariablesOf(s3), HTTPS_PROXY: s3.proxyUrl, HTTP_PROXY: s3.proxyUrl }).flatMap(
-        ([name, value]) => (value ? [{ name, value: literalOf(value) }] : []),
+        ([name, value]) => (value ? [{ name, value: escapeDollars(value) }] : []),
       ),
-      ...(caSecretRef === undefined ? [] : [{ name: "NODE_EXTRA_CA_CERTS", value: `${caFolder}/${caKey}` }]),
+      ...(caSecretRef === undefined ? [] : [{ name: "NODE_EXTRA_CA_CERTS", value: `${caDir}/${caKey}` }]),
     ],
     volumes: caSecretRef === undefined ? [] : [caVolumeOf(caSecretRef.name)],
     identity: serviceAccountName === undefined ? {} : { serviceAccountName },
-    mounts: caSecretRef === undefined ? [] : [{ name: "s3-ca", mountPath: caFolder, readOnly: true }],
+    mounts: caSecretRef === undefined ? [] : [{ name: "s3-ca", mountPath: caDir, readOnly: true }],
   };
 }

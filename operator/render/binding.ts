@@ -29,18 +29,18 @@ export interface WantedBinding extends BindingRef {
   readonly user: User | undefined;
   readonly isCopy: boolean;
   /**
-   * Undefined while the credentials would not work, as with a password that is not applied yet. The Secret is then left
-   * unchanged.
+   * The Secret's data. Undefined while the credentials would not work yet, such as a password that is not set in the
+   * cluster. The Secret is then left unchanged.
    */
   readonly entries: Entries | undefined;
 }
 
-const known = new WeakMap<Observation, readonly WantedBinding[]>();
+const bindingCache = new WeakMap<Observation, readonly WantedBinding[]>();
 
 /** Returns the cluster's binding first, then those of its users, then the copies. */
 export function wantedBindingsOf(observation: Observation): readonly WantedBinding[] {
-  const wanted = known.get(observation) ?? render(observation);
-  known.set(observation, wanted);
+  const wanted = bindingCache.get(observation) ?? render(observation);
+  bindingCache.set(observation, wanted);
   return wanted;
 }
 

@@ -3,10 +3,10 @@ import { defaultVersion } from "../api/cluster-spec.ts";
 import type { Cluster } from "../model/objects.ts";
 import type { Settings } from "../model/observation.ts";
 
-/** Returns an error if the cluster's image is not allowed. An image can read every Secret that its Pods get. */
+/** Returns an error unless the cluster's image is allowlisted, since the image can read every Secret of its Pods. */
 export function problemOfImage(cluster: Cluster | undefined, settings: Settings): string | undefined {
   const repository = cluster?.spec.image.repository;
-  return repository === undefined ? undefined : problemOfRepository(repository, settings);
+  return repository === undefined ? undefined : repositoryError(repository, settings);
 }
 
 /** Strips the tag or digest from an image reference. */
@@ -14,7 +14,7 @@ export function repositoryOf(image: string): string {
   return image.replace(/@.*$/, "").replace(/:[^/:]*$/, "");
 }
 
-export function problemOfRepository(
+export function repositoryError(
   repository: string,
   { allowedImageRepositories: allowed = [], memberImageRepository }: Settings,
 ): string | undefined {

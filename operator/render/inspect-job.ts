@@ -9,10 +9,10 @@ import type { Restore } from "../model/snapshot-objects.ts";
 import { containerBasicsOf, jobWithPodSpec, podBasicsOf } from "./agent-job.ts";
 import { tmpMount, tmpVolume } from "./pod-parts.ts";
 
-const folder = "/survivor";
+const mountDir = "/survivor";
 
-/** A volume that cannot be mounted within this time is most likely on a lost node. */
-export const inspectSeconds = 120;
+/** The Job's deadline. A volume that cannot be mounted within this time is most likely on a lost node. */
+export const inspectTimeoutSeconds = 120;
 
 export function inspectJobNameOf(restore: string, member: string): string {
   return `${restore}-i${fnv1a(member).toString(36)}`;
@@ -30,7 +30,7 @@ export function inspectJobOf(of: {
   const { metadata } = restore;
   const name = inspectJobNameOf(metadata.name, member);
   return jobWithPodSpec(
-    { name, owner: { kind, metadata }, activeDeadlineSeconds: inspectSeconds, retries: 1, cluster },
+    { name, owner: { kind, metadata }, activeDeadlineSeconds: inspectTimeoutSeconds, retries: 1, cluster },
     {
       ...podBasicsOf(cluster, settings),
       // While the member's Pod exists, the volume can only be mounted on that Pod's node.
@@ -50,8 +50,8 @@ export function inspectJobOf(of: {
       containers: [
         {
           ...containerBasicsOf(cluster, settings),
-          args: ["inspect", `${folder}/data`, "--result-file=/dev/termination-log"],
-          volumeMounts: [{ name: "survivor", mountPath: folder, readOnly: true }, tmpMount],
+          args: ["inspect", `${mountDir}/data`, "--result-file=/dev/termination-log"],
+          volumeMounts: [{ name: "survivor", mountPath: mountDir, readOnly: true }, tmpMount],
         },
       ],
       volumes: [{ name: "survivor", persistentVolumeClaim: { claimName: volumeName } }, tmpVolume],

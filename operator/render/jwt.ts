@@ -6,7 +6,7 @@ import { jwtKeyRefOf } from "../model/secret-copies.ts";
 import { fileMode } from "./tls.ts";
 
 export const jwtVolume = "jwt";
-const folder = "/etc/etcdlike/jwt";
+const mountDir = "/etc/etcdlike/jwt";
 const file = "key.pem";
 
 interface JwtParts {
@@ -20,8 +20,8 @@ export function jwtPartsOf({ spec }: Cluster): JwtParts {
   if (spec.auth?.jwt === undefined) return { authToken: undefined, mounts: [], volumes: [] };
   const { signMethod, ttlSeconds } = spec.auth.jwt;
   return {
-    authToken: `jwt,priv-key=${folder}/${file},sign-method=${signMethod},ttl=${ttlSeconds}s`,
-    mounts: [{ name: jwtVolume, mountPath: folder, readOnly: true }],
+    authToken: `jwt,priv-key=${mountDir}/${file},sign-method=${signMethod},ttl=${ttlSeconds}s`,
+    mounts: [{ name: jwtVolume, mountPath: mountDir, readOnly: true }],
     volumes: [volumeOf(spec.auth.jwt)],
   };
 }

@@ -4,7 +4,7 @@ import { loginRefOf, type PasswordFact, passwordKeyOf, rootPasswordRefOf } from 
 import { loginKeys } from "../model/names.ts";
 import type { Cluster } from "../model/objects.ts";
 
-/** If `passwords` is given, a Secret that is not usable for this cluster is omitted. */
+/** Returns ETCDCTL_USER and ETCDCTL_PASSWORD, or nothing if `passwords` reports a problem with their Secret. */
 export function loginEnvOf(
   cluster: Cluster | undefined,
   passwords?: ReadonlyMap<string, PasswordFact>,

@@ -36,14 +36,14 @@ export function defaultVariablesOf(cluster: Cluster): Variables {
   const always = {
     // A member whose peers belong to another cluster exits with an error instead of waiting.
     ETCD_EXIT_ON_CLUSTER_MISMATCH: "true",
-    // A lost member is replaced by adding a learner first, even if the cluster cannot afford to lose another voter.
+    // Replacing a lost member starts by adding a learner, even if one more voter failure would break quorum.
     ETCD_STRICT_LEARNER_CHECK: "false",
-    // A member rolled back to 0.1.0 needs this too: it replays the Raft log with its own limit, not the entry's.
+    // Also needed after a rollback to 0.1.0, which checks its own learner limit when it replays the Raft log.
     [learnersVariable]: "2",
-    // The start scripts of some charts add their member again when they find that it was removed.
+    // Blocks the removed members of a migration's source, which some Helm charts' start scripts add again.
     ETCD_BLOCKED_PEER_URLS: sourcePeerUrlsOf(cluster),
   };
-  // A new member must not stop the writes of a migration's source with an alarm.
+  // Corruption checks stay off during a migration, because an alarm would stop writes to the source cluster.
   if (!isAtLeast020(cluster.spec.version) || isJoined(cluster)) return always;
   return {
     ...always,

@@ -21,14 +21,14 @@ import { tmpMount, tmpVolume } from "./pod-parts.ts";
 import { fileMode, tlsItems } from "./tls.ts";
 
 const volumeName = "source-peer-tls";
-const folder = "/etc/etcdlike/source-peer";
-/** DNS resolvers may cache a negative response for 30 s. */
-const checkSeconds = 45;
+const mountDir = "/etc/etcdlike/source-peer";
+/** The timeout of the peer check. It exceeds the 30 s for which DNS resolvers may cache a negative response. */
+const checkTimeoutSeconds = 45;
 
 /** The parts of a Pod that let it talk to the source's members. */
 interface Listener {
   readonly listenUrl: string;
-  /** The TLS flags as pairs of name and value. The names lack their prefix. */
+  /** The TLS flags as name-value pairs. Member Pods prefix the names with `secondary-peer-`. */
   readonly tlsFlags: readonly (readonly [string, string])[];
   readonly ports: NonNullable<k8s.Container["ports"]>;
   readonly mounts: readonly k8s.VolumeMount[];
@@ -52,11 +52,11 @@ export function migrationListenerOf(cluster: Cluster, { isIpv6 }: Settings): Lis
   return {
     ...common,
     tlsFlags: [
-      ["cert-file", `${folder}/tls.crt`],
-      ["key-file", `${folder}/tls.key`],
-      ["trusted-ca-file", `${folder}/ca.crt`],
+      ["cert-file", `${mountDir}/tls.crt`],
+      ["key-file", `${mountDir}/tls.key`],
+      ["trusted-ca-file", `${mountDir}/ca.crt`],
     ],
-    mounts: [{ name: volumeName, mountPath: folder, readOnly: true }],
+    mounts: [{ name: volumeName, mountPath: mountDir, readOnly: true }],
     volumes: [{ name: volumeName, secret: { secretName, defaultMode: fileMode, items: tlsItems } }],
   };
 }
@@ -79,7 +79,7 @@ export function checkPodOf({ cluster, settings, source }: Observation): {
       "check-peers",
       `--listen-url=${listenUrl}`,
       `--advertise-url=${migrationUrlOf(cluster, name)}`,
-      `--timeout-seconds=${checkSeconds}`,
+      `--timeout-seconds=${checkTimeoutSeconds}`,
       ...tlsFlags.map(([flag, value]) => `--${flag}=${value}`),
       "--",
       ...sourceEntriesOf(cluster, source?.memberList)
@@ -98,7 +98,7 @@ export function checkPodOf({ cluster, settings, source }: Observation): {
     volumes: [tmpVolume, ...volumes],
   };
   const { labels: marks, agentAnnotations } = cluster.spec.template;
-  // The Pod's hash includes `isDryRun`, so that the check reruns when the migration starts. Its result may be stale.
+  // The hash includes `isDryRun`, so that the real migration reruns the check instead of trusting the dry run.
   const isDryRun = cluster.spec.bootstrap?.migrateFrom?.goal === "Check";
   const hash = hashOf({ spec, marks, isDryRun });
   const metadata: k8s.ObjectMeta = {
@@ -116,7 +116,7 @@ export function checkPodOf({ cluster, settings, source }: Observation): {
   return { pod: { apiVersion: "v1", kind: "Pod", metadata, spec }, hash };
 }
 
-/** The snapshot has no owner, so that it outlives the cluster. */
+/** Renders the pre-migration snapshot. It has no owner reference, so that it outlives the cluster. */
 export function sourceSnapshotOf({ metadata, spec }: Cluster, name: string) {
   const { snapshotTo } = must(
     spec.bootstrap?.migrateFrom,

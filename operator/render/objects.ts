@@ -99,8 +99,8 @@ function metadataOf(
 }
 
 /**
- * Selects this cluster's Pods by UID, to exclude those of a previous cluster with the same name. Pods from older operators lack
- * the label and get it first, so that no Service ever loses its endpoints.
+ * Selects this cluster's Pods by UID, to exclude those of a previous cluster with the same name. The UID is only used
+ * once all Pods have the label, which older operators did not set, so that no Service loses its endpoints.
  */
 function selectorOf({ cluster, members, pods }: Observation): Readonly<Record<string, string>> {
   const { name, uid } = cluster.metadata;
@@ -171,7 +171,7 @@ export function aliasServiceOf(observation: Observation, alias: Alias): k8s.Serv
   };
 }
 
-/** Adds a suffix, because an application's object often has the cluster's name. Older clusters keep the old name. */
+/** Names a PDB or NetworkPolicy CLUSTER-etcdlike, to avoid clashes. One that is already named CLUSTER keeps its name. */
 function policyNameOf({ cluster, objects }: Observation, kind: string): string {
   const { name } = cluster.metadata;
   return objects[`${kind}/${name}`]?.owner === "Ours" ? name : newPolicyNameOf(cluster);
@@ -199,7 +199,7 @@ function disruptionBudget(observation: Observation, voters: number): k8s.PodDisr
     kind: "PodDisruptionBudget",
     metadata: metadataOf(observation, policyNameOf(observation, "PodDisruptionBudget")),
     spec: {
-      // Otherwise the node of a single-member cluster could never be drained.
+      // A single-member cluster must allow eviction, or its node could never be drained.
       minAvailable: members === 1 ? 0 : quorumOf(members),
       selector: { matchLabels: { ...selectorOf(observation), [labels.role]: "voter" } },
       unhealthyPodEvictionPolicy: "IfHealthyBudget",
@@ -235,7 +235,7 @@ function networkPolicy(observation: Observation): k8s.NetworkPolicy {
   const noPods = { matchLabels: { ...members.matchLabels, [labels.role]: "none" } };
   const metrics = { port: "metrics", protocol: "TCP" };
   const client = { port: "client", protocol: "TCP" };
-  // The members of the migration source may run wherever clients may connect from.
+  // The migration port is open to all allowed clients, since the source cluster's members may be among them.
   const sources =
     access.from === "Anywhere" ? {} : { from: [{ podSelector: members }, ...clientsOf(observation, access)] };
   const migration = { ...sources, ports: [{ port: "migration", protocol: "TCP" }] };

@@ -43,8 +43,8 @@ export function agentResourcesOf(cluster: Cluster | undefined): NonNullable<k8s.
 }
 
 /**
- * The operator learns that a node is lost when Kubernetes evicts its Pods, by default after five minutes. That is too long for
- * the first member of a restore, which the cluster waits for, and for an archiver.
+ * Adds tolerations that evict the Pod from a lost node after 30 s instead of the default 5 minutes. Eviction is how the
+ * operator detects the loss, and neither the first member of a restore nor an archiver can wait that long.
  */
 export function withFastEviction(tolerations: readonly k8s.Toleration[] = []): readonly k8s.Toleration[] {
   const added = ["node.kubernetes.io/unreachable", "node.kubernetes.io/not-ready"]

@@ -5,15 +5,15 @@ import type * as k8s from "../lib/manifests.ts";
 import { strategicMerge } from "../lib/strategic-merge.ts";
 import type { Cluster } from "../model/objects.ts";
 import type { Settings } from "../model/observation.ts";
-import { problemOfRepository, repositoryOf } from "./image.ts";
+import { repositoryError, repositoryOf } from "./image.ts";
 
-/** The patch is unvalidated user input. The result has the type PodSpec only if problemOfTemplate finds no problem. */
+/** The patch is unvalidated user input. The result has the type PodSpec only if podTemplateError finds no problem. */
 export function withTemplate(spec: k8s.PodSpec, { spec: { template } }: Cluster): k8s.PodSpec {
   return template.pod === undefined ? spec : (strategicMerge(spec, template.pod) as k8s.PodSpec);
 }
 
 /** Validates spec.template.pod. `spec` is the Pod spec before the patch. */
-export function problemOfTemplate(
+export function podTemplateError(
   spec: k8s.PodSpec,
   cluster: Cluster,
   settings: Settings,
@@ -26,22 +26,22 @@ export function problemOfTemplate(
     );
   }
   const merged = withTemplate(spec, cluster);
-  const malformed = malformedListOf(merged, ["containers", "initContainers", "volumes"], "");
+  const malformed = listTypeError(merged, ["containers", "initContainers", "volumes"], "");
   if (malformed !== undefined) return malformed;
-  const ofMember = malformedListOf(memberOf(merged), ["env", "volumeMounts"], "containers[0].");
-  if (ofMember !== undefined) return ofMember;
+  const containerError = listTypeError(mainContainer(merged), ["env", "volumeMounts"], "containers[0].");
+  if (containerError !== undefined) return containerError;
   const [before, after] = [protectedPartsOf(spec, spec), protectedPartsOf(merged, spec)];
   const changed = Object.keys(before).find((part) => canonical(before[part]) !== canonical(after[part]));
   if (changed !== undefined) return `spec.template.pod must not change ${changed}`;
   const own = imagesOf(spec);
   return imagesOf(merged)
     .filter((image) => !own.includes(image))
-    .map((image) => problemOfRepository(repositoryOf(image), settings))
+    .map((image) => repositoryError(repositoryOf(image), settings))
     .find((problem) => problem !== undefined);
 }
 
 /** Checks only the types of the fields that this file reads; the API server validates the rest. */
-function malformedListOf<T>(of: T, fields: readonly (keyof T & string)[], path: string): string | undefined {
+function listTypeError<T>(of: T, fields: readonly (keyof T & string)[], path: string): string | undefined {
   const isObject = (item: unknown) => typeof item === "object" && item !== null && !Array.isArray(item);
   const wrong = fields.find((field) => {
     const list = of[field];
@@ -59,9 +59,9 @@ function imagesOf({ initContainers = [], containers, volumes = [] }: k8s.PodSpec
   return references.filter((image) => typeof image === "string");
 }
 
-/** Returns the parts that the patch must not change, keyed by name for errors. It may extend the lists of `base`. */
+/** Returns the Pod fields that the patch must not change, by description. List items not in `base` are ignored. */
 function protectedPartsOf(spec: k8s.PodSpec, base: k8s.PodSpec): Readonly<Record<string, unknown>> {
-  const { image, command, args, ports, env, volumeMounts } = memberOf(spec);
+  const { image, command, args, ports, env, volumeMounts } = mainContainer(spec);
   return {
     hostname: spec.hostname,
     subdomain: spec.subdomain,
@@ -71,13 +71,13 @@ function protectedPartsOf(spec: k8s.PodSpec, base: k8s.PodSpec): Readonly<Record
     "command of the member's container": command,
     "args of the member's container": args,
     "ports of the member's container": ports,
-    "environment variables that the operator sets": itemsAlsoIn(memberOf(base).env, env, "name"),
-    "the member's volume mounts": itemsAlsoIn(memberOf(base).volumeMounts, volumeMounts, "mountPath"),
+    "environment variables that the operator sets": itemsAlsoIn(mainContainer(base).env, env, "name"),
+    "the member's volume mounts": itemsAlsoIn(mainContainer(base).volumeMounts, volumeMounts, "mountPath"),
   };
 }
 
-/** The merge keeps the member's container first, unless the patch deletes the whole list. */
-function memberOf({ containers }: Partial<k8s.PodSpec>): Partial<k8s.Container> {
+/** Returns the member's container, which stays first after the merge unless the patch deletes the whole list. */
+function mainContainer({ containers }: Partial<k8s.PodSpec>): Partial<k8s.Container> {
   return containers?.[0] ?? {};
 }
 

@@ -35,11 +35,11 @@ import {
   tmpVolume,
   withFastEviction,
 } from "./pod-parts.ts";
-import { problemOfTemplate, withTemplate } from "./pod-template.ts";
+import { podTemplateError, withTemplate } from "./pod-template.ts";
 import { spreadOf, withPlacement } from "./spread.ts";
 import { tlsFlagsOf, tlsItems, tlsMountsOf, tlsVolumesOf } from "./tls.ts";
 
-/** A new member responds to probes only after it has received the database. */
+/** The startup probe's time limit. A new member responds to probes only after it has received the database. */
 const startSecondsMax = 600;
 const startProbeSeconds = 2;
 
@@ -47,7 +47,7 @@ const startProbeSeconds = 2;
 export const memberContainer = "etcdlike";
 export const restoreContainer = "restore";
 
-const dataFolder = "/var/lib/etcdlike";
+const dataMount = "/var/lib/etcdlike";
 
 export function podOf(
   observation: Observation,
@@ -65,7 +65,7 @@ export function podOf(
   // None of these additions is part of the template hash.
   let spec = withJwtCopy(podSpecOf(observation, member, startSeconds), cluster);
   spec = withPlacement(spec, cluster, name);
-  spec = withNamedKeys(withVariables(spec, defaultVariablesOf(cluster)));
+  spec = withTlsKeysOnly(withVariables(spec, defaultVariablesOf(cluster)));
   return {
     apiVersion: "v1",
     kind: "Pod",
@@ -96,7 +96,7 @@ export function podOf(
 }
 
 /** Mounts only the required keys of TLS Secrets. This is not part of the Pod template hash, so it restarts no member. */
-function withNamedKeys(spec: k8s.PodSpec): k8s.PodSpec {
+function withTlsKeysOnly(spec: k8s.PodSpec): k8s.PodSpec {
   const volumes = (spec.volumes ?? []).map((volume) =>
     volume.secret === undefined || volume.name === jwtVolume
       ? volume
@@ -105,7 +105,7 @@ function withNamedKeys(spec: k8s.PodSpec): k8s.PodSpec {
   return { ...spec, volumes };
 }
 
-/** Adds the init container that restores the first member. It is not in the template hash, so no update removes it. */
+/** Adds the restore init container to the first member. It is not in the template hash, so it triggers no update. */
 function withRestore(
   spec: k8s.PodSpec,
   observation: Observation,
@@ -117,18 +117,18 @@ function withRestore(
   const { name } = metadata;
   const { bumpRevision, archive } = restoreFrom;
   const isInPlace = cluster.status?.operation?.type === "Restore";
-  // A new cluster has no revision ceiling, but its archive has the earlier timelines.
+  // A new cluster has no status.revisionCeiling, so the bump starts from the archive's highest revision.
   const bumpsFromArchive = !isInPlace && archive !== undefined && bumpRevision > 0;
-  const access = accessToOrigin(restoreFrom);
+  const access = restoreAccessOf(restoreFrom);
   const container: k8s.Container = {
     name: restoreContainer,
     image: imageOf(cluster, settings),
     imagePullPolicy: cluster.spec.image.pullPolicy,
     args: [
-      ...[...access.args, `--name=${name}`, `--data-dir=${dataFolder}/data`],
+      ...[...access.args, `--name=${name}`, `--data-dir=${dataMount}/data`],
       `--initial-advertise-peer-urls=${peerUrlOf(cluster, name)}`,
       `--initial-cluster-token=${clusterToken}`,
-      // This flag is read at each start. Once the cluster is formed, an empty volume is data loss and is not restored.
+      // Once the cluster is formed, this flag keeps a restart from restoring the old backup onto a wiped volume.
       "--initial-cluster-state=$(ETCD_INITIAL_CLUSTER_STATE)",
       `--bump-revision=${isInPlace ? raisedBumpOf(observation, bumpRevision) : bumpRevision}`,
     ],
@@ -137,13 +137,13 @@ function withRestore(
       { name: "AWS_EC2_METADATA_DISABLED", value: "true" },
       ...access.env,
       ...(bumpsFromArchive ? [{ name: "ETCDLIKE_BUMP_FROM_HIGHEST", value: "true" }] : []),
-      // Agents before 0.3.0 authenticate to read a survivor's data.
+      // Before version 0.3.0, the restore command needs credentials to read a surviving member's data.
       ...(restoreFrom.survivor === undefined ? [] : loginEnvOf(cluster, passwords)),
       ...rootPasswordEnvOf(cluster, passwords),
     ],
     resources: agentResourcesOf(cluster),
     securityContext: restrictedContainer,
-    volumeMounts: [{ name: "data", mountPath: dataFolder }, tmpMount, ...access.mounts],
+    volumeMounts: [{ name: "data", mountPath: dataMount }, tmpMount, ...access.mounts],
   };
   const volumes = [...(spec.volumes ?? []), ...access.volumes];
   const initContainers = [container, ...(spec.initContainers ?? [])];
@@ -151,10 +151,10 @@ function withRestore(
   return { ...spec, ...access.identity, initContainers, volumes, tolerations };
 }
 
-const survivorFolder = "/survivor";
+const survivorMount = "/survivor";
 
 /** Returns the restore command with the environment and volumes that it needs. */
-function accessToOrigin({ source, latest, archive, identitySecretRef, survivor }: RestoreOrigin): Access {
+function restoreAccessOf({ source, latest, archive, identitySecretRef, survivor }: RestoreOrigin): Access {
   if (source !== undefined) {
     const access = accessTo(source, { isReadOnly: true });
     const known = source.sha256 === undefined ? [] : [`--sha256=${source.sha256}`];
@@ -166,15 +166,15 @@ function accessToOrigin({ source, latest, archive, identitySecretRef, survivor }
   }
   const { volumeName } = must(survivor, "data begins with a snapshot or a member of before");
   return {
-    args: ["snapshot", "salvage", `${survivorFolder}/data`],
+    args: ["snapshot", "salvage", `${survivorMount}/data`],
     env: [],
     identity: {},
     volumes: [{ name: "survivor", persistentVolumeClaim: { claimName: volumeName } }],
-    mounts: [{ name: "survivor", mountPath: survivorFolder, readOnly: true }],
+    mounts: [{ name: "survivor", mountPath: survivorMount, readOnly: true }],
   };
 }
 
-/** Prefers the live member list to spec.initialCluster, as a wiped member must ask its peers if it is still a member. */
+/** Returns --initial-cluster. The live member list is preferred, as a wiped member must check with its current peers. */
 function initialClusterFor(
   { cluster, memberList }: Observation,
   { spec }: Member,
@@ -230,10 +230,7 @@ export function podLabels(cluster: string, member: string): Record<string, strin
 /** The startup probe's limit is not part of the template hash, so that a growing database restarts no member. */
 function podSpecOf(observation: Observation, member: Member, startSeconds = startSecondsMax): k8s.PodSpec {
   const { cluster } = observation;
-  const declared = withVariables(
-    plainSpecOf(observation, member, startSeconds),
-    declaredVariablesOf(cluster),
-  );
+  const declared = withVariables(baseSpecOf(observation, member, startSeconds), declaredVariablesOf(cluster));
   return withTemplate(declared, cluster);
 }
 
@@ -241,10 +238,10 @@ function podSpecOf(observation: Observation, member: Member, startSeconds = star
 export function problemOfPod(observation: Observation, name: string): string | undefined {
   const member = observation.members.find((one) => one.metadata.name === name);
   if (member === undefined) return undefined;
-  return problemOfTemplate(plainSpecOf(observation, member), observation.cluster, observation.settings);
+  return podTemplateError(baseSpecOf(observation, member), observation.cluster, observation.settings);
 }
 
-function plainSpecOf(
+function baseSpecOf(
   { cluster, settings }: Observation,
   member: Member,
   startSeconds = startSecondsMax,
@@ -297,7 +294,7 @@ function plainSpecOf(
           timeoutSeconds: 10,
           failureThreshold: 6,
         },
-        // An election takes a few seconds, and must not empty the client Service.
+        // The threshold outlasts a leader election, which would otherwise remove all endpoints of the client Service.
         readinessProbe: {
           httpGet: { path: "/readyz", port: "metrics" },
           periodSeconds: 5,
@@ -305,7 +302,7 @@ function plainSpecOf(
           failureThreshold: 4,
         },
         volumeMounts: [
-          { name: "data", mountPath: dataFolder },
+          { name: "data", mountPath: dataMount },
           tmpMount,
           ...tlsMountsOf(cluster),
           ...jwt.mounts,
@@ -323,7 +320,7 @@ function plainSpecOf(
   };
 }
 
-/** The first member of a restore never connects to the migration source. */
+/** Returns the extra peer listener that a member needs during a migration. The first member of a restore has none. */
 function listenerOf(cluster: Cluster, { spec }: Member, settings: Settings) {
   return isJoined(cluster) && spec.role !== "Seed" ? migrationListenerOf(cluster, settings) : undefined;
 }
@@ -344,7 +341,7 @@ function argsOf(cluster: Cluster, member: Member, settings: Settings): readonly 
   const given: readonly (readonly [string, string | number | undefined])[] = [
     ["name", name],
     // The data is in a subdirectory, because the mount point itself belongs to the storage driver.
-    ["data-dir", `${dataFolder}/data`],
+    ["data-dir", `${dataMount}/data`],
     ["listen-client-urls", [...schemes].map((scheme) => `${scheme}://${any}:${clientPort}`).join()],
     ["advertise-client-urls", clientUrlOf(cluster, name)],
     ["listen-peer-urls", `${schemeOf(cluster, "peer")}://${any}:${peerPort}`],

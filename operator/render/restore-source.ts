@@ -9,7 +9,7 @@ import { isUsable } from "../model/volumes.ts";
 import { archiveIn } from "./archive.ts";
 import { sourceIn, sourceOf } from "./artifact.ts";
 
-export type FoundSource =
+export type SourceResult =
   /** With `latest` or `archive`, the source is a directory from which the agent selects. */
   | {
       readonly ok: true;
@@ -18,11 +18,11 @@ export type FoundSource =
       readonly archive?: NonNullable<RestoreOrigin["archive"]>;
       readonly identitySecretRef?: SecretRef;
     }
-  /** `isFinal`: waiting does not help. */
+  /** `isFinal` is true if the failure is permanent, so that retrying does not help. */
   | { readonly ok: false; readonly isFinal: boolean; readonly message: string };
 
 /** The source as the user declares it: an EtcdLikeSnapshot, a file, the latest snapshot in a destination, or an archive. */
-interface Declared extends PointInTime {
+interface SourceSpec extends PointInTime {
   readonly snapshotRef?: { readonly name: string };
   readonly source?: ArtifactSource;
   readonly latest?: LatestSource;
@@ -33,8 +33,8 @@ interface Context {
   readonly snapshots: readonly Snapshot[];
 }
 
-/** Returns the restore's source. The trial restore's choice of snapshot or archive point wins over any newer data. */
-export function findSourceOfRestore({ spec, status }: Restore, context: Context): FoundSource {
+/** Returns the restore's source. A snapshot or archive point that the trial restore verified wins over newer ones. */
+export function findSourceOfRestore({ spec, status }: Restore, context: Context): SourceResult {
   const { latest, clusterRef } = spec;
   const { chosen, point } = status ?? {};
   if (point !== undefined) {
@@ -47,16 +47,16 @@ export function findSourceOfRestore({ spec, status }: Restore, context: Context)
   }
   if (latest === undefined || chosen === undefined) return findSource(spec, context);
   const { name, sha256 } = chosen;
-  const source = { ...sourceIn(latest, `${folderOf(latest, clusterRef.name)}/${name}`), sha256 };
+  const source = { ...sourceIn(latest, `${snapshotDirOf(latest, clusterRef.name)}/${name}`), sha256 };
   return { ok: true, source, ...identityOf(spec, context) };
 }
 
-function isFromArchive({ archive, toTime, toRevision, timeline }: Declared): boolean {
+function isFromArchive({ archive, toTime, toRevision, timeline }: SourceSpec): boolean {
   return (archive ?? toTime ?? toRevision ?? timeline) !== undefined;
 }
 
 function identityOf(
-  declared: Declared,
+  declared: SourceSpec,
   { cluster, snapshots }: Context,
 ): { readonly identitySecretRef?: SecretRef } {
   const packing = isFromArchive(declared)
@@ -67,9 +67,9 @@ function identityOf(
 }
 
 function findArchive(
-  { archive, toTime, toRevision, timeline }: Declared,
+  { archive, toTime, toRevision, timeline }: SourceSpec,
   { metadata, spec }: Cluster,
-): FoundSource {
+): SourceResult {
   const waiting = (message: string) => ({ ok: false, isFinal: false, message }) as const;
   if (!isAtLeast020(spec.version)) {
     return waiting(`an archive needs etcdlike 0.2.0 or newer, but spec.version is ${spec.version}`);
@@ -87,21 +87,21 @@ function findArchive(
 }
 
 /** Snapshots are stored in a directory with the name of their cluster. */
-function folderOf({ cluster }: LatestSource, ownName: string): string {
+function snapshotDirOf({ cluster }: LatestSource, ownName: string): string {
   return cluster?.split("/").at(-1) ?? ownName;
 }
 
-function findLatest(latest: LatestSource, { metadata, spec }: Cluster): FoundSource {
+function findLatest(latest: LatestSource, { metadata, spec }: Cluster): SourceResult {
   if (!isAtLeast020(spec.version)) {
     const message = `latest needs etcdlike 0.2.0 or newer, but spec.version is ${spec.version}`;
     return { ok: false, isFinal: false, message };
   }
   const { cluster = metadata.name, before } = latest;
-  const source = sourceIn(latest, folderOf(latest, metadata.name));
+  const source = sourceIn(latest, snapshotDirOf(latest, metadata.name));
   return { ok: true, source, latest: { cluster, ...(before === undefined ? {} : { before }) } };
 }
 
-function findSource(declared: Declared, context: Context): FoundSource {
+function findSource(declared: SourceSpec, context: Context): SourceResult {
   const { cluster } = context;
   const found =
     isFromArchive(declared) && cluster !== undefined
@@ -111,9 +111,9 @@ function findSource(declared: Declared, context: Context): FoundSource {
 }
 
 function findSnapshot(
-  { snapshotRef, source, latest }: Declared,
+  { snapshotRef, source, latest }: SourceSpec,
   { cluster, snapshots }: Context,
-): FoundSource {
+): SourceResult {
   if (source !== undefined) return { ok: true, source };
   if (latest !== undefined && cluster !== undefined) return findLatest(latest, cluster);
   const name = snapshotRef?.name ?? "";
@@ -132,16 +132,16 @@ function findSnapshot(
   return { ok: true, source: sourceOf(snapshot) };
 }
 
-/** Returns the source of the first member's data after a restore. `chosen` is the selected survivor. */
+/** Returns the source of the first member's data after a restore. `chosen` names the surviving member to use. */
 export function originOfRestore(
   restore: Restore,
   observation: Observation,
   chosen?: string,
-): { readonly ok: true; readonly origin: RestoreOrigin } | (FoundSource & { readonly ok: false }) {
+): { readonly ok: true; readonly origin: RestoreOrigin } | (SourceResult & { readonly ok: false }) {
   const { survivor, bumpRevision } = restore.spec;
   const { members, volumes } = observation;
   if (survivor === undefined) return withBump(findSourceOfRestore(restore, observation), bumpRevision);
-  // Older operators did not record the survivor, because the restore had to name it.
+  // Older operators did not record the chosen member, because spec.survivor.member was required.
   const name = chosen ?? survivor.member;
   const member = members.find(({ metadata }) => metadata.name === name);
   const volume = volumes.find((one) => one.name === member?.spec.volumeName);
@@ -151,18 +151,18 @@ export function originOfRestore(
   return { ok: true, origin: { survivor: { volumeName: volume.name }, bumpRevision } };
 }
 
-export type FoundOrigin =
+export type DataSourceResult =
   | { readonly ok: true; readonly origin: RestoreOrigin | undefined }
   | { readonly ok: false; readonly message: string };
 
 /** Returns the source of a new cluster's data. The origin is undefined for a cluster that starts empty. */
-export function originOf(observation: Observation): FoundOrigin {
+export function originOf(observation: Observation): DataSourceResult {
   const declared = observation.cluster.spec.bootstrap?.restoreFrom;
   if (declared === undefined) return { ok: true, origin: undefined };
   return withBump(findSource(declared, observation), declared.bumpRevision);
 }
 
-function withBump(found: FoundSource, bumpRevision: number) {
+function withBump(found: SourceResult, bumpRevision: number) {
   if (!found.ok) return found;
   const { ok, ...origin } = found;
   return { ok, origin: { ...origin, bumpRevision } };

@@ -5,8 +5,8 @@ import type { Plane } from "../model/names.ts";
 import type { Cluster } from "../model/objects.ts";
 import { hasTls, memberSecretNameOf, peerNameOf, planes } from "../model/tls-names.ts";
 
-const folderOf = (plane: Plane) => `/etc/etcdlike/${plane}`;
-/** Readable by the member's group, which fsGroup gives to the files. */
+const tlsDirOf = (plane: Plane) => `/etc/etcdlike/${plane}`;
+/** The mode of mounted Secret files. The member reads them through its group, which fsGroup assigns to the files. */
 export const fileMode = 0o440;
 /** Only these keys of a Secret with certificates are mounted. */
 export const tlsItems = ["tls.crt", "tls.key", "ca.crt"].map((key) => ({ key, path: key }));
@@ -21,21 +21,21 @@ export function tlsVolumesOf(cluster: Cluster, member: string): readonly k8s.Vol
 export function tlsMountsOf(cluster: Cluster): readonly k8s.VolumeMount[] {
   return planesOf(cluster).map((plane) => ({
     name: `${plane}-tls`,
-    mountPath: folderOf(plane),
+    mountPath: tlsDirOf(plane),
     readOnly: true,
   }));
 }
 
-/** Pairs of flag and value. */
+/** Returns a member's TLS flags as name-value pairs. */
 export function tlsFlagsOf(cluster: Cluster): readonly (readonly [string, string])[] {
-  const file = (plane: Plane, name: string) => `${folderOf(plane)}/${name}`;
+  const file = (plane: Plane, name: string) => `${tlsDirOf(plane)}/${name}`;
   const peer = [
     ["peer-cert-file", file("peer", "tls.crt")],
     ["peer-key-file", file("peer", "tls.key")],
     ["peer-trusted-ca-file", file("peer", "ca.crt")],
     ["peer-client-cert-auth", "true"],
     ["peer-cert-allowed-hostname", peerNameOf(cluster)],
-    // Without this flag, etcd resolves the certificate's names, and rejects a moved member until DNS has caught up.
+    // Without this flag, etcd checks a peer's IP against DNS, and rejects a rescheduled Pod until DNS is updated.
     ["peer-skip-client-san-verification", "true"],
   ] as const;
   const client = [

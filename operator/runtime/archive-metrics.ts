@@ -1,4 +1,4 @@
-// Reports the state of continuous archives as gauges. When an archive is turned off, its series are gone.
+// Reports the state of continuous archives as gauges. Disabling an archive removes its series.
 import { Gauge, type Registry } from "prom-client";
 
 /** Times are Unix time in seconds. A gauge has no series for a value that is undefined. */

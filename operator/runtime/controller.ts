@@ -32,10 +32,10 @@ async function work(
   for (let key = await queue.take(); key !== undefined; key = await queue.take()) {
     const startedMs = clock.nowMs();
     try {
-      const againMs = await reconcile(key, signal);
+      const requeueMs = await reconcile(key, signal);
       queue.forget(key);
-      if (againMs !== undefined) queue.addAfter(key, againMs);
-      onReconcile?.(againMs === undefined ? "success" : "requeue_after", clock.nowMs() - startedMs);
+      if (requeueMs !== undefined) queue.addAfter(key, requeueMs);
+      onReconcile?.(requeueMs === undefined ? "success" : "requeue_after", clock.nowMs() - startedMs);
     } catch (error) {
       onReconcile?.("error", clock.nowMs() - startedMs);
       if (!signal.aborted) {

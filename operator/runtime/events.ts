@@ -26,7 +26,7 @@ export interface EventToRecord {
 /** Kubernetes requires Events about cluster-scoped objects to be in this namespace. */
 const defaultNamespace = "default";
 const seriesMax = 1_000;
-/** When the same event happens again within this time, it is counted but not written. */
+/** The minimum interval between updates of a repeated Event. Repeats within it are only counted in memory. */
 const writeIntervalMs = 30_000;
 const messageLengthMax = 1_024;
 
@@ -39,7 +39,7 @@ interface Series {
 export class EventRecorder {
   readonly #options: EventRecorderOptions;
   readonly #series = new Map<string, Series>();
-  #names = 0;
+  #nameCounter = 0;
 
   constructor(options: EventRecorderOptions) {
     this.#options = options;
@@ -54,7 +54,7 @@ export class EventRecorder {
       if (clock.nowMs() - known.writtenAtMs < writeIntervalMs) return;
     }
     try {
-      const isCounted = known !== undefined && (await this.#count(about, known));
+      const isCounted = known !== undefined && (await this.#patchCount(about, known));
       if (!isCounted) this.#remember(key, await this.#create(resource, about, event));
     } catch (error) {
       const { namespace, name } = about.metadata;
@@ -72,7 +72,7 @@ export class EventRecorder {
    * Writes the new count of an event. Returns false when the event is gone, because the API server keeps events for an
    * hour.
    */
-  async #count(about: KubeObject, series: Series): Promise<boolean> {
+  async #patchCount(about: KubeObject, series: Series): Promise<boolean> {
     const { client, clock } = this.#options;
     series.writtenAtMs = clock.nowMs();
     try {
@@ -95,7 +95,7 @@ export class EventRecorder {
   async #create(resource: Resource, about: KubeObject, event: EventToRecord): Promise<Series> {
     const { client, clock, component, instance } = this.#options;
     const { name, namespace, uid, resourceVersion } = about.metadata;
-    const eventName = `${name}.${clock.wallMs().toString(16)}${(this.#names++ % 4096).toString(16)}`;
+    const eventName = `${name}.${clock.wallMs().toString(16)}${(this.#nameCounter++ % 4096).toString(16)}`;
     const now = secondTime(clock.wallMs());
     const eventNamespace = namespace ?? defaultNamespace;
     await client.request({

@@ -3,8 +3,8 @@
 import type { ApiRequest, KubeClient } from "../kube/client.ts";
 import type { Clock } from "../lib/clock.ts";
 
-/** The API server calls admission webhooks in sequence, and each may take up to 30 s, so this timeout is longer than that. */
-const changeTimeoutMs = 45_000;
+/** The timeout of a write. It allows for admission webhooks, which run in sequence and may take 30 s each. */
+const writeTimeoutMs = 45_000;
 const pollIntervalMs = 1_000;
 
 export function fencedClient(
@@ -28,7 +28,7 @@ export function fencedClient(
       };
       poll();
       try {
-        return await client.request({ ...request, timeoutMs: changeTimeoutMs, signal: ended.signal });
+        return await client.request({ ...request, timeoutMs: writeTimeoutMs, signal: ended.signal });
       } finally {
         cancel();
       }

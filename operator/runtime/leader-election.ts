@@ -108,7 +108,7 @@ export class LeaderElection {
    */
   async #attempt(purpose: "acquire" | "renew"): Promise<"Held" | "Taken" | "Unknown"> {
     const { clock, log } = this.#options;
-    // The Lease is timed from before the request, because other candidates time it from its arrival or later.
+    // The renew deadline counts from before the request, so it starts no later than other candidates' timers.
     const startedMs = clock.nowMs();
     try {
       const lease = await this.#read();
@@ -117,14 +117,14 @@ export class LeaderElection {
       if (resourceVersion !== undefined && resourceVersion !== this.#observed?.resourceVersion) {
         this.#observed = { resourceVersion, atMs: startedMs };
       }
-      // Any other holder would have written its own name, so if the Lease still names this process, no other has led.
+      // A takeover would have changed holderIdentity, so if it still names this process, leadership was never lost.
       const isOurs = lease?.spec?.holderIdentity === this.#options.identity;
       if (purpose === "renew" ? !isOurs : !this.#isFree(lease)) return "Taken";
       this.#lease = await this.#write(lease, isOurs);
       this.#renewedAtMs = startedMs;
       return "Held";
     } catch (error) {
-      // Status 409 means that another operator wrote first. The next attempt sees which.
+      // A 409 means that another operator updated the Lease first. The next attempt reads the new holder.
       if (!isStatus(error, 409))
         log.warn("failed to read or write the Lease", { purpose, error: describeError(error) });
       return "Unknown";

@@ -8,7 +8,7 @@ export interface OperatorMetrics {
   action(kind: string, result: "success" | "error"): void;
 }
 
-/** Functions that are called whenever the metrics are read. */
+/** Callbacks that supply the current values on every scrape. */
 export interface MetricSources {
   readonly queueDepth: () => number;
   readonly queueAdds: () => number;
@@ -50,7 +50,7 @@ export function createMetrics(sources: MetricSources): OperatorMetrics {
   gauge("leader_election_master_status", "1 while this operator instance is the leader, otherwise 0.", () =>
     sources.isLeader() ? 1 : 0,
   );
-  const counted = (name: string, help: string, read: () => number) =>
+  const counter = (name: string, help: string, read: () => number) =>
     new Counter({
       name,
       help,
@@ -60,8 +60,8 @@ export function createMetrics(sources: MetricSources): OperatorMetrics {
         this.inc(read());
       },
     });
-  counted("workqueue_adds_total", "Total number of keys added to the work queue.", sources.queueAdds);
-  counted(
+  counter("workqueue_adds_total", "Total number of keys added to the work queue.", sources.queueAdds);
+  counter(
     "workqueue_retries_total",
     "Total number of keys requeued after a failed reconcile.",
     sources.queueRetries,

@@ -19,13 +19,13 @@ export interface ReflectorOptions<T extends KubeObject> {
 }
 
 const pageSize = 500;
-// The server ends a watch after this time. Jitter is added so that watches do not all end at once.
-const watchSeconds = 300;
-// The server sends a bookmark about once a minute, so a longer silence means that the connection is dead.
+// The timeoutSeconds of a watch request. Jitter is added so that watches do not all end at the same time.
+const watchTimeoutSeconds = 300;
+// A watch without data for this long is presumed dead, since the server sends a bookmark about once a minute.
 const silenceMaxMs = 90_000;
-// The objects are listed again after this time, in case the watches have missed something.
+// The interval between full relists, which recover any change that a watch has missed.
 const relistAfterMs = 10 * 60_000;
-const healthyAfterMs = 30_000;
+const backoffResetMs = 30_000;
 const shortWatchMs = 1_000;
 const backoff = { firstMs: 500, maxMs: 30_000 };
 
@@ -36,7 +36,7 @@ export class Reflector<T extends KubeObject> {
   #hasSynced = false;
   #listedAtMs = Number.NEGATIVE_INFINITY;
   #lastContactMs: number;
-  #lists = 0;
+  #listCount = 0;
   #rejection: string | undefined;
   #wake = () => {};
 
@@ -50,14 +50,14 @@ export class Reflector<T extends KubeObject> {
     return this.#hasSynced;
   }
 
-  /** The API server's message while it forbids the list or the watch. The cache may then be stale. */
+  /** The message of the 403 error while the list or watch is forbidden. The cache may then be stale. */
   get rejection(): string | undefined {
     return this.#rejection;
   }
 
   /** The number of completed lists. */
   get lists(): number {
-    return this.#lists;
+    return this.#listCount;
   }
 
   /** How many milliseconds ago the server last sent anything. */
@@ -98,9 +98,9 @@ export class Reflector<T extends KubeObject> {
         if (isStatus(error, 410, 403)) this.#resourceVersion = undefined;
         const isStillForbidden = isStatus(error, 403) && this.#rejection !== undefined;
         if (isStatus(error, 403)) this.#rejection = error.message;
-        // A starting server responds with these codes for a few seconds. It is reachable again, so the backoff is reset.
+        // A starting API server responds with 410 or 429 for a few seconds. It is reachable, so the backoff is reset.
         const isReachable = isStatus(error, 410, 429);
-        failures = isReachable || clock.nowMs() - startedMs >= healthyAfterMs ? 1 : failures + 1;
+        failures = isReachable || clock.nowMs() - startedMs >= backoffResetMs ? 1 : failures + 1;
         const delayMs = Math.max(backoffMs(failures, { ...backoff, random }), retryAfterMs(error));
         const level = isStatus(error, 410) ? "info" : "warn";
         const fields = { path, error: describeError(error), failures, delayMs };
@@ -137,7 +137,7 @@ export class Reflector<T extends KubeObject> {
 
     this.#resourceVersion = resourceVersion;
     this.#listedAtMs = clock.nowMs();
-    this.#lists++;
+    this.#listCount++;
     for (const [key, before] of [...this.#objects]) {
       if (!found.has(key)) this.#put(key, before, undefined);
     }
@@ -171,15 +171,15 @@ export class Reflector<T extends KubeObject> {
         query: {
           resourceVersion: this.#resourceVersion ?? "",
           allowWatchBookmarks: "true",
-          timeoutSeconds: String(watchSeconds + Math.floor(random() * 60)),
+          timeoutSeconds: String(watchTimeoutSeconds + Math.floor(random() * 60)),
           ...(labelSelector === undefined ? {} : { labelSelector }),
         },
         signal: ended.signal,
         onBytes: feedWatchdog,
-        onEvent: (event) => this.#take(event),
+        onEvent: (event) => this.#handleEvent(event),
       });
     } catch (error) {
-      // A dead connection says nothing about the server, so the watch resumes without delay where it left off.
+      // After a watchdog timeout, only the connection is presumed dead, so the watch resumes without backoff.
       if (!isSilent || signal.aborted) throw error;
       this.#options.log.warn("a watch received no data and was reopened", { path, silenceMaxMs });
     } finally {
@@ -188,7 +188,7 @@ export class Reflector<T extends KubeObject> {
     }
   }
 
-  #take(event: WatchEvent): void {
+  #handleEvent(event: WatchEvent): void {
     if (event.type === "ERROR") throw apiErrorOf(event.object, 500);
     const object = event.object as T;
     const key = keyOf(object);

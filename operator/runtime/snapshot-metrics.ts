@@ -5,7 +5,7 @@ export interface ScheduleMetricValues {
   readonly namespace: string;
   readonly name: string;
   readonly cluster: string;
-  /** This field and the next are in Unix time, and 0 before the first run. */
+  /** The time of the last run, and below of the last success, in Unix seconds; 0 if there was none. */
   readonly lastRunSeconds: number;
   readonly lastSuccessSeconds: number;
 }

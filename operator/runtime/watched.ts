@@ -1,4 +1,4 @@
-// The declarations about caches that the controllers share.
+// The cache type and the requeue delay that the cluster and snapshot controllers share.
 import type { KubeObject, Resource } from "../kube/objects.ts";
 import type { Reflector } from "./reflector.ts";
 

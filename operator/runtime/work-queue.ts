@@ -13,8 +13,8 @@ const backoff = { firstMs: 200, maxMs: 60_000 };
 export class WorkQueue {
   readonly #options: WorkQueueOptions;
   readonly #waiting = new Set<string>();
-  readonly #working = new Set<string>();
-  readonly #again = new Set<string>();
+  readonly #processing = new Set<string>();
+  readonly #dirty = new Set<string>();
   readonly #delayed = new Map<string, { readonly atMs: number; readonly cancel: () => void }>();
   readonly #failures = new Map<string, number>();
   readonly #consumers: ((key: string | undefined) => void)[] = [];
@@ -34,8 +34,8 @@ export class WorkQueue {
   add(key: string): void {
     if (this.#isClosed) return;
     this.#dropDelay(key);
-    if (this.#working.has(key)) {
-      this.#again.add(key);
+    if (this.#processing.has(key)) {
+      this.#dirty.add(key);
       return;
     }
     if (this.#waiting.has(key)) return;
@@ -45,7 +45,7 @@ export class WorkQueue {
       this.#waiting.add(key);
       return;
     }
-    this.#working.add(key);
+    this.#processing.add(key);
     consumer(key);
   }
 
@@ -70,7 +70,7 @@ export class WorkQueue {
     return delayMs;
   }
 
-  /** Called when the cause of the failures is over. Immediately adds all keys that are backing off. */
+  /** Resets all backoffs and immediately queues the failed keys, for example after an API server outage. */
   retryNow(): void {
     const failed = [...this.#failures.keys()];
     this.#failures.clear();
@@ -90,15 +90,15 @@ export class WorkQueue {
     if (this.#isClosed) return Promise.resolve(undefined);
     for (const key of this.#waiting) {
       this.#waiting.delete(key);
-      this.#working.add(key);
+      this.#processing.add(key);
       return Promise.resolve(key);
     }
     return new Promise((resolve) => this.#consumers.push(resolve));
   }
 
   done(key: string): void {
-    this.#working.delete(key);
-    if (this.#again.delete(key)) this.add(key);
+    this.#processing.delete(key);
+    if (this.#dirty.delete(key)) this.add(key);
   }
 
   /** Closes the queue. Pending `take` calls resolve to undefined, and queued keys are dropped. */
@@ -106,7 +106,7 @@ export class WorkQueue {
     this.#isClosed = true;
     for (const key of [...this.#delayed.keys()]) this.#dropDelay(key);
     this.#waiting.clear();
-    this.#again.clear();
+    this.#dirty.clear();
     for (const consumer of this.#consumers.splice(0)) consumer(undefined);
   }
 

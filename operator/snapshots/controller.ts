@@ -13,9 +13,9 @@ import { runController } from "../runtime/controller.ts";
 import { Reflector } from "../runtime/reflector.ts";
 import { unsyncedRetryMs, type Watched } from "../runtime/watched.ts";
 import { WorkQueue } from "../runtime/work-queue.ts";
-import type { ArchiveMemory, SnapshotPorts } from "./ports.ts";
+import type { ArchiveStatusCache, SnapshotPorts } from "./ports.ts";
 import { reconcileRestore, reconcileSchedule, reconcileSnapshot } from "./reconcile.ts";
-import { reconcileArchive, rememberedArchive } from "./reconcile-archive.ts";
+import { cachedArchiveStatus, reconcileArchive } from "./reconcile-archive.ts";
 
 const workers = 2;
 
@@ -42,7 +42,7 @@ const reconcilers: Readonly<Record<string, typeof reconcileSnapshot>> = {
 export class SnapshotController {
   readonly #options: SnapshotControllerOptions;
   readonly #queue: WorkQueue;
-  readonly #archives: ArchiveMemory = new Map();
+  readonly #archives: ArchiveStatusCache = new Map();
   readonly watched: readonly Watched[];
 
   constructor(options: SnapshotControllerOptions) {
@@ -68,7 +68,7 @@ export class SnapshotController {
 
   /** Returns undefined until this operator has reconciled the cluster's archive. */
   archiveOf(cluster: Cluster): ArchiveStatus | undefined {
-    return rememberedArchive(this.#archives, cluster);
+    return cachedArchiveStatus(this.#archives, cluster);
   }
 
   /** Runs until the signal is aborted. The caches must have synced before it is called. */
@@ -110,11 +110,11 @@ export class SnapshotController {
 
   #watch(resource: Resource, namespace: string | undefined): Watched {
     const { client, clock, random, log } = this.#options;
-    const isWorker = resource.kind === kinds.job.kind || resource.kind === kinds.pod.kind;
+    const isJobOrPod = resource.kind === kinds.job.kind || resource.kind === kinds.pod.kind;
     const reflector = new Reflector<KubeObject>({
       client,
       path: resourcePath(resource, { namespace }),
-      ...(isWorker ? { labelSelector: labels.snapshot } : {}),
+      ...(isJobOrPod ? { labelSelector: labels.snapshot } : {}),
       clock,
       random,
       log,
@@ -127,7 +127,7 @@ export class SnapshotController {
     return {
       resource,
       namespace,
-      name: `${resource.plural}${isWorker ? " of snapshots" : ""}${where}`,
+      name: `${resource.plural}${isJobOrPod ? " of snapshots" : ""}${where}`,
       reflector,
     };
   }
@@ -142,7 +142,7 @@ function keysOf(resource: Resource, { metadata }: KubeObject): readonly string[]
     const name = metadata.labels?.[labels.snapshot];
     if (name === undefined) return [];
     const cluster = clusterOfArchiveLabel(name);
-    // The label does not say which kind of object the Job works for, so all candidates are returned.
+    // The label may name a snapshot, a restore or a cluster's archive, so a key for each is returned.
     return [
       key(kinds.snapshot, name),
       key(kinds.restore, name),

@@ -17,10 +17,10 @@ import type { JobFact } from "../model/snapshot-objects.ts";
 import { problemOfIdentity, referencesOf } from "../render/artifact.ts";
 import { problemOfImage } from "../render/image.ts";
 import type { Obstacle } from "./decide/decide-snapshot.ts";
-import { type At, type Caches, jobsOf } from "./read.ts";
+import { type Caches, jobsOf, type ObjectKey } from "./read.ts";
 
 /** The last status of each archive, by NAMESPACE/NAME of its cluster. */
-export type ArchiveMemory = Map<string, { readonly uid: string; readonly status: ArchiveStatus }>;
+export type ArchiveStatusCache = Map<string, { readonly uid: string; readonly status: ArchiveStatus }>;
 
 export interface SnapshotPorts {
   /** This client rejects writes while this operator is not the leader. */
@@ -28,7 +28,7 @@ export interface SnapshotPorts {
   readonly caches: Caches;
   readonly clock: Clock;
   readonly settings: Settings;
-  readonly archives: ArchiveMemory;
+  readonly archives: ArchiveStatusCache;
   /** Gets a path from ADDRESS:PORT over HTTP. Resolves to undefined when that fails. */
   readonly fetchPage: (address: string, path: string) => Promise<string | undefined>;
   readonly recordEvent: (
@@ -38,8 +38,8 @@ export interface SnapshotPorts {
   ) => void;
 }
 
-/** An operator that has not probed a cluster for this long no longer manages it. Clock skew is assumed to be less than this. */
-const silenceMaxMs = 15 * 60_000;
+/** An operator whose lastProbeTime is this old no longer manages the cluster. Clock skew is assumed to be smaller. */
+const operatorTimeoutMs = 15 * 60_000;
 
 /** Whether another live operator manages the cluster, and with it the cluster's snapshots, schedules and restores. */
 export function isManagedByOtherOperator(
@@ -48,10 +48,10 @@ export function isManagedByOtherOperator(
 ): boolean {
   const { operator, lastProbeTime = "" } = cluster?.status ?? {};
   if (operator === undefined || operator === settings.operator) return false;
-  return clock.wallMs() - Date.parse(lastProbeTime) < silenceMaxMs;
+  return clock.wallMs() - Date.parse(lastProbeTime) < operatorTimeoutMs;
 }
 
-/** Finds what would keep a Job from its work, so that the Job does not hang until its deadline. */
+/** Checks a Job's image, ServiceAccount, Secrets and PVCs, so that the Job does not hang until its deadline. */
 export async function findObstacle(
   { client, settings }: SnapshotPorts,
   cluster: Cluster | undefined,
@@ -70,25 +70,25 @@ export async function findObstacle(
   const identity = problemOfIdentity(source, settings);
   if (identity !== undefined)
     return { reason: "ServiceAccountNotAllowed", message: identity, mayAppear: false };
-  // An older agent would ignore both fields.
+  // Agents before 0.3.0 would silently ignore serverSideEncryption and proxyUrl.
   const version = cluster?.spec.version;
   if ((source.s3?.serverSideEncryption ?? source.s3?.proxyUrl) && version && !isAtLeast030(version)) {
     const message = `serverSideEncryption and proxyUrl need etcdlike 0.3.0 or newer, but spec.version is ${version}`;
     return { reason: "VersionTooOld", message, mayAppear: false };
   }
   const { secrets, pvcs } = referencesOf(source, identitySecretRef);
-  const need = await findBrokenReference(client, namespace, {
+  const broken = await findBrokenReference(client, namespace, {
     secrets: [...secrets, ...loginReferenceOf(cluster)],
     pvcs,
   });
-  if (need === undefined) return undefined;
-  return { ...need, mayAppear: need.reason === "SecretMissing" || need.reason === "ClaimMissing" };
+  if (broken === undefined) return undefined;
+  return { ...broken, mayAppear: broken.reason === "SecretMissing" || broken.reason === "ClaimMissing" };
 }
 
-/** Finds the object's Jobs. Only Events say why a Job has no Pod. */
+/** Returns the Jobs of a snapshot, restore or archive. For a Job without a Pod, the cause is read from its Events. */
 export async function jobsFor(
   { client, caches }: SnapshotPorts,
-  object: { readonly metadata: At },
+  object: { readonly metadata: ObjectKey },
 ): Promise<readonly JobFact[]> {
   const { namespace } = object.metadata;
   return Promise.all(
@@ -100,7 +100,7 @@ export async function jobsFor(
   );
 }
 
-/** Returns the reference that checks that the credentials Secret does not belong to another cluster. */
+/** Describes the credentials Secret for `findBrokenReference`, which rejects it if it belongs to another cluster. */
 function loginReferenceOf(cluster: Cluster | undefined): References["secrets"] {
   const ref = cluster === undefined ? undefined : loginRefOf(cluster);
   if (cluster === undefined || ref === undefined) return [];

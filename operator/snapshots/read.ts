@@ -31,12 +31,12 @@ export interface Caches {
   readonly pods: () => Iterable<KubeObject>;
 }
 
-export interface At {
+export interface ObjectKey {
   readonly namespace: string;
   readonly name: string;
 }
 
-export function findIn<T>(objects: Iterable<KubeObject>, { namespace, name }: At): T | undefined {
+export function findIn<T>(objects: Iterable<KubeObject>, { namespace, name }: ObjectKey): T | undefined {
   for (const object of objects) {
     const { metadata } = object;
     if (metadata.name === name && metadata.namespace === namespace) return object as unknown as T;
@@ -49,22 +49,22 @@ export function clusterOf(caches: Caches, { metadata, spec }: Snapshot): Cluster
 }
 
 /**
- * Returns the snapshots of a schedule, and the names of all others in its namespace. A schedule that had the same name
- * before may have been for another cluster, whose snapshots do not count as this one's.
+ * Returns the snapshots of a schedule, and the names of all other snapshots in its namespace. The cluster must match
+ * too, because an earlier schedule with the same name may have backed up another cluster.
  */
 export function snapshotsOf(
   caches: Caches,
   { metadata, spec }: Schedule,
 ): Pick<ScheduleObservation, "snapshots" | "otherNames"> {
-  const there = ([...caches.snapshots()] as unknown as Snapshot[]).filter(
+  const inNamespace = ([...caches.snapshots()] as unknown as Snapshot[]).filter(
     (one) => one.metadata.namespace === metadata.namespace,
   );
   const isOwn = (one: Snapshot) =>
     one.metadata.labels?.[labels.schedule] === metadata.name &&
     one.spec.clusterRef.name === spec.clusterRef.name;
   return {
-    snapshots: there.filter(isOwn),
-    otherNames: there.filter((one) => !isOwn(one)).map((one) => one.metadata.name),
+    snapshots: inNamespace.filter(isOwn),
+    otherNames: inNamespace.filter((one) => !isOwn(one)).map((one) => one.metadata.name),
   };
 }
 
@@ -100,13 +100,13 @@ interface AgentPod extends KubeObject {
   };
 }
 
-function labeled(objects: Iterable<KubeObject>, { namespace, name }: At): readonly KubeObject[] {
+function labeled(objects: Iterable<KubeObject>, { namespace, name }: ObjectKey): readonly KubeObject[] {
   return [...objects].filter(
     ({ metadata }) => metadata.namespace === namespace && metadata.labels?.[labels.snapshot] === name,
   );
 }
 
-export function jobsOf(caches: Caches, { metadata }: { readonly metadata: At }): readonly JobFact[] {
+export function jobsOf(caches: Caches, { metadata }: { readonly metadata: ObjectKey }): readonly JobFact[] {
   const pods = labeled(caches.pods(), metadata);
   return labeled(caches.jobs(), metadata).map((job) => jobFactOf(job, pods));
 }
@@ -122,19 +122,19 @@ export function archiverFactOf({ metadata, spec, status }: Deployment): Archiver
   };
 }
 
-/** Returns the running archiver Pods. `at.name` is the value of the archive's label. */
-export function archiverPodsOf(caches: Caches, at: At): readonly ArchiverPod[] {
+/** Returns the running archiver Pods. `at.name` is the value of their etcdlike.io/snapshot label. */
+export function archiverPodsOf(caches: Caches, at: ObjectKey): readonly ArchiverPod[] {
   const pods: readonly AgentPod[] = labeled(caches.pods(), at);
   return pods
     .filter((pod) => isRunning(pod) && pod.metadata.labels?.[labels.task] !== "rehearse")
     .map((pod) => {
       const { name, uid = "", deletionTimestamp: graceEndsAt } = pod.metadata;
-      const lastEnd = pod.status?.containerStatuses?.find((one) => one.name === agentContainer)?.lastState;
+      const lastState = pod.status?.containerStatuses?.find((one) => one.name === agentContainer)?.lastState;
       return {
         ...{ name, uid, graceEndsAt, ownerUid: controllerOf(pod)?.uid, address: pod.status?.podIP },
         hash: pod.metadata.annotations?.[annotations.templateHash],
         args: agentOf(pod.spec)?.args ?? [],
-        problem: agentResultOf(lastEnd?.terminated?.message ?? "")?.error ?? problemOf(pod)?.message,
+        problem: agentResultOf(lastState?.terminated?.message ?? "")?.error ?? problemOf(pod)?.message,
       };
     });
 }
@@ -189,8 +189,8 @@ function agentExitOf({ status }: AgentPod) {
 
 /** Returns the agent's termination state in a Pod whose other containers keep running. */
 function exitBeforeSidecarsOf(pod: AgentPod) {
-  const isAlone = (pod.status?.containerStatuses?.length ?? 0) < 2;
-  return isAlone || !isRunning(pod) ? undefined : agentExitOf(pod);
+  const hasNoSidecar = (pod.status?.containerStatuses?.length ?? 0) < 2;
+  return hasNoSidecar || !isRunning(pod) ? undefined : agentExitOf(pod);
 }
 
 /** Returns the result of the Pod that succeeded, or else of the last one that failed. */

@@ -17,7 +17,7 @@ import { identityKey } from "../render/artifact.ts";
 import { type ArchiveObservation, decideArchive, withMessage } from "./decide/decide-archive.ts";
 import type { ArchiveAction } from "./decide/decide-archiver.ts";
 import {
-  type ArchiveMemory,
+  type ArchiveStatusCache,
   findObstacle,
   isManagedByOtherOperator,
   jobsFor,
@@ -26,11 +26,11 @@ import {
 import { archiverFactOf, archiverPodsOf, type Deployment, findIn } from "./read.ts";
 import { create, createJob, ignoreStatuses, remove } from "./requests.ts";
 
-/** The interval is long because each new report changes the cluster's status. */
+/** The archiver's poll interval. It is long because each new report causes an update of the cluster's status. */
 const pollMs = 15_000;
 
-export function rememberedArchive(
-  memory: ArchiveMemory,
+export function cachedArchiveStatus(
+  memory: ArchiveStatusCache,
   { metadata }: Pick<Cluster, "metadata">,
 ): ArchiveStatus | undefined {
   const known = memory.get(`${metadata.namespace}/${metadata.name}`);
@@ -80,11 +80,11 @@ async function observe(ports: SnapshotPorts, cluster: Cluster): Promise<ArchiveO
   return {
     ...{ nowMs: clock.wallMs(), cluster, settings, pods, deployment, publicKeys, report },
     jobs: jobs.filter(({ isTerminating }) => !isTerminating),
-    before: rememberedArchive(archives, cluster) ?? cluster.status?.archive,
+    before: cachedArchiveStatus(archives, cluster) ?? cluster.status?.archive,
   };
 }
 
-/** Deployments are not watched, so that an operator with the RBAC role of 0.2.0 still manages its clusters. */
+/** Reads the archiver's Deployment without a watch, so that the operator still works with the RBAC role of 0.2.0. */
 async function deploymentOf(
   { client }: SnapshotPorts,
   cluster: Cluster,
@@ -112,7 +112,7 @@ async function publicKeysIn(
   return (await publicKeysOf(Buffer.from(encoded, "base64").toString())) ?? "is not an age identity file";
 }
 
-/** An archiver with an older spec may be writing to another destination, so it is not queried. */
+/** Fetches the archiver's status report. An outdated Pod is skipped, as it may be writing to another destination. */
 async function reportOf(
   { settings, fetchPage }: SnapshotPorts,
   cluster: Cluster,
@@ -120,11 +120,11 @@ async function reportOf(
 ): Promise<ArchiverReport | undefined> {
   const spec = cluster.spec.backup?.continuous;
   if (spec === undefined) return undefined;
-  const archived = { cluster, spec, settings };
+  const config = { cluster, spec, settings };
   const isCurrent = ({ hash, args: [, command, location] }: ArchiverPod) =>
     hash === undefined
-      ? command === "run" && location === locationArgOf(archived)
-      : hash === archiverOf(archived).hash;
+      ? command === "run" && location === locationArgOf(config)
+      : hash === archiverOf(config).hash;
   const address = pods.find((pod) => pod.address && !pod.graceEndsAt && isCurrent(pod))?.address;
   if (address === undefined) return undefined;
   const text = await fetchPage(hostPort(address, metricsPort), "/status");

@@ -27,7 +27,7 @@ import {
 import { decideSchedule, type ScheduleAction, type ScheduleObservation } from "./decide/decide-schedule.ts";
 import {
   decideSnapshot,
-  reuseBeforeOf,
+  reuseCutoffOf,
   type SnapshotAction,
   type SnapshotDecision,
   type SnapshotObservation,
@@ -47,7 +47,7 @@ export async function reconcileSnapshot(
   const found = findIn<Snapshot>(ports.caches.snapshots(), { namespace, name });
   if (found === undefined) return undefined;
   const cluster = clusterOf(ports.caches, found);
-  if (isManagedByOtherOperator(ports, cluster)) return otherOperatorMs;
+  if (isManagedByOtherOperator(ports, cluster)) return otherOperatorPollMs;
   const snapshot = await withOrigin(ports.client, kinds.snapshot, found, snapshotOriginToWrite(found));
   const observation: SnapshotObservation = {
     nowMs: ports.clock.wallMs(),
@@ -57,10 +57,10 @@ export async function reconcileSnapshot(
   };
   let decision = decideSnapshot(observation);
   const { action: first } = decision;
-  const isAwaited = isMissing(snapshot) && snapshot.metadata.deletionTimestamp === undefined;
-  // A Job that deletes the stored file is not checked: when the namespace is being deleted, the Secret may be gone
-  // already, and the deletion is tried nevertheless.
-  if (isAwaited || (first?.kind === "CreateJob" && first.task !== "Delete")) {
+  const needsRecheck = hasMissingRef(snapshot) && snapshot.metadata.deletionTimestamp === undefined;
+  // The prerequisites of a Delete Job are not checked. If the namespace is being deleted, the Secret may already be
+  // gone, and the deletion must still be attempted.
+  if (needsRecheck || (first?.kind === "CreateJob" && first.task !== "Delete")) {
     const obstacle = await findObstacle(ports, cluster, { namespace, source: sourceOf(snapshot) });
     if (obstacle !== undefined) decision = decideSnapshot({ ...observation, obstacle });
   }
@@ -86,12 +86,12 @@ export async function reconcileSnapshot(
   return decision.requeueAfterMs;
 }
 
-/** The retry delay after the API server has rejected a Job, which it does until someone fixes the cause. */
+/** The retry delay after the API server has rejected a Job, which usually needs a manual fix. */
 const rejectedRetryMs = 10_000;
 
-const otherOperatorMs = 60_000;
-/** Whether the status reports a missing Secret or PVC. The report must be cleared once the object exists. */
-function isMissing({ status }: Snapshot | Restore): boolean {
+const otherOperatorPollMs = 60_000;
+/** Whether a condition reports a missing Secret or PVC, which must be rechecked so that the condition can clear. */
+function hasMissingRef({ status }: Snapshot | Restore): boolean {
   return (
     (status?.phase === "Running" || status?.phase === "Verifying") &&
     status.conditions?.some(({ reason }) => reason === "SecretMissing" || reason === "ClaimMissing") === true
@@ -121,7 +121,7 @@ async function releaseWithoutDeletingFile(
   await actOnSnapshot(ports, observation, { kind: "RemoveFinalizer" });
 }
 
-/** Before a migration's first change, the snapshot is taken from the source, with the source's TLS settings. */
+/** Returns the Job's TLS settings: those of the source etcd cluster for a pre-migration snapshot, else the cluster's. */
 function tlsOf(cluster: Cluster | undefined): Pick<AgentJob, "tlsSecret" | "isCaOnly"> {
   if (cluster === undefined) return { tlsSecret: undefined };
   if (!isInPhase(cluster, "Snapshotting")) {
@@ -166,7 +166,7 @@ async function actOnSnapshot(
         owner: { kind: kinds.snapshot.kind, metadata: snapshot.metadata },
         source: sourceOf(snapshot),
         recordsAs: `${namespace}/${snapshot.spec.clusterRef.name}`,
-        reuseBefore: reuseBeforeOf(observation),
+        reuseBefore: reuseCutoffOf(observation),
         packing: snapshot.spec,
         identitySecretRef: task === "Delete" ? undefined : snapshot.spec.encryption?.identitySecretRef,
         known: {
@@ -199,7 +199,7 @@ export async function reconcileSchedule(
     namespace,
     name: schedule.spec.clusterRef.name,
   });
-  if (isManagedByOtherOperator(ports, cluster)) return otherOperatorMs;
+  if (isManagedByOtherOperator(ports, cluster)) return otherOperatorPollMs;
   const observation: ScheduleObservation = {
     nowMs: ports.clock.wallMs(),
     schedule,
@@ -256,7 +256,7 @@ export async function reconcileRestore(
   const found = findIn<Restore>(caches.restores(), { namespace, name });
   if (found === undefined) return undefined;
   const cluster = findIn<Cluster>(caches.clusters(), { namespace, name: found.spec.clusterRef.name });
-  if (isManagedByOtherOperator(ports, cluster)) return otherOperatorMs;
+  if (isManagedByOtherOperator(ports, cluster)) return otherOperatorPollMs;
   const restore = await withOrigin(client, kinds.restore, found, restoreOriginToWrite(found));
   const observation: RestoreObservation = {
     nowMs: ports.clock.wallMs(),
@@ -270,7 +270,7 @@ export async function reconcileRestore(
   };
   let decision = decideRestore(observation);
   const source = sourceOfRestore(observation);
-  if (source !== undefined && (decision.action?.kind === "CreateJob" || isMissing(restore))) {
+  if (source !== undefined && (decision.action?.kind === "CreateJob" || hasMissingRef(restore))) {
     const obstacle = await findObstacle(ports, cluster, { namespace, ...source });
     if (obstacle !== undefined) decision = decideRestore({ ...observation, obstacle });
   }

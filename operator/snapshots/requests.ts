@@ -15,8 +15,8 @@ import type * as k8s from "../lib/manifests.ts";
 import type { Restore, Snapshot, StoredMeta } from "../model/snapshot-objects.ts";
 
 /**
- * Writes the annotation etcdlike.io/origin, unless `text` is undefined, and returns the current object. The RBAC role of an
- * earlier release may not allow it; the record on the PVCs then still keeps a restore from running twice.
+ * Writes the annotation etcdlike.io/origin, unless `text` is undefined, and returns the current object. A 403 under an
+ * older RBAC role is ignored: the etcdlike.io/record annotation on the PVCs still keeps a restore from running twice.
  */
 export async function withOrigin<T extends Snapshot | Restore>(
   client: KubeClient,

@@ -8,7 +8,7 @@ import * as tls from "node:tls";
 import { type Arguments, UsageError } from "../../../node/common/cli/flags.ts";
 import { isStatus } from "../../kube/client.ts";
 import { createTransport, type Transport } from "../../kube/transport.ts";
-import { type Fields, isTrue, readKubeconfigs, selectionOf } from "./kubeconfig.ts";
+import { type Fields, isTrue, readKubeconfigs, resolveContext } from "./kubeconfig.ts";
 import { type Credential, execCredential, isExpired, oidcCredential } from "./login.ts";
 import { hostOf, proxyOf } from "./proxy.ts";
 
@@ -21,17 +21,17 @@ export interface ApiServer {
 /** Rejects with an Error when a kubeconfig cannot be read or names no usable server. */
 export async function apiServerOf(given: Arguments, environment: NodeJS.ProcessEnv): Promise<ApiServer> {
   const config = new (await import("@kubernetes/client-node")).KubeConfig();
-  let selected = selectionOf(readKubeconfigs(given, environment), given);
+  let selected = resolveContext(readKubeconfigs(given, environment), given);
   if (selected.cluster["server"] === undefined && environment["KUBERNETES_SERVICE_HOST"]) {
     config.loadFromCluster();
-    selected = selectionOf([{ dir: "/", content: JSON.parse(config.exportConfig()) }], given);
+    selected = resolveContext([{ dir: "/", content: JSON.parse(config.exportConfig()) }], given);
   }
   const { cluster, user, namespace } = selected;
   const [server, impersonation] = [serverOf(cluster, user, given), impersonationOf(user)];
   const isTls = server.protocol === "https:";
   const skipsVerify = isTrue(cluster["insecure-skip-tls-verify"]);
   const proxy = proxyOf(server, cluster["proxy-url"], environment);
-  // client-node rejects plain HTTP, as `kubectl proxy` serves it, unless verification is off.
+  // client-node rejects a plain HTTP server, such as `kubectl proxy`, unless TLS verification is off.
   const own = { server: server.href, "proxy-url": proxy, "insecure-skip-tls-verify": skipsVerify || !isTls };
   // A kubeconfig's credentials are never sent without TLS.
   const { exec, as: _, tokenFile, ...fixed }: Fields = isTls ? user : { token: given.text("token") };
@@ -43,27 +43,27 @@ export async function apiServerOf(given: Arguments, environment: NodeJS.ProcessE
   if (!cluster["certificate-authority"] && !cluster["certificate-authority-data"])
     tls.setDefaultCACertificates([...tls.getCACertificates(), ...tls.getCACertificates("system")]);
 
-  let known: Credential | undefined;
+  let cached: Credential | undefined;
   let pending: Promise<Credential> | undefined;
   async function credentialOf(options: RequestOptions): Promise<Credential> {
-    if (tokenFile !== undefined) return { token: tokenIn(tokenFile, fixed["token"]) };
+    if (tokenFile !== undefined) return { token: readToken(tokenFile, fixed["token"]) };
     if (!isOidc && (exec === undefined || fixed["token"] || options.auth || options.cert)) return {};
-    if (known !== undefined && !isExpired(known)) return known;
+    if (cached !== undefined && !isExpired(cached)) return cached;
     // Concurrent requests share one login.
     pending ??= isOidc
       ? oidcCredential(user, given, environment)
       : execCredential(exec ?? {}, clusterInfoOf(cluster, options.ca), environment);
-    known = await pending.finally(() => {
+    cached = await pending.finally(() => {
       pending = undefined;
     });
-    return known;
+    return cached;
   }
 
   async function apply(options: RequestOptions): Promise<void> {
     await config.applyToHTTPSOptions(options);
     const { token, clientCertificateData, clientKeyData } = await credentialOf(options);
     Object.assign(options.headers ?? {}, token && { Authorization: `Bearer ${token}` }, impersonation);
-    // client-node's agent would keep the first client certificate, and its SOCKS agent would verify the name localhost.
+    // Without these options, client-node would keep its first client certificate, and verify localhost over SOCKS.
     const [agent, name] = [options.agent as Agent, cluster["tls-server-name"] ?? hostOf(server)];
     Object.assign(agent.options, {
       ...{ cert: clientCertificateData || options.cert, key: clientKeyData || options.key },
@@ -89,10 +89,10 @@ export async function apiServerOf(given: Arguments, environment: NodeJS.ProcessE
   return {
     namespace,
     send(send) {
-      const used = known;
+      const used = cached;
       return send(transport).catch((error) => {
         if (!isStatus(error, 401)) throw error;
-        if (known === used) known = undefined;
+        if (cached === used) cached = undefined;
         return send(transport);
       });
     },
@@ -124,7 +124,7 @@ function impersonationOf(user: Fields): Readonly<Record<string, string[]>> {
 }
 
 /** The file is read for each request, since its token may be rotated. */
-function tokenIn(file: string, fallback: string | undefined): string {
+function readToken(file: string, fallback: string | undefined): string {
   return fallback !== undefined && !existsSync(file) ? fallback : readFileSync(file, "utf8").trim();
 }
 

@@ -58,7 +58,7 @@ export function readKubeconfigs(given: Arguments, environment: NodeJS.ProcessEnv
 }
 
 /** Returns the cluster, user and namespace in use. Throws an Error if an entry that is needed is missing. */
-export function selectionOf(files: readonly Kubeconfig[], given: Arguments) {
+export function resolveContext(files: readonly Kubeconfig[], given: Arguments) {
   const entryOf = (kind: string, fallback: string | undefined, isNeeded: boolean): Fields => {
     const name = given.text(kind) || fallback;
     const entries = files.flatMap(({ dir, content }) =>
@@ -66,7 +66,7 @@ export function selectionOf(files: readonly Kubeconfig[], given: Arguments) {
     );
     // The first file that defines a name wins.
     const found = name ? entries.find((entry) => entry.name === name) : undefined;
-    if (found !== undefined) return resolved((found.one[kind] ?? {}) as Fields, found.dir);
+    if (found !== undefined) return resolvePaths((found.one[kind] ?? {}) as Fields, found.dir);
     if (!name || !(isNeeded || given.text(kind))) return {};
     const names = namesText(entries.map((entry) => String(entry.name)));
     throw new Error(`the kubeconfig has no ${kind} "${name}"; it has: ${names}`);
@@ -90,8 +90,8 @@ export function selectionOf(files: readonly Kubeconfig[], given: Arguments) {
   return { cluster, user, namespace: given.text("namespace") || String(context["namespace"] ?? "default") };
 }
 
-/** Paths, and a command that has a slash, are relative to the kubeconfig. */
-function resolved(entry: Fields, dir: string): Fields {
+/** Resolves an entry's file paths, and an exec command that contains a slash, against the kubeconfig's directory. */
+function resolvePaths(entry: Fields, dir: string): Fields {
   const fields: Record<string, unknown> = withoutEmpty(entry);
   for (const name of pathFields) fields[name] &&= resolve(dir, String(fields[name]));
   const { exec } = entry;

@@ -9,7 +9,7 @@ import { isatty } from "node:tty";
 import { parseDocument } from "yaml";
 import type { Arguments } from "../../../node/common/cli/flags.ts";
 import { fieldsOf } from "../text.ts";
-import { type Exec, type Fields, isTrue, readKubeconfigs, selectionOf } from "./kubeconfig.ts";
+import { type Exec, type Fields, isTrue, readKubeconfigs, resolveContext } from "./kubeconfig.ts";
 
 /** The status of an ExecCredential. */
 export interface Credential {
@@ -48,7 +48,7 @@ export async function execCredential(exec: Exec, cluster: object, environment: N
   const ended = Promise.all([text(child.stdout), once(child, "exit")]);
   const [output, [code, signal]] = await ended.finally(() => process.off("exit", kill));
   if (code !== 0) throw new Error(`${command} exited with ${signal ?? `code ${code}`}`);
-  // A parser's error would quote the output, which may be a credential.
+  // JSON.parse is avoided here, because its errors quote the input, which may be a credential.
   const status = parseDocument(output).toJS()?.status as Credential | undefined;
   if (status?.token || (status?.clientCertificateData && status.clientKeyData)) return status;
   throw new Error(`${command} returned neither a token nor a client certificate with its key`);
@@ -56,13 +56,13 @@ export async function execCredential(exec: Exec, cluster: object, environment: N
 
 /** Runs kubectl to refresh an expired OIDC token, because a rotated refresh token must be saved in the kubeconfig. */
 export async function oidcCredential(user: Fields, given: Arguments, environment: NodeJS.ProcessEnv) {
-  const storedIn = (fields: Fields): Credential => {
+  const storedToken = (fields: Fields): Credential => {
     const token = String(fields["auth-provider"]?.config?.["id-token"]);
     const { exp = 0 } = fieldsOf(Buffer.from(token.split(".")[1] ?? "", "base64url").toString()) ?? {};
     return { token, expirationTimestamp: new Date(Number(exp) * 1000).toJSON() };
   };
-  if (!isExpired(storedIn(user))) return storedIn(user);
+  if (!isExpired(storedToken(user))) return storedToken(user);
   const args = ["get", "--raw=/version", ...given.toArgv(["kubeconfig", "context", "cluster", "user"])];
   await once(spawn("kubectl", args, { env: environment, stdio: ["ignore", "ignore", "inherit"] }), "exit");
-  return storedIn(selectionOf(readKubeconfigs(given, environment), given).user);
+  return storedToken(resolveContext(readKubeconfigs(given, environment), given).user);
 }

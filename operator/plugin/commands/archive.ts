@@ -3,7 +3,7 @@
 import { type Flags, UsageError } from "../../../node/common/cli/flags.ts";
 import type { Cluster } from "../../model/objects.ts";
 import { archiveIn } from "../../render/archive.ts";
-import { identityKey, type NoBackEnd, sseVariablesOf } from "../../render/artifact.ts";
+import { identityKey, type NoOtherBackend, sseVariablesOf } from "../../render/artifact.ts";
 import { explain } from "../api.ts";
 import type { Command, Context } from "../command.ts";
 import { privateFile, runChild } from "../connect/child.ts";
@@ -58,7 +58,7 @@ export async function archiveAccessOf({ api, given }: Context, { metadata, spec 
   const { destination, encryption } = spec.backup?.continuous ?? {};
   if (destination === undefined) throw new Error(`cluster ${metadata.name} has no spec.backup.continuous`);
   const { s3, pvc, sha256, ...others } = archiveIn(destination, metadata);
-  others satisfies NoBackEnd;
+  others satisfies NoOtherBackend;
   if (s3 === undefined) throw new Error("an archive on a PVC cannot be read from this machine");
   const environment: NodeJS.ProcessEnv = sseVariablesOf(s3);
   if (s3.credentialsSecretRef !== undefined) {

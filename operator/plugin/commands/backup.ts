@@ -66,7 +66,7 @@ its newest good snapshot. No retention policy deletes the snapshot.`,
   },
 };
 
-/** Returns a `generateName` with which the name has at most `lengthMax` characters. */
+/** Returns a `metadata.generateName` prefix that keeps the generated name within `lengthMax` characters. */
 export function namePrefixOf({ metadata }: Cluster, word: string, lengthMax: number): string {
   return `${metadata.name.slice(0, lengthMax - suffixLength - word.length - 2)}-${word}-`;
 }

@@ -39,7 +39,7 @@ Example:
     const isSingle = args.some((word, i) => word === "snapshot" && args[i + 1] === "save");
     const environment = await connectTo(context, cluster, { members, isSingle });
     if (isJson) environment["ETCDCTL_WRITE_OUT"] = "json";
-    return runChild({ program: "etcdctl", args, environment: withoutShadowed(environment, args) });
+    return runChild({ program: "etcdctl", args, environment: withoutOverridden(environment, args) });
   },
 };
 
@@ -51,12 +51,12 @@ function hasFlag(args: readonly string[], name: string): boolean {
 }
 
 /** Drops variables that a flag overrides, which etcdctl would reject. With --user, also drops root's password. */
-function withoutShadowed(environment: NodeJS.ProcessEnv, args: readonly string[]): NodeJS.ProcessEnv {
-  const isShadowed = (variable: string) =>
+function withoutOverridden(environment: NodeJS.ProcessEnv, args: readonly string[]): NodeJS.ProcessEnv {
+  const isOverridden = (variable: string) =>
     variable.startsWith("ETCDCTL_") &&
     (hasFlag(args, variable.slice("ETCDCTL_".length).toLowerCase().replaceAll("_", "-")) ||
       (variable === "ETCDCTL_PASSWORD" && hasFlag(args, "user")));
-  return Object.fromEntries(Object.entries(environment).filter(([variable]) => !isShadowed(variable)));
+  return Object.fromEntries(Object.entries(environment).filter(([variable]) => !isOverridden(variable)));
 }
 
 export const consoleCommand: Command = {

@@ -12,7 +12,7 @@ import { note, print } from "../terminal.ts";
 
 type Query = Readonly<Record<string, string>>;
 
-/** Each Pod takes one connection to the API server. */
+/** The maximum number of Pods whose logs are read. Each takes one connection to the API server. */
 const podsMax = 50;
 const pollIntervalMs = 2_000;
 
@@ -50,7 +50,7 @@ export const logs: Command = {
     const pods = await podsOf(context, cluster);
     const lastTimes = new Map<string, string>();
     const failed = new Set<string>();
-    for await (const line of merged(pods.map((pod) => tolerantLog(api, pod, query, failed)))) {
+    for await (const line of mergeByTime(pods.map((pod) => tryReadLog(api, pod, query, failed)))) {
       lastTimes.set(line.pod, line.time);
       await show(line);
     }
@@ -83,8 +83,8 @@ export function newestPods(pods: readonly Pod[], count: number): readonly Pod[] 
   return pods.toSorted((a, b) => createdMs(b) - createdMs(a)).slice(0, count);
 }
 
-/** Warns about a failure, so that a Pod on a lost node does not hide the other logs. Throws on 401 and 403. */
-async function* tolerantLog(api: Api, pod: Pod, query: Query, failed: Set<string>): AsyncGenerator<LogLine> {
+/** Yields a Pod's log. Errors other than 401 and 403 only print a warning, so that the other Pods' logs still appear. */
+async function* tryReadLog(api: Api, pod: Pod, query: Query, failed: Set<string>): AsyncGenerator<LogLine> {
   try {
     yield* logOf(api, pod, query);
   } catch (error) {
@@ -96,7 +96,7 @@ async function* tolerantLog(api: Api, pod: Pod, query: Query, failed: Set<string
 }
 
 /** Merges logs that are each sorted by time. Buffers one line per log. */
-async function* merged(sources: readonly AsyncIterator<LogLine>[]): AsyncGenerator<LogLine> {
+async function* mergeByTime(sources: readonly AsyncIterator<LogLine>[]): AsyncGenerator<LogLine> {
   const next = async (source: AsyncIterator<LogLine>) => {
     const { done, value } = await source.next();
     return done === true ? [] : [{ source, line: value }];
@@ -131,7 +131,7 @@ async function follow(api: Api, { list, lastTimes, queries, show }: FollowOption
     };
     reading.add(name);
     queries.delete(name);
-    for await (const line of tolerantLog(api, pod, query, failed)) {
+    for await (const line of tryReadLog(api, pod, query, failed)) {
       // A line without a timestamp is the kubelet's message about a deleted container.
       if (line.time <= (since ?? "")) continue;
       lastTimes.set(name, line.time);

@@ -7,10 +7,10 @@ import { quorumOf } from "../../model/quorum.ts";
 import { type Command, type Context, finish, waitFlags, waitFor, waitMsOf } from "../command.ts";
 import { memberNamed } from "../connect/connection.ts";
 import { commandText } from "../status/facts.ts";
-import { isSettled, progressOf } from "../status/page.ts";
+import { isClusterReady, progressOf } from "../status/page.ts";
 import { countText } from "../text.ts";
 
-/** A patch is retried, because even the operator's status writes make it conflict. */
+/** The maximum number of patch attempts. The operator's frequent status updates can cause conflicts. */
 const attemptsMax = 10;
 
 /** Throws an Error if the operator would not act on a request for this cluster. */
@@ -43,7 +43,7 @@ export const restart: Command = {
       (now) => {
         const { updatedReplicas, replicas, observedGeneration } = now.status ?? {};
         if (observedGeneration !== now.metadata.generation) return progressOf(now);
-        return isSettled(now) && updatedReplicas === replicas
+        return isClusterReady(now) && updatedReplicas === replicas
           ? undefined
           : `${updatedReplicas} of ${replicas} members restarted. ${progressOf(now)}`;
       },
@@ -116,7 +116,7 @@ async function changeFence(context: Context, isFenced: boolean): Promise<number>
     () => api.get<Cluster>(kinds.cluster, patched.metadata.name),
     (now) => {
       const state = isFenced ? memberNamed(now, member) : stateIn(now);
-      // The member counts as fenced while its Pod is still terminating, and still has the volume mounted.
+      // The health is Fenced as soon as the Pod is terminating, so also wait for the Pod to release the volume.
       const isReached = isFenced
         ? state?.health === "Fenced" && state.nodeName === undefined
         : (state?.health ?? "Healthy") === "Healthy";

@@ -21,7 +21,7 @@ import { pageLines, pageOf } from "../status/page.ts";
 import { note } from "../terminal.ts";
 import { countText } from "../text.ts";
 import { newestPods } from "./logs.ts";
-import { factsOf } from "./status.ts";
+import { readFacts } from "./status.ts";
 
 /** These limits bound memory use: at most 35 Pods with 3 logs each. */
 const logLinesMax = 5_000;
@@ -29,7 +29,7 @@ const logBytesMax = 4 << 20;
 const podsMax = { members: 20, jobs: 10, operator: 5 } as const;
 
 /** Adds the lines of a file to the report, or else the reason why they could not be read. */
-type Add = (path: string, read: () => Promise<readonly string[]> | readonly string[]) => Promise<void>;
+type AddFile = (path: string, read: () => Promise<readonly string[]> | readonly string[]) => Promise<void>;
 
 export const report: Command = {
   synopsis: "[CLUSTER] [flags]",
@@ -53,7 +53,7 @@ and buckets, and addresses. What cannot be read is listed in its file omitted.tx
     const removeIncomplete = () => rmSync(file, { force: true });
     process.on("exit", removeIncomplete);
     const [archive, files, omitted] = [pack(), [] as string[], [] as string[]];
-    const add: Add = async (path, read) => {
+    const add: AddFile = async (path, read) => {
       try {
         const text = (await read()).map((line) => `${plainLine(line)}\n`).join("");
         archive.entry({ name: `${dir}/${path}` }, text);
@@ -74,7 +74,7 @@ and buckets, and addresses. What cannot be read is listed in its file omitted.tx
   },
 };
 
-async function collect(api: Api, cluster: Cluster, add: Add): Promise<void> {
+async function collect(api: Api, cluster: Cluster, add: AddFile): Promise<void> {
   const jsonOf = (value: unknown) => JSON.stringify(redactedObject(value), undefined, 2).split("\n");
   const uids = new Set<string | undefined>();
   const objects = async <T extends KubeObject>(name: string, list: () => Promise<readonly T[]>) => {
@@ -87,7 +87,7 @@ async function collect(api: Api, cluster: Cluster, add: Add): Promise<void> {
     return items;
   };
   note("Reading the Kubernetes objects.");
-  const facts = await factsOf(api, cluster);
+  const facts = await readFacts(api, cluster);
   const labelSelector = `${labels.cluster}=${cluster.metadata.name}`;
   const [members, jobs, operator] = await Promise.all([
     objects("pods", () => memberPods(api, cluster)),

@@ -7,11 +7,11 @@ import type { Cluster } from "../../model/objects.ts";
 import type { Restore, Snapshot } from "../../model/snapshot-objects.ts";
 import { type Api, explain } from "../api.ts";
 import { type Command, finish, waitFlags, waitFor, waitMsOf } from "../command.ts";
-import { fromAny, memberNamed, servingMembers } from "../connect/connection.ts";
+import { memberNamed, servingMembers, tryMembers } from "../connect/connection.ts";
 import { metricsOf } from "../connect/tunnel.ts";
 import { planOf, targetOf } from "../restore-plan.ts";
 import { conditionOf } from "../status/facts.ts";
-import { isSettled, progressOf } from "../status/page.ts";
+import { isClusterReady, progressOf } from "../status/page.ts";
 import { ask, note, print } from "../terminal.ts";
 import { tableLines } from "../text.ts";
 import { namePrefixOf, progressOfRun } from "./backup.ts";
@@ -92,7 +92,7 @@ To put back only some keys, without downtime, use "kubectl etcdlike undo".`,
     const { run } = await waitFor(waitMs, read, ({ run, now }) => {
       if (run.status?.phase === "Restoring") return `replacing the data: ${progressOfRun(run)}`;
       if (run.status?.phase !== "Succeeded") return progressOfRun(run);
-      return isSettled(now)
+      return isClusterReady(now)
         ? undefined
         : `the data is restored, and the cluster is not ready yet: ${progressOf(now)}`;
     });
@@ -103,10 +103,10 @@ To put back only some keys, without downtime, use "kubectl etcdlike undo".`,
   },
 };
 
-/** A restore is most needed when no member responds, so a failure only makes the preview less exact. */
+/** Returns the current revision for the preview. A failure only warns, since a restore must work with all members down. */
 async function revisionOf(api: Api, cluster: Cluster): Promise<number | undefined> {
   try {
-    const metrics = await fromAny(cluster, servingMembers(cluster), (member) => metricsOf(api, member));
+    const metrics = await tryMembers(cluster, servingMembers(cluster), (member) => metricsOf(api, member));
     return metricValueOf(metrics, "etcd_debugging_mvcc_current_revision");
   } catch (error) {
     note(`Warning: the current revision is unknown: ${explain(error)}`);

@@ -6,7 +6,7 @@ import type { Cluster } from "../../model/objects.ts";
 import type { Restore, Schedule, Snapshot } from "../../model/snapshot-objects.ts";
 import { type Api, explain } from "../api.ts";
 import { type Command, finish } from "../command.ts";
-import { conditionOf, type Facts } from "../status/facts.ts";
+import { conditionOf, type StatusFacts } from "../status/facts.ts";
 import { pageLines, pageOf } from "../status/page.ts";
 
 export const status: Command = {
@@ -17,14 +17,14 @@ export const status: Command = {
   wordCount: [0, 1],
   flags: {},
   async run(context) {
-    const facts = await factsOf(context.api, await context.api.cluster(context.words[0]));
+    const facts = await readFacts(context.api, await context.api.cluster(context.words[0]));
     const page = pageOf(facts);
     return finish(context, page, pageLines(page, facts.nowMs));
   },
 };
 
 /** If a list cannot be read, it is returned empty, and `listErrors` contains the error. */
-export async function factsOf(api: Api, cluster: Cluster): Promise<Facts> {
+export async function readFacts(api: Api, cluster: Cluster): Promise<StatusFacts> {
   const listErrors = new Map<string, string>();
   const listed = <T extends Snapshot | Schedule | Restore>(resource: Resource) =>
     api.listFor<T>(resource, cluster).catch((error) => {

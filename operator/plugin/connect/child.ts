@@ -71,7 +71,7 @@ export async function runChild({ program, args, environment, onOutput }: Child):
   return code ?? 128 + constants.signals[signal];
 }
 
-/** Resolves a path within the checkout or the npm package. In both, the launcher is one directory below the root. */
+/** Resolves a path relative to the package root, which is one directory above the running script. */
 export function packagePath(path: string): string {
   return join(dirname(realpathSync(process.argv[1] ?? ".")), "..", path);
 }

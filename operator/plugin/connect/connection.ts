@@ -20,7 +20,7 @@ import { privateFile } from "./child.ts";
 import { forward, openTunnel } from "./tunnel.ts";
 
 const dayMs = 86_400_000;
-/** These variables are dropped from the user's environment, because they refer to another cluster. */
+/** Matches the etcdctl variables that are dropped from the user's environment, since they refer to another cluster. */
 const connectionVariable =
   /^ETCDCTL_(ENDPOINTS|CACERT|CERT|KEY|USER|PASSWORD|CLUSTER|AUTH_JWT_TOKEN|INSECURE_.*|DISCOVERY_.*)$/;
 
@@ -46,7 +46,7 @@ export function servingMembers({ status }: Cluster): readonly string[] {
 }
 
 /** Resolves with the result of the first member for which `request` succeeds. Rejects with the first member's error. */
-export async function fromAny<T>(
+export async function tryMembers<T>(
   { metadata }: Cluster,
   members: readonly string[],
   request: (member: string) => Promise<T>,
@@ -78,8 +78,8 @@ export async function connectTo(
   { members, isSingle = false }: { readonly members: readonly string[]; readonly isSingle?: boolean },
 ): Promise<NodeJS.ProcessEnv> {
   const entries = await credentialsOf(api, cluster, given.text("etcd-user"));
-  // A missing permission is reported here. The client would only time out.
-  const responding = await fromAny(cluster, members, async (member) => {
+  // A test tunnel reports a missing RBAC permission now, whereas the child process would only time out.
+  const responding = await tryMembers(cluster, members, async (member) => {
     (await openTunnel(api, member, metricsPort)).destroy();
     return member;
   });
@@ -87,16 +87,16 @@ export async function connectTo(
     hasTls(cluster, "client") && !cluster.status?.plaintextMembers?.includes(member);
   // etcdctl uses one scheme for all endpoints.
   const chosen = isSingle ? [responding] : members.filter((member) => isTls(member) === isTls(responding));
-  const relay =
+  const proxy =
     isTls(responding) && cluster.spec.tls.client.source === "Secret"
-      ? await relayOf(api, cluster, entries)
+      ? await createTlsProxy(api, cluster, entries)
       : undefined;
   const plain = (member: string) =>
     forward(member, { server: createServer(), event: "connection" }, () =>
       openTunnel(api, member, clientPort),
     );
-  const ports = await Promise.all(chosen.map(relay?.forwardTo ?? plain));
-  const files = isTls(responding) ? (relay?.entries ?? entries) : {};
+  const ports = await Promise.all(chosen.map(proxy?.forwardTo ?? plain));
+  const files = isTls(responding) ? (proxy?.entries ?? entries) : {};
   const fileOf = (key: string) => files[key] && privateFile(key, files[key]);
   return {
     ETCDCTL_DIAL_TIMEOUT: "10s",
@@ -113,7 +113,7 @@ export async function connectTo(
   };
 }
 
-/** Returns the binding Secret's entries, plus credentials that it omits. Without TLS and auth, no Secret is read. */
+/** Returns the credentials from the binding Secret and the cluster's other Secrets; none without TLS and auth. */
 async function credentialsOf(api: Api, cluster: Cluster, user: string | undefined): Promise<Entries> {
   const { tls, auth } = cluster.spec;
   if (user !== undefined) {
@@ -154,7 +154,7 @@ function bindingOf(api: Api, name: string): Promise<Entries> {
  * A user-provided certificate need not be valid for 127.0.0.1, and etcdctl has no flag for the server name. The plugin
  * therefore verifies the member under its real name, and serves the client with a temporary certificate.
  */
-async function relayOf(api: Api, cluster: Cluster, entries: Entries) {
+async function createTlsProxy(api: Api, cluster: Cluster, entries: Entries) {
   const pki = createPki();
   const validity = { notBeforeMs: Date.now() - dayMs, notAfterMs: Date.now() + 365 * dayMs };
   const ca = await pki.createCa("kubectl-etcdlike CA", validity);

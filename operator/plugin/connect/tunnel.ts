@@ -15,7 +15,7 @@ import { fieldsOf } from "../text.ts";
 
 const channels = { data: 0, error: 1 } as const;
 const connectionsMax = 256;
-/** The limit is many times the size of a member's metrics page. */
+/** The maximum response size, many times that of a member's metrics page. */
 const bodyBytesMax = 4 << 20;
 
 /** Opens one connection to a port of a Pod. Rejects with ApiError if the API server rejects the request. */
@@ -61,10 +61,10 @@ function streamOf(socket: WebSocket): Duplex {
       done(error);
     },
   });
-  const begun = new Set<number | undefined>();
+  const openChannels = new Set<number | undefined>();
   socket.on("message", (message: Buffer) => {
-    const bytes = message.subarray(begun.has(message[0]) ? 1 : 3);
-    begun.add(message[0]);
+    const bytes = message.subarray(openChannels.has(message[0]) ? 1 : 3);
+    openChannels.add(message[0]);
     if (bytes.length === 0) return;
     if (message[0] === channels.error) stream.destroy(new Error(bytes.toString()));
     else if (!stream.push(bytes)) socket.pause();

@@ -10,10 +10,10 @@ import { addressOfOld, OldCluster } from "../../clusters/testing/source.ts";
 import { secondTime } from "../../lib/time.ts";
 import type { Cluster } from "../../model/objects.ts";
 import { clusterIn, scheduleNamed, snapshotNamed } from "../testing/objects.ts";
-import type { Facts } from "./facts.ts";
+import type { StatusFacts } from "./facts.ts";
 import { pageLines, pageOf } from "./page.ts";
 
-function statusOf(cluster: Cluster, more: Partial<Facts> = {}) {
+function statusOf(cluster: Cluster, more: Partial<StatusFacts> = {}) {
   const lists = { snapshots: [], schedules: [scheduleNamed("nightly")], restores: [] };
   const facts = { nowMs, cluster, ...lists, nodeProblems: new Map(), listErrors: new Map(), ...more };
   const page = pageOf(facts);

@@ -9,11 +9,11 @@ import { durationText, timeText } from "../text.ts";
 import {
   commandText,
   conditionOf,
-  type Facts,
   failureOf,
   newestFirst,
   notice,
   type Problem,
+  type StatusFacts,
   warning,
 } from "./facts.ts";
 
@@ -24,10 +24,10 @@ const remedies: Readonly<Record<string, string>> = {
   LocationInUse: "If the other cluster still exists, give one of the two another destination.",
 };
 
-export function* backupProblems(facts: Facts): Generator<Problem> {
+export function* backupProblems(facts: StatusFacts): Generator<Problem> {
   const { cluster, schedules, nowMs, listErrors } = facts;
   const snapshots = newestFirst(facts.snapshots);
-  // Only a schedule's own snapshot clears its failure. Any successful snapshot clears the failure of a manual snapshot.
+  // A schedule's failure is reported until that schedule succeeds; a manual failure until any snapshot succeeds.
   const scheduleOf = ({ metadata }: Snapshot) => metadata.labels?.[labels.schedule];
   const failing = (some: readonly Snapshot[]) => {
     const last = some.find((one) => one.status?.phase === "Succeeded" || failureOf(one) !== undefined);
@@ -78,13 +78,13 @@ function isDown(cluster: Cluster): boolean {
   );
 }
 
-function* archiveProblems({ cluster, nowMs }: Facts): Generator<Problem> {
+function* archiveProblems({ cluster, nowMs }: StatusFacts): Generator<Problem> {
   const { message, archivedUntil, lastGapAt, rehearsal } = cluster.status?.archive ?? {};
   if (cluster.spec.backup?.continuous === undefined || cluster.spec.replicas === 0) return;
   // The archiver starts once the cluster is formed.
   if (cluster.status?.clusterId === undefined) return;
   const logs = `${commandText(cluster, "logs", "--jobs")} shows the archiver's log.`;
-  const whileDown = isDown(cluster) ? ["The archiver continues once the cluster is available."] : undefined;
+  const downAdvice = isDown(cluster) ? ["The archiver continues once the cluster is available."] : undefined;
   const { reason = "", message: cause = "" } = conditionOf(cluster, "ArchiveReady") ?? {};
   if (reason === "Healed") {
     const advice = `${commandText(cluster, "archive status")} lists the times that can be restored.`;
@@ -94,19 +94,19 @@ function* archiveProblems({ cluster, nowMs }: Facts): Generator<Problem> {
   if (remedy !== undefined) {
     yield warning(reason, `ArchiveReady is false: ${cause}`, remedy, logs);
   } else if (message !== undefined) {
-    // The operator's own messages are about the archiver's Pod, its version or the rehearsal.
-    const isOwnError = /^(starting the archiver|the archiver|an archive needs|(the )?rehearsal)/.test(
+    // These messages come from the operator, not from the archiver, so they do not point to a storage problem.
+    const isOperatorError = /^(starting the archiver|the archiver|an archive needs|(the )?rehearsal)/.test(
       message,
     );
     const check = "If this lasts, check the destination in spec.backup.continuous and its credentials.";
-    const advice = whileDown ?? (isOwnError ? [logs] : [check, logs]);
+    const advice = downAdvice ?? (isOperatorError ? [logs] : [check, logs]);
     yield warning("ArchiveFailing", `The continuous archive reports: ${message}`, ...advice);
   } else if (
     archivedUntil !== undefined &&
     nowMs - Date.parse(archivedUntil) > 1000 * alerts.ArchiveLagging.threshold
   ) {
     const cause = `The continuous archive has no writes after ${timeText(archivedUntil, nowMs)}`;
-    yield warning("ArchiveLagging", cause, ...(whileDown ?? [logs]));
+    yield warning("ArchiveLagging", cause, ...(downAdvice ?? [logs]));
   }
   if (lastGapAt !== undefined && isWithin(1000 * alerts.ArchiveGap.threshold, lastGapAt, nowMs)) {
     const cause = `The archiver found a gap at ${timeText(lastGapAt, nowMs)}, and times within it cannot be restored`;

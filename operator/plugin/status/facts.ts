@@ -5,16 +5,16 @@ import { etcdDefaultQuotaBytes } from "../../model/disk-space.ts";
 import type { Cluster } from "../../model/objects.ts";
 import { type Restore, type Schedule, type Snapshot, takenMsOf } from "../../model/snapshot-objects.ts";
 
-export interface Facts {
-  /** Unix time. */
+export interface StatusFacts {
+  /** The current Unix time in milliseconds. */
   readonly nowMs: number;
   readonly cluster: Cluster;
   readonly snapshots: readonly Snapshot[];
   readonly schedules: readonly Schedule[];
   readonly restores: readonly Restore[];
-  /** The state of each member's node that is not ready, by name, such as "is not ready". */
+  /** Maps the name of each unavailable node of a member to a description, such as "is not ready". */
   readonly nodeProblems: ReadonlyMap<string, string>;
-  /** The error for each list above that could not be read, keyed by the resource's plural name. */
+  /** The errors of failed list requests, keyed by the resource's plural name. */
   readonly listErrors: ReadonlyMap<string, string>;
 }
 

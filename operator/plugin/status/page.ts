@@ -6,10 +6,10 @@ import type { Migration } from "../../api/migration-status.ts";
 import type { PlaneStatus } from "../../api/tls-status.ts";
 import type { Cluster } from "../../model/objects.ts";
 import { bytesText, durationText, tableLines, timeText } from "../text.ts";
-import { conditionOf, type Facts, type Problem, quotaBytesOf } from "./facts.ts";
+import { conditionOf, type Problem, quotaBytesOf, type StatusFacts } from "./facts.ts";
 import { problemsOf } from "./problems.ts";
 
-/** Times are RFC 3339. A value that the cluster does not have is null. */
+/** The data that `kubectl etcdlike status` shows. Times are RFC 3339, and missing values are null. */
 export interface StatusPage {
   readonly namespace: string;
   readonly name: string;
@@ -40,7 +40,7 @@ export interface StatusPage {
   readonly unchecked: readonly string[];
 }
 
-export function pageOf(facts: Facts): StatusPage {
+export function pageOf(facts: StatusFacts): StatusPage {
   const { cluster, schedules, listErrors } = facts;
   const { metadata, spec, status = {} } = cluster;
   const problems = problemsOf(facts);
@@ -75,11 +75,11 @@ function stateOf(cluster: Cluster, problems: readonly Problem[]): StatusPage["st
   if (conditionOf(cluster, "Available")?.reason === "Bootstrapping") return "Starting";
   if (has("Critical")) return "Unavailable";
   if (has("Warning")) return "Degraded";
-  return isSettled(cluster) ? "Healthy" : "Progressing";
+  return isClusterReady(cluster) ? "Healthy" : "Progressing";
 }
 
 /** Returns whether the Ready condition is true for the current generation of the spec. */
-export function isSettled(cluster: Cluster): boolean {
+export function isClusterReady(cluster: Cluster): boolean {
   const { status, observedGeneration } = conditionOf(cluster, "Ready") ?? {};
   return status === "True" && observedGeneration === cluster.metadata.generation;
 }
@@ -93,7 +93,7 @@ export function progressOf(cluster: Cluster): string {
   return reason === "Idle" ? "Idle" : `${reason}: ${message}`;
 }
 
-function activityOf({ cluster, restores, nowMs }: Facts): string {
+function activityOf({ cluster, restores, nowMs }: StatusFacts): string {
   const { operation } = cluster.status ?? {};
   if (operation !== undefined)
     return `${progressOf(cluster)} (for ${durationText(nowMs - Date.parse(operation.startedAt))})`;

@@ -13,23 +13,23 @@ import { backupProblems } from "./backup-problems.ts";
 import {
   commandText,
   conditionOf,
-  type Facts,
   notice,
   type Problem,
   quotaBytesOf,
+  type StatusFacts,
   warning,
 } from "./facts.ts";
 
-/** The operator writes `lastProbeTime` every minute. */
+/** The age at which `lastProbeTime` indicates that the operator is down. The operator updates it every minute. */
 const probeAgeMsMax = 3 * 60_000;
-/** The size in the status is updated lazily, so the database can be larger by this factor. */
+/** The factor by which the real database size may exceed the size in the status, which is updated lazily. */
 const staleSizeFactor = 1.1;
-/** Renewing a certificate can take a while, so a notice comes before the warning. */
+/** How long before a certificate expires a notice is shown. It precedes the warning, as renewal can take a while. */
 const certificateNoticeMs = 14 * 86_400_000;
 const severities = ["Critical", "Warning", "Notice"];
 
 /** Returns the problems, the most severe first. */
-export function problemsOf(facts: Facts): readonly Problem[] {
+export function problemsOf(facts: StatusFacts): readonly Problem[] {
   const finders = [
     ...[operatorProblems, availabilityProblems, memberProblems, sourceProblems, progressProblems],
     ...[quotaProblems, backupProblems, certificateProblems, conditionProblems],
@@ -39,7 +39,7 @@ export function problemsOf(facts: Facts): readonly Problem[] {
     .sort((a, b) => severities.indexOf(a.severity) - severities.indexOf(b.severity));
 }
 
-function* operatorProblems({ cluster, nowMs }: Facts): Generator<Problem> {
+function* operatorProblems({ cluster, nowMs }: StatusFacts): Generator<Problem> {
   const probedAt = cluster.status?.lastProbeTime;
   if (probedAt === undefined || nowMs - Date.parse(probedAt) > probeAgeMsMax) {
     const cause =
@@ -58,7 +58,7 @@ function* operatorProblems({ cluster, nowMs }: Facts): Generator<Problem> {
   }
 }
 
-function* availabilityProblems(facts: Facts): Generator<Problem> {
+function* availabilityProblems(facts: StatusFacts): Generator<Problem> {
   const { cluster } = facts;
   const { status, reason, message } = conditionOf(cluster, "Available") ?? {};
   const { operation, readyReplicas } = cluster.status ?? {};
@@ -105,7 +105,7 @@ function waitAdvice(cluster: Cluster, awaited: string): readonly string[] {
   return conditionOf(cluster, "Progressing")?.status === "False" ? [] : [`Wait for ${awaited}.`];
 }
 
-function lostQuorum({ cluster, nodeProblems, listErrors }: Facts): Problem {
+function lostQuorum({ cluster, nodeProblems, listErrors }: StatusFacts): Problem {
   const { members = [], votingMembers = members.length, lastBackup, archive } = cluster.status ?? {};
   const down = members.filter(({ health }) => health !== "Healthy" && health !== "Lagging");
   const why = down.map((one) => `${one.name} (${nodeText(one, nodeProblems) ?? one.reason})`).join(", ");
@@ -142,11 +142,11 @@ function lostQuorum({ cluster, nodeProblems, listErrors }: Facts): Problem {
   };
 }
 
-function nodeText({ nodeName = "" }: MemberStatus, problems: Facts["nodeProblems"]): string | undefined {
-  return problems.has(nodeName) ? `its node ${nodeName} ${problems.get(nodeName)}` : undefined;
+function nodeText({ nodeName = "" }: MemberStatus, nodes: StatusFacts["nodeProblems"]): string | undefined {
+  return nodes.has(nodeName) ? `its node ${nodeName} ${nodes.get(nodeName)}` : undefined;
 }
 
-function* memberProblems({ cluster, nodeProblems, nowMs }: Facts): Generator<Problem> {
+function* memberProblems({ cluster, nodeProblems, nowMs }: StatusFacts): Generator<Problem> {
   const { members = [], operation } = cluster.status ?? {};
   const { reason: availability = "" } = conditionOf(cluster, "Available") ?? {};
   if (["QuorumLost", "Hibernated", "Bootstrapping", "LoginRefused"].includes(availability)) return;
@@ -180,7 +180,7 @@ function* memberProblems({ cluster, nodeProblems, nowMs }: Facts): Generator<Pro
   }
 }
 
-/** Returns the first step for a member whose node is not at fault. A Pod that has not started has no log. */
+/** Returns troubleshooting advice for an unhealthy member on a healthy node: check its Pod, or read its log. */
 function diagnosisOf(cluster: Cluster, { name, health, reason = "" }: MemberStatus): string {
   if (reason === "DISK_FULL")
     return "Raise spec.storage.size. The operator does not replace a member whose disk is full.";
@@ -191,12 +191,12 @@ function diagnosisOf(cluster: Cluster, { name, health, reason = "" }: MemberStat
   return `Read its log with ${commandText(cluster, "logs", "--member", name)}; add --previous if it has restarted.`;
 }
 
-/** The status omits the source members' health. If a voter is down and is not in `members`, it is a source member. */
-function* sourceProblems({ cluster }: Facts): Generator<Problem> {
-  const isOwnDown = cluster.status?.members?.some(
+/** Reports a failed member of a migration's source, inferred from a degraded quorum with all new voters healthy. */
+function* sourceProblems({ cluster }: StatusFacts): Generator<Problem> {
+  const isNewMemberDown = cluster.status?.members?.some(
     ({ role, health }) => role !== "Learner" && role && health !== "Healthy",
   );
-  if (!isJoined(cluster) || isOwnDown || conditionOf(cluster, "Available")?.reason !== "QuorumDegraded")
+  if (!isJoined(cluster) || isNewMemberDown || conditionOf(cluster, "Available")?.reason !== "QuorumDegraded")
     return;
   const cause = `A member of the source is down. ${toleranceText(cluster)}`;
   yield warning("SourceMemberDown", cause, "Check the source's Pods or hosts.");
@@ -243,7 +243,7 @@ const stuckAdvice: Readonly<Record<string, string>> = {
 };
 
 /** Reports a blocked rolling update, and any other operation that needs manual intervention. */
-function* progressProblems({ cluster }: Facts): Generator<Problem> {
+function* progressProblems({ cluster }: StatusFacts): Generator<Problem> {
   const { spec, status: { members = [], updatedReplicas = 0, operation } = {} } = cluster;
   const { status, reason = "Idle", message = "" } = conditionOf(cluster, "Progressing") ?? {};
   const { reason: availability = "" } = conditionOf(cluster, "Available") ?? {};
@@ -282,18 +282,18 @@ function* progressProblems({ cluster }: Facts): Generator<Problem> {
   else if (isStuck) yield warning(reason, `The operator cannot continue: ${message}`, remedy);
 }
 
-function largestStoreOf({ status }: Cluster): { readonly sizeBytes: number; readonly inUseBytes: number } {
+function largestDbOf({ status }: Cluster): { readonly sizeBytes: number; readonly inUseBytes: number } {
   const [largest] = (status?.members ?? []).toSorted((a, b) => (b.dbSizeBytes ?? 0) - (a.dbSizeBytes ?? 0));
   return { sizeBytes: largest?.dbSizeBytes ?? 0, inUseBytes: largest?.dbInUseBytes ?? 0 };
 }
 
 function usageText(cluster: Cluster): string {
-  const [{ sizeBytes }, quotaBytes] = [largestStoreOf(cluster), quotaBytesOf(cluster)];
+  const [{ sizeBytes }, quotaBytes] = [largestDbOf(cluster), quotaBytesOf(cluster)];
   return `The database takes ${bytesText(sizeBytes)}, ${Math.round((100 * sizeBytes) / quotaBytes)}% of its quota of ${bytesText(quotaBytes)}`;
 }
 
 function spaceAdvice(cluster: Cluster): readonly string[] {
-  const { sizeBytes, inUseBytes } = largestStoreOf(cluster);
+  const { sizeBytes, inUseBytes } = largestDbOf(cluster);
   const { autoCompaction, quotaBackendBytes } = cluster.spec.options;
   const isCompacted =
     autoCompaction !== undefined || conditionOf(cluster, "HistoryCompacted")?.reason === "Compacted";
@@ -309,16 +309,16 @@ function spaceAdvice(cluster: Cluster): readonly string[] {
   ];
 }
 
-function* quotaProblems({ cluster }: Facts): Generator<Problem> {
+function* quotaProblems({ cluster }: StatusFacts): Generator<Problem> {
   const { threshold, explanation } = alerts.DatabaseNearQuota;
-  const share = largestStoreOf(cluster).sizeBytes / quotaBytesOf(cluster);
+  const share = largestDbOf(cluster).sizeBytes / quotaBytesOf(cluster);
   if (share * staleSizeFactor <= threshold || conditionOf(cluster, "Available")?.reason === "AlarmNoSpace")
     return;
   const cause = `${usageText(cluster)}. ${explanation.slice(0, -1)}`;
   yield (share > threshold ? warning : notice)("NearQuota", cause, ...spaceAdvice(cluster));
 }
 
-function* certificateProblems({ cluster, nowMs }: Facts): Generator<Problem> {
+function* certificateProblems({ cluster, nowMs }: StatusFacts): Generator<Problem> {
   for (const { plane, source, expiresAt } of cluster.status?.certificates ?? []) {
     const renewalMs =
       source === "Auto" ? cluster.spec.tls.rotation.renewBeforeSeconds * 1000 : Number.POSITIVE_INFINITY;
@@ -335,7 +335,7 @@ function* certificateProblems({ cluster, nowMs }: Facts): Generator<Problem> {
   }
 }
 
-/** Other conditions that need manual intervention when false. Each entry is the advice, then the harmless reasons. */
+/** Advice by condition type, shown when the condition is False. Reasons listed after the advice are not reported. */
 const otherConditions: Readonly<Record<string, readonly [advice: string, ...benign: string[]]>> = {
   CertificatesReady: ["Correct the Secret that the cause names.", "Issuing"],
   AuthReady: ["Correct the Secret with root's password.", "Changing", "Disabled", "LoginRefused", "Unknown"],
@@ -356,7 +356,7 @@ const otherConditions: Readonly<Record<string, readonly [advice: string, ...beni
   HistoryCompacted: ["Set spec.options.autoCompaction."],
 };
 
-function* conditionProblems({ cluster }: Facts): Generator<Problem> {
+function* conditionProblems({ cluster }: StatusFacts): Generator<Problem> {
   // The condition's message already contains the advice.
   const { reason: code, message: cause = "" } = conditionOf(cluster, "Degraded") ?? {};
   if (code === "SecretMissing") yield warning(code, sentenceOf(cause));

@@ -4,21 +4,21 @@ import type { ArchiveStatus } from "../../api/backup-spec.ts";
 import { secondTime } from "../../lib/time.ts";
 import type { ArchiverReport } from "../../model/archiver-report.ts";
 
-/** The archiver of an idle cluster writes once a minute. */
-const silenceMs = 3 * 60_000;
+/** Another cluster's archive counts as abandoned after this long without a write. Idle archivers write every minute. */
+const idleLimitMs = 3 * 60_000;
 
-interface Reading {
+interface StatusInput {
   readonly nowMs: number;
   readonly clusterId: string | undefined;
   readonly before: ArchiveStatus;
   readonly report: ArchiverReport | undefined;
 }
 
-export function statusAfter(reading: Reading): ArchiveStatus {
-  const { clusterId, before, report } = reading;
+export function nextStatus(input: StatusInput): ArchiveStatus {
+  const { clusterId, before, report } = input;
   // These fields are dropped unless this reconcile confirms them.
   const { message, keyProblem, isRestorable, otherCluster: _, ...kept } = before;
-  const otherCluster = otherClusterAfter(reading);
+  const otherCluster = nextOtherCluster(input);
   const known = { ...kept, ...(otherCluster && { otherCluster }) };
   if (report === undefined) return known;
   const { ranges = [] } = report.reported;
@@ -36,14 +36,14 @@ function ownerOf({ reported: { ranges = [], timeline } }: ArchiverReport): strin
   return (ranges.findLast((one) => one.timeline === timeline) ?? ranges.at(-1))?.clusterId;
 }
 
-function otherClusterAfter({ nowMs, clusterId, before, report }: Reading): ArchiveStatus["otherCluster"] {
+function nextOtherCluster({ nowMs, clusterId, before, report }: StatusInput): ArchiveStatus["otherCluster"] {
   const { unchangedSince, ...other } = before.otherCluster ?? { isLive: false };
   if (report?.foreignCluster === undefined) {
     return report !== undefined && ownerOf(report) === clusterId ? undefined : before.otherCluster && other;
   }
   const { lastRecoverableTime: lastWriteAt = other.lastWriteAt } = report.reported;
   const hasWritten = other.lastWriteAt !== undefined && other.lastWriteAt !== lastWriteAt;
-  // The cluster ID mismatch is always reported. Any further problem may hide or prevent the other cluster's writes.
+  // One problem is always the cluster ID mismatch. With more, the other cluster's writes may have gone unseen.
   const isUnchanged = unchangedSince !== undefined && !hasWritten && report.problems.length <= 1;
   return {
     ...(lastWriteAt && { lastWriteAt }),
@@ -53,17 +53,17 @@ function otherClusterAfter({ nowMs, clusterId, before, report }: Reading): Archi
 }
 
 /**
- * Returns the cluster's ID if the archiver rejects that cluster but should switch to it. Only the operator's clock is used.
- * Another cluster that was seen writing keeps its location, because its archiver may be silent during any outage.
+ * Returns this cluster's ID if the archiver should take over the archive from another cluster ID: after an in-place
+ * restore, or if the archive is abandoned. A cluster that was seen writing never counts as gone, as it may be down.
  */
 export function adoptableClusterIdOf(
-  { nowMs, clusterId, report }: Reading,
+  { nowMs, clusterId, report }: StatusInput,
   { clusterId: archivedId, ranges, otherCluster }: ArchiveStatus,
 ): string | undefined {
   if (clusterId === undefined || report?.foreignCluster !== clusterId) return undefined;
   const isRestoredInPlace = archivedId !== undefined && archivedId === ranges?.at(-1)?.clusterId;
   const isAbandoned =
-    otherCluster?.isLive === false && nowMs - Date.parse(otherCluster.unchangedSince ?? "") >= silenceMs;
+    otherCluster?.isLive === false && nowMs - Date.parse(otherCluster.unchangedSince ?? "") >= idleLimitMs;
   return isRestoredInPlace || isAbandoned ? clusterId : undefined;
 }
 

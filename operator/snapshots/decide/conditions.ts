@@ -23,7 +23,7 @@ export function withConditions(
   return [...before.filter(({ type }) => !types.has(type)), ...changed];
 }
 
-/** Returns the Job's last rejection from the status. It stays there until a Job has been created. */
+/** Returns the API server's last rejection of the Job, which the Complete condition keeps until a Job is created. */
 export function rejectionIn(
   status: { readonly conditions?: readonly Condition[] } | undefined,
 ): Problem | undefined {

@@ -7,30 +7,30 @@ import type { Cluster } from "../../model/objects.ts";
 import type { Settings } from "../../model/observation.ts";
 import { isAtLeast020 } from "../../model/releases.ts";
 import type { JobFact } from "../../model/snapshot-objects.ts";
-import { type Archived, archiveIn, dueMsOfJob, rehearsalJobOf } from "../../render/archive.ts";
+import { type ArchiveConfig, archiveIn, dueMsOfJob, rehearsalJobOf } from "../../render/archive.ts";
 import { uriOfSource } from "../../render/artifact.ts";
-import { adoptableClusterIdOf, problemOfKey, statusAfter } from "./archive-status.ts";
+import { adoptableClusterIdOf, nextStatus, problemOfKey } from "./archive-status.ts";
 import {
   type ArchiveAction,
   type ArchiverObservation,
+  decideArchiver,
   deletionOf,
   type Step,
-  stepOfArchiver,
 } from "./decide-archiver.ts";
 
 export interface ArchiveObservation extends ArchiverObservation {
   readonly cluster: Cluster;
   readonly settings: Settings;
-  /** The last status that was decided. The one in the cluster object may be older. */
+  /** The archive status from the previous reconcile. The copy in the cluster's status may be older. */
   readonly before: ArchiveStatus | undefined;
-  /** The public keys of encryption.identitySecretRef, or why it has none; undefined without that field. */
+  /** The public keys of the encryption.identitySecretRef Secret, or an error message; undefined if the field is unset. */
   readonly publicKeys: readonly string[] | string | undefined;
 }
 
 export interface ArchiveDecision {
   readonly status: ArchiveStatus | undefined;
   readonly action: ArchiveAction | undefined;
-  /** The ID of the cluster that the archiver has to adopt. */
+  /** The new cluster ID that the archiver must switch to. */
   readonly adoptableClusterId?: string | undefined;
 }
 
@@ -41,22 +41,22 @@ export function decideArchive(observation: ArchiveObservation): ArchiveDecision 
   const stopping = (unwanted: JobFact | undefined) =>
     deletionOf("deployment", deployment) ?? deletionOf("job", unwanted);
   if (spec === undefined) return { status: undefined, action: mayAct ? stopping(jobs[0]) : undefined };
-  const archived = { cluster, spec, settings };
+  const config = { cluster, spec, settings };
   const uri = uriOfSource(archiveIn(spec.destination, cluster.metadata));
   const before = observation.before?.uri === uri ? observation.before : { uri, enabledAt: secondTime(nowMs) };
-  const reading = { nowMs, clusterId: cluster.status?.clusterId, before, report };
-  const known = { ...statusAfter(reading), ...keyRecordOf(archived, observation) };
+  const input = { nowMs, clusterId: cluster.status?.clusterId, before, report };
+  const known = { ...nextStatus(input), ...keyStatusOf(config, observation) };
   const own = jobs.filter(({ ownerUid }) => ownerUid === cluster.metadata.uid);
-  const status = { ...known, ...rehearsalRecordOf(archived, own, known, nowMs) };
-  const [reason, adoptableClusterId] = [reasonNotToRun(cluster), adoptableClusterIdOf(reading, status)];
+  const status = { ...known, ...rehearsalStatusOf(config, own, known, nowMs) };
+  const [reason, adoptableClusterId] = [reasonNotToRun(cluster), adoptableClusterIdOf(input, status)];
   const archiver =
     reason === undefined
-      ? stepOfArchiver(archived, observation, adoptableClusterId)
+      ? decideArchiver(config, observation, adoptableClusterId)
       : {
           action: stopping(jobs.find(({ name }) => dueMsOfJob(cluster, name) === undefined)),
           message: reason,
         };
-  const rehearsal = stepOfRehearsal(archived, own, status, nowMs);
+  const rehearsal = decideRehearsal(config, own, status, nowMs);
   const message = archiver.message ?? rehearsal.message;
   return {
     status: message === undefined ? status : withMessage(status, message),
@@ -69,8 +69,8 @@ export function withMessage(status: ArchiveStatus, message: string): ArchiveStat
   return { ...status, message: shortened(message) };
 }
 
-function keyRecordOf(
-  { spec: { encryption } }: Archived,
+function keyStatusOf(
+  { spec: { encryption } }: ArchiveConfig,
   { publicKeys, report }: ArchiveObservation,
 ): Pick<ArchiveStatus, "keyProblem"> {
   if (publicKeys === undefined) return {};
@@ -93,9 +93,9 @@ function reasonNotToRun({ spec, status }: Cluster): string | undefined {
   return status?.clusterId === undefined ? "waiting for the cluster to be formed" : undefined;
 }
 
-/** Returns the result of the newest rehearsal that has finished since the recorded one. */
-function rehearsalRecordOf(
-  { cluster }: Archived,
+/** Returns the result of the newest finished rehearsal Job, unless the status already has it. */
+function rehearsalStatusOf(
+  { cluster }: ArchiveConfig,
   jobs: readonly JobFact[],
   { rehearsal, enabledAt }: ArchiveStatus,
   nowMs: number,
@@ -124,13 +124,13 @@ function rehearsalRecordOf(
   };
 }
 
-function stepOfRehearsal(
-  archived: Archived,
+function decideRehearsal(
+  config: ArchiveConfig,
   jobs: readonly JobFact[],
   status: ArchiveStatus,
   nowMs: number,
 ): Step {
-  const { cluster, spec } = archived;
+  const { cluster, spec } = config;
   const rehearsals = jobs.filter(({ name }) => dueMsOfJob(cluster, name) !== undefined);
   // A Job is only deleted once the cluster's status has its result. A failed Job is kept for a while for its logs.
   const storedMs = Date.parse(cluster.status?.archive?.rehearsal?.scheduledAt ?? "");
@@ -152,5 +152,5 @@ function stepOfRehearsal(
     status.firstRecoverableTime !== undefined &&
     status.otherCluster === undefined &&
     cluster.status?.operation?.type !== "Restore";
-  return isDue && isPossible ? { action: { kind: "CreateJob", job: rehearsalJobOf(archived, dueMs) } } : {};
+  return isDue && isPossible ? { action: { kind: "CreateJob", job: rehearsalJobOf(config, dueMs) } } : {};
 }

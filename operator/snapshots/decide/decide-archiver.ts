@@ -2,7 +2,7 @@
 import type * as k8s from "../../lib/manifests.ts";
 import type { ArchiverReport } from "../../model/archiver-report.ts";
 import type { ArchiverFact, ArchiverPod, JobFact } from "../../model/snapshot-objects.ts";
-import { type Archived, type ArchiveJob, archiverOf, dueMsOfJob } from "../../render/archive.ts";
+import { type ArchiveConfig, type ArchiveJob, archiverOf, dueMsOfJob } from "../../render/archive.ts";
 
 export type ArchiveAction =
   | { readonly kind: "CreateJob"; readonly job: ArchiveJob }
@@ -29,42 +29,42 @@ export interface ArchiverObservation {
   readonly pods: readonly ArchiverPod[];
   /** The Jobs with the archive's label that are not being deleted. */
   readonly jobs: readonly JobFact[];
-  /** Undefined if no archiver has responded. */
+  /** The archiver's status report; undefined if no archiver has responded. */
   readonly report: ArchiverReport | undefined;
 }
 
-/** A kubelet removes a Pod within this time after its grace period, unless the node is lost. */
-const overdueMs = 10_000;
-const starting = "starting the archiver";
+/** A Pod that is still terminating this long after its grace period is presumed to be on a lost node. */
+const stuckAfterMs = 10_000;
+const startingMessage = "starting the archiver";
 
-/** `adoptableClusterId` is the ID of a cluster that the archiver must now accept. */
-export function stepOfArchiver(
-  archived: Archived,
+/** Decides the next action for the archiver. `adoptableClusterId` is a new cluster ID that it must switch to. */
+export function decideArchiver(
+  config: ArchiveConfig,
   { nowMs, deployment, pods, jobs, report }: ArchiverObservation,
   adoptableClusterId: string | undefined,
 ): Step {
-  // The anti-affinity would keep the next Pod pending for as long as the node is unreachable.
-  const lost = pods.find(({ graceEndsAt }) => graceEndsAt && nowMs - Date.parse(graceEndsAt) > overdueMs);
-  if (lost !== undefined) return { action: deletionOf("pod", lost), message: starting };
-  const { name, hash, body } = archiverOf(archived, adoptableClusterId);
-  // The template hash omits the adoptable cluster ID. The ID stays until the next update, to avoid a restart.
+  // Force-delete a Pod on a lost node, because the anti-affinity would keep its replacement Pending.
+  const lost = pods.find(({ graceEndsAt }) => graceEndsAt && nowMs - Date.parse(graceEndsAt) > stuckAfterMs);
+  if (lost !== undefined) return { action: deletionOf("pod", lost), message: startingMessage };
+  const { name, hash, body } = archiverOf(config, adoptableClusterId);
+  // The cluster ID is not in the template hash: adding it needs an update, but dropping it causes no restart.
   const lacksClusterId =
     adoptableClusterId !== undefined && adoptableClusterId !== deployment?.adoptableClusterId;
   if (deployment?.hash !== hash || !deployment.hasOneReplica || lacksClusterId) {
     const replaces = deployment?.resourceVersion;
-    return { action: { kind: "PutDeployment", body, replaces }, message: starting };
+    return { action: { kind: "PutDeployment", body, replaces }, message: startingMessage };
   }
   const pod = pods.find((one) => one.hash === hash && one.graceEndsAt === undefined);
   if (pod === undefined)
     return {
-      message: deployment.problem ? `the archiver's Pod is rejected: ${deployment.problem}` : starting,
+      message: deployment.problem ? `the archiver's Pod is rejected: ${deployment.problem}` : startingMessage,
     };
-  // Jobs of 0.2.0 are deleted once the Deployment has a Pod. A running rehearsal would block it, and is rerun later.
+  // Once the new Pod exists, delete operator 0.2.0's Jobs, whose Pods block it. A deleted rehearsal reruns later.
   const old =
     jobs.find(
-      (job) => dueMsOfJob(archived.cluster, job.name) && pods.some(({ ownerUid }) => ownerUid === job.uid),
-    ) ?? jobs.find((job) => dueMsOfJob(archived.cluster, job.name) === undefined);
-  if (old !== undefined) return { action: deletionOf("job", old), message: starting };
+      (job) => dueMsOfJob(config.cluster, job.name) && pods.some(({ ownerUid }) => ownerUid === job.uid),
+    ) ?? jobs.find((job) => dueMsOfJob(config.cluster, job.name) === undefined);
+  if (old !== undefined) return { action: deletionOf("job", old), message: startingMessage };
   if (report !== undefined) return { message: report.problems.join("; ") || undefined };
   return { message: `the archiver does not respond: ${pod.problem ?? `see the logs of Deployment ${name}`}` };
 }

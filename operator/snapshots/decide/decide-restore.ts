@@ -14,7 +14,7 @@ import {
   type Snapshot,
 } from "../../model/snapshot-objects.ts";
 import { restoreJobNameOf } from "../../render/agent-job.ts";
-import { type FoundSource, findSourceOfRestore } from "../../render/restore-source.ts";
+import { findSourceOfRestore, type SourceResult } from "../../render/restore-source.ts";
 import { rejectionIn, withConditions } from "./conditions.ts";
 import type { Obstacle } from "./decide-snapshot.ts";
 import { logPositionsOf, type UnreachableVolume } from "./log-positions.ts";
@@ -24,16 +24,16 @@ export interface RestoreObservation {
   readonly restore: Restore;
   readonly cluster: Cluster | undefined;
   readonly snapshots: readonly Snapshot[];
-  /** The Jobs that carry the restore's name. They may belong to an earlier restore of the same name. */
+  /** The Jobs labeled with the restore's name. They may belong to an earlier restore of the same name. */
   readonly jobs: readonly JobFact[];
-  /** Why the required Job could not do its work. */
+  /** A problem that keeps the restore's Job from running, such as a missing Secret. */
   readonly obstacle?: Obstacle;
-  /** The volumes that must be read before a survivor is chosen. */
+  /** The volumes of unreachable members, whose Raft logs are inspected before a member is chosen to restore from. */
   readonly unreachableVolumes?: readonly UnreachableVolume[];
 }
 
 export type RestoreAction =
-  | ({ readonly kind: "CreateJob" } & Omit<FoundSource & { readonly ok: true }, "ok">)
+  | ({ readonly kind: "CreateJob" } & Omit<SourceResult & { readonly ok: true }, "ok">)
   | { readonly kind: "InspectVolume"; readonly volume: UnreachableVolume }
   | { readonly kind: "DeleteJob"; readonly name: string; readonly uid: string };
 
@@ -60,7 +60,7 @@ export function decideRestore(observation: RestoreObservation): RestoreDecision 
     return pending(observation, "ClusterNotFound", `EtcdLikeCluster ${clusterRef.name} does not exist`);
   }
   const isDone = cluster.status?.restored?.includes(restoreIdOf(restore)) === true;
-  if (isCopiedRestore(restore)) return decideCopy(observation, { isDone });
+  if (isCopiedRestore(restore)) return decideRecreated(observation, { isDone });
   if (isOlder(restore, cluster)) {
     return failed(
       observation,
@@ -69,7 +69,7 @@ export function decideRestore(observation: RestoreObservation): RestoreDecision 
     );
   }
   if (cluster.status?.lastRestore?.uid === restore.metadata.uid) {
-    const { completedAt, refusal = unrecordedRejection(restore, cluster) } = cluster.status.lastRestore;
+    const { completedAt, refusal = inferredRejection(restore, cluster) } = cluster.status.lastRestore;
     if (refusal !== undefined) return failed(observation, "SurvivorRefused", refusal);
     const done = complete("True", "Restored", "the cluster was restored from the snapshot");
     return {
@@ -115,7 +115,7 @@ export function decideRestore(observation: RestoreObservation): RestoreDecision 
 }
 
 /** An object that was recreated from a backup never runs. It only reports the outcome of the original. */
-function decideCopy(
+function decideRecreated(
   observation: RestoreObservation,
   { isDone }: { readonly isDone: boolean },
 ): RestoreDecision {
@@ -131,7 +131,7 @@ function decideCopy(
       done,
     );
   }
-  // By the time that the cluster is formed, its status includes the record from its PVCs.
+  // Wait until the cluster is formed: only then has status.restored been recovered from the PVC annotations.
   if (observation.cluster?.status?.clusterId === undefined) {
     return pending(
       observation,
@@ -155,8 +155,8 @@ function cleanUp(observation: RestoreObservation): RestoreDecision | undefined {
   };
 }
 
-/** Infers a rejection, which the first release's CRDs prune: a completed restore's UID would be in the cluster token. */
-function unrecordedRejection({ metadata, spec }: Restore, { status }: Cluster): string | undefined {
+/** Infers a rejection when old CRDs have pruned its reason: a completed restore puts its UID in the cluster token. */
+function inferredRejection({ metadata, spec }: Restore, { status }: Cluster): string | undefined {
   const isFormedByThisRestore = status?.clusterToken?.endsWith(`-${metadata.uid}`) === true;
   if (spec.survivor === undefined || isFormedByThisRestore) return undefined;
   return "the selected member may be behind another; the EtcdLikeCluster CRD is too old to record the reason";
@@ -179,14 +179,14 @@ function decideTrialRestore(observation: RestoreObservation): RestoreDecision {
     return pending(observation, obstacle.reason, obstacle.message);
   }
   if (job === undefined) {
-    // The last rejection stays in the status, which would otherwise flap with each attempt.
-    const verifying = verifyingOf(rejectionIn(restore.status) ?? obstacle);
+    // Keep reporting the Job's last rejection, so that the status does not flap with each attempt.
+    const verifying = verifyingCondition(rejectionIn(restore.status) ?? obstacle);
     const decision = withoutAction(observation, { phase: "Verifying" }, verifying);
     const { ok: _, ...source } = found;
     return { ...decision, action: { kind: "CreateJob", ...source }, requeueAfterMs: waitMs };
   }
   if (job.outcome === "Active") {
-    const verifying = verifyingOf(obstacle ?? job.problem);
+    const verifying = verifyingCondition(obstacle ?? job.problem);
     return { ...withoutAction(observation, { phase: "Verifying" }, verifying), requeueAfterMs: waitMs };
   }
   const verification = job.result?.verification;
@@ -258,14 +258,14 @@ function decideTrialRestore(observation: RestoreObservation): RestoreDecision {
 /** Returns the source that the trial restore verifies, if it is known. */
 export function sourceOfRestore(
   observation: RestoreObservation,
-): (FoundSource & { readonly ok: true }) | undefined {
+): (SourceResult & { readonly ok: true }) | undefined {
   const { restore } = observation;
   if (restore.spec.survivor !== undefined) return undefined;
   const found = findSourceOfRestore(restore, observation);
   return found.ok ? found : undefined;
 }
 
-function verifyingOf(problem: Problem | undefined): ConditionUpdate {
+function verifyingCondition(problem: Problem | undefined): ConditionUpdate {
   const { reason, message } = problem ?? {
     reason: "Verifying",
     message: "verifying the snapshot with a trial restore before any member is stopped",
@@ -275,7 +275,7 @@ function verifyingOf(problem: Problem | undefined): ConditionUpdate {
 
 /** Returns the status after the creation of the trial restore's Job was rejected. */
 export function statusOfRejectedTrial(observation: RestoreObservation, problem: Problem): RestoreStatus {
-  return withoutAction(observation, { phase: "Verifying" }, verifyingOf(problem)).status;
+  return withoutAction(observation, { phase: "Verifying" }, verifyingCondition(problem)).status;
 }
 
 /** Finds the members' last Raft log positions before anything is stopped. For unreachable members, their volumes are read. */
@@ -287,7 +287,7 @@ function decideSurvivor(
   const present = cluster?.status?.members ?? [];
   const exists = member === undefined || present.some(({ name }) => name === member);
   if (!exists) return failed(observation, "MemberNotFound", `the cluster has no member ${member}`);
-  // No trial restore tests the image here, so the serving members must already run it.
+  // This restore has no trial run to test the image, so a healthy cluster must finish its rolling update first.
   const updated = conditionOf(cluster, "AllMembersUpdated");
   if (conditionOf(cluster, "Available")?.status === "True" && updated?.status === "False") {
     const message = `waiting for all members to run the current spec, which the new member will use: ${updated.message}`;
@@ -315,7 +315,7 @@ function conditionOf(cluster: Cluster | undefined, type: string): Condition | un
   return cluster?.status?.conditions?.find((one) => one.type === type);
 }
 
-/** Compares the creation times, which have whole seconds. */
+/** Whether the restore was created before the cluster. Creation timestamps have a resolution of 1 s. */
 function isOlder(restore: Restore, cluster: Cluster): boolean {
   return (
     Date.parse(restore.metadata.creationTimestamp ?? "") <

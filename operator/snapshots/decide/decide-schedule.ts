@@ -13,9 +13,9 @@ import { expired } from "./retention.ts";
 export interface ScheduleObservation {
   readonly nowMs: number;
   readonly schedule: Schedule;
-  /** The snapshots that carry the schedule's name. */
+  /** The snapshots labeled with the schedule's name. */
   readonly snapshots: readonly Snapshot[];
-  /** The names that other snapshots of the namespace have. */
+  /** The names of the other snapshots in the namespace. */
   readonly otherNames?: readonly string[];
 }
 
@@ -24,7 +24,7 @@ export type ScheduleAction =
   | { readonly kind: "DeleteSnapshot"; readonly name: string; readonly uid: string; readonly why: string };
 
 export interface ScheduleDecision {
-  /** The new status. It is written after the action, if it differs, because it reports the run as done. */
+  /** The new status. It marks the run as done, so it is written after the action. */
   readonly status: ScheduleStatus;
   readonly action: ScheduleAction | undefined;
   readonly requeueAfterMs: number | undefined;
@@ -33,7 +33,7 @@ export interface ScheduleDecision {
 const activeMax = 64;
 /** Snapshots expire without any event, so the schedule is polled at this interval. */
 const pollIntervalMs = 600_000;
-const afterActionMs = 2_000;
+const actionRequeueMs = 2_000;
 /** Clock skew between operators is assumed to be less than this. */
 const skewMaxMs = 600_000;
 
@@ -53,7 +53,7 @@ export function decideSchedule(observation: ScheduleObservation): ScheduleDecisi
   const nextMs = schedule.spec.suspend ? undefined : cron.nextAfter(nowMs);
   const status = statusOf(observation, run.settledMs, nextMs, run.update);
   const untilNextMs = nextMs === undefined ? pollIntervalMs : Math.max(0, nextMs - nowMs);
-  const requeueAfterMs = action === undefined ? Math.min(pollIntervalMs, untilNextMs) : afterActionMs;
+  const requeueAfterMs = action === undefined ? Math.min(pollIntervalMs, untilNextMs) : actionRequeueMs;
   return { status, action, requeueAfterMs };
 }
 
@@ -72,17 +72,17 @@ function decideRun(
 ): RunDecision {
   const { spec, status, metadata } = schedule;
   const last = status?.lastScheduleTime;
-  // An operator whose clock was ahead wrote this time. Honoring it would prevent snapshots until then.
+  // A lastScheduleTime far in the future comes from a wrong clock. It is ignored, or it would block snapshots.
   const isAhead = last !== undefined && Date.parse(last) - nowMs > skewMaxMs;
   const sinceMs = Date.parse((isAhead ? undefined : last) ?? metadata.creationTimestamp ?? secondTime(nowMs));
   const dueMs = cron.lastAt(nowMs);
-  const usual: ConditionUpdate = spec.suspend
+  const defaultUpdate: ConditionUpdate = spec.suspend
     ? ["False", "Suspended", "spec.suspend is set"]
     : ["True", "Scheduled", ""];
-  if (dueMs === undefined || dueMs <= sinceMs) return { update: usual };
-  if (spec.suspend) return { settledMs: dueMs, update: usual };
+  if (dueMs === undefined || dueMs <= sinceMs) return { update: defaultUpdate };
+  if (spec.suspend) return { settledMs: dueMs, update: defaultUpdate };
   const name = snapshotNameOf(schedule, dueMs);
-  if (snapshots.some((one) => one.metadata.name === name)) return { settledMs: dueMs, update: usual };
+  if (snapshots.some((one) => one.metadata.name === name)) return { settledMs: dueMs, update: defaultUpdate };
   const skip = (reason: SnapshotReason, why: string): RunDecision => ({
     settledMs: dueMs,
     update: ["True", reason, `the snapshot due at ${secondTime(dueMs)} was skipped: ${why}`],
@@ -99,9 +99,9 @@ function decideRun(
   if (active !== undefined && spec.concurrencyPolicy === "Replace") {
     const { name: activeName, uid } = active.metadata;
     const why = "the schedule replaces it with a newer snapshot";
-    return { action: { kind: "DeleteSnapshot", name: activeName, uid, why }, update: usual };
+    return { action: { kind: "DeleteSnapshot", name: activeName, uid, why }, update: defaultUpdate };
   }
-  return { action: { kind: "CreateSnapshot", name }, update: usual };
+  return { action: { kind: "CreateSnapshot", name }, update: defaultUpdate };
 }
 
 function snapshotNameOf({ metadata }: Schedule, timeMs: number): string {
@@ -140,11 +140,11 @@ function statusOf(
     .toSorted((a, b) => Date.parse(b) - Date.parse(a))
     .at(0);
   const generation = schedule.metadata.generation;
-  // The report of a skipped run stays until the next run.
-  const isUnreported =
+  // A condition that reports a skipped run is kept until the next run.
+  const needsUpdate =
     update !== undefined && !(update[1] === "Scheduled" && settledMs === undefined && wasSkipped(before));
   const [status, reason, message] = update ?? ["True", "Scheduled", ""];
-  const updates = isUnreported ? [{ type: "Scheduled", status, reason, message }] : [];
+  const updates = needsUpdate ? [{ type: "Scheduled", status, reason, message }] : [];
   return {
     observedGeneration: generation ?? 0,
     ...(last === undefined ? {} : { lastScheduleTime: last }),

@@ -24,14 +24,14 @@ export interface SnapshotObservation {
   readonly nowMs: number;
   readonly snapshot: Snapshot;
   readonly cluster: Cluster | undefined;
-  /** The Jobs that carry the snapshot's name. They may belong to an earlier snapshot of the same name. */
+  /** The Jobs labeled with the snapshot's name. They may belong to an earlier snapshot of the same name. */
   readonly jobs: readonly JobFact[];
-  /** Why the required Job could not do its work. */
+  /** A problem that keeps the snapshot's Job from running, such as a missing Secret. */
   readonly obstacle?: Obstacle;
 }
 
 export interface Obstacle extends Problem {
-  /** Whether the missing object may still be created. The Job's Pod then waits for it. */
+  /** True for a missing Secret or PVC. The Job is then created anyway, and its Pod waits for the object. */
   readonly mayAppear: boolean;
 }
 
@@ -55,9 +55,9 @@ export function decideSnapshot(observation: SnapshotObservation): SnapshotDecisi
   if (snapshot.metadata.deletionTimestamp !== undefined) return decideDeletion(observation);
   const { phase } = snapshot.status ?? {};
   const original = phase === undefined ? statusOfOriginal(snapshot) : undefined;
-  if (original !== undefined) return decideCopy(observation, original);
+  if (original !== undefined) return decideRecreated(observation, original);
   if (phase === "Succeeded" || phase === "Failed") {
-    // The results of these Jobs are in the status by now.
+    // The status already has the results of these Jobs, so they can be deleted.
     const handled = [
       jobNameOf(snapshot, "Take"),
       ...(needsVerification(snapshot) ? [] : [jobNameOf(snapshot, "Verify")]),
@@ -70,11 +70,11 @@ export function decideSnapshot(observation: SnapshotObservation): SnapshotDecisi
   }
   // The finalizer is set before anything is stored, so that the stored file will be removed with the object.
   if (needsFinalizer(snapshot)) return decision(observation, {}, { kind: "AddFinalizer" });
-  return decideTaking(observation);
+  return decideNewSnapshot(observation);
 }
 
 /** An object that was recreated from a backup takes no snapshot. It gets the original's status, and its file is verified. */
-function decideCopy(observation: SnapshotObservation, original: SnapshotStatus): SnapshotDecision {
+function decideRecreated(observation: SnapshotObservation, original: SnapshotStatus): SnapshotDecision {
   if (needsFinalizer(observation.snapshot)) return decision(observation, {}, { kind: "AddFinalizer" });
   const copy = { ...observation, snapshot: { ...observation.snapshot, status: original } };
   if (original.artifact === undefined) return decision(copy, {}, undefined);
@@ -93,10 +93,10 @@ function needsFinalizer(snapshot: Snapshot): boolean {
 const gitSyncWindowMs = 5 * 60_000;
 
 /**
- * A snapshot that was created together with its cluster may have been recreated from Git, without any trace of its past. Returns
- * the time before which a file with its name counts as its own; undefined for any other snapshot.
+ * A snapshot created together with its cluster may have been recreated from Git, without its status. For such a
+ * snapshot, returns the cluster's creation time: an older file with the snapshot's name is reused.
  */
-export function reuseBeforeOf({ snapshot: { metadata }, cluster }: SnapshotObservation): string | undefined {
+export function reuseCutoffOf({ snapshot: { metadata }, cluster }: SnapshotObservation): string | undefined {
   const clusterCreatedAt = cluster?.metadata.creationTimestamp ?? "";
   const laterMs = Date.parse(metadata.creationTimestamp ?? "") - Date.parse(clusterCreatedAt);
   return laterMs < gitSyncWindowMs && metadata.labels?.[labels.schedule] === undefined
@@ -104,7 +104,7 @@ export function reuseBeforeOf({ snapshot: { metadata }, cluster }: SnapshotObser
     : undefined;
 }
 
-function decideTaking(observation: SnapshotObservation): SnapshotDecision {
+function decideNewSnapshot(observation: SnapshotObservation): SnapshotDecision {
   const { cluster, snapshot, nowMs } = observation;
   const job = jobOf(observation, "Take");
   if (job === "Foreign")
@@ -127,13 +127,13 @@ function decideTaking(observation: SnapshotObservation): SnapshotDecision {
       observation,
       { phase: "Running", startedAt },
       { kind: "CreateJob", task: "Take", endpoints },
-      // The last rejection stays in the status, which would otherwise flap with each attempt.
-      runningOf(rejectionIn(snapshot.status) ?? obstacle),
+      // Keep reporting the Job's last rejection, so that the status does not flap with each attempt.
+      runningCondition(rejectionIn(snapshot.status) ?? obstacle),
     );
   }
   if (job.outcome === "Active") {
     const problem = observation.obstacle ?? job.problem;
-    const running = decision(observation, { phase: "Running" }, undefined, runningOf(problem));
+    const running = decision(observation, { phase: "Running" }, undefined, runningCondition(problem));
     // No watch event signals that a Pod was rejected, or that a missing object has appeared, so this polls.
     return problem === undefined && job.isRunning ? running : { ...running, requeueAfterMs: waitMs };
   }
@@ -143,7 +143,7 @@ function decideTaking(observation: SnapshotObservation): SnapshotDecision {
     return decision(observation, { phase: "Failed", completedAt: secondTime(nowMs) }, undefined, failed);
   }
   const { result } = job;
-  // The Job's Pod is gone, and its result with it. Another Job will find what is stored already.
+  // The result was lost with the Job's Pod. The Job is recreated, and finds any file that is already stored.
   if (result?.artifact === undefined) {
     return decision(observation, {}, { kind: "DeleteJob", name: job.name, uid: job.uid });
   }
@@ -159,12 +159,12 @@ export function statusOfRejectedJob(
   const updates = {
     Take: complete("False", reason, message),
     Verify: verified("Unknown", reason, message),
-    Delete: deletionFailedOf(observation, message),
+    Delete: deletionFailure(observation, message),
   };
   return decision(observation, {}, undefined, updates[task]).status;
 }
 
-function runningOf(obstacle: Problem | undefined): ConditionUpdate {
+function runningCondition(obstacle: Problem | undefined): ConditionUpdate {
   const { reason, message } = obstacle ?? { reason: "Running", message: "the snapshot is being taken" };
   return complete("False", reason, message);
 }
@@ -203,11 +203,11 @@ function takenConditions({ verification, reused, warning }: AgentResult): readon
         `from ${reused.takenAt} already exists`;
   return [
     complete("True", "Stored", warning === undefined ? stored : `${stored}, but ${warning}`),
-    verifiedOf(verification),
+    verifiedCondition(verification),
   ];
 }
 
-function verifiedOf(verification: AgentResult["verification"]): ConditionUpdate {
+function verifiedCondition(verification: AgentResult["verification"]): ConditionUpdate {
   if (verification === undefined)
     return verified("Unknown", "NotVerified", "the agent did not verify the snapshot");
   if (verification.isSound) {
@@ -216,12 +216,12 @@ function verifiedOf(verification: AgentResult["verification"]): ConditionUpdate 
   return verified("False", reasonOf(verification.reason), verification.message);
 }
 
-/** An agent of another version may report reasons that are not known here. */
+/** Converts the agent's reason to a known one, since an agent of another version may report unknown reasons. */
 function reasonOf(text: string): SnapshotReason {
   return snapshotReasons.find((one) => one === text) ?? "NotSound";
 }
 
-/** A file without verifiedAt belongs to an object that was recreated from a backup, and is verified again. */
+/** Whether a user has requested a verification, or the object was recreated from a backup and lacks verifiedAt. */
 function needsVerification(snapshot: Snapshot): boolean {
   const { verifyRequest, verifiedAt, artifact } = snapshot.status ?? {};
   const request = verifyRequestOf(snapshot);
@@ -231,7 +231,7 @@ function needsVerification(snapshot: Snapshot): boolean {
   );
 }
 
-/** After the snapshot was taken, a new value of the annotation asks for another verification. */
+/** Verifies a stored snapshot again when the annotation etcdlike.io/verify gets a new value. */
 function decideVerification(observation: SnapshotObservation): SnapshotDecision {
   const { snapshot, nowMs } = observation;
   const request = verifyRequestOf(snapshot);
@@ -267,20 +267,20 @@ function decideVerification(observation: SnapshotObservation): SnapshotDecision 
     return decision(observation, {}, { kind: "DeleteJob", name: job.name, uid: job.uid });
   }
   const status = { ...handled, ...contentOf(verification) };
-  return decision(observation, status, undefined, verifiedOf(verification));
+  return decision(observation, status, undefined, verifiedCondition(verification));
 }
 
 /** Deletes the stored file before the object, if the policy says so. A Job that could still write the file is deleted first. */
 function decideDeletion(observation: SnapshotObservation): SnapshotDecision {
   const { snapshot } = observation;
   if (!hasFinalizer(snapshot)) return decision(observation, {}, undefined);
-  const taking = jobOf(observation, "Take");
-  const isUntouched = taking === undefined && snapshot.status?.startedAt === undefined;
+  const takeJob = jobOf(observation, "Take");
+  const isUntouched = takeJob === undefined && snapshot.status?.startedAt === undefined;
   if (isUntouched) return decision(observation, {}, { kind: "RemoveFinalizer" });
-  if (typeof taking === "object" && taking.outcome === "Active" && !taking.isTerminating) {
-    return decision(observation, {}, { kind: "DeleteJob", name: taking.name, uid: taking.uid });
+  if (typeof takeJob === "object" && takeJob.outcome === "Active" && !takeJob.isTerminating) {
+    return decision(observation, {}, { kind: "DeleteJob", name: takeJob.name, uid: takeJob.uid });
   }
-  if (typeof taking === "object" && taking.isRunning) {
+  if (typeof takeJob === "object" && takeJob.isRunning) {
     return { ...decision(observation, {}, undefined), requeueAfterMs: waitMs };
   }
   const job = jobOf(observation, "Delete");
@@ -289,14 +289,14 @@ function decideDeletion(observation: SnapshotObservation): SnapshotDecision {
     return decision(observation, {}, { kind: "CreateJob", task: "Delete", endpoints: [] });
   if (job.outcome === "Complete") return decision(observation, {}, { kind: "RemoveFinalizer" });
   if (job.outcome === "Active" || job.isTerminating) {
-    const reported = job.problem === undefined ? [] : [deletionFailedOf(observation, job.problem.message)];
+    const reported = job.problem === undefined ? [] : [deletionFailure(observation, job.problem.message)];
     return { ...decision(observation, {}, undefined, ...reported), requeueAfterMs: waitMs };
   }
-  const kept = deletionFailedOf(observation, job.result?.error ?? job.message);
+  const kept = deletionFailure(observation, job.result?.error ?? job.message);
   return decision(observation, {}, { kind: "DeleteJob", name: job.name, uid: job.uid }, kept);
 }
 
-function deletionFailedOf({ snapshot }: SnapshotObservation, why: string): ConditionUpdate {
+function deletionFailure({ snapshot }: SnapshotObservation, why: string): ConditionUpdate {
   const message = `the snapshot file could not be deleted: ${why}`;
   return complete(snapshot.status?.artifact === undefined ? "False" : "True", "DeletionFailed", message);
 }

@@ -3,7 +3,7 @@ import type { RestoreStatus } from "../../api/restore.ts";
 import { secondTime } from "../../lib/time.ts";
 import type { Cluster } from "../../model/objects.ts";
 import type { JobFact, Restore } from "../../model/snapshot-objects.ts";
-import { inspectJobNameOf, inspectSeconds } from "../../render/inspect-job.ts";
+import { inspectJobNameOf, inspectTimeoutSeconds } from "../../render/inspect-job.ts";
 
 /** The volume of an unreachable member. */
 export interface UnreachableVolume {
@@ -13,7 +13,7 @@ export interface UnreachableVolume {
 
 export interface LogPositions {
   readonly members: NonNullable<RestoreStatus["members"]>;
-  /** The volumes that have not been read yet, but still may be. `hasJob` is true when a Job is reading the volume. */
+  /** The volumes whose Raft log position is still awaited. `hasJob` is true when a Job is reading the volume. */
   readonly awaited: readonly { readonly volume: UnreachableVolume; readonly hasJob: boolean }[];
 }
 
@@ -49,9 +49,9 @@ export function logPositionsOf(of: {
   const ageMs = nowMs - Date.parse(restore.metadata.creationTimestamp ?? "");
   const awaited = unreachableVolumes.flatMap((volume) => {
     const job = jobOf(volume.member);
-    // The first Pod's result counts. If the store is damaged, that Pod exits with code 1, and Kubernetes starts another one.
+    // The first result is final, although Kubernetes retries a Pod that exits with code 1 for a damaged store.
     const isOver = job !== undefined && (job.outcome !== "Active" || job.result !== undefined);
-    return isOver || ageMs > 2 * inspectSeconds * 1_000 ? [] : [{ volume, hasJob: job !== undefined }];
+    return isOver || ageMs > 2 * inspectTimeoutSeconds * 1_000 ? [] : [{ volume, hasJob: job !== undefined }];
   });
   return { members, awaited };
 }

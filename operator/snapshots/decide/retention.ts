@@ -2,7 +2,7 @@
 import type { ScheduleSpec } from "../../api/snapshot-schedule.ts";
 import { type Snapshot, takenMsOf } from "../../model/snapshot-objects.ts";
 
-export interface Expired {
+export interface ExpiredSnapshot {
   readonly snapshot: Snapshot;
   readonly why: string;
 }
@@ -15,14 +15,14 @@ export function expired(
   snapshots: readonly Snapshot[],
   { keepLast, maxAgeSeconds }: ScheduleSpec["retention"],
   nowMs: number,
-): readonly Expired[] {
+): readonly ExpiredSnapshot[] {
   const ended = snapshots
     .filter(({ metadata, status }) => metadata.deletionTimestamp === undefined && isEnded(status?.phase))
     .toSorted((a, b) => takenMsOf(b) - takenMsOf(a) || (a.metadata.name < b.metadata.name ? 1 : -1));
   const verified = ended.filter((snapshot) => verifiedStatusOf(snapshot) === "True");
   const newest = verified[0];
   const oldestKept = keepLast === undefined ? undefined : verified[keepLast - 1];
-  const found = ended.flatMap((snapshot): Expired[] => {
+  const found = ended.flatMap((snapshot): ExpiredSnapshot[] => {
     if (snapshot === newest) return [];
     const isNewer = newest === undefined || takenMsOf(snapshot) >= takenMsOf(newest);
     if (isNewer && isBeingReverified(snapshot)) return [];

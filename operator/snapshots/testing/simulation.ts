@@ -6,9 +6,9 @@ import { MemoryApi, type StoredObject } from "../../clusters/testing/memory-api.
 import type { ApiRequest, KubeClient } from "../../kube/client.ts";
 import { type KubeObject, kinds } from "../../kube/objects.ts";
 import type { Cluster } from "../../model/objects.ts";
-import type { ArchiveMemory, SnapshotPorts } from "../ports.ts";
+import type { ArchiveStatusCache, SnapshotPorts } from "../ports.ts";
 import { reconcileRestore, reconcileSchedule, reconcileSnapshot } from "../reconcile.ts";
-import { reconcileArchive, rememberedArchive } from "../reconcile-archive.ts";
+import { cachedArchiveStatus, reconcileArchive } from "../reconcile-archive.ts";
 
 export class Violation extends Error {
   override readonly name = "Violation";
@@ -44,7 +44,7 @@ export class SnapshotSimulation {
   cluster: Cluster;
   /** The response of every archiver to /status. */
   report: object | undefined;
-  readonly #archives: ArchiveMemory = new Map();
+  readonly #archives: ArchiveStatusCache = new Map();
   readonly #options: SnapshotSimulationOptions;
 
   constructor(options: SnapshotSimulationOptions) {
@@ -98,7 +98,7 @@ export class SnapshotSimulation {
   /** Reconciles the cluster's archive once, and returns its status. */
   async reconcileArchive(): Promise<ArchiveStatus | undefined> {
     await this.#reconcile(reconcileArchive, this.cluster.metadata.name);
-    return rememberedArchive(this.#archives, this.cluster);
+    return cachedArchiveStatus(this.#archives, this.cluster);
   }
 
   async #reconcile(reconcile: typeof reconcileSnapshot, name: string): Promise<void> {
