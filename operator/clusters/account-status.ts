@@ -17,7 +17,7 @@ interface Ports {
   readonly clock: Clock;
 }
 
-/** Reports that the cluster does not exist. The objects take effect once it is created. */
+/** Returns a ClusterNotFound report for each user and role. They are applied once their cluster is created. */
 export function reportsWithoutCluster(
   name: string,
   { users, roles }: { readonly users: readonly User[]; readonly roles: readonly Role[] },
@@ -67,12 +67,12 @@ function statusOf(report: AccountReport, nowMs: number): AccountStatus {
   const secretName = kind === "User" ? passwordRefOf(object as User)?.secret : undefined;
   const { clusterId = object.status?.clusterId } = report;
   const name = reason === "Applied" ? (object.spec.name ?? object.metadata.name) : object.status?.name;
-  const isMarked = clusterId !== undefined && name !== undefined && reason !== "NameTaken";
+  const isManaged = clusterId !== undefined && name !== undefined && reason !== "NameTaken";
   return {
     observedGeneration,
-    ...(isMarked ? { clusterId, name } : {}),
+    ...(isManaged ? { clusterId, name } : {}),
     ...(secretName === undefined ? {} : { secretName }),
-    ...(kind === "User" && isMarked ? { binding: { name: userBindingNameOf(object.metadata) } } : {}),
+    ...(kind === "User" && isManaged ? { binding: { name: userBindingNameOf(object.metadata) } } : {}),
     conditions: [ready],
   };
 }

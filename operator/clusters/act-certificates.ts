@@ -10,21 +10,21 @@ import { secondTime } from "../lib/time.ts";
 import { namesHashOf } from "../model/certificates.ts";
 import type { Plane } from "../model/names.ts";
 import type { Observation } from "../model/observation.ts";
-import { ownerIn, ownerOf, secretLabelsOf } from "../model/owner.ts";
+import { ownerOf, ownerRefTo, secretLabelsOf } from "../model/owner.ts";
 import { caSecretNameOf } from "../model/tls-names.ts";
 import type { KeyPair, Pki } from "../pki/port.ts";
 import type { CertificateAction } from "./decide/action.ts";
 import { caValidityMs, certificateValidityMs } from "./decide/certificates.ts";
 import { isUnlabelled, patch as label } from "./requests.ts";
-import { nextCert, nextKey, type Secret, textOf } from "./secrets.ts";
+import { nextCertEntry, nextKeyEntry, type Secret, textOf } from "./secrets.ts";
 
 export interface CertificatePorts {
   readonly client: KubeClient;
   readonly pki: Pki;
 }
 
-/** Certificates are backdated by this much to tolerate clock skew. */
-const skewMs = 3_600_000;
+/** How far a certificate's notBefore is backdated, to tolerate clock skew. */
+const clockSkewMs = 3_600_000;
 
 /** Returns false if the Secret has changed since it was observed. Nothing was written, and the next reconcile decides again. */
 export async function actOnCertificates(
@@ -82,14 +82,14 @@ async function rotateCa(
     case "Introducing": {
       const next = await newCa(ports, observation, plane);
       const trusted = file("tls.crt") + next.certPem;
-      return write({ [nextCert]: next.certPem, [nextKey]: next.keyPem, "ca.crt": trusted });
+      return write({ [nextCertEntry]: next.certPem, [nextKeyEntry]: next.keyPem, "ca.crt": trusted });
     }
     case "Retiring":
       return write({
-        "tls.crt": file(nextCert),
-        "tls.key": file(nextKey),
-        [nextCert]: undefined,
-        [nextKey]: undefined,
+        "tls.crt": file(nextCertEntry),
+        "tls.key": file(nextKeyEntry),
+        [nextCertEntry]: undefined,
+        [nextKeyEntry]: undefined,
       });
     case "Steady":
       return write({ "ca.crt": file("tls.crt") });
@@ -107,15 +107,15 @@ async function issueCertificate(
   const ca = await readCa(ports, observation, plane);
   const certPem = must(textOf(ca, "tls.crt"), "a signing CA has a certificate", { name });
   const keyPem = must(textOf(ca, "tls.key"), "a signing CA has a key", { name });
-  const endMs = observation.secrets.find((one) => one.name === caSecretNameOf(observation.cluster, plane))
+  const caEndMs = observation.secrets.find((one) => one.name === caSecretNameOf(observation.cluster, plane))
     ?.certificate?.notAfterMs;
   const pair = await ports.pki.issue(
     { certPem, keyPem },
     {
       commonName,
       hosts,
-      notBeforeMs: observation.nowMs - skewMs,
-      notAfterMs: Math.min(observation.nowMs + certificateValidityMs, endMs ?? Number.POSITIVE_INFINITY),
+      notBeforeMs: observation.nowMs - clockSkewMs,
+      notAfterMs: Math.min(observation.nowMs + certificateValidityMs, caEndMs ?? Number.POSITIVE_INFINITY),
     },
   );
   const data = {
@@ -143,7 +143,7 @@ function newCa({ pki }: CertificatePorts, { nowMs }: Observation, plane: Plane):
   // The name is unique, so a certificate's issuer name alone identifies its CA during a rotation.
   const commonName = `etcdlike ${plane} ca ${Math.floor(nowMs / 1_000).toString(16)}`;
   return pki.createCa(commonName, {
-    notBeforeMs: nowMs - skewMs,
+    notBeforeMs: nowMs - clockSkewMs,
     notAfterMs: nowMs + caValidityMs,
   });
 }
@@ -193,13 +193,13 @@ async function create(
       method: "POST",
       path: resourcePath(kinds.secret, { namespace }),
       query: { fieldManager },
-      body: { ...secretFields, data: encoded(data) },
+      body: { ...secretFields, data: toBase64(data) },
     });
     return true;
   } catch (error) {
     if (!(isStatus(error, 409) && error.reason === "AlreadyExists")) throw error;
   }
-  // An earlier attempt may have created the Secret, unseen by the cache. Another owner's Secret is left unchanged.
+  // An earlier attempt may have created the Secret before the cache saw it. Another owner's Secret is left unchanged.
   const path = resourcePath(kinds.secret, { namespace, name });
   const found = (await client.request({ method: "GET", path })) as Secret;
   if (found.metadata.ownerReferences?.some(({ uid }) => uid === owner.uid) !== true) {
@@ -222,7 +222,7 @@ async function patch(
       path: resourcePath(kinds.secret, { namespace: cluster.metadata.namespace, name }),
       query: { fieldManager },
       contentType: patchTypes.merge,
-      body: { metadata: { resourceVersion, annotations: annotationSet }, data: encoded(data) },
+      body: { metadata: { resourceVersion, annotations: annotationSet }, data: toBase64(data) },
     });
     return true;
   } catch (error) {
@@ -232,7 +232,7 @@ async function patch(
 }
 
 /** Encodes Secret data in Base64. Undefined becomes null, which deletes the key in a merge patch. */
-function encoded(data: Readonly<Record<string, string | undefined>>): Record<string, string | null> {
+function toBase64(data: Readonly<Record<string, string | undefined>>): Record<string, string | null> {
   return Object.fromEntries(
     Object.entries(data).map(([key, text]) => [
       key,
@@ -248,7 +248,7 @@ function ownerOfLeaf(
   const name = member ?? user;
   if (name === undefined) return ownerOf(cluster);
   const owner = (member === undefined ? users : members).find((one) => one.metadata.name === name);
-  return ownerIn(
+  return ownerRefTo(
     member === undefined ? "user" : "member",
     must(owner, "the owner of a certificate exists", { name }),
   );

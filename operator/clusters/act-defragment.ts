@@ -54,7 +54,7 @@ export async function defragment(
   return ignoreGone(writeDefrag(client, resourcePath(kinds.defrag, { namespace, name }), status));
 }
 
-/** Sets the message to null unless there is a new one, because a merge patch would keep the stale message. */
+/** Patches an EtcdLikeDefrag's status. `message` defaults to null, as a merge patch would keep the stale message. */
 export function writeDefrag(client: KubeClient, path: string, status: DefragStatus): Promise<Outcome> {
   return patch(client, `${path}/status`, { status: { message: null, ...status } });
 }

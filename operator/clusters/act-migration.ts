@@ -41,15 +41,15 @@ export async function actOnMigration(
     }
     case "TakeOverService":
       return retryIfReplaced(
-        patch(client, resourcePath(kinds.service, { namespace, name }), takeOverOf(observation, action)),
+        patch(client, resourcePath(kinds.service, { namespace, name }), takeOverPatchOf(observation, action)),
       );
     default:
       return never(action);
   }
 }
 
-/** Returns the merge patch. The Service keeps its cluster IP, its type, its node port, and the labels and annotations that it has. */
-function takeOverOf(
+/** Returns the merge patch that takes over a Service. It keeps the cluster IP, type, node port and other metadata. */
+function takeOverPatchOf(
   observation: Observation,
   { name, uid }: { readonly name: string; readonly uid: string },
 ) {

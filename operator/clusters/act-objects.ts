@@ -46,13 +46,13 @@ export async function createObject(
       warning: { reason: "ServiceRecreated", message: recreationTextOf(object, before, created) },
     };
   } catch (error) {
-    // The next reconcile sees who owns the existing object.
+    // The name is taken. The next reconcile checks the owner of the existing object.
     if (!isStatus(error, 409)) throw error;
     return { kind: "NotYet", message: `${resource.kind} ${metadata.name} already exists` };
   }
 }
 
-/** The body carries the UID, so the API server rejects it if the observed object has been replaced. */
+/** Server-side applies the object. The body carries the UID, so the request fails if the object has been replaced. */
 export async function applyObject(
   client: KubeClient,
   { nowMs }: Observation,

@@ -17,7 +17,7 @@ export async function createPod(
 ): Promise<Outcome> {
   const { namespace } = observation.cluster.metadata;
   const pod = podOf(observation, name, initialClusterState);
-  const other = initialClusterState === "new" ? await otherPod(client, observation, name) : undefined;
+  const other = initialClusterState === "new" ? await findOtherPod(client, observation, name) : undefined;
   if (other !== undefined) return { kind: "NotYet", message: `Pod ${other} already exists` };
   try {
     return await create(client, kinds.pod, namespace, pod, { fieldValidation: "Strict" });
@@ -30,8 +30,8 @@ export async function createPod(
   }
 }
 
-/** Finds another member's Pod by name. Lists miss an unlabeled Pod, which would keep running beside the new cluster. */
-async function otherPod(
+/** Returns another member that has a Pod. It reads by name, as an unlabeled Pod would run on beside the new cluster. */
+async function findOtherPod(
   client: KubeClient,
   observation: Observation,
   name: string,
@@ -54,7 +54,7 @@ async function otherPod(
 }
 
 /** Creates the Pod as a dry run, and throws if it would still be rejected after the Pods in `leave` are gone. */
-export async function tryPod(
+export async function dryRunPod(
   client: KubeClient,
   observation: Observation,
   name: string,
@@ -72,7 +72,7 @@ export async function tryPod(
     });
   } catch (error) {
     if (!(error instanceof ApiError)) throw error;
-    // The API server checks for name conflicts last, so AlreadyExists is a pass. Some webhooks do not support dry runs.
+    // The API server checks for name conflicts last, so AlreadyExists means valid. Some webhooks reject all dry runs.
     if (error.reason === "AlreadyExists" || error.message.includes("dry run")) return;
     const rejection = rejectionOf(error);
     if (rejection?.reason !== "QuotaExceeded") throw error;

@@ -24,9 +24,9 @@ import { actOnCertificates, type CertificatePorts } from "./act-certificates.ts"
 import { defragment, defragObject, writeDefrag } from "./act-defragment.ts";
 import { actOnMigration } from "./act-migration.ts";
 import { applyObject, createObject, deleteAlias } from "./act-objects.ts";
-import { createPod, tryPod } from "./act-pods.ts";
+import { createPod, dryRunPod } from "./act-pods.ts";
 import { deleteBinding, writeBinding } from "./bindings.ts";
-import { type Action, isAboutCertificates } from "./decide/action.ts";
+import { type Action, isCertificateAction } from "./decide/action.ts";
 import { endpointOf } from "./endpoint.ts";
 import { updateFinalizers } from "./finalizers.ts";
 import { type LastWritePorts, stopMembers } from "./last-writes.ts";
@@ -40,7 +40,7 @@ export interface ActPorts extends CertificatePorts, LastWritePorts {
 }
 
 export async function perform(ports: ActPorts, observation: Observation, action: Action): Promise<Outcome> {
-  if (isAboutCertificates(action)) {
+  if (isCertificateAction(action)) {
     const isDone = await actOnCertificates(ports, observation, action);
     return isDone ? done : { kind: "NotYet", message: "the Secret has changed" };
   }
@@ -63,7 +63,7 @@ export async function perform(ports: ActPorts, observation: Observation, action:
       await updateFinalizers(ports, observation.cluster, []);
       return done;
     case "OwnObject":
-      return own(client, observation, action.object);
+      return adoptOrphan(client, observation, action.object);
     case "LabelObject": {
       const { object, labels: labelSet } = action;
       return ignoreGone(
@@ -83,7 +83,7 @@ export async function perform(ports: ActPorts, observation: Observation, action:
     }
     case "DeleteMember": {
       const member = observation.members.find(({ metadata }) => metadata.name === action.name);
-      // Other controllers' finalizers stay. They may keep the object, but the operator treats it as deleted from now on.
+      // Other controllers' finalizers stay. Even if they keep the object, the operator treats it as deleted.
       const finalizers = member?.metadata.finalizers?.filter((one) => one !== memberFinalizer) ?? [];
       await ignoreGone(patch(client, at(kinds.member, action.name), { metadata: { finalizers } }));
       return ignoreGone(remove(client, at(kinds.member, action.name)));
@@ -153,11 +153,11 @@ export async function perform(ports: ActPorts, observation: Observation, action:
       );
     }
     case "DeletePod":
-      if (action.isReplaced === true) await tryPod(client, observation, action.name, [action.name]);
+      if (action.isReplaced === true) await dryRunPod(client, observation, action.name, [action.name]);
       return ignoreGone(remove(client, at(kinds.pod, action.name), action.uid));
     case "DeletePods": {
       const { member } = must(observation.cluster.status?.operation, "only a restore stops all members");
-      await tryPod(
+      await dryRunPod(
         client,
         observation,
         member,
@@ -222,8 +222,8 @@ export async function perform(ports: ActPorts, observation: Observation, action:
   }
 }
 
-/** The patch carries the UID, so the API server rejects it if the observed object has been replaced. */
-async function own(client: KubeClient, { cluster }: Observation, object: Orphan): Promise<Outcome> {
+/** Sets an orphan's owner reference. The patch carries the UID, so it fails if the object has been replaced. */
+async function adoptOrphan(client: KubeClient, { cluster }: Observation, object: Orphan): Promise<Outcome> {
   const { name, uid, owner = ownerOf(cluster) } = object;
   const { namespace } = cluster.metadata;
   return ignoreGone(
@@ -242,7 +242,7 @@ function resourceOf({ kind }: { readonly kind: string }): Resource {
   );
 }
 
-/** A rejected change does not block the others, but authentication is not enabled without root and the operator's user. */
+/** Applies auth changes, continuing past failures. Enable is skipped if a change to root or the operator's user failed. */
 async function changeAccounts(
   members: Members,
   observation: Observation,
@@ -250,18 +250,15 @@ async function changeAccounts(
 ): Promise<void> {
   const at = quorumEndpoint(observation);
   let rejection: MemberError | undefined;
-  let areOwnUsersCreated = true;
+  let hasAdminUsers = true;
   for (const change of changes) {
-    if (change.kind === "Enable" && !areOwnUsersCreated) continue;
+    if (change.kind === "Enable" && !hasAdminUsers) continue;
     try {
       await members.changeAuth(at, change, passwordFor(observation, change));
     } catch (error) {
       if (!(error instanceof MemberError)) throw error;
       rejection ??= error;
-      areOwnUsersCreated &&= !(
-        "user" in change &&
-        (change.user === rootUser || change.user === operatorUser)
-      );
+      hasAdminUsers &&= !("user" in change && (change.user === rootUser || change.user === operatorUser));
     }
   }
   if (rejection !== undefined) throw rejection;
@@ -306,16 +303,16 @@ async function requestChange(call: () => Promise<void>): Promise<Outcome> {
   }
 }
 
-/** Returns the endpoint of a member that has quorum, preferably the leader. It skips the member named `not`. */
-function quorumEndpoint(observation: Observation, not?: string): Endpoint {
+/** Returns the endpoint of a member that has quorum, preferably the leader. It skips the member named `except`. */
+function quorumEndpoint(observation: Observation, except?: string): Endpoint {
   const participating = Object.entries(observation.probes)
     .map(([name, probe]) => ({ name, probe }))
-    .filter(({ name, probe }) => probe.hasResponded && probe.isParticipating && name !== not)
-    .toSorted((a, b) => leads(b.probe) - leads(a.probe));
+    .filter(({ name, probe }) => probe.hasResponded && probe.isParticipating && name !== except)
+    .toSorted((a, b) => leaderRank(b.probe) - leaderRank(a.probe));
   const best = must(participating[0], "a change of members is decided with a quorum in reach");
   return endpointOf(observation, best.name);
 }
 
-function leads(probe: Observation["probes"][string] | undefined): number {
+function leaderRank(probe: Observation["probes"][string] | undefined): number {
   return probe?.hasResponded === true && probe.leaderId === probe.memberId ? 1 : 0;
 }

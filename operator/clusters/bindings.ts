@@ -7,23 +7,23 @@ import { must } from "../lib/assert.ts";
 import type * as k8s from "../lib/manifests.ts";
 import { type BindingRef, type Bindings, bindingKeys, bindingType, type Entries } from "../model/bindings.ts";
 import type { Observation } from "../model/observation.ts";
-import { ownerIn, ownerOf, secretLabelsOf } from "../model/owner.ts";
+import { ownerOf, ownerRefTo, secretLabelsOf } from "../model/owner.ts";
 import { wantedBindingsOf } from "../render/binding.ts";
 import { create, ignoreGone, type Outcome, patch, remove } from "./requests.ts";
 import { encodeData, type Secret, textOf } from "./secrets.ts";
 
-// Decoded entries are cached, because cached objects are immutable and a cluster may have a thousand bindings.
-const known = new WeakMap<Secret, Entries>();
+// The decoded entries of each Secret object. Informer objects are immutable, and a cluster may have 1,000 bindings.
+const entriesCache = new WeakMap<Secret, Entries>();
 
 function entriesOf(secret: Secret): Entries {
   const pairs = () =>
     bindingKeys.map((key) => [key, textOf(secret, key)]).filter(([, text]) => text !== undefined);
-  const entries = known.get(secret) ?? (Object.fromEntries(pairs()) as Entries);
-  known.set(secret, entries);
+  const entries = entriesCache.get(secret) ?? (Object.fromEntries(pairs()) as Entries);
+  entriesCache.set(secret, entries);
   return entries;
 }
 
-/** `certificates` are the TLS Secrets that passed validation. */
+/** Decodes the existing binding Secrets and `certificates`, the TLS Secrets that passed validation. */
 export function bindingsOf(existing: readonly Secret[], certificates: readonly Secret[]): Bindings {
   return {
     existing: existing.map((secret) => {
@@ -34,20 +34,20 @@ export function bindingsOf(existing: readonly Secret[], certificates: readonly S
   };
 }
 
-/** Throws a NameTaken error if another owner's Secret has the name. */
+/** Creates or updates a binding Secret. Throws a NameTaken error if another owner's Secret has the name. */
 export function writeBinding(
   client: KubeClient,
   observation: Observation,
   ref: BindingRef,
 ): Promise<Outcome> {
   const { cluster, bindings } = observation;
-  const isHere = ({ namespace, name }: BindingRef) => namespace === ref.namespace && name === ref.name;
+  const matchesRef = ({ namespace, name }: BindingRef) => namespace === ref.namespace && name === ref.name;
   const { user, isCopy, entries } = must(
-    wantedBindingsOf(observation).find(isHere),
+    wantedBindingsOf(observation).find(matchesRef),
     "a binding that is written is wanted",
   );
   const data = encodeData(must(entries, "a binding is written once its entries are known"));
-  const uid = bindings?.existing.find(isHere)?.uid;
+  const uid = bindings?.existing.find(matchesRef)?.uid;
   if (uid !== undefined) {
     const removed = Object.fromEntries(bindingKeys.map((key) => [key, null]));
     const body = { metadata: { uid }, data: { ...removed, ...data } };
@@ -62,7 +62,7 @@ export function writeBinding(
       }
     : {
         labels: secretLabelsOf(cluster),
-        ownerReferences: [user === undefined ? ownerOf(cluster) : ownerIn("user", user)],
+        ownerReferences: [user === undefined ? ownerOf(cluster) : ownerRefTo("user", user)],
       };
   const secret: k8s.Secret = {
     apiVersion: "v1",

@@ -12,7 +12,7 @@ import { type KubeObject, kinds, type Resource, resourcePath } from "../kube/obj
 import type { Clock } from "../lib/clock.ts";
 import { describeError } from "../lib/log.ts";
 
-/** These kinds were added after the first release, and clusters work without them. */
+/** The user and role kinds. They were added after the first release, and clusters work without their CRDs. */
 export const accountKinds: readonly Resource[] = [kinds.user, kinds.role];
 
 const neededKinds: readonly Resource[] = [
@@ -40,11 +40,11 @@ export async function problemOfCrds(client: KubeClient): Promise<CrdProblem | un
       return { definition, problem: describeError(error) };
     }
   }
-  // The cluster CRD must be as new as the other CRDs, because a cluster's status records what their objects request.
-  const [ofClusters = 0] = revisions;
+  // The cluster CRD must be as new as the other CRDs, because the cluster's status has fields for the other kinds.
+  const [clusterRevision = 0] = revisions;
   const newest = Math.min(schemaRevision, Math.max(...revisions));
-  if (ofClusters >= newest) return undefined;
-  const problem = `its schema revision is ${ofClusters}, but other CRDs already have ${newest}`;
+  if (clusterRevision >= newest) return undefined;
+  const problem = `its schema revision is ${clusterRevision}, but other CRDs already have ${newest}`;
   return { definition: nameOf(kinds.cluster), problem };
 }
 
@@ -73,7 +73,7 @@ export async function accountsObstacleOf(
   return obstacles.find((one) => one !== undefined);
 }
 
-const revisionFreshMs = 10_000;
+const revisionCacheTtlMs = 10_000;
 
 /** Tracks the schema revision of the cluster CRD, which may be upgraded while the operator runs. */
 export class CrdRevision {
@@ -88,11 +88,11 @@ export class CrdRevision {
   }
 
   /**
-   * Returns a value that is at most 10 s old, or the current one with `isFresh`. If the CRD cannot be read, it returns the last
-   * known value. With `isFresh`, errors other than 403 and 404 are thrown instead.
+   * Returns the schema revision, cached for up to 10 s unless `isFresh` is set. If the CRD cannot be read, returns the
+   * last known revision; with `isFresh`, errors other than 403 and 404 are thrown instead.
    */
   async read({ isFresh }: { readonly isFresh: boolean }): Promise<number | undefined> {
-    if (!isFresh && this.#clock.nowMs() - this.#readAtMs < revisionFreshMs) return this.#revision;
+    if (!isFresh && this.#clock.nowMs() - this.#readAtMs < revisionCacheTtlMs) return this.#revision;
     try {
       this.#revision = (await readCrd(this.#client, kinds.cluster)).revision;
     } catch (error) {

@@ -15,7 +15,7 @@ export async function recreateAlias(
   before: AliasStatus,
   create: (spec?: k8s.ServiceSpec) => Promise<k8s.Service>,
 ): Promise<k8s.Service> {
-  const specs = formerSpecsOf(object, before);
+  const specs = recreationSpecsOf(object, before);
   // The addresses of a deleted Service become free a moment after the Service is gone.
   const retries = specs.slice(0, 1).flatMap((best) => Array<k8s.ServiceSpec>(retriesMax).fill(best));
   for (const spec of [...retries, ...specs]) {
@@ -30,10 +30,10 @@ export async function recreateAlias(
 }
 
 /**
- * Returns the fields that give a deleted alias its addresses again, best first. A load balancer is only created if the spec
- * asks for it, because the annotations and source ranges that kept the old one private are gone.
+ * Returns Service specs that restore a deleted alias's addresses, in order of preference. A load balancer is only
+ * created if the cluster's spec asks for one, because the annotations and source ranges that restricted it are gone.
  */
-function formerSpecsOf(
+function recreationSpecsOf(
   object: k8s.Service,
   { clusterIPs, nodePort }: AliasStatus,
 ): readonly k8s.ServiceSpec[] {

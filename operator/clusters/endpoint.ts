@@ -24,7 +24,7 @@ export function endpointOf(context: EndpointContext, name: string): Endpoint {
   };
 }
 
-/** `url` is a client URL of the migration source. A bare Service name is resolved in the cluster's namespace. */
+/** Returns the endpoint for a client URL of the migration source. A bare Service name gets the cluster's namespace. */
 export function sourceEndpointOf(
   {
     cluster,

@@ -2,22 +2,22 @@
 import { archiveFinalizer, migrationFinalizer } from "../api/group.ts";
 import { ApiError } from "../kube/client.ts";
 import { kinds, resourcePath } from "../kube/objects.ts";
-import { holdsDeletion, migrationOf } from "../model/migration.ts";
+import { blocksDeletion, migrationOf } from "../model/migration.ts";
 import type { Cluster } from "../model/objects.ts";
 import { isAtLeast030 } from "../model/releases.ts";
 import type { LastWritePorts } from "./last-writes.ts";
 import { ignoreGone, patch } from "./requests.ts";
 
-const own: readonly string[] = [archiveFinalizer, migrationFinalizer];
+const ownFinalizers: readonly string[] = [archiveFinalizer, migrationFinalizer];
 
 export function hasOwnFinalizer(cluster: Cluster | undefined): cluster is Cluster {
-  return cluster?.metadata.finalizers?.some((one) => own.includes(one)) === true;
+  return cluster?.metadata.finalizers?.some((one) => ownFinalizers.includes(one)) === true;
 }
 
-function wantedOf(cluster: Cluster): readonly string[] {
+function desiredFinalizersOf(cluster: Cluster): readonly string[] {
   const { spec, metadata } = cluster;
   if (metadata.deletionTimestamp !== undefined)
-    return holdsDeletion(cluster) ? (metadata.finalizers ?? []) : [];
+    return blocksDeletion(cluster) ? (metadata.finalizers ?? []) : [];
   return [
     ...(spec.backup?.continuous !== undefined && isAtLeast030(spec.version) ? [archiveFinalizer] : []),
     ...(migrationOf(cluster) === undefined ? [] : [migrationFinalizer]),
@@ -31,14 +31,14 @@ function wantedOf(cluster: Cluster): readonly string[] {
 export async function updateFinalizers(
   ports: Pick<LastWritePorts, "client" | "recordEvent">,
   cluster: Cluster,
-  wanted = wantedOf(cluster),
+  wanted = desiredFinalizersOf(cluster),
 ): Promise<boolean> {
   const { namespace, name, resourceVersion, deletionTimestamp, finalizers = [] } = cluster.metadata;
-  const changed = own.filter((one) => wanted.includes(one) !== finalizers.includes(one));
+  const changed = ownFinalizers.filter((one) => wanted.includes(one) !== finalizers.includes(one));
   if (changed.length === 0) return false;
   const all = [
-    ...finalizers.filter((one) => !own.includes(one)),
-    ...own.filter((one) => wanted.includes(one)),
+    ...finalizers.filter((one) => !ownFinalizers.includes(one)),
+    ...ownFinalizers.filter((one) => wanted.includes(one)),
   ];
   const body = { metadata: { resourceVersion, finalizers: all } };
   try {

@@ -44,7 +44,7 @@ export function readJwt(
     const signed = Buffer.from(`${header}.${payload}`);
     return { signMethod, isVerified: verify(digest, signed, options, Buffer.from(signature, "base64url")) };
   } catch {
-    // The key is of another type than the method needs.
+    // The key type does not match the signing method.
     return { signMethod, isVerified: false };
   }
 }

@@ -21,7 +21,7 @@ export interface LastWritePorts {
   readonly client: KubeClient;
   readonly members: Members;
   readonly clock: Clock;
-  /** Gets a path from ADDRESS:PORT over HTTP. Resolves to undefined when that fails. */
+  /** Sends an HTTP GET for the path to ADDRESS:PORT. Resolves to the body, or to undefined on failure. */
   readonly fetchPage: (address: string, path: string) => Promise<string | undefined>;
   readonly recordEvent: (
     cluster: Cluster,
@@ -29,13 +29,13 @@ export interface LastWritePorts {
   ) => void;
 }
 
-/** A healthy archiver needs about four seconds. The wait blocks the reconcile, so the limit is short. */
-const archiverSecondsMax = 20;
-/** How long writes stay fenced. This also covers the time until the kubelets have stopped the members. */
+/** The timeout for the archiver to catch up, which normally takes about 4 s. It is short as it blocks the reconcile. */
+const archiveWaitSeconds = 20;
+/** How long client writes stay blocked. It includes the time that the kubelets need to stop the members. */
 const fenceSeconds = 60;
 const pollMs = 250;
 
-/** Deletes the Pods of members once the archive has their last write, or once that turns out to be impossible. */
+/** Deletes member Pods after waiting for the archive to store their last write. If the wait fails, it only warns. */
 export async function stopMembers(
   ports: LastWritePorts,
   observation: Observation,
@@ -44,7 +44,7 @@ export async function stopMembers(
   const { cluster } = observation;
   if (cluster.spec.backup?.continuous !== undefined && pods.length > 0) {
     const problem = await archiveLastWrites(ports, observation).catch(describeError);
-    if (problem !== undefined) warnOfLastWrites(ports, cluster, problem);
+    if (problem !== undefined) warnUnarchived(ports, cluster, problem);
   }
   const { namespace } = cluster.metadata;
   await Promise.all(
@@ -54,12 +54,12 @@ export async function stopMembers(
   );
 }
 
-export function warnOfLastWrites({ recordEvent }: LastWritePorts, cluster: Cluster, problem: string): void {
+export function warnUnarchived({ recordEvent }: LastWritePorts, cluster: Cluster, problem: string): void {
   const message = `stopping all members, although the archive may lack their last writes: ${problem}`;
   recordEvent(cluster, { type: "Warning", reason: "LastWritesNotArchived", message });
 }
 
-/** Resolves to the reason for giving up, or to undefined when the archive is complete. */
+/** Blocks writes and waits for the archiver. Resolves to undefined on success, or to the reason for giving up. */
 async function archiveLastWrites(
   ports: LastWritePorts,
   observation: Observation,
@@ -72,14 +72,14 @@ async function archiveLastWrites(
   const revisions = voters.map(([name]) => members.fenceWrites(endpointOf(observation, name), fenceSeconds));
   const revision = Math.max(...(await Promise.all(revisions)));
   // Changes to leases and users do not advance the revision, so the archive must also reach the time of the fence.
-  const fencedMs = clock.wallMs();
-  const deadlineMs = clock.nowMs() + archiverSecondsMax * 1_000;
+  const fencedAtMs = clock.wallMs();
+  const deadlineMs = clock.nowMs() + archiveWaitSeconds * 1_000;
   while (clock.nowMs() < deadlineMs) {
     const { lastRecoverableRevision = 0, archivedUntil = "" } = (await archiveStatusOf(ports, cluster)) ?? {};
-    if (lastRecoverableRevision >= revision && Date.parse(archivedUntil) >= fencedMs) return undefined;
+    if (lastRecoverableRevision >= revision && Date.parse(archivedUntil) >= fencedAtMs) return undefined;
     await pause(clock, pollMs, new AbortController().signal);
   }
-  return `the archiver did not store revision ${revision} within ${archiverSecondsMax} s`;
+  return `the archiver did not store revision ${revision} within ${archiveWaitSeconds} s`;
 }
 
 /** Queries the archiver itself, because the cluster's status is only a copy that is refreshed rarely. */

@@ -10,14 +10,14 @@ export function memberStatusesOf(
   { members: statuses = [] }: ClusterStatus,
 ): readonly { readonly member: Member; readonly status: MemberObjectStatus }[] {
   return members.flatMap((member) => {
-    const of = statuses.find((one) => one.name === member.metadata.name);
-    if (of === undefined) return [];
-    const memberId = of.id;
+    const reported = statuses.find((one) => one.name === member.metadata.name);
+    if (reported === undefined) return [];
+    const memberId = reported.id;
     const status: MemberObjectStatus = {
-      phase: phaseOf(member, of),
+      phase: phaseOf(member, reported),
       ...(memberId === undefined ? {} : { memberId }),
-      ...(of.version === undefined ? {} : { version: of.version }),
-      ...(of.release === undefined ? {} : { release: of.release }),
+      ...(reported.version === undefined ? {} : { version: reported.version }),
+      ...(reported.release === undefined ? {} : { release: reported.release }),
     };
     const now = member.status ?? {};
     const isSame =

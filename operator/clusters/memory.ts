@@ -6,15 +6,15 @@ import type { RejectedAction } from "../model/observation.ts";
 const clustersMax = 10_000;
 /** The maximum number of rejections kept per cluster. It includes those of actions that are never retried. */
 const rejectionsMax = 32;
-/** The managing operator updates status.lastProbeTime once a minute, even while it backs off after failures. */
-const silenceMaxMs = 180_000;
-/** An older status.lastProbeTime is ignored. Clock skew between operators is assumed to be less than this. */
-const staleMs = 15 * 60_000;
+/** How long another operator may leave status.lastProbeTime unchanged before it counts as gone. It updates every minute. */
+const heartbeatTimeoutMs = 180_000;
+/** The age at which another operator's status.lastProbeTime is ignored. It must exceed the clock skew of operators. */
+const heartbeatAgeMaxMs = 15 * 60_000;
 
 interface ClusterMemory {
-  /** Ordered from oldest to newest. */
+  /** The rejected actions, oldest first. */
   readonly rejections?: readonly RejectedAction[];
-  /** The other operator's last heartbeat in the status, and when this operator first saw it by its own clock. */
+  /** The other operator's name and lastProbeTime, and the monotonic time at which this operator first saw them. */
   readonly heartbeat?: { readonly text: string; readonly sinceMs: number };
 }
 
@@ -41,12 +41,12 @@ export class ReconcileMemory {
   ): string | undefined {
     const { operator, lastProbeTime = "" } = status ?? {};
     if (operator === undefined || operator === own) return undefined;
-    if (now.wallMs - Date.parse(lastProbeTime) > staleMs) return undefined;
+    if (now.wallMs - Date.parse(lastProbeTime) > heartbeatAgeMaxMs) return undefined;
     const text = `${operator} ${lastProbeTime}`;
     const known = this.#clusters.get(metadata.uid)?.heartbeat;
     const heartbeat = known?.text === text ? known : { text, sinceMs: now.nowMs };
     this.#remember(metadata.uid, { heartbeat });
-    return now.nowMs - heartbeat.sinceMs > silenceMaxMs ? undefined : operator;
+    return now.nowMs - heartbeat.sinceMs > heartbeatTimeoutMs ? undefined : operator;
   }
 
   #remember(uid: string, what: ClusterMemory): void {

@@ -33,7 +33,7 @@ interface Ports {
   readonly secrets: SecretReader;
 }
 
-interface Given {
+interface SourceInput {
   readonly cluster: Cluster;
   readonly spec: MigrationSpec;
   readonly logins: readonly Login[];
@@ -43,12 +43,12 @@ interface Given {
 
 export interface ObservedSource {
   readonly source: SourceFact;
-  /** The responses of the source's members, by the operator's names for them. */
+  /** The probe result of each source member, with its name from `externalMemberNameOf`. */
   readonly results: readonly (readonly [string, ProbeResult])[];
 }
 
-export async function observeSource(ports: Ports, given: Given): Promise<ObservedSource> {
-  const { cluster, spec, pods, logins } = given;
+export async function observeSource(ports: Ports, input: SourceInput): Promise<ObservedSource> {
+  const { cluster, spec, pods, logins } = input;
   const checkPod = pods.find(({ metadata }) => metadata.name === checkPodNameOf(cluster));
   const name = spec.takeOver?.statefulSet;
   const named = name === undefined ? undefined : await statefulSetOf(ports.client, cluster, name);
@@ -58,12 +58,12 @@ export async function observeSource(ports: Ports, given: Given): Promise<Observe
       ? {}
       : { statefulSet: typeof named === "string" ? named : statefulSetFactOf(named) }),
   };
-  const access = await accessOf(ports, given);
+  const access = await accessOf(ports, input);
   if (typeof access === "string") {
     return { source: { ...objects, memberList: undefined, problem: access, clientUrls: {} }, results: [] };
   }
   const context = { cluster, logins, source: access === undefined ? {} : { access } };
-  const { memberList, problem, found } = await probeSource(given, (url) =>
+  const { memberList, problem, found } = await probeSource(input, (url) =>
     ports.members.probeMember(sourceEndpointOf(context, url)),
   );
   const voter = found.find(({ result }) => result.memberList !== undefined);
@@ -73,7 +73,7 @@ export async function observeSource(ports: Ports, given: Given): Promise<Observe
       : await authOf(
           () => ports.members.readAuth(sourceEndpointOf(context, voter.url)),
           voter.result.token,
-          given,
+          input,
         );
   const isBeforeJoining = cluster.status?.clusterId === undefined;
   // Without takeOver.statefulSet, the StatefulSet's name is guessed from a member's name.
@@ -102,7 +102,7 @@ interface ProbedSource {
 
 /** Probes the endpoints, and then each member at its own URL, because an endpoint may be a Service in front of all members. */
 async function probeSource(
-  { cluster, spec }: Given,
+  { cluster, spec }: SourceInput,
   probeMember: (url: string) => Promise<ProbeResult>,
 ): Promise<ProbedSource> {
   const results = new Map<string, ProbeResult>();
@@ -130,9 +130,9 @@ async function probeSource(
   const entries = sourceEntriesOf(cluster, first).slice(0, 2 * sourceMembersMax);
   const scheme = spec.tls === undefined ? "http://" : "https://";
   const advertised = entries.flatMap(({ clientUrls = [] }) => clientUrls);
-  const isOwn = (url: string) =>
+  const isMemberUrl = (url: string) =>
     url.startsWith(scheme) && isEndpointUrl(url) && advertised.indexOf(url) === advertised.lastIndexOf(url);
-  const ownUrls = entries.map(({ clientUrls = [] }) => clientUrls.filter(isOwn).slice(0, 2));
+  const ownUrls = entries.map(({ clientUrls = [] }) => clientUrls.filter(isMemberUrl).slice(0, 2));
   await probeAt(ownUrls.flat());
   const found = entries.flatMap(({ id }, i) => {
     const [one] = [...(ownUrls[i] ?? []), ...results.keys()].flatMap((url) => {
@@ -142,7 +142,7 @@ async function probeSource(
     });
     return one ?? [];
   });
-  // Each member reports the alarms that it knows of.
+  // Each member only reports the alarms that it knows of, so the alarms of all members are merged.
   const alarms = [first, ...found.flatMap(({ result }) => result.memberList ?? [])].flatMap(
     (one) => one.alarms,
   );
@@ -160,7 +160,7 @@ function noResponseTextOf(results: ReadonlyMap<string, ProbeResult>): string {
 /** Returns the TLS credentials, undefined without TLS, or an error message if the Secret cannot be used. */
 async function accessOf(
   { secrets }: Ports,
-  { cluster, spec }: Given,
+  { cluster, spec }: SourceInput,
 ): Promise<SourceFact["access"] | string> {
   const wrong = spec.endpoints.find((url) => url.startsWith("https:") !== (spec.tls !== undefined));
   if (wrong !== undefined)
@@ -182,7 +182,7 @@ async function accessOf(
 async function authOf(
   read: () => ReturnType<Members["readAuth"]>,
   token: string | undefined,
-  { jwtKey }: Given,
+  { jwtKey }: SourceInput,
 ): Promise<SourceAuth> {
   try {
     if (!(await read()).isEnabled) return { kind: "Disabled" };
@@ -231,7 +231,7 @@ function checkPodFactOf({ metadata, status }: Pod): CheckPodFact {
   const container = status?.containerStatuses?.find(({ name }) => name === agentContainer);
   const end = container?.state?.terminated;
   const hasFailed = end === undefined ? status?.phase === "Failed" : end.exitCode !== 0;
-  // The message is the end of the Pod's log.
+  // The termination message holds the tail of the Pod's log.
   const error = /^Error: (.*)$/m.exec(end?.message ?? "")?.[1] ?? `see the log of Pod ${metadata.name}`;
   return {
     uid: metadata.uid ?? "",

@@ -22,7 +22,7 @@ import { readJwtKey } from "./jwt.ts";
 import type { ReconcileMemory } from "./memory.ts";
 import { type ObservedSource, observeSource } from "./observe-source.ts";
 import { orphansOf } from "./orphans.ts";
-import { loginType, readPasswords } from "./passwords.ts";
+import { loginSecretType, readPasswords } from "./passwords.ts";
 import { observeCopies, originalNameOf } from "./secret-copies.ts";
 import type { SecretReader } from "./secret-reader.ts";
 import { accessOf, type Secret, secretFactOf, userSecretFactOf, userSecretNamesOf } from "./secrets.ts";
@@ -50,7 +50,7 @@ export interface ObservePorts {
 
 export async function observe(ports: ObservePorts, state: ClusterState): Promise<Observation> {
   const stored = must(state.cluster, "a cluster that is observed exists");
-  // A changed spec may use a field of CRDs that were applied a moment ago.
+  // A spec change bypasses the cache, because the new spec may use a field from CRDs that were just upgraded.
   const crdRevision = await ports.crdRevision.read({
     isFresh: stored.metadata.generation !== stored.status?.observedGeneration,
   });
@@ -72,9 +72,9 @@ export async function observe(ports: ObservePorts, state: ClusterState): Promise
   ];
   for (const { metadata } of state.secrets) ports.secrets.forget(cluster.metadata.namespace, metadata.name);
   const cas = await unlabelledCas(ports.secrets, state, cluster);
-  const owned = [...state.secrets, ...cas].filter(isOf([cluster, ...members, ...state.users]));
+  const owned = [...state.secrets, ...cas].filter(isOwnedByAny([cluster, ...members, ...state.users]));
   const issued = owned.filter(
-    (one) => one.type !== loginType && one.type !== bindingType && originalNameOf(one) === undefined,
+    (one) => one.type !== loginSecretType && one.type !== bindingType && originalNameOf(one) === undefined,
   );
   const unlabelledSecrets = cas.map(({ metadata }) => metadata.name);
   const given = await userSecrets(ports, cluster);
@@ -94,7 +94,7 @@ export async function observe(ports: ObservePorts, state: ClusterState): Promise
     },
   );
   const reachable = pods.filter(
-    (pod) => pod.address !== undefined && !isOver(pod.phase) && names.has(pod.name),
+    (pod) => pod.address !== undefined && !isTerminated(pod.phase) && names.has(pod.name),
   );
   const jwt = await readJwtKey(cluster, readSecret);
   const spec = migrationOf(cluster);
@@ -179,7 +179,7 @@ async function probeAll(
   members: Members,
   context: EndpointContext,
   pods: readonly PodFact[],
-  ofSource: ObservedSource["results"],
+  sourceResults: ObservedSource["results"],
 ): Promise<readonly (readonly [string, ProbeResult])[]> {
   const { cluster, access } = context;
   const own = await Promise.all(
@@ -187,11 +187,11 @@ async function probeAll(
       const isLockedOut = access === undefined && hasTls(cluster, "client") && isPlaintext !== true;
       return [
         name,
-        isLockedOut ? noAccess(cluster) : await members.probeMember(endpointOf(context, name)),
+        isLockedOut ? missingCertResult(cluster) : await members.probeMember(endpointOf(context, name)),
       ] as const;
     }),
   );
-  const results = [...own, ...ofSource];
+  const results = [...own, ...sourceResults];
   const [voter] =
     results.find(
       ([, { memberList }]) => memberList !== undefined && memberList.clusterId === cluster.status?.clusterId,
@@ -245,13 +245,13 @@ function isFinalized({ metadata: { deletionTimestamp, finalizers = [] } }: Membe
   return deletionTimestamp !== undefined && finalizers.length > 0 && !finalizers.includes(memberFinalizer);
 }
 
-/** The owner is checked because application Pods may also carry the label of the cluster that they use. */
+/** Whether an EtcdLikeMember owns the Pod. The cluster label is not enough, as application Pods may carry it too. */
 function isMemberPod({ metadata }: KubeObject): boolean {
   return metadata.ownerReferences?.some(({ kind }) => kind === kinds.member.kind) === true;
 }
 
-/** Filters by owner, because the Secrets of a previous cluster with this name are about to be garbage-collected. */
-function isOf(objects: readonly KubeObject[]): (secret: Secret) => boolean {
+/** Returns a filter for Secrets that one of the objects owns. It excludes those of a deleted cluster with this name. */
+function isOwnedByAny(objects: readonly KubeObject[]): (secret: Secret) => boolean {
   const owners = new Set(objects.map(({ metadata }) => metadata.uid));
   return ({ metadata }) => metadata.ownerReferences?.some(({ uid }) => owners.has(uid)) === true;
 }
@@ -262,7 +262,7 @@ async function userSecrets(ports: ObservePorts, cluster: Cluster): Promise<reado
   return found.filter((secret) => secret !== undefined);
 }
 
-/** Hashing reads every member's whole database, so it is only done while a CORRUPT alarm is active. */
+/** Returns the voters' KV hashes, but only while a CORRUPT alarm is active, because hashing reads the whole database. */
 async function hashesOf({ members }: ObservePorts, observation: Observation): Promise<Observation["hashes"]> {
   const { memberList, probes } = observation;
   if (memberList?.alarms.some(({ alarm }) => alarm === "CORRUPT") !== true) return undefined;
@@ -275,7 +275,7 @@ async function hashesOf({ members }: ObservePorts, observation: Observation): Pr
   return new Map(found.flatMap(([name, hash]) => (hash === undefined ? [] : [[name, hash] as const])));
 }
 
-/** Hashes all members that respond. A cached result is only valid for the same members, migration goal and phase. */
+/** Returns the KV hashes of all responding members. They are cached until the members, goal or phase change. */
 export function compareMembers(
   { members }: ObservePorts,
   observation: Observation,
@@ -308,12 +308,12 @@ async function authOf(
   }
 }
 
-function noAccess(cluster: Cluster): ProbeResult {
+function missingCertResult(cluster: Cluster): ProbeResult {
   const error = `the operator has no client certificate to connect with: see Secret ${operatorSecretNameOf(cluster)}`;
   return { probe: { hasResponded: false, error } };
 }
 
-function isOver(phase: string): boolean {
+function isTerminated(phase: string): boolean {
   return phase === "Failed" || phase === "Succeeded";
 }
 

@@ -7,14 +7,14 @@ import { type KubeObject, kinds } from "../kube/objects.ts";
 import {
   namedCredentialsOf,
   operatorPasswordRefOf,
-  ownSecretNamesOf,
   passwordRefOf,
+  reservedSecretsOf,
   rootSecretNameOf,
 } from "../model/accounts.ts";
 import { userBindingNameOf } from "../model/bindings.ts";
 import type { Cluster, User } from "../model/objects.ts";
 import type { Orphan, VolumeFact } from "../model/observation.ts";
-import { ownerIn } from "../model/owner.ts";
+import { ownerRefTo } from "../model/owner.ts";
 import { copyNameOf } from "../model/secret-copies.ts";
 import { isOperatorSecretName, userSecretNameOf } from "../model/tls-names.ts";
 import { retainsData } from "../model/volumes.ts";
@@ -27,7 +27,7 @@ export function orphansOf(
   state: ClusterState,
   volumes: readonly VolumeFact[],
 ): readonly Orphan[] {
-  const found: readonly Found[] = [
+  const found: readonly OrphanCandidate[] = [
     ...state.members.map((object) => ({ kind: kinds.member.kind, object })),
     ...policiesAndServicesOf(cluster, state).map((object) => ({ kind: object.kind ?? "", object })),
     ...secretsOf(cluster, state, volumes).map((object) => ({ kind: kinds.secret.kind, object })),
@@ -42,26 +42,26 @@ export function orphansOf(
     .map(({ object: { metadata }, ...rest }) => ({ ...rest, name: metadata.name, uid: metadata.uid ?? "" }));
 }
 
-interface Found extends Pick<Orphan, "kind" | "owner"> {
+interface OrphanCandidate extends Pick<Orphan, "kind" | "owner"> {
   readonly object: KubeObject;
 }
 
-function podsOf({ metadata: { uid } }: Cluster, { pods, members }: ClusterState): readonly Found[] {
+function podsOf({ metadata: { uid } }: Cluster, { pods, members }: ClusterState): readonly OrphanCandidate[] {
   return pods.filter(isCreatedByOperator).flatMap((object) => {
     const member = members.find(({ metadata }) => metadata.name === object.metadata.name);
     const isOurs = member?.metadata.ownerReferences?.some((owner) => owner.uid === uid) === true;
-    return isOurs ? [{ kind: kinds.pod.kind, object, owner: ownerIn("member", member) }] : [];
+    return isOurs ? [{ kind: kinds.pod.kind, object, owner: ownerRefTo("member", member) }] : [];
   });
 }
 
-function userSecretsOf(cluster: Cluster, { secrets, users }: ClusterState): readonly Found[] {
+function userSecretsOf(cluster: Cluster, { secrets, users }: ClusterState): readonly OrphanCandidate[] {
   const ownerless = secrets.filter(
     (one) => isCreatedByOperator(one) && (one.metadata.ownerReferences ?? []).length === 0,
   );
-  const others = ownerless.filter(({ metadata }) => !ownSecretNamesOf(cluster).includes(metadata.name));
+  const others = ownerless.filter(({ metadata }) => !reservedSecretsOf(cluster).includes(metadata.name));
   return others.flatMap((object) => {
     const user = users.find((one) => generatedSecretNamesOf(one).includes(object.metadata.name));
-    return user === undefined ? [] : [{ kind: kinds.secret.kind, object, owner: ownerIn("user", user) }];
+    return user === undefined ? [] : [{ kind: kinds.secret.kind, object, owner: ownerRefTo("user", user) }];
   });
 }
 
@@ -90,7 +90,7 @@ function secretsOf(
   const logins = [
     operatorPasswordRefOf(cluster).secret,
     copyNameOf(cluster, "jwt"),
-    // Root's Secret is meant to have no owner while it may outlive the cluster.
+    // The root password Secret is not adopted if data would outlive the cluster, because it must then have no owner.
     ...(retainsData(cluster, volumes) ? [] : [rootSecretNameOf(cluster), copyNameOf(cluster, "root")]),
   ];
   return secrets.filter(isCreatedByOperator).filter(({ metadata: { name } }) => {
@@ -98,7 +98,7 @@ function secretsOf(
   });
 }
 
-/** The cluster label alone is not proof. A user's copy of an object has all its labels, so callers also check the name. */
+/** Whether the object has the operator's managed-by label. A user's copy has it too, so callers also check the name. */
 function isCreatedByOperator({ metadata: { labels = {} } }: KubeObject): boolean {
   const name = "app.kubernetes.io/managed-by";
   return labels[name] === clusterLabels("")[name];

@@ -18,7 +18,7 @@ import {
 import { loginKeys } from "../model/names.ts";
 import type { Cluster, User } from "../model/objects.ts";
 import type { Login } from "../model/observation.ts";
-import { ownerIn, ownerOf, secretLabelsOf } from "../model/owner.ts";
+import { ownerOf, ownerRefTo, secretLabelsOf } from "../model/owner.ts";
 import { done, type Outcome } from "./requests.ts";
 import { encodeData, type Secret, textOf } from "./secrets.ts";
 
@@ -28,7 +28,7 @@ const passwordBytesMax = 72;
 /** Returns the users that the operator can authenticate as. Its own user comes first once its password has been applied. */
 function loginRefsOf(cluster: Cluster): readonly PasswordRef[] {
   const { enabled } = cluster.spec.auth ?? {};
-  // Members still require authentication after spec.auth is removed.
+  // The operator's user is still needed after spec.auth is removed, because authentication stays enabled.
   const hasOwn = hasOperatorUser(cluster);
   const isRootNamed = hasOwn || enabled !== undefined || credentialsRefOf(cluster) !== undefined;
   const own = hasOwn ? [operatorPasswordRefOf(cluster)] : [];
@@ -56,8 +56,8 @@ export async function readPasswords(
 }
 
 /**
- * Root's Secret may name any user with the root role: if authentication was enabled manually, that may be the operator's only
- * login. Root's password is only set from a Secret that names root.
+ * Returns the login in a Secret. The root Secret may name any user with the root role, which may be the operator's only
+ * login if authentication was enabled manually. Root's password is only set from a Secret that names root.
  */
 export function loginOf(secret: Secret, ref: PasswordRef, cluster: Cluster): Login | undefined {
   const isNamed = ref.user === rootUser && ref.passwordKey === undefined;
@@ -74,16 +74,16 @@ export function passwordFactOf(
   const { uid = "", resourceVersion = "", ownerReferences: owners = [] } = secret.metadata;
   const version = `${uid}/${resourceVersion}`;
   const isOwned = owners.some((one) => one.uid === cluster.metadata.uid);
-  const owned = isOwned ? { ownedAt: resourceVersion } : {};
+  const owned = isOwned ? { ownedVersion: resourceVersion } : {};
   const unusable = (problem: string): PasswordFact => ({ version, password: "", problem, ...owned });
-  const mine = [cluster.metadata.uid, owner?.metadata.uid];
-  const other = owners.find((one) => one.apiVersion.startsWith(`${group}/`) && !mine.includes(one.uid));
+  const ownUids = [cluster.metadata.uid, owner?.metadata.uid];
+  const other = owners.find((one) => one.apiVersion.startsWith(`${group}/`) && !ownUids.includes(one.uid));
   if (other !== undefined) return unusable(`it belongs to ${other.kind} ${other.name} and cannot be shared`);
-  // Root's Secret outlives its cluster without an owner, so only the label identifies the cluster.
-  const { [labels.cluster]: of = cluster.metadata.name } = secret.metadata.labels ?? {};
-  if (of !== cluster.metadata.name) {
+  // The root password Secret may have no owner reference, so its label identifies the cluster that it belongs to.
+  const { [labels.cluster]: labelValue = cluster.metadata.name } = secret.metadata.labels ?? {};
+  if (labelValue !== cluster.metadata.name) {
     const remedy = `use a copy of it without the label ${labels.cluster}`;
-    return unusable(`it belongs to ${resources.cluster.kind} ${of} and cannot be shared: ${remedy}`);
+    return unusable(`it belongs to ${resources.cluster.kind} ${labelValue} and cannot be shared: ${remedy}`);
   }
   const key = passwordKey ?? loginKeys.password;
   const [name, password] = [
@@ -111,8 +111,8 @@ export async function createPasswordSecret(
 ): Promise<Outcome> {
   const { metadata, spec } = cluster;
   const { namespace } = metadata;
-  const ownerReference = owner === undefined ? ownerOf(cluster) : ownerIn("user", owner);
-  // Retained PVCs need root's password, so the Secret then has no owner, nor the label by which Argo CD would prune it.
+  const ownerReference = owner === undefined ? ownerOf(cluster) : ownerRefTo("user", owner);
+  // Retained PVCs need the root password, so its Secret gets no owner and no instance label, which Argo CD prunes by.
   const isKept = user === rootUser && spec.storage.reclaimPolicy !== "Delete";
   const labelSet = secretLabelsOf(cluster);
   const { [instanceLabel]: _, ...withoutInstance } = labelSet;
@@ -124,7 +124,7 @@ export async function createPasswordSecret(
       body: {
         apiVersion: "v1",
         kind: "Secret",
-        type: loginType,
+        type: loginSecretType,
         metadata: {
           name: secret,
           namespace,
@@ -137,10 +137,10 @@ export async function createPasswordSecret(
     return done;
   } catch (error) {
     if (!(isStatus(error, 409) && error.reason === "AlreadyExists")) throw error;
-    // An earlier attempt whose response was lost, or someone else, created the Secret. The next reconcile reads it.
+    // The Secret was created by an earlier attempt or by someone else. The next reconcile reads it.
     return { kind: "NotYet", message: `Secret ${secret} already exists` };
   }
 }
 
-/** Secrets of this type hold no certificate. */
-export const loginType = "kubernetes.io/basic-auth";
+/** The type of the Secrets that hold a username and password. */
+export const loginSecretType = "kubernetes.io/basic-auth";

@@ -41,12 +41,12 @@ export function clusterKeyOf(resource: Resource, object: KubeObject): string | u
         : resource.kind === kinds.member.kind
           ? (object as unknown as Member).spec.clusterName
           : metadata.labels?.[labels.cluster];
-  const namespace = (resource.kind === kinds.secret.kind && deliveredFromOf(object)) || metadata.namespace;
+  const namespace = (resource.kind === kinds.secret.kind && sourceNamespaceOf(object)) || metadata.namespace;
   return name === undefined ? undefined : `${namespace ?? ""}/${name}`;
 }
 
-/** Anyone can set this annotation on a Secret, so no credentials are ever read from a Secret that has it. */
-function deliveredFromOf({ metadata }: KubeObject): string | undefined {
+/** Returns the source namespace of a copied binding Secret. Anyone can annotate, so such Secrets are never trusted. */
+function sourceNamespaceOf({ metadata }: KubeObject): string | undefined {
   return metadata.annotations?.[annotations.deliveredFrom];
 }
 
@@ -54,7 +54,7 @@ function isReferring(resource: Resource): boolean {
   return referringKinds.some((one) => one.kind === resource.kind);
 }
 
-/** `accountsObstacle` says why the caches of users and roles cannot be trusted. */
+/** Reads a cluster's objects from the caches. `accountsObstacle` says why cached users and roles cannot be trusted. */
 export function readCaches(
   caches: readonly Caches[],
   namespace: string,
@@ -108,7 +108,7 @@ function withoutAccounts(state: ClusterState, accountsObstacle: string | undefin
   return accountsObstacle === undefined ? state : { ...state, users: [], roles: [], accountsObstacle };
 }
 
-/** The objects that block the deletion of a cluster, or that wait for the cluster. */
+/** The objects that remain when a cluster is deleted or missing: those with finalizers, and those that refer to it. */
 export interface RemainingObjects {
   readonly cluster: Cluster | undefined;
   readonly members: readonly Member[];
@@ -179,8 +179,8 @@ function stateOf(
     ),
     pods: of(kinds.pod) as Pod[],
     volumes: of(kinds.pvc) as Pvc[],
-    secrets: secrets.filter((one) => deliveredFromOf(one) === undefined),
-    deliveries: secrets.filter((one) => deliveredFromOf(one) !== undefined && one.type === bindingType),
+    secrets: secrets.filter((one) => sourceNamespaceOf(one) === undefined),
+    deliveries: secrets.filter((one) => sourceNamespaceOf(one) !== undefined && one.type === bindingType),
     others: appliedKinds.flatMap(withKind),
   };
 }

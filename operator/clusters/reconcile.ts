@@ -20,25 +20,25 @@ import { canonical } from "../lib/canonical.ts";
 import { describeError } from "../lib/log.ts";
 import { isWithin } from "../lib/time.ts";
 import { MemberError } from "../member/port.ts";
-import { holdsDeletion } from "../model/migration.ts";
+import { blocksDeletion } from "../model/migration.ts";
 import type { Cluster, Defrag, Member } from "../model/objects.ts";
 import type { Observation } from "../model/observation.ts";
 import { reportsWithoutCluster, writeAccountStatuses } from "./account-status.ts";
 import { type ActPorts, perform } from "./act.ts";
 import { deleteBinding } from "./bindings.ts";
-import { type Action, actionKeyOf, isAboutCertificates, isDestructive, memberOf } from "./decide/action.ts";
+import { type Action, actionKeyOf, isCertificateAction, isDestructive, memberOf } from "./decide/action.ts";
 import { decide } from "./decide/decide.ts";
 import type { Decision, Step } from "./decide/decision.ts";
 import { statusWithoutCluster } from "./decide/defragment.ts";
 import { hasOwnFinalizer, updateFinalizers } from "./finalizers.ts";
-import { stopMembers, warnOfLastWrites } from "./last-writes.ts";
+import { stopMembers, warnUnarchived } from "./last-writes.ts";
 import { memberStatusesOf } from "./member-status.ts";
 import { compareMembers, type ObservePorts, observe } from "./observe.ts";
 import type { RemainingObjects } from "./readers.ts";
 import type { ClusterState } from "./state.ts";
 
 export interface ReconcilePorts extends ObservePorts, ActPorts {
-  /** Rejects writes while this operator is not the leader. */
+  /** The Kubernetes client. It rejects writes while this operator is not the leader. */
   readonly client: KubeClient;
   readonly readCached: (namespace: string, name: string) => ClusterState;
   readonly readFresh: (namespace: string, name: string) => Promise<ClusterState>;
@@ -51,9 +51,9 @@ type ActionSummary = Pick<Action, "kind" | "why"> & { readonly member: string | 
 
 const notYetRetryMs = 1_000;
 const rejectedRetryMs = 10_000;
-const otherOperatorMs = 30_000;
-/** Failing requests delay a deletion for at most this long. */
-const finalizeRetryMs = 60_000;
+const otherOperatorRetryMs = 30_000;
+/** How long failed requests are retried during a cluster's deletion, before its finalizers are removed anyway. */
+const finalizeTimeoutMs = 60_000;
 
 /** Returns the delay in milliseconds until the next reconcile, or undefined to wait for a change. */
 export async function reconcile(
@@ -79,7 +79,7 @@ export async function reconcile(
     return undefined;
   }
   const other = otherOperatorOf(ports, cached.cluster);
-  if (other !== undefined) return otherOperatorMs;
+  if (other !== undefined) return otherOperatorRetryMs;
   if (cached.cluster !== undefined && (await updateFinalizers(ports, cached.cluster))) return 0;
   await releaseMembers(ports, membersOfPreviousCluster(cached));
   let observation = await observe(ports, cached);
@@ -88,7 +88,7 @@ export async function reconcile(
     observation = { ...observation, comparison: await compareMembers(ports, observation) };
     decision = decide(observation);
   }
-  // The observation's cluster already has some fields of the new status.
+  // Status changes are computed against the stored object, because `observe` has already updated its copy's status.
   let stored = must(cached.cluster, "a cluster that is not gone exists");
   if (needsUncachedRead(decision)) {
     const fresh = await ports.readFresh(namespace, name);
@@ -107,7 +107,7 @@ export async function reconcile(
   await writeAccountStatuses(ports, decision.accounts);
   emitEvents(ports, stored, decision);
   if (decision.action === undefined) return decision.requeueAfterMs;
-  // A binding is rendered from the observation that was decided on, because the new status may already lack a password.
+  // A binding is rendered from the original observation, because the new status may no longer record its password.
   const isBinding = decision.action.kind === "WriteBinding";
   return act(ports, isBinding ? observation : { ...observation, cluster }, decision.action);
 }
@@ -129,8 +129,8 @@ async function finalize(ports: ReconcilePorts, cluster: Cluster): Promise<number
       );
     }
   } catch (error) {
-    if (isWithin(finalizeRetryMs, deletionTimestamp, ports.clock.wallMs())) throw error;
-    warnOfLastWrites(ports, cluster, describeError(error));
+    if (isWithin(finalizeTimeoutMs, deletionTimestamp, ports.clock.wallMs())) throw error;
+    warnUnarchived(ports, cluster, describeError(error));
   }
   await updateFinalizers(ports, cluster);
   return 0;
@@ -154,7 +154,7 @@ async function act(ports: ReconcilePorts, observation: Observation, action: Acti
     }
     const operation = observation.cluster.status?.operation;
     if (outcome.kind === "Unhealthy" && operation?.type === "Replace" && operation.order === "LearnerFirst") {
-      // Members with a strict reconfiguration check accept no learner while a voter is down, so the lost member leaves first.
+      // Strict reconfiguration checks reject a learner while a voter is down, so that voter is removed first.
       const status = {
         ...observation.cluster.status,
         operation: { ...operation, order: "RemoveFirst" as const },
@@ -165,11 +165,11 @@ async function act(ports: ReconcilePorts, observation: Observation, action: Acti
   } catch (error) {
     ports.onAction(observation.cluster, summary, "error");
     const rejection = reportRejection(ports, observation, action, error);
-    if (isAboutCertificates(action) && rejection !== "Known") {
+    if (isCertificateAction(action) && rejection !== "Known") {
       const message = `${action.why}: ${describeError(error)}`;
       ports.recordEvent(observation.cluster, { type: "Warning", reason: "CertificateFailed", message });
     }
-    // Throwing would back off exponentially, and delay the healing of members.
+    // A rejection is retried at a fixed interval, because exponential backoff would delay the repair of members.
     if (rejection !== "None") return rejectedRetryMs;
     throw error;
   }
@@ -195,7 +195,7 @@ function reportRejection(
   return "New";
 }
 
-/** Members would reject the same auth change again, so it counts as a rejection. Other member requests are simply decided again. */
+/** Treats a failed auth change as a rejection, as it would fail again. Other failed member RPCs count as transient. */
 function rejectionOfAuthChange(action: Action, error: unknown): Rejection | undefined {
   if (action.kind !== "ChangeAccounts" || !(error instanceof MemberError)) return undefined;
   return { reason: "Refused", message: error.message };
@@ -225,7 +225,7 @@ function needsUncachedRead({ step, status }: Decision): boolean {
 
 function isGone({ cluster }: Pick<ClusterState, "cluster">): boolean {
   return (
-    cluster === undefined || (cluster.metadata.deletionTimestamp !== undefined && !holdsDeletion(cluster))
+    cluster === undefined || (cluster.metadata.deletionTimestamp !== undefined && !blocksDeletion(cluster))
   );
 }
 
@@ -235,7 +235,7 @@ function membersOfPreviousCluster({ cluster, members }: ClusterState): readonly 
   return members.filter(({ metadata }) => !metadata.ownerReferences?.some((owner) => owner.uid === uid));
 }
 
-/** Removes the members' finalizers. When the whole cluster is deleted, they need not leave it one by one. */
+/** Removes the finalizers of deleted members. Their whole cluster is gone, so no MemberRemove is needed. */
 async function releaseMembers({ client }: ReconcilePorts, members: readonly Member[]): Promise<void> {
   for (const { metadata } of members) {
     const { namespace, name, uid, finalizers = [] } = metadata;
@@ -315,7 +315,7 @@ async function writeMemberStatuses(
   }
 }
 
-/** Whether the problem is not in the status yet. */
+/** Whether the Wait step describes a problem that the Progressing condition does not report yet. */
 function isUnreported({ status }: Cluster, { reason, message }: Step & { readonly kind: "Wait" }): boolean {
   if (reason === "Waiting" || reason === "Paused" || reason === "MigrationPaused") return false;
   const reported = status?.conditions?.find(({ type }) => type === "Progressing")?.message;
@@ -357,7 +357,7 @@ function emitEvents(ports: ReconcilePorts, cluster: Cluster, { status, step }: D
   for (const { type, status: now, reason, message } of status.conditions ?? []) {
     const before = cluster.status?.conditions?.find((one) => one.type === type)?.status;
     if (before === undefined || before === now) continue;
-    // Only an aborted migration leads back to Bootstrapping, and it has its own Event.
+    // Available only returns to Bootstrapping after an aborted migration, which has a separate Event.
     if (type === "Available" && reason !== "Bootstrapping") {
       ports.recordEvent(cluster, { type: now === "True" ? "Normal" : "Warning", reason, message });
     } else if (type === "AuthReady") {

@@ -13,8 +13,8 @@ import { amountOf } from "../lib/quantity.ts";
 import type { Pvc } from "./state.ts";
 
 /**
- * `warning` becomes an Event. `NotYet`: the action cannot be done yet. `Unhealthy`: the cluster accepts no new member while a
- * voter is down.
+ * The result of an action. `warning` becomes an Event. `NotYet` means that the action must be retried later, and
+ * `Unhealthy` that the cluster accepts no new member while a voter is down.
  */
 export type Outcome =
   | { readonly kind: "Done"; readonly warning?: { readonly reason: string; readonly message: string } }
@@ -57,19 +57,19 @@ export async function findAndRelabel(
 ): Promise<boolean> {
   const { name, labels: labelSet } = wanted.metadata;
   const items = await listByName<KubeObject>(client, resource, { namespace, name });
-  if (items.some((found) => !isSame(found, wanted))) throw nameTaken(resource.kind, name);
+  if (items.some((found) => !hasSameOwner(found, wanted))) throw nameTaken(resource.kind, name);
   if (items.some((found) => isUnlabelled(found, wanted))) {
     await patch(client, resourcePath(resource, { namespace, name }), { metadata: { labels: labelSet } });
   }
   return items.length > 0;
 }
 
-/** Whether the label that lists select by was removed. The operator would otherwise try to create the object forever. */
+/** Whether the object lost its cluster label. Lists then miss it, and the operator would try to create it forever. */
 export function isUnlabelled({ metadata: found }: KubeObject, { metadata: wanted }: KubeObject): boolean {
   return wanted.labels?.[labels.cluster] !== found.labels?.[labels.cluster];
 }
 
-function isSame({ metadata: found }: KubeObject, { metadata: wanted }: KubeObject): boolean {
+function hasSameOwner({ metadata: found }: KubeObject, { metadata: wanted }: KubeObject): boolean {
   const owners = wanted.ownerReferences ?? [];
   if (owners.length > 0) {
     return owners.every(({ uid }) => found.ownerReferences?.some((one) => one.uid === uid) === true);

@@ -16,7 +16,7 @@ import {
   usesCopy,
 } from "../model/secret-copies.ts";
 import { publicKeyIn } from "./jwt.ts";
-import { loginOf, loginType } from "./passwords.ts";
+import { loginOf, loginSecretType } from "./passwords.ts";
 import { create, ignoreGone, type Outcome, patch } from "./requests.ts";
 import { encodeData, ownerProblemOf, type Secret, textOf } from "./secrets.ts";
 
@@ -49,18 +49,18 @@ export async function observeCopies(
         ownerProblemOf(one, cluster) === undefined,
     );
     if (original === undefined || original === name) {
-      // A lost copy stays in the status. Otherwise the operator would give root a new random password.
+      // A deleted copy stays listed in the status. Otherwise the operator would give root a new random password.
       if (purpose === "root" && (copy !== undefined || usesCopy(cluster, purpose)))
         secretCopies.push({ name });
       continue;
     }
     if (copy === undefined && !isTakeover) continue;
     const secret = await read(original);
-    const isOfOriginal = copy !== undefined && originalNameOf(copy) === original;
-    if (isOfOriginal) secretCopies.push({ name, ...(secret === undefined && { missingOriginal: original }) });
+    const isSameOrigin = copy !== undefined && originalNameOf(copy) === original;
+    if (isSameOrigin) secretCopies.push({ name, ...(secret === undefined && { missingOriginal: original }) });
     const entries = secret && entriesOf(purpose, secret, cluster);
     if (entries === undefined) continue;
-    if (!isOfOriginal || Object.entries(entries).some(([key, text]) => textOf(copy, key) !== text))
+    if (!isSameOrigin || Object.entries(entries).some(([key, text]) => textOf(copy, key) !== text))
       outdatedCopies.push({ purpose, original, entries, resourceVersion: copy?.metadata.resourceVersion });
   }
   const now = { ...status, ...(secretCopies.length > 0 && { secretCopies }) };
@@ -90,7 +90,7 @@ function entriesOf(
   return login && { [loginKeys.name]: login.name, [loginKeys.password]: login.password };
 }
 
-/** Throws a NameTaken error if another owner's Secret has the name. */
+/** Creates or updates the copy of a Secret. Throws a NameTaken error if another owner's Secret has the name. */
 export function writeCopy(
   client: KubeClient,
   cluster: Cluster,
@@ -106,7 +106,7 @@ export function writeCopy(
   const secret: k8s.Secret = {
     apiVersion: "v1",
     kind: "Secret",
-    type: purpose === "root" ? loginType : "Opaque",
+    type: purpose === "root" ? loginSecretType : "Opaque",
     metadata: {
       ...at,
       ...copyMetadata,

@@ -4,13 +4,13 @@ import { kinds, resourcePath } from "../kube/objects.ts";
 import type { Clock } from "../lib/clock.ts";
 import type { Secret } from "./secrets.ts";
 
-const freshMs = 30_000;
+const cacheTtlMs = 30_000;
 const entriesMax = 1_000;
 
 export class SecretReader {
   readonly #client: KubeClient;
   readonly #clock: Pick<Clock, "nowMs">;
-  /** Keyed by the API path of the Secret. */
+  /** The cached Secrets, keyed by API path. */
   readonly #cache = new Map<string, { readonly atMs: number; readonly secret: Secret }>();
 
   constructor(client: KubeClient, clock: Pick<Clock, "nowMs">) {
@@ -23,7 +23,7 @@ export class SecretReader {
     const path = resourcePath(kinds.secret, { namespace, name });
     const cache = this.#cache;
     const known = cache.get(path);
-    if (known !== undefined && this.#clock.nowMs() - known.atMs < freshMs) return known.secret;
+    if (known !== undefined && this.#clock.nowMs() - known.atMs < cacheTtlMs) return known.secret;
     cache.delete(path);
     try {
       const secret = (await this.#client.request({ method: "GET", path })) as Secret;

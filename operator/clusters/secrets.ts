@@ -27,16 +27,16 @@ export function encodeData(entries: Readonly<Record<string, string>>): Record<st
   );
 }
 
-// Parsing certificates costs more than the rest of a reconcile. Cached objects are immutable, so they can be the key.
-const known = new WeakMap<Secret, SecretFact>();
+// Caches parsed Secrets, as parsing certificates costs more than the rest of a reconcile. The keys are immutable.
+const factCache = new WeakMap<Secret, SecretFact>();
 
 export function secretFactOf(secret: Secret): SecretFact {
-  const fact = known.get(secret) ?? read(secret);
-  known.set(secret, fact);
+  const fact = factCache.get(secret) ?? read(secret);
+  factCache.set(secret, fact);
   return fact;
 }
 
-/** Parses a Secret that the spec names. The cluster's image can read it, so it must not be another cluster's or hold a CA key. */
+/** Parses a user-provided TLS Secret. Members mount it, so it must not belong to another cluster or hold a CA key. */
 export function userSecretFactOf(secret: Secret, cluster: Cluster): SecretFact {
   const { name, resourceVersion = "" } = secret.metadata;
   const problem = ownerProblemOf(secret, cluster);
@@ -64,8 +64,8 @@ function read(secret: Secret): SecretFact {
   });
   if (!content.isValid)
     return { name, resourceVersion, problem: content.problem, trusted: [], annotationSet };
-  if (annotationSet.phase === "Introducing" && textOf(secret, nextCert) === undefined) {
-    return { name, resourceVersion, problem: `${nextCert} is missing`, trusted: [], annotationSet };
+  if (annotationSet.phase === "Introducing" && textOf(secret, nextCertEntry) === undefined) {
+    return { name, resourceVersion, problem: `${nextCertEntry} is missing`, trusted: [], annotationSet };
   }
   const { certificate, trusted, signer } = content;
   return {
@@ -79,8 +79,8 @@ function read(secret: Secret): SecretFact {
 }
 
 /** The keys of a CA's Secret that hold the next CA during a rotation. */
-export const nextCert = "next.crt";
-export const nextKey = "next.key";
+export const nextCertEntry = "next.crt";
+export const nextKeyEntry = "next.key";
 
 function annotationsOf({ metadata }: Secret): SecretAnnotations {
   const annotationSet = metadata.annotations ?? {};

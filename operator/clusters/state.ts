@@ -24,14 +24,14 @@ export interface ClusterState {
   readonly cluster: Cluster | undefined;
   readonly members: readonly Member[];
   readonly defrags: readonly Defrag[];
-  /** Users and roles that name the cluster. */
+  /** The EtcdLikeUsers and EtcdLikeRoles whose clusterRef names this cluster. */
   readonly users: readonly User[];
   readonly roles: readonly Role[];
   /** Why users and roles cannot be listed. Both lists are then empty, and the cluster's users and roles must not be changed. */
   readonly accountsObstacle?: string;
   /** All snapshots in the namespace. */
   readonly snapshots: readonly Snapshot[];
-  /** The restores that name the cluster. */
+  /** The EtcdLikeRestores whose clusterRef names this cluster. */
   readonly restores: readonly Restore[];
   readonly pods: readonly Pod[];
   readonly volumes: readonly Pvc[];
@@ -101,7 +101,7 @@ export function podFactOf(pod: Pod): PodFact {
     uid: metadata.uid ?? "",
     phase: status?.phase ?? "Pending",
     isTerminating: since !== undefined,
-    ...(since === undefined ? {} : { terminatingSinceMs: Date.parse(since) }),
+    ...(since === undefined ? {} : { graceEndsAtMs: Date.parse(since) }),
     isReady: status?.conditions?.some((one) => one.type === "Ready" && one.status === "True") === true,
     ...(pod.spec?.nodeName === undefined ? {} : { nodeName: pod.spec.nodeName }),
     ...pick("unschedulable", unschedulable),
@@ -119,11 +119,11 @@ export function podFactOf(pod: Pod): PodFact {
     ...pick("restoredFrom", (restored?.chosen?.uri ?? restored?.archiveUri)?.slice(0, 2_048)),
     ...(args.some((arg) => arg.startsWith("--advertise-client-urls=http://")) ? { isPlaintext: true } : {}),
     ...pick("jwtSecret", pod.spec?.volumes?.find(({ name }) => name === jwtVolume)?.secret?.secretName),
-    ...(learnersMax >= 2 ? { takesTwoLearners: true } : {}),
+    ...(learnersMax >= 2 ? { allowsTwoLearners: true } : {}),
   };
 }
 
-/** Between restarts, the last failure is in lastState. */
+/** Returns the error of the restore init container, if it failed. Between restarts, the failure is in lastState. */
 function restoreErrorOf(container: ContainerStatus | undefined): string | undefined {
   const ended = container?.state?.terminated ?? container?.lastState?.terminated;
   if (ended === undefined || ended.exitCode === 0) return undefined;

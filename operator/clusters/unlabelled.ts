@@ -50,7 +50,7 @@ export async function unlabelledVolumes(
   return found.flat();
 }
 
-/** Reads by name the Services and policies that the labeled lists lack. They may belong to someone else. */
+/** Reads by name the Services and policies that label selectors did not find. They may have another owner. */
 export async function unlabelledObjects(
   client: KubeClient,
   observation: Observation,
@@ -60,10 +60,10 @@ export async function unlabelledObjects(
   for (const { kind, name } of objectRefsOf(observation)) {
     if (objects[`${kind}/${name}`] !== undefined) continue;
     const resource = appliedResourceOf(kind);
-    const { namespace, name: formerName } = cluster.metadata;
+    const { namespace, name: legacyName } = cluster.metadata;
     const [object] = await listByName<KubeObject>(client, resource, { namespace, name }).catch(
       (error: unknown) => {
-        // The RBAC roles of earlier releases do not cover EndpointSlices. The attempt to create one reports that.
+        // The RBAC roles of earlier releases do not cover EndpointSlices. The error is reported when a creation fails.
         if (resource === kinds.endpointSlice && isStatus(error, 403)) return [];
         throw error;
       },
@@ -71,19 +71,19 @@ export async function unlabelledObjects(
     if (object !== undefined) {
       // EndpointSlices are never listed by label, so a slice that a previous cluster orphaned is recognized here.
       const { ownerReferences = [], labels: labelSet } = object.metadata;
-      const isLeft =
+      const isOrphaned =
         resource === kinds.endpointSlice &&
         ownerReferences.length === 0 &&
-        labelSet?.[labels.cluster] === formerName;
+        labelSet?.[labels.cluster] === legacyName;
       found[`${kind}/${name}`] = {
         ...objectFactOf({ ...object, kind }, cluster),
-        ...(isLeft && { owner: "Ours" }),
+        ...(isOrphaned && { owner: "Ours" }),
       };
     } else if (resource === kinds.disruptionBudget || resource === kinds.networkPolicy) {
-      const [former] = await listByName<KubeObject>(client, resource, { namespace, name: formerName });
+      const [former] = await listByName<KubeObject>(client, resource, { namespace, name: legacyName });
       const fact = former && objectFactOf({ ...former, kind }, cluster);
-      // An object that has the cluster's name without a suffix often belongs to an application.
-      if (fact?.owner === "Ours") found[`${kind}/${formerName}`] = fact;
+      // The legacy name is the bare cluster name, which applications often use too, so the owner is checked.
+      if (fact?.owner === "Ours") found[`${kind}/${legacyName}`] = fact;
     }
   }
   return found;
@@ -104,7 +104,7 @@ export async function unlabelledCas(
   return found.filter((secret) => secret !== undefined).filter((secret) => hasLostLabel(secret, cluster));
 }
 
-/** Whether an owned object lacks the cluster label. An object without the owner reference may be anyone's. */
+/** Whether the object has an owner reference to the given owner, but lacks the cluster label. */
 export function hasLostLabel(
   { metadata }: KubeObject,
   { metadata: { uid } }: Cluster | Member | User,

@@ -28,15 +28,15 @@ export async function upgradeHookOf(client: KubeClient, { metadata }: KubeObject
     (await client.request({ method: "GET", path: resourcePath(kinds.secret, { namespace }), query }));
   const records = (list as { readonly items?: readonly Secret[] }).items ?? [];
   const record = records.find((one) => one.metadata.labels?.["status"] === "deployed") ?? records[0];
-  const found = record && removingJobsOf(record, statefulSet);
+  const found = record && memberRemovalJobsOf(record, statefulSet);
   if (found?.[0] !== undefined) return { kind: "InRelease", release, job: found[0] };
   const chart = labels["helm.sh/chart"] ?? "";
   const isAffected = found === undefined && Number(/^etcd-(\d+)\./.exec(chart)?.[1]) >= firstChartWithHook;
   return isAffected ? { kind: "InChart", chart } : { kind: "None", statefulSet };
 }
 
-/** Helm stores a release as JSON, compressed with gzip and encoded with Base64. Returns undefined for any other content. */
-function removingJobsOf(record: Secret, statefulSet: string): readonly string[] | undefined {
+/** Returns the hook Jobs that remove members, from a Helm release Secret (gzipped JSON); undefined if it is unreadable. */
+function memberRemovalJobsOf(record: Secret, statefulSet: string): readonly string[] | undefined {
   try {
     const bytes = gunzipSync(Buffer.from(textOf(record, "release") ?? "", "base64"), {
       maxOutputLength: releaseBytesMax,

@@ -11,7 +11,7 @@ export interface Permission {
   readonly rangeEnd: string;
 }
 
-/** The state of authentication in the members. */
+/** A cluster's authentication state, as read from a member. */
 export interface AuthState {
   readonly isEnabled: boolean;
   /** The user that the operator authenticated as, if authentication is enabled. */
@@ -21,9 +21,9 @@ export interface AuthState {
   readonly roles: ReadonlyMap<string, readonly Permission[]>;
 }
 
-/** One change to users or roles. It names the Secret of a password, which is only read when the change is applied. */
+/** One change to users or roles. A password is referenced by its Secret's name, and resolved when the change runs. */
 export type AuthChange =
-  /** Without a Secret, the user can only authenticate with a certificate. */
+  /** Adds a user. Without `secret`, the user has no password and can only authenticate with a certificate. */
   | { readonly kind: "AddUser"; readonly user: string; readonly secret?: string }
   | { readonly kind: "SetPassword"; readonly user: string; readonly secret: string }
   | { readonly kind: "DeleteUser"; readonly user: string }
@@ -38,11 +38,11 @@ export type AuthChange =
 
 /** An observed password Secret. It contains the password, so it must not be logged. */
 export interface PasswordFact {
-  /** Identifies the content by the Secret's UID and resourceVersion. */
+  /** The Secret's UID and resourceVersion, which change whenever the password does. */
   readonly version: string;
   readonly password: string;
   /** The Secret's resourceVersion, if the cluster owns the Secret. */
-  readonly ownedAt?: string;
+  readonly ownedVersion?: string;
   /** Why the Secret cannot be used. */
   readonly problem?: string;
 }
@@ -51,7 +51,7 @@ export interface PasswordFact {
 export interface PasswordRef {
   readonly user: string;
   readonly secret: string;
-  /** The key of root's password, in a Secret that has no user name. */
+  /** The data key of root's password, for a Secret that has no username entry. */
   readonly passwordKey?: string;
   /** Whether the operator creates the Secret if it is missing. */
   readonly isGenerated: boolean;
@@ -59,7 +59,7 @@ export interface PasswordRef {
   readonly owner?: User;
 }
 
-/** Returns the key in Observation.passwords. It includes the user, because a shared Secret is valid for at most one. */
+/** Returns the key in Observation.passwords. It includes the user, as a Secret is validated separately for each user. */
 export function passwordKeyOf({ user, secret }: Pick<PasswordRef, "user" | "secret">): string {
   return `${user}@${secret}`;
 }
@@ -92,7 +92,7 @@ export function rootSecretNameOf({ metadata }: Pick<Cluster, "metadata">): strin
 }
 
 /** Returns the Secret names that are reserved for root and the operator, even if the Secrets do not exist yet. */
-export function ownSecretNamesOf(cluster: Cluster): readonly string[] {
+export function reservedSecretsOf(cluster: Cluster): readonly string[] {
   return [
     rootSecretNameOf(cluster),
     rootPasswordRefOf(cluster).secret,
@@ -100,7 +100,7 @@ export function ownSecretNamesOf(cluster: Cluster): readonly string[] {
   ];
 }
 
-/** The operator has its own password, so changing or losing root's does not lock it out. */
+/** Returns the password reference of the operator's user, which is separate so that losing root's causes no lockout. */
 export function operatorPasswordRefOf({ metadata }: Cluster): PasswordRef {
   return { user: operatorUser, secret: `${metadata.name}-operator-login`, isGenerated: true };
 }
@@ -109,7 +109,7 @@ export function userNameOf({ metadata, spec }: Pick<User, "metadata" | "spec">):
   return spec.name ?? metadata.name;
 }
 
-/** Returns undefined for a user without a password. */
+/** Returns the reference to a user's password Secret; undefined if the user authenticates with a certificate. */
 export function passwordRefOf(user: User): PasswordRef | undefined {
   if (user.spec.authentication === "Certificate") return undefined;
   const given = user.spec.passwordSecretRef?.name;
@@ -133,7 +133,7 @@ export function loginRefOf(cluster: Cluster): PasswordRef | undefined {
   return credentialsRefOf(cluster) === undefined ? undefined : rootPasswordRefOf(cluster);
 }
 
-/** Returns the EtcdLikeUsers whose user the operator has created in the current data, matched by UID. */
+/** Returns the EtcdLikeUsers that status.accounts lists, by UID, as applied to the cluster with the current ID. */
 export function appliedUsersOf({ status }: Cluster, users: readonly User[]): readonly User[] {
   const { accounts, clusterId } = status ?? {};
   if (accounts === undefined || accounts.clusterId !== clusterId) return [];

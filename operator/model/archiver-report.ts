@@ -1,4 +1,4 @@
-// Parses the archiver's response to /status. Its image is the user's choice, so nothing in it is trusted.
+// Parses the archiver's response to /status. The response is untrusted, because users choose the archiver's image.
 import { type ArchiveRange, type ArchiveStatus, damageMax, rangesMax } from "../api/backup-spec.ts";
 import { plainLine } from "../lib/plain-text.ts";
 import { secondTime } from "../lib/time.ts";
@@ -7,13 +7,13 @@ export interface ArchiverReport {
   readonly reported: Partial<ArchiveStatus>;
   /** The failures that the archiver is retrying. */
   readonly problems: readonly string[];
-  /** The ID of the cluster at the archiver's endpoints, while the archiver rejects that cluster. */
+  /** The ID of an unexpected cluster at the archiver's endpoints, which the archiver does not archive. */
   readonly foreignCluster: string | undefined;
   /** The distinct sets of public keys to which the base snapshots are encrypted. */
   readonly recipients: readonly (readonly string[])[];
 }
 
-/** Returns undefined for text that is not JSON. Invalid fields are left out. */
+/** Parses the response body. Returns undefined if it is not JSON, and omits invalid fields. */
 export function archiverReportOf(text: string): ArchiverReport | undefined {
   let fields: Readonly<Record<string, unknown>>;
   try {
@@ -25,7 +25,7 @@ export function archiverReportOf(text: string): ArchiverReport | undefined {
   const { isRestorable, damage, lastDamageAt, ranges, foreignCluster } = fields;
   const reported = {
     timeline: countOf(timeline),
-    // The status has whole seconds, so both ends are rounded inwards to times that can be restored.
+    // Status times are whole seconds, so the first time is rounded up and the last down to keep both restorable.
     firstRecoverableTime: timeOf(Object(first).time, Math.ceil),
     firstRecoverableRevision: countOf(Object(first).revision),
     lastRecoverableTime: timeOf(Object(last).time),
@@ -45,19 +45,19 @@ export function archiverReportOf(text: string): ArchiverReport | undefined {
   };
 }
 
-/** Returns text that fits into a field of status.archive. */
+/** Truncates text to one line that fits into a field of status.archive. */
 export function shortened(text: string): string {
   return plainLine(text).slice(0, 1_024);
 }
 
 function rangeOf(value: unknown): readonly ArchiveRange[] {
   const row = Object(value);
-  const momentOf = (one: unknown, round = Math.floor) => {
+  const pointOf = (one: unknown, round = Math.floor) => {
     const [time, revision] = [timeOf(Object(one).time, round), countOf(Object(one).revision)];
     return time === undefined || revision === undefined ? undefined : { time, revision };
   };
   const [timeline, parentTimeline] = [countOf(row.timeline), countOf(row.parentTimeline)];
-  const [clusterId, first, last] = [idOf(row.clusterId), momentOf(row.first, Math.ceil), momentOf(row.last)];
+  const [clusterId, first, last] = [idOf(row.clusterId), pointOf(row.first, Math.ceil), pointOf(row.last)];
   if (!timeline || !clusterId || !first || !last) return [];
   return [{ timeline, clusterId, first, last, ...(parentTimeline && { parentTimeline }) }];
 }
@@ -74,7 +74,7 @@ function countOf(value: unknown): number | undefined {
   return Number.isSafeInteger(value) && (value as number) >= 0 ? (value as number) : undefined;
 }
 
-/** The API server accepts only years with four digits. */
+/** Returns a timestamp in whole seconds, or undefined if invalid. The API server only accepts four-digit years. */
 function timeOf(value: unknown, round = Math.floor): string | undefined {
   const timeMs = typeof value === "string" && /^2\d{3}-/.test(value) ? Date.parse(value) : Number.NaN;
   return Number.isFinite(timeMs) ? secondTime(round(timeMs / 1000) * 1000) : undefined;

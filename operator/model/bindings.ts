@@ -4,7 +4,7 @@ import type { Cluster, User } from "./objects.ts";
 
 export const bindingType = "servicebinding.io/etcd";
 
-/** The entries that the operator manages. Those that others add stay as they are. */
+/** The data keys of a binding Secret that the operator manages. Other keys are left unchanged. */
 export const bindingKeys = [
   ...["type", "provider", "host", "port", "uri", "endpoints", "username", "password"],
   ...["ca.crt", "tls.crt", "tls.key", "certificates", "private-key"],
@@ -27,7 +27,7 @@ export interface BindingFact extends BindingRef {
 export interface Bindings {
   /** The binding Secrets in the cluster's namespace, and their copies in other namespaces. */
   readonly existing: readonly BindingFact[];
-  /** ca.crt, tls.crt and tls.key of the Secrets that clients use, by name. */
+  /** The ca.crt, tls.crt and tls.key entries of the TLS Secrets, keyed by Secret name. */
   readonly certificates: ReadonlyMap<string, Entries>;
 }
 
@@ -39,7 +39,7 @@ export function userBindingNameOf(user: Pick<User["metadata"], "name">): string 
   return `${user.name}-user-binding`;
 }
 
-/** Names a binding's copy in another namespace. The namespace prefix keeps a cluster from taking another's name. */
+/** Returns the name of a binding's copy in another namespace. The source namespace is a prefix to avoid collisions. */
 export function copyNameOf({ metadata }: Cluster, name: string): string {
   return `${metadata.namespace}.${name}`;
 }

@@ -25,11 +25,11 @@ export interface CertificateFact {
 export interface SecretAnnotations {
   /** The hash of the names in the certificate, from `namesHashOf`. */
   readonly hosts?: string;
-  /** The hash of the rotation request that was current when the Secret was written. */
+  /** The hash of the cluster's rotation request annotation at the time that the Secret was written. */
   readonly request?: string;
   /** The wall-clock time of the last write. */
   readonly writtenAtMs?: number;
-  /** Only a CA has a phase. */
+  /** The CA rotation phase. Only a CA's Secret has one. */
   readonly phase?: CaPhase;
 }
 

@@ -8,17 +8,17 @@ import { recordsOf } from "./volume-record.ts";
 type Observed = Pick<Observation, "cluster" | "members" | "objects" | "volumes">;
 
 /**
- * Without spec.access, three kinds of clusters stay open because their clients may be anywhere: those from operators that predate
- * the field, those migrated from etcd, and those with a Service for external clients.
+ * Returns which clients may connect. Without spec.access, a cluster is open to all clients if it predates that field,
+ * was migrated from etcd, or has a Service for external clients. Otherwise it is only open to its namespace.
  */
 export function clientAccessOf(observed: Observed): ClientAccess {
   const { spec, status } = observed.cluster;
   if (spec.access !== undefined) return spec.access;
   const isFormed = status?.clusterId !== undefined;
-  const isOlder = status?.accessFrom === undefined && (isFormed || wasOpenBeforeAdoption(observed));
+  const isLegacy = status?.accessFrom === undefined && (isFormed || wasOpenBeforeAdoption(observed));
   const { client, aliases = [] } = spec.services;
   const isExposed = [client, ...aliases].some(({ type = "ClusterIP" }) => type !== "ClusterIP");
-  const isOpen = isOlder || isExposed || spec.bootstrap?.migrateFrom !== undefined;
+  const isOpen = isLegacy || isExposed || spec.bootstrap?.migrateFrom !== undefined;
   return { from: isOpen ? "Anywhere" : "OwnNamespace" };
 }
 

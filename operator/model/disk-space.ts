@@ -6,8 +6,8 @@ const mebibyte = 2 ** 20;
 export const etcdDefaultQuotaBytes = 2 * 2 ** 30;
 /** The space reserved for the WAL: catch-up entries for peers, its segments, and the entries since the last Raft snapshot. */
 const walBytesMax = 256 * mebibyte;
-/** The rest is left for file system overhead and Kubernetes' own limits. */
-const usableShare = 0.9;
+/** The usable fraction of a volume. The rest is left for file system overhead and Kubernetes' own limits. */
+const usableFraction = 0.9;
 
 function walBytesOf(volumeBytes: number): number {
   return Math.min(walBytesMax, Math.floor(volumeBytes / 4));
@@ -15,7 +15,7 @@ function walBytesOf(volumeBytes: number): number {
 
 /** Returns the quota for a cluster whose spec sets none. */
 export function quotaBytesFor(volumeBytes: number): number {
-  const capacityBytes = volumeBytes * usableShare - walBytesOf(volumeBytes);
+  const capacityBytes = volumeBytes * usableFraction - walBytesOf(volumeBytes);
   const quotaBytes = Math.floor(capacityBytes / 2 / mebibyte) * mebibyte;
   return Math.max(mebibyte, quotaBytes);
 }
@@ -25,10 +25,10 @@ export function quotaBytesMaxOf(volumeBytes: number): number {
   return Math.floor(volumeBytes) - walBytesOf(volumeBytes);
 }
 
-export type Fit = "Fits" | "NoRoomForCopy" | "TooLarge";
+export type QuotaFit = "Fits" | "NoRoomForCopy" | "TooLarge";
 
-/** `TooLarge` means that the disk would be full before the quota is reached. */
-export function fitOf(quotaBytes: number, volumeBytes: number): Fit {
+/** Classifies how a quota fits on a volume. `TooLarge` means that the disk would be full before the quota is reached. */
+export function quotaFitOf(quotaBytes: number, volumeBytes: number): QuotaFit {
   const capacityBytes = quotaBytesMaxOf(volumeBytes);
   if (quotaBytes > capacityBytes) return "TooLarge";
   return quotaBytes * 2 > capacityBytes ? "NoRoomForCopy" : "Fits";

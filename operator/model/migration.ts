@@ -1,7 +1,7 @@
 // A migration from a running etcd cluster, the source: its phase, and the peer URLs of the new members.
 //
-// Until the last member of the source has left, the new members have a second peer listener with the source's kind of TLS, and
-// the member list knows them by its URL. Then their URLs change to the usual listener, and a rolling update closes the second.
+// While the source has members, each new member has a second peer listener with the source's TLS settings, and uses it
+// as its peer URL. Afterwards the peer URLs change to the regular listener, and a rolling update closes the second.
 import { annotations, migrationFinalizer } from "../api/group.ts";
 import { endpointPattern, type MigrationSpec } from "../api/migration-spec.ts";
 import { type Migration, sourceUrlMax } from "../api/migration-status.ts";
@@ -14,7 +14,7 @@ export const migrationPort = 2382;
 
 export type MigrationPhase = Migration["phase"];
 
-/** In these phases the source's cluster ID is this cluster's. */
+/** The phases in which this cluster's members are part of the source cluster and share its cluster ID. */
 export const joinedPhases: readonly MigrationPhase[] = [
   "Joining",
   "Paused",
@@ -32,7 +32,7 @@ export function isInPhase({ status }: Cluster, ...phases: readonly MigrationPhas
   return status?.migration !== undefined && phases.includes(status.migration.phase);
 }
 
-/** Whether members need the second peer listener. A restore forms another cluster, which has nothing to do with the source. */
+/** Whether the members are part of the source cluster. That ends with a restore, which forms a new cluster. */
 export function isJoined(cluster: Cluster): boolean {
   return (
     isInPhase(cluster, ...joinedPhases) && cluster.status?.clusterId === cluster.status?.migration?.clusterId
@@ -40,7 +40,7 @@ export function isJoined(cluster: Cluster): boolean {
 }
 
 /** Whether the cluster is being deleted and must leave the source first. With --cascade=orphan, its members keep running. */
-export function holdsDeletion(cluster: Cluster): boolean {
+export function blocksDeletion(cluster: Cluster): boolean {
   const { deletionTimestamp, finalizers = [], annotations: annotationSet } = cluster.metadata;
   const isHeld = finalizers.includes(migrationFinalizer) && !finalizers.includes("orphan");
   return (
@@ -51,7 +51,7 @@ export function holdsDeletion(cluster: Cluster): boolean {
   );
 }
 
-/** Members that have joined the source keep running, because its quorum depends on them. */
+/** Whether spec.replicas 0 stops all members. It does not during a migration, as the source's quorum depends on them. */
 export function isHibernating(cluster: Cluster): boolean {
   return cluster.spec.replicas === 0 && !isJoined(cluster);
 }
@@ -66,12 +66,12 @@ export function migrationUrlOf(cluster: Cluster, name: string): string {
   return `${migrationSchemeOf(cluster)}://${hostOf(cluster, name)}${domain === undefined ? "" : `.${domain}`}:${migrationPort}`;
 }
 
-/** Returns the peer URL under which a member is added now. */
+/** Returns the peer URL for adding a member: the second listener's during a migration, and otherwise the regular one. */
 export function joinUrlOf(cluster: Cluster, member: string): string {
   return isJoined(cluster) ? migrationUrlOf(cluster, member) : peerUrlOf(cluster, member);
 }
 
-/** Returns the entries of the member list that the operator did not add, while there is a migration. */
+/** Returns the source's entries in the member list, which are those the operator did not add; none outside a migration. */
 export function sourceEntriesOf(
   cluster: Cluster,
   memberList: MemberList | undefined,
@@ -80,7 +80,7 @@ export function sourceEntriesOf(
   return (memberList?.members ?? []).filter(({ peerUrl }) => memberOfPeerUrl(cluster, peerUrl) === undefined);
 }
 
-/** Whether a URL that the source advertises has the form SCHEME://HOST:PORT, and so is fit for flags and the status. */
+/** Whether a URL that the source advertises has the form SCHEME://HOST:PORT, and so is safe in flags and the status. */
 export function isEndpointUrl(url: string): boolean {
   return url.length <= sourceUrlMax && new RegExp(endpointPattern).test(url);
 }

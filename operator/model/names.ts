@@ -1,5 +1,5 @@
-// Derives the names of a cluster's objects and URLs. A member, its EtcdLikeMember and its Pod share one name. A name is never
-// reused, so nothing of a lost member can be mistaken for its successor.
+// Derives the names of a cluster's objects and URLs. A member, its EtcdLikeMember and its Pod share one name. A name is
+// never reused, so a lost member's objects cannot be mistaken for those of its replacement.
 import type { Alias } from "../api/services-spec.ts";
 import { fnv1a } from "../lib/fnv1a.ts";
 import type { Cluster } from "./objects.ts";
@@ -7,7 +7,7 @@ import type { MemberListEntry } from "./observation.ts";
 
 export const clientPort = 2379;
 export const peerPort = 2380;
-/** Health and metrics are always served in plaintext, because neither kubelets nor Prometheus have a client certificate. */
+/** The port for health checks and metrics. It is plaintext, as kubelets and Prometheus have no client certificate. */
 export const metricsPort = 2381;
 
 /** The keys of the Secret that spec.auth names. */
@@ -21,7 +21,7 @@ export function clientServiceName(cluster: Cluster): string {
   return `${cluster.metadata.name}-client`;
 }
 
-/** Returns the host names below a headless alias, by ordinal; none for another alias. */
+/** Returns the per-Pod host names (PREFIX-0, PREFIX-1, ...) of a headless alias Service; none if it is not headless. */
 export function ordinalNamesOf({ spec }: Cluster, { ordinals }: Alias): readonly string[] {
   if (ordinals === undefined) return [];
   return Array.from({ length: ordinals.count ?? spec.replicas }, (_, i) => `${ordinals.prefix}-${i}`);
@@ -31,7 +31,7 @@ export function volumeNameOf(member: string): string {
   return `data-${member}`;
 }
 
-/** Peer URLs use DNS names rather than IP addresses, so a Pod that moves keeps its identity. */
+/** Returns the member's peer URL. It uses a DNS name, so that it stays valid when the Pod's IP address changes. */
 export function peerUrlOf(cluster: Cluster, member: string): string {
   return `${schemeOf(cluster, "peer")}://${hostOf(cluster, member)}:${peerPort}`;
 }
@@ -68,20 +68,20 @@ export function hostPort(address: string, port: number): string {
   return `${address.includes(":") ? `[${address}]` : address}:${port}`;
 }
 
-/** Returns a token that also differs from that of a later cluster of the same name. */
+/** Returns the --initial-cluster-token. It includes the UID, so a recreated cluster with this name gets another token. */
 export function clusterTokenOf(cluster: Cluster): string {
   return `${cluster.metadata.namespace}-${cluster.metadata.name}-${cluster.metadata.uid}`;
 }
 
 // The alphabet has no vowels, so that names spell no words, and no characters that are easily confused.
 const alphabet = "bcdfghjkmnpqrstvwxz2456789";
-const incarnationLength = 4;
+const suffixLength = 4;
 
-/** Returns CLUSTER-SLOT-XXXX. The suffix is a hash of the cluster's UID and the incarnation number. */
+/** Returns CLUSTER-SLOT-XXXX. The suffix is a hash of the cluster's UID and `incarnation`, a counter of assigned names. */
 export function memberNameOf(cluster: Cluster, slot: number, incarnation: number): string {
   let hash = fnv1a(`${cluster.metadata.uid}/${incarnation}`);
   let text = "";
-  for (let i = 0; i < incarnationLength; i++) {
+  for (let i = 0; i < suffixLength; i++) {
     text += alphabet.charAt(hash % alphabet.length);
     hash = Math.floor(hash / alphabet.length);
   }
@@ -91,10 +91,10 @@ export function memberNameOf(cluster: Cluster, slot: number, incarnation: number
 /** Whether the name has the form of this cluster's member names. */
 export function isMemberName({ metadata }: Cluster, name: string): boolean {
   const rest = name.startsWith(`${metadata.name}-`) ? name.slice(metadata.name.length + 1) : "";
-  return new RegExp(`^\\d+-[${alphabet}]{${incarnationLength}}$`).test(rest);
+  return new RegExp(`^\\d+-[${alphabet}]{${suffixLength}}$`).test(rest);
 }
 
-/** Returns the name by which the operator knows an entry of the member list that it did not add. */
+/** Returns the operator's internal name for a member that it did not add, such as one of a migration source. */
 export function externalMemberNameOf(id: string): string {
   return `id-${id}`;
 }
@@ -103,7 +103,7 @@ export function externalMemberNameOf(id: string): string {
 export function initialClusterOf(cluster: Cluster, entries: readonly MemberListEntry[]): string {
   return entries
     .flatMap(({ id, name, peerUrl, peerUrls = [peerUrl] }) => {
-      // The names of members that the operator did not add need not be unique.
+      // Members that the operator did not add are named by ID, because their own names may not be unique.
       const known =
         memberOfPeerUrl(cluster, peerUrl) === undefined
           ? externalMemberNameOf(id)

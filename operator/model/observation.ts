@@ -31,19 +31,19 @@ export interface Observation {
   readonly orphans?: readonly Orphan[];
   /** The names of this cluster's Secrets whose labels were removed. */
   readonly unlabelledSecrets?: readonly string[];
-  /** The defragmentation runs that name this cluster. */
+  /** The EtcdLikeDefrags whose clusterRef names this cluster. */
   readonly defrags: readonly Defrag[];
   /** All snapshots in the namespace. */
   readonly snapshots: readonly Snapshot[];
-  /** The restores that name this cluster. */
+  /** The EtcdLikeRestores whose clusterRef names this cluster. */
   readonly restores: readonly Restore[];
   readonly pods: readonly PodFact[];
   readonly volumes: readonly VolumeFact[];
-  /** Keyed by member name. Members whose Pod has no IP address are omitted. */
+  /** The probe results, keyed by member name. Members whose Pod has no IP address are omitted. */
   readonly probes: Readonly<Record<string, Probe>>;
   /** The member list from a member with quorum; undefined without quorum. */
   readonly memberList: MemberList | undefined;
-  /** The Services, PodDisruptionBudgets and NetworkPolicies with this cluster's names, keyed by KIND/NAME. */
+  /** The Services, PodDisruptionBudgets and NetworkPolicies under the names that this cluster uses, keyed by KIND/NAME. */
   readonly objects: Readonly<Record<string, ObjectFact>>;
   /** The TLS Secrets that the operator created for this cluster, and those that its spec names. */
   readonly secrets: readonly SecretFact[];
@@ -51,7 +51,7 @@ export interface Observation {
   readonly access: MemberAccess | undefined;
   /** The users that the operator can authenticate as. It uses the first that the members accept. */
   readonly logins: readonly Login[];
-  /** Users and roles that name this cluster. */
+  /** The EtcdLikeUsers and EtcdLikeRoles whose clusterRef names this cluster. */
   readonly users: readonly User[];
   readonly roles: readonly Role[];
   /** The password Secrets that exist, keyed by `passwordKeyOf`. */
@@ -62,7 +62,7 @@ export interface Observation {
   readonly authError?: string;
   /** The KV hash of each member, by name. It is only read while a CORRUPT alarm is active. */
   readonly hashes?: ReadonlyMap<string, string>;
-  /** The KV hashes at one revision, by member name. They are only read when a decision asks for them. */
+  /** All members' KV hashes at the same revision, by member name. Only read for a Wait step with `needsComparison`. */
   readonly comparison?: ReadonlyMap<string, HashResult> | undefined;
   /** The binding Secrets that exist, and the certificates that go into them. */
   readonly bindings?: Bindings;
@@ -74,9 +74,9 @@ export interface Observation {
   readonly settings: Settings;
   /** The schema revision of the installed CRDs; undefined when it could not be read. */
   readonly crdRevision?: number | undefined;
-  /** The result of the archive's reconcile; undefined until that has run. */
+  /** The archive's status, as its controller last computed it; undefined before its first reconcile. */
   readonly archive?: ArchiveStatus | undefined;
-  /** Why the first member cannot access the snapshot that it restores. */
+  /** The missing Secret or PVC that keeps the first member from restoring its snapshot. */
   readonly brokenReference?: BrokenReference;
   /** The actions that were rejected and have not succeeded since, oldest first. */
   readonly rejections?: readonly RejectedAction[];
@@ -88,12 +88,12 @@ export interface Orphan {
   readonly kind: string;
   readonly name: string;
   readonly uid: string;
-  /** The member or user that becomes its owner. Defaults to the cluster. */
+  /** The EtcdLikeMember or EtcdLikeUser that adopts the object. By default, the cluster does. */
   readonly owner?: OwnerReference;
 }
 
 export interface RejectedAction extends Rejection {
-  /** The key from `actionKeyOf`. */
+  /** The rejected action's key, from `actionKeyOf`. */
   readonly action: string;
 }
 
@@ -110,7 +110,7 @@ export interface MemberAccess {
 
 /** The operator's configuration. */
 export interface Settings {
-  /** NAMESPACE/NAME of its Lease, which all replicas of one installation share. */
+  /** NAMESPACE/NAME of the operator's leader election Lease, which identifies the installation. */
   readonly operator: string;
   /** The watched namespaces; all namespaces if absent or empty. */
   readonly namespaces?: readonly string[];
@@ -122,21 +122,21 @@ export interface Settings {
   readonly snapshotServiceAccounts?: readonly string[];
   /** Whether clusters may patch their Pods with spec.template.pod. */
   readonly allowsPodTemplates?: boolean;
-  /** Whether Pods leave their UID and GID to the platform. */
+  /** Whether Pods omit their UID and GID so that the platform assigns them, as OpenShift does. */
   readonly leavesIdsToPlatform?: boolean;
   /** The repositories, or path prefixes of them, that clusters may use. Any is allowed if this is absent or empty. */
   readonly allowedImageRepositories?: readonly string[];
 }
 
-/** An existing object that has the name of one of the cluster's objects. */
+/** An existing Service, PodDisruptionBudget or NetworkPolicy under a name that the cluster uses. It may not own it. */
 export interface ObjectFact {
   readonly uid: string;
-  /** `Earlier`: a deleted cluster with this name, so the object will be garbage-collected. Only `Ours` is changed. */
+  /** The owner: this cluster (`Ours`), a deleted cluster with this name (`Earlier`), or neither. Only `Ours` is changed. */
   readonly owner: "Ours" | "Earlier" | "Other";
   readonly hash: string | undefined;
   /** The wall-clock time of the operator's last write. */
   readonly writtenAtMs: number | undefined;
-  /** The whole object. Only these fields of Services and NetworkPolicies are read by name. */
+  /** The whole object. The type declares only the Service and NetworkPolicy fields that the operator accesses directly. */
   readonly content: {
     readonly metadata?: Partial<k8s.ObjectMeta>;
     readonly spec?: k8s.ServiceSpec & Partial<k8s.NetworkPolicy["spec"]>;
@@ -153,7 +153,7 @@ export interface PodFact {
   readonly phase: string;
   readonly isTerminating: boolean;
   /** The wall-clock time at which the Pod's grace period ends. */
-  readonly terminatingSinceMs?: number;
+  readonly graceEndsAtMs?: number;
   readonly isReady: boolean;
   readonly nodeName?: string;
   /** Whether none of the Pod's containers is running. */
@@ -170,14 +170,14 @@ export interface PodFact {
   /** The last exit of the member's container, if it is not running now. */
   readonly exit?: PodExit;
   readonly restarts: number;
-  /** The agent's error while the snapshot cannot be restored. */
+  /** The error of the restore init container, while it fails to restore the snapshot. */
   readonly restoreError?: string;
-  /** The file that the agent chose as the latest, once it has restored it. */
+  /** The URI of the snapshot or archive that the restore init container chose and restored. */
   readonly restoredFrom?: string;
-  /** Set if the member serves clients only in plaintext, whatever the spec says now. */
+  /** Set if the Pod's flags advertise a plaintext client URL, even if the spec has since enabled client TLS. */
   readonly isPlaintext?: true;
   /** Set if the member accepts a second learner. */
-  readonly takesTwoLearners?: true;
+  readonly allowsTwoLearners?: true;
   /** The Secret from which the Pod mounts the JWT key. */
   readonly jwtSecret?: string;
 }
@@ -199,7 +199,7 @@ export interface VolumeFact {
   readonly name: string;
   readonly isTerminating: boolean;
   readonly isQuarantined: boolean;
-  /** Whether the PVC has the label by which Argo CD would prune it. */
+  /** Whether the PVC has the app.kubernetes.io/instance label, which would make Argo CD prune it. */
   readonly hasInstanceLabel?: boolean;
   /** Set if the PVC has lost the labels by which the operator lists it. */
   readonly isUnlabelled?: true;
@@ -214,14 +214,14 @@ export interface VolumeFact {
   /** The member that the PVC was created for. */
   readonly member?: string;
   readonly slot?: number;
-  /** The size that the operator requested at creation, before any webhook. It cannot change until the PVC is bound. */
+  /** The size that the operator requested at creation, before any webhook changed it. An unbound PVC cannot be resized. */
   readonly requestedBytes?: number;
   readonly storageClassName?: string;
   /** The annotation etcdlike.io/record, if it is valid. */
   readonly record?: VolumeRecord;
   /** Why the PVC is not bound. */
   readonly problem?: Problem;
-  /** Set once the PVC is bound. */
+  /** The PVC's sizes and resize state, set once it is bound. */
   readonly bound?: {
     readonly requestedBytes: number;
     readonly capacityBytes: number;
@@ -242,7 +242,7 @@ export type Probe =
       readonly hasResponded: true;
       readonly clusterId: string;
       readonly memberId: string;
-      /** "0" without a leader. */
+      /** The leader's member ID, or "0" if there is no leader. */
       readonly leaderId: string;
       readonly isLearner: boolean;
       /** Whether the member served a linearizable read. */
@@ -260,9 +260,9 @@ export type Probe =
       readonly release?: string;
       readonly dbSizeBytes: number;
       readonly dbInUseBytes: number;
-      /** 0 without a quota. */
+      /** The storage quota, or 0 if there is none. */
       readonly dbQuotaBytes: number;
-      /** Read from the leader's metrics, at most a minute ago. */
+      /** The MVCC history statistics, read from the leader's metrics at most a minute ago. */
       readonly history?: History;
     }
   | {
@@ -274,10 +274,10 @@ export type Probe =
       readonly needsVoter?: true;
     };
 
-/** How much history a store holds. */
+/** The numbers that show how much uncompacted MVCC history a member holds. */
 export interface History {
   readonly revision: number;
-  /** 0 before the first compaction. */
+  /** The revision of the last compaction, or 0 before the first. */
   readonly compactRevision: number;
   readonly keyCount: number;
 }
@@ -296,11 +296,11 @@ export interface MemberList {
 
 export interface MemberListEntry {
   readonly id: string;
-  /** Empty until the member has started. */
+  /** The member's name, which is empty until the member has started. */
   readonly name: string;
-  /** The first of its peer URLs. */
+  /** The member's first peer URL. */
   readonly peerUrl: string;
-  /** All of its peer URLs, if it has several. */
+  /** All of the member's peer URLs, if it has several. */
   readonly peerUrls?: readonly string[];
   readonly clientUrls?: readonly string[];
   readonly isLearner: boolean;
@@ -314,20 +314,20 @@ export interface SourceFact {
   readonly problem?: string;
   /** The URL at which each member responded, keyed like `Observation.probes`. */
   readonly clientUrls: Readonly<Record<string, string>>;
-  /** Undefined without TLS. The certificate and the private key are empty if none is presented. */
+  /** The TLS credentials for the source; undefined without TLS. Without mutual TLS, the certificate and key are empty. */
   readonly access?: { readonly caPem: string; readonly certPem: string; readonly keyPem: string };
   /** The source's authentication settings, read only before the migration changes the source. */
   readonly auth?: SourceAuth;
   /** The StatefulSet that takeOver names, or why it cannot be read. */
   readonly statefulSet?: StatefulSetFact | string;
   readonly checkPod?: CheckPodFact;
-  /** The chart's pre-upgrade hook. Read before the source is changed, if it is a StatefulSet in this namespace. */
+  /** The pre-upgrade hook of the source's Helm chart. Only read before joining, for a StatefulSet in this namespace. */
   readonly hook?: HookFact;
 }
 
 /**
- * Whether the source's chart has a hook that removes members. `InChart`: it has one by default, and no Helm release says
- * otherwise.
+ * Whether the source's Helm chart has a pre-upgrade hook that removes members. `InRelease`: the Helm release contains
+ * the hook. `InChart`: no release was found, and the chart has the hook by default.
  */
 export type HookFact =
   | { readonly kind: "None" | "Declared"; readonly statefulSet: string }
@@ -336,16 +336,16 @@ export type HookFact =
 
 export type SourceAuth =
   | { readonly kind: "Disabled" | "SimpleToken" }
-  /** `isVerified`: the key of spec.auth.jwt verifies the source's tokens. */
+  /** The source issues JWTs. `isVerified` is true if the key in spec.auth.jwt verifies them. */
   | { readonly kind: "Jwt"; readonly signMethod: string; readonly isVerified: boolean }
   | { readonly kind: "Unusable"; readonly problem: string };
 
 export interface StatefulSetFact {
   readonly uid: string;
   readonly replicas: number;
-  /** Kubernetes deletes the PVC of a Pod that is scaled away. */
+  /** Whether Kubernetes deletes a Pod's PVC when the StatefulSet is scaled down. */
   readonly deletesVolumes: boolean;
-  /** The kind and name of its controller, which would scale it up again. */
+  /** The kind and name of the StatefulSet's controlling owner, which would undo a scale-down. */
   readonly controller?: string;
 }
 

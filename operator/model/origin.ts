@@ -7,14 +7,14 @@ import { shortHashOf } from "./certificates.ts";
 import type { Restore, Snapshot } from "./snapshot-objects.ts";
 
 interface Origin {
-  /** The identity of the object that was annotated. A copy with another name or spec is a new request. */
+  /** A hash of the annotated object's name and spec. A copy with another name or spec counts as a new request. */
   readonly of: string;
   readonly uid: string;
-  /** For a snapshot: its status once it had finished. */
+  /** The final status of the original, if it is a snapshot. */
   readonly status?: SnapshotStatus;
 }
 
-/** Returns 16 hexadecimal digits that stay the same when the restore is created again from the same manifest. */
+/** Returns a hash of the restore's name and source, which is unchanged when it is recreated from the same manifest. */
 export function restoreIdOf({ metadata, spec }: Pick<Restore, "metadata" | "spec">): string {
   const {
     snapshotRef,
@@ -56,7 +56,7 @@ export function restoreOriginToWrite(restore: Restore): string | undefined {
   return originOf(restore, of) === undefined ? canonical({ of, uid: restore.metadata.uid }) : undefined;
 }
 
-/** Returns the status of the finished snapshot that this one is a copy of. The API server validates it when it is written. */
+/** Returns the final status of the original snapshot, from the annotation. The API server validates it on write. */
 export function statusOfOriginal(snapshot: Snapshot): SnapshotStatus | undefined {
   const status = originOf(snapshot, snapshotIdOf(snapshot))?.status;
   return status?.phase === "Succeeded" || status?.phase === "Failed" ? status : undefined;

@@ -11,7 +11,7 @@ export function ownerOf({
 }
 
 /** Returns the owner reference for objects that are deleted with a member or a user. */
-export function ownerIn(
+export function ownerRefTo(
   kind: "member" | "user",
   { metadata: { name, uid = "" } }: Member | User,
 ): OwnerReference {

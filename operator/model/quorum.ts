@@ -1,6 +1,6 @@
 // Quorum arithmetic. It always counts the voters in the member list, never Pods or spec.replicas.
 
-/** Returns the majority of `voters`. */
+/** Returns the quorum size for this number of voters. */
 export function quorumOf(voters: number): number {
   return Math.floor(voters / 2) + 1;
 }

@@ -1,6 +1,6 @@
 // Compares etcdlike releases and etcd versions.
 
-/** The first of the two builds that were released as 0.1.0, named so that it sorts before the second. */
+/** The version for the earlier of two builds released as 0.1.0. Its suffix makes it sort before the later build. */
 export const firstRelease = "0.1.0-82b1ff0";
 
 /** Orders versions of the form x.y.z. One with a suffix such as -rc.1 comes before the one without. */
@@ -14,12 +14,12 @@ export function compareVersions(a: string, b: string): number {
   return differences.find((difference) => difference !== 0) ?? 0;
 }
 
-/** Whether members and agents of this spec.version have what 0.2.0 added, such as manifests and two learners. */
+/** Whether this spec.version has the features of 0.2.0, such as snapshot manifests and two concurrent learners. */
 export function isAtLeast020(version: string): boolean {
   return compareVersions(version, "0.2.0") >= 0;
 }
 
-/** Whether members and agents of this spec.version have what 0.3.0 added, such as the write fence and the login check. */
+/** Whether this spec.version has the features of 0.3.0, such as write fencing and the login check of a trial restore. */
 export function isAtLeast030(version: string): boolean {
   return compareVersions(version, "0.3.0") >= 0;
 }

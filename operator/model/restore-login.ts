@@ -1,5 +1,5 @@
-// After a restore, the operator must authenticate against the users in the backup. It can rely on that if the restore resets
-// root's password, if the trial restore has checked the login, or, failing both, if the members accept the login now.
+// After a restore, the operator must authenticate against the users in the backup. A restore therefore has to reset
+// root's password, or verify the login in its trial restore. Failing both, the members must accept the login now.
 import { loginRefOf } from "./accounts.ts";
 import type { Cluster } from "./objects.ts";
 import { isAtLeast020, isAtLeast030 } from "./releases.ts";
@@ -9,7 +9,7 @@ export function resetsRootPassword({ spec }: Cluster): boolean {
   return spec.auth?.enabled === true && isAtLeast020(spec.version);
 }
 
-/** Whether the trial restore checks the login. It cannot check a client certificate that stands in for a password. */
+/** Whether the trial restore must verify the operator's login against the backup. It cannot verify a certificate login. */
 export function needsLoginCheck(cluster: Cluster): boolean {
   const mayUseCertificate = cluster.spec.tls.client.mode === "Mutual" && loginRefOf(cluster) === undefined;
   return isAtLeast030(cluster.spec.version) && !resetsRootPassword(cluster) && !mayUseCertificate;
@@ -17,7 +17,7 @@ export function needsLoginCheck(cluster: Cluster): boolean {
 
 /** Whether the restore must not run while the members reject the operator's login. */
 export function needsCurrentLogin(cluster: Cluster, { spec }: Restore): boolean {
-  // Agents before 0.3.0 authenticate to read a survivor's data.
+  // Before 0.3.0, a restore from a member's volume needs the operator's login to read the data.
   if (spec.survivor !== undefined)
     return !(resetsRootPassword(cluster) && isAtLeast030(cluster.spec.version));
   return !resetsRootPassword(cluster) && !needsLoginCheck(cluster);

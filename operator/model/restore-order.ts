@@ -15,9 +15,9 @@ export function isSuperseded(
 ): boolean {
   const { lastRestore } = status ?? {};
   if (lastRestore?.createdAt === undefined || lastRestore.uid === metadata.uid) return false;
-  const olderMs = Date.parse(lastRestore.createdAt) - Date.parse(metadata.creationTimestamp ?? "");
-  if (olderMs !== 0) return olderMs > 0;
-  // Names break ties within a second. After a rejection, lastRestore has the name and the time of different restores.
+  const ageDifferenceMs = Date.parse(lastRestore.createdAt) - Date.parse(metadata.creationTimestamp ?? "");
+  if (ageDifferenceMs !== 0) return ageDifferenceMs > 0;
+  // Names break ties, except after a rejection, when lastRestore's name and createdAt belong to different restores.
   return lastRestore.refusal !== undefined || metadata.name < lastRestore.name;
 }
 
@@ -25,15 +25,15 @@ export function isSuperseded(
  * Fills in the creation time of the last restore, which older operators did not record. If its object is gone, every restore that
  * was created before it finished counts as older.
  */
-export function withLastCreation(cluster: Cluster, restores: readonly Restore[]): Cluster {
+export function withLastRestoreTime(cluster: Cluster, restores: readonly Restore[]): Cluster {
   const { lastRestore, clusterToken } = cluster.status ?? {};
   if (lastRestore === undefined || lastRestore.createdAt !== undefined) return cluster;
-  // A rejected restore is not in the cluster token. The CRDs of the first release prune the field that records the rejection.
+  // Only a restore that ran is in the cluster token. `refusal` cannot tell, as the first release's CRDs prune it.
   if (clusterToken?.endsWith(`-${lastRestore.uid}`) !== true) return cluster;
-  const createdAt = creationOf(restores, lastRestore.uid) ?? lastRestore.completedAt;
+  const createdAt = creationTimeOf(restores, lastRestore.uid) ?? lastRestore.completedAt;
   return { ...cluster, status: { ...cluster.status, lastRestore: { ...lastRestore, createdAt } } };
 }
 
-export function creationOf(restores: readonly Restore[], uid: string): string | undefined {
+export function creationTimeOf(restores: readonly Restore[], uid: string): string | undefined {
   return restores.find(({ metadata }) => metadata.uid === uid)?.metadata.creationTimestamp;
 }

@@ -4,8 +4,8 @@ import { defaultBumpRevision } from "../api/artifact.ts";
 import type { Observation } from "./observation.ts";
 
 /**
- * The ceiling is one to two steps above the highest known revision. It therefore changes rarely, and covers the writes between
- * two probes.
+ * The granularity of status.revisionCeiling, which stays 1 to 2 steps above the highest known revision. The ceiling
+ * therefore changes rarely, and covers the writes between two probes.
  */
 const ceilingStep = 1_000_000;
 
@@ -34,8 +34,8 @@ export function revisionCeilingOf({ cluster, probes, restores }: Observation): n
 }
 
 /**
- * Returns the --bump-revision of the in-place restore in progress. Agents of all releases add it to the revision of the data. It
- * is computed after the old members have stopped, so it covers the writes that they accepted while the restore waited.
+ * Returns the --bump-revision for the in-place restore in progress, raised to clear the revision ceiling. Every release
+ * treats the flag as an increment. Call this after the old members stop, so the ceiling covers their last writes.
  */
 export function raisedBumpOf(observation: Observation, bumpRevision: number): number {
   if (bumpRevision === 0) return 0;

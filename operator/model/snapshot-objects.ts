@@ -25,7 +25,7 @@ export interface Restore {
   readonly status?: RestoreStatus;
 }
 
-/** Returns the snapshot's start time in Unix time. An object recreated from a backup is newer than its snapshot. */
+/** Returns when the snapshot was taken, in Unix ms. creationTimestamp is too late if the object was recreated. */
 export function takenMsOf({ metadata, status }: Snapshot): number {
   const createdMs = Date.parse(metadata.creationTimestamp ?? "");
   return status?.startedAt === undefined ? createdMs : Math.min(createdMs, Date.parse(status.startedAt));
@@ -48,7 +48,7 @@ export interface JobFact {
   readonly outcome: "Active" | "Complete" | "Failed";
   /** Why the Job failed, as Kubernetes reports it. */
   readonly message: string;
-  /** Whether the agent has exited, but an injected sidecar keeps the Job from finishing. */
+  /** Whether the Job's main container has exited, but an injected sidecar keeps the Job from finishing. */
   readonly isBlockedBySidecar?: boolean;
   /** Whether the Job has a Pod that has not terminated. */
   readonly isRunning: boolean;
@@ -65,24 +65,24 @@ export interface ArchiverFact {
   readonly resourceVersion: string;
   readonly hash: string | undefined;
   readonly hasOneReplica: boolean;
-  /** The ID of the cluster that the archiver may adopt. */
+  /** The ID of the cluster that the archiver may adopt as the source of its archive. */
   readonly adoptableClusterId: string | undefined;
-  /** Why the API server rejects its Pod. */
+  /** Why the API server rejects the archiver's Pod. */
   readonly problem: string | undefined;
 }
 
-/** An unterminated Pod of an archiver Deployment, or of an archiver Job of 0.2.0. Only one of them is scheduled at a time. */
+/** A pending or running archiver Pod, from a Deployment or (in 0.2.0) a Job. Only one is scheduled at a time. */
 export interface ArchiverPod {
   readonly name: string;
   readonly uid: string;
   readonly ownerUid: string | undefined;
-  /** Undefined for a Job's Pod. */
+  /** The Pod's template hash; undefined for a Job's Pod. */
   readonly hash: string | undefined;
   readonly args: readonly string[];
   readonly address: string | undefined;
-  /** Set while the Pod is being deleted. */
+  /** The end of the grace period, set while the Pod is being deleted. */
   readonly graceEndsAt: string | undefined;
-  /** Why its container last exited, or does not start. */
+  /** Why the Pod's container last exited, or does not start. */
   readonly problem: string | undefined;
 }
 
@@ -98,7 +98,7 @@ export function isDisposable(job: JobFact, { metadata }: Snapshot | Restore): bo
   );
 }
 
-/** The agent's termination message. Invalid fields are treated as absent. */
+/** The termination message of a snapshot or restore container (the agent). Invalid fields are treated as absent. */
 export interface AgentResult {
   readonly error?: string;
   readonly artifact?: { readonly sizeBytes: number; readonly sha256: string };
@@ -106,7 +106,7 @@ export interface AgentResult {
   readonly chosen?: { readonly name: string; readonly uri: string };
   /** The URI of the archive that the agent restored from. */
   readonly archiveUri?: string;
-  /** The earlier file that an upload found instead of taking a snapshot. */
+  /** An existing snapshot file that the Job reused instead of taking a new snapshot. */
   readonly reused?: { readonly name: string; readonly takenAt: string };
   readonly warning?: string;
   readonly endpoint?: string;
@@ -125,7 +125,7 @@ export interface AgentResult {
         readonly position?: string;
         /** The highest revision on any timeline of an archive. */
         readonly highestRevision?: number;
-        /** Why the backup would reject the login that the Job was asked to check. */
+        /** Why the operator's login would fail after restoring this backup, if the Job was asked to check it. */
         readonly loginProblem?: string;
       }
     | { readonly isSound: false; readonly reason: string; readonly message: string };
@@ -137,7 +137,7 @@ export function agentResultOf(message: string): AgentResult | undefined {
     if (line === "") continue;
     try {
       const parsed: unknown = JSON.parse(line);
-      if (typeof parsed === "object" && parsed !== null) return checkedResult(parsed as Fields);
+      if (typeof parsed === "object" && parsed !== null) return parseResult(parsed as Fields);
     } catch {
       // The message may also have log lines.
     }
@@ -147,14 +147,14 @@ export function agentResultOf(message: string): AgentResult | undefined {
 
 type Fields = Readonly<Record<string, unknown>>;
 
-function checkedResult(given: Fields): AgentResult {
+function parseResult(given: Fields): AgentResult {
   const { error, artifact, endpoint, clusterId, verification, warning } = given;
   const { name, uri } = (artifact ?? {}) as Fields;
   const { name: reused, takenAt } = (given["reused"] ?? {}) as Fields;
   const { uri: archiveUri } = (given["archive"] ?? {}) as Fields;
-  const log = checkedLog(given["log"]);
-  const digest = checkedDigest(artifact);
-  const checked = checkedVerification(verification);
+  const log = parseLogPosition(given["log"]);
+  const digest = parseDigest(artifact);
+  const checked = parseVerification(verification);
   return {
     ...(typeof error === "string" ? { error } : {}),
     ...(digest === undefined ? {} : { artifact: digest }),
@@ -175,14 +175,14 @@ function isCount(value: unknown): value is number {
   return Number.isSafeInteger(value) && Number(value) >= 0;
 }
 
-function checkedLog(given: unknown): AgentResult["log"] {
+function parseLogPosition(given: unknown): AgentResult["log"] {
   const { lastTerm, lastIndex, commit } = (given ?? {}) as Fields;
   return isCount(lastTerm) && isCount(lastIndex) && isCount(commit)
     ? { lastTerm, lastIndex, commit }
     : undefined;
 }
 
-function checkedDigest(given: unknown): AgentResult["artifact"] {
+function parseDigest(given: unknown): AgentResult["artifact"] {
   const { sizeBytes, sha256 } = (given ?? {}) as Fields;
   if (typeof sizeBytes !== "number" || typeof sha256 !== "string" || !/^[0-9a-f]{64}$/.test(sha256)) {
     return undefined;
@@ -190,14 +190,14 @@ function checkedDigest(given: unknown): AgentResult["artifact"] {
   return { sizeBytes, sha256 };
 }
 
-function checkedVerification(given: unknown): AgentResult["verification"] {
+function parseVerification(given: unknown): AgentResult["verification"] {
   const { isSound, reason, message, revision, hash, totalKeys, storageVersion, position } = (given ??
     {}) as Fields;
   if (isSound === false) return { isSound, reason: String(reason), message: String(message) };
   const numbers = [revision, hash, totalKeys];
   if (isSound !== true || !numbers.every((one) => Number.isSafeInteger(one))) return undefined;
   const [checkedRevision = 0, checkedHash = 0, checkedKeys = 0] = numbers as number[];
-  const sha256 = checkedDigest(given)?.sha256;
+  const sha256 = parseDigest(given)?.sha256;
   const { highestRevision, loginProblem } = given as Fields;
   return {
     isSound,

@@ -68,8 +68,8 @@ const cases: readonly {
 
 for (const { title, left, chosen, rejected } of cases) {
   test(title, () => {
-    const automatic = chooseSurvivor({}, left);
-    assert.equal(automatic.ok ? automatic.member : undefined, chosen);
+    const chooseAutomatically = chooseSurvivor({}, left);
+    assert.equal(chooseAutomatically.ok ? chooseAutomatically.member : undefined, chosen);
     for (const { name } of left) {
       const choice = chooseSurvivor({ member: name }, left);
       assert.equal(choice.ok, rejected[name] === undefined, name);

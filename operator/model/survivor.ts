@@ -7,26 +7,26 @@ export interface Candidate {
   readonly name: string;
   /** The commit index; undefined while neither the member nor its volume reports it. */
   readonly raftIndex: number | undefined;
-  /** The last log entry, with index 0 on an empty disk. Also undefined if the member's release does not report it. */
+  /** The last Raft log entry, with index 0 on an empty disk. Undefined if unknown or not reported by this release. */
   readonly lastLog?: LogPosition | undefined;
   /** Whether the member has quorum, and so had every committed entry when it was probed. */
   readonly isCurrent: boolean;
 }
 
-export interface Wanted {
+export interface Target {
   readonly member?: string;
   readonly acceptBehind?: string;
 }
 
 export type Choice =
   | { readonly ok: true; readonly member: string }
-  /** `isFinal`: waiting does not help. */
+  /** No member was chosen. `isFinal` means that retrying later will not help. */
   | { readonly ok: false; readonly isFinal: boolean; readonly message: string };
 
-/** `candidates` are the members that have a PVC. */
-export function chooseSurvivor({ member, acceptBehind }: Wanted, candidates: readonly Candidate[]): Choice {
+/** Chooses the member to restore from, or validates the user's choice. `candidates` are the members that have a PVC. */
+export function chooseSurvivor({ member, acceptBehind }: Target, candidates: readonly Candidate[]): Choice {
   const best = mostUpToDateOf(candidates);
-  if (member === undefined) return automatic(best, candidates);
+  if (member === undefined) return chooseAutomatically(best, candidates);
   const named = candidates.find(({ name }) => name === member);
   if (named === undefined) {
     return { ok: false, isFinal: true, message: `there is no member ${member} with a volume` };
@@ -44,8 +44,8 @@ export function chooseSurvivor({ member, acceptBehind }: Wanted, candidates: rea
   return { ok: false, isFinal: isPositionKnown && !ahead.isCurrent, message };
 }
 
-/** An unreadable volume may be ahead of all others, so the user must name a member to restore without it. */
-function automatic(best: Candidate | undefined, candidates: readonly Candidate[]): Choice {
+/** Chooses the most up-to-date member. Fails if an unreadable volume could be further ahead; the user must then choose. */
+function chooseAutomatically(best: Candidate | undefined, candidates: readonly Candidate[]): Choice {
   if (best === undefined) {
     const message =
       "no member responds, so it is unknown which one has the newest Raft log: set survivor.member " +

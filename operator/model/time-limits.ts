@@ -5,11 +5,11 @@ import type { Operation } from "../api/cluster-status.ts";
 import { isJoined } from "./migration.ts";
 import type { Cluster } from "./objects.ts";
 
-const usualStoreBytes = 8 * 2 ** 30;
+const baselineDbBytes = 8 * 2 ** 30;
 
 /** Returns the timeout for a database of this size, in whole seconds. */
 export function secondsForStore(seconds: number, storeBytes: number): number {
-  return Math.ceil(seconds * Math.max(1, storeBytes / usualStoreBytes));
+  return Math.ceil(seconds * Math.max(1, storeBytes / baselineDbBytes));
 }
 
 /** Returns the size of the largest database that the status has on record, or 0. */

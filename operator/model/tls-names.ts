@@ -56,12 +56,12 @@ export function clientSecretNameOf(cluster: Cluster): string {
   return cluster.spec.tls.client.secretName ?? `${cluster.metadata.name}-client-tls`;
 }
 
-/** Names the Secret with the certificate of a user that authenticates with one. */
+/** Names the Secret with the client certificate of a user that authenticates by certificate. */
 export function userSecretNameOf({ metadata }: User): string {
   return `${metadata.name}-user-tls`;
 }
 
-/** Every peer certificate must have this name, so that other certificates from a shared CA are not accepted as peers. */
+/** Returns the DNS name that every peer certificate must have, so other certificates from a shared CA are rejected. */
 export function peerNameOf(cluster: Cluster): string {
   return `${peerServiceName(cluster)}.${cluster.metadata.namespace}.svc`;
 }
@@ -74,7 +74,7 @@ export function memberHostsOf(cluster: Cluster, plane: Plane, member: string): r
   const local = ["localhost", "127.0.0.1", "::1"];
   if (plane === "peer") return [own, `${own}.${clusterDomain}`, peerNameOf(cluster), ...local];
   const { namespace } = cluster.metadata;
-  const formsOf = (service: string) => [
+  const dnsNamesOf = (service: string) => [
     service,
     `${service}.${namespace}`,
     `${service}.${namespace}.svc`,
@@ -89,7 +89,7 @@ export function memberHostsOf(cluster: Cluster, plane: Plane, member: string): r
     `${own}.${clusterDomain}`,
     peerNameOf(cluster),
     `${peerNameOf(cluster)}.${clusterDomain}`,
-    ...[clientServiceName(cluster), ...aliases].flatMap(formsOf),
+    ...[clientServiceName(cluster), ...aliases].flatMap(dnsNamesOf),
     ...local,
     ...(cluster.spec.tls.client.hosts ?? []),
   ];

@@ -4,13 +4,13 @@ import { accountsMax, restoredMax } from "../api/cluster-status.ts";
 import { shortHashOf } from "./certificates.ts";
 
 export interface VolumeRecord {
-  /** status.quotaBackendBytes; absent on clusters that have etcd's default. */
+  /** A copy of status.quotaBackendBytes; absent on clusters that have etcd's default quota. */
   readonly quotaBackendBytes?: number;
   /** Whether clients may connect from anywhere while spec.access is absent. */
   readonly isOpen: boolean;
-  /** status.membershipProtection. */
+  /** A copy of status.membershipProtection. */
   readonly isProtected?: true;
-  /** status.restored. */
+  /** A copy of status.restored: the IDs of the restores that have already run. */
   readonly restored: readonly string[];
   /** The `accountHashOf` of each user and role that the operator manages. The full names might not fit into an annotation. */
   readonly accounts: readonly string[];
@@ -20,7 +20,7 @@ export function accountHashOf(kind: "User" | "Role", name: string): string {
   return shortHashOf(`${kind} ${name}`);
 }
 
-/** Returns undefined for anything but a valid record. */
+/** Parses the PVC annotation. Returns undefined if it is missing or invalid. */
 export function parseVolumeRecord(text: string | undefined): VolumeRecord | undefined {
   let fields: Partial<Record<keyof VolumeRecord, unknown>>;
   try {
@@ -51,14 +51,14 @@ function areHashes(list: unknown, countMax: number): list is readonly string[] {
   return Array.isArray(list) && list.length <= countMax && list.every(isHash);
 }
 
-interface RecordingVolume {
+interface VolumeWithRecord {
   readonly record?: VolumeRecord;
   readonly isQuarantined: boolean;
   readonly isTerminating: boolean;
 }
 
-/** Returns the records of the volumes that are in use. Those of quarantined volumes are out of date. */
-export function recordsOf(volumes: readonly RecordingVolume[]): readonly VolumeRecord[] {
+/** Returns the records on the PVCs that are in use. Quarantined PVCs are skipped, because their records are stale. */
+export function recordsOf(volumes: readonly VolumeWithRecord[]): readonly VolumeRecord[] {
   return volumes.flatMap(({ record, isQuarantined, isTerminating }) =>
     record === undefined || isQuarantined || isTerminating ? [] : [record],
   );

@@ -1,5 +1,5 @@
-// Plans the changes that bring a cluster's users, roles and authentication setting to the declared state. A user or role that
-// existed before it was declared is not the operator's, and is left unchanged.
+// Plans the changes that bring a cluster's users, roles and authentication setting to the declared state. A user or
+// role that existed before it was declared is not managed by the operator, and is left unchanged.
 import { type AccountsRecord, accountsMax } from "../../api/cluster-status.ts";
 import { operatorUser } from "../../api/group.ts";
 import type { AccountReason } from "../../api/reasons.ts";
@@ -7,11 +7,11 @@ import {
   type AuthChange,
   type AuthState,
   operatorPasswordRefOf,
-  ownSecretNamesOf,
   type PasswordRef,
   type Permission,
   passwordKeyOf,
   passwordRefOf,
+  reservedSecretsOf,
   rootPasswordRefOf,
   rootUser,
   userNameOf,
@@ -35,7 +35,7 @@ export interface AccountReport {
 export interface AccountsPlan {
   /** The password Secret to create next. */
   readonly missing: PasswordRef | undefined;
-  /** The changes must be applied in this order. */
+  /** The auth changes, in the order in which they must be applied. */
   readonly changes: readonly AuthChange[];
   /** The status.accounts to write before the changes. It includes the users and roles that will be created. */
   readonly record: AccountsRecord | undefined;
@@ -53,50 +53,50 @@ export interface PasswordProblem {
   readonly message: string;
 }
 
-/** The most changes per reconcile. The rest wait for the next reconcile, because hashing a password is slow. */
+/** The maximum number of auth changes per reconcile, because hashing a password is slow. */
 const changesMax = 20;
 
-const known = new WeakMap<Observation, AccountsPlan>();
+const planCache = new WeakMap<Observation, AccountsPlan>();
 
-/** Cached per observation, because the next step, the status and the reports all need the plan. */
+/** Returns the plan, cached per observation because the next step, the status and the reports all need it. */
 export function accountsPlanOf(observation: Observation): AccountsPlan {
-  const plan = known.get(observation) ?? new Planner(observation).plan();
-  known.set(observation, plan);
+  const plan = planCache.get(observation) ?? new Planner(observation).plan();
+  planCache.set(observation, plan);
   return plan;
 }
 
 /** A desired user. `name` is its name in the cluster. */
-interface Wanted {
+interface DesiredUser {
   readonly name: string;
   readonly ref: PasswordRef | undefined;
   /** The UID of the EtcdLikeUser. */
   readonly object?: string | undefined;
   readonly roles: readonly string[];
   /** Whether roles that are not listed are revoked. */
-  readonly isExact: boolean;
+  readonly revokesOthers: boolean;
 }
 
 type RecordedUser = Omit<AccountsRecord["users"][number], "name">;
 
-/** The user names, or the role names, that are assigned in one reconcile. */
-interface Names {
+/** Tracks the user names, or the role names, that one reconcile assigns to EtcdLikeUsers or EtcdLikeRoles. */
+interface NameAllocation {
   readonly taken: Set<string>;
-  /** The taken names plus recorded names that are not deleted yet. status.accounts holds at most `accountsMax`. */
-  readonly held: Set<string>;
+  /** The names that count towards `accountsMax`: those in `taken`, plus recorded names that are not deleted yet. */
+  readonly counted: Set<string>;
 }
 
 class Planner {
   readonly #observation: Observation;
   readonly #before: AccountsRecord;
-  /** Users whose password was once set from a Secret, even before a restore. The value is the Secret's name if the spec named it. */
-  readonly #hadPassword: ReadonlyMap<string, string | undefined>;
-  /** The records of users whose object was replaced by one with the other authentication method. */
-  readonly #former = new Map<string, RecordedUser>();
-  /** The hashes of the users and roles that the PVCs record as managed by the operator. */
+  /** Users that ever had a password set, even before a restore. Values are the Secret's name, if the spec named it. */
+  readonly #pastPasswords: ReadonlyMap<string, string | undefined>;
+  /** The old records of users whose EtcdLikeUser was recreated, switching between password and certificate. */
+  readonly #recreatedUsers = new Map<string, RecordedUser>();
+  /** The name hashes of the operator-managed users and roles, as recorded in the PVC annotations. */
   readonly #recordedHashes: ReadonlySet<string>;
   readonly #changes: AuthChange[] = [];
   readonly #reports: AccountReport[] = [];
-  #missing: PasswordRef | undefined;
+  #missingSecret: PasswordRef | undefined;
   #problem: PasswordProblem | undefined;
   /** The users as they will be recorded after the changes. */
   readonly #users = new Map<string, RecordedUser>();
@@ -114,11 +114,11 @@ class Planner {
       if (object === undefined || one.object === undefined || one.object === object.metadata.uid) return one;
       const { name, ...record } = one;
       const hadPassword = record.password !== undefined;
-      if (hadPassword !== (passwordRefOf(object) !== undefined)) this.#former.set(name, record);
-      // A user that is declared by a new object gets a new password.
+      if (hadPassword !== (passwordRefOf(object) !== undefined)) this.#recreatedUsers.set(name, record);
+      // The EtcdLikeUser was recreated, so the recorded password version is dropped and the password is set again.
       return { name };
     });
-    this.#hadPassword = new Map(
+    this.#pastPasswords = new Map(
       recorded.flatMap((one) => ("password" in one ? [[one.name, one.secret] as const] : [])),
     );
     // After a restore, only the recorded names are valid, because the restored data has older passwords.
@@ -132,7 +132,7 @@ class Planner {
     if (live === undefined) return this.#planWithoutMembers();
     const { enabled } = cluster.spec.auth ?? {};
     // Root and the operator's user come first, so that they get their role together with their password.
-    if (enabled === true) this.#planOwnUsers(live);
+    if (enabled === true) this.#planAdminUsers(live);
     const roles = this.#planRoles(live);
     const mayEnable = enabled === true && this.#problem === undefined;
     if (mayEnable && !live.isEnabled) this.#changes.push({ kind: "Enable" });
@@ -142,7 +142,7 @@ class Planner {
     const changes = this.#changes.slice(0, changesMax);
     const isTruncated = changes.length < this.#changes.length;
     return {
-      missing: this.#missing,
+      missing: this.#missingSecret,
       changes,
       record: this.#currentRecord(live),
       // If the list was truncated, the passwords of the omitted changes must not be recorded as set.
@@ -171,14 +171,14 @@ class Planner {
 
   /** Returns the names of the roles that declared users may have. */
   #planRoles(live: AuthState): ReadonlySet<string> {
-    const names: Names = {
+    const names: NameAllocation = {
       taken: new Set(),
-      held: new Set(this.#before.roles.filter((name) => live.roles.has(name))),
+      counted: new Set(this.#before.roles.filter((name) => live.roles.has(name))),
     };
     for (const role of this.#observation.roles.toSorted(byAge)) {
       const name = role.spec.name ?? role.metadata.name;
       const found = live.roles.get(name);
-      const isRecorded = this.#before.roles.includes(name) || this.#isMarked("Role", role, name);
+      const isRecorded = this.#before.roles.includes(name) || this.#isManaged("Role", role, name);
       const isOurs = isRecorded || role.spec.adopt || found === undefined;
       if (this.#rejectsName("Role", role, name, names, isOurs)) continue;
       this.#roles.add(name);
@@ -190,11 +190,11 @@ class Planner {
     return names.taken;
   }
 
-  /** etcd's grant replaces only the first permission with a given start key, and duplicates any later permission. */
+  /** Plans a role's grants. etcd replaces only the first permission with the same key, and duplicates later ones. */
   #planPermissions(role: string, found: readonly Permission[], wanted: readonly Permission[]): void {
-    const isOn = (a: Permission) => (b: Permission) => a.key === b.key && a.rangeEnd === b.rangeEnd;
+    const onRange = (a: Permission) => (b: Permission) => a.key === b.key && a.rangeEnd === b.rangeEnd;
     for (const permission of wanted) {
-      const [same, ...copies] = found.filter(isOn(permission));
+      const [same, ...copies] = found.filter(onRange(permission));
       if (copies.length === 0 && same?.access === permission.access) continue;
       const first = found.find(({ key }) => key === permission.key);
       // Replacing a permission in place means that no client loses access in between.
@@ -204,34 +204,35 @@ class Planner {
       this.#changes.push({ kind: "GrantPermission", role, permission });
     }
     for (const permission of found) {
-      if (!wanted.some(isOn(permission))) this.#changes.push({ kind: "RevokePermission", role, permission });
+      if (!wanted.some(onRange(permission)))
+        this.#changes.push({ kind: "RevokePermission", role, permission });
     }
   }
 
   #planUsers(live: AuthState, roles: ReadonlySet<string>): void {
     const recorded = this.#before.users.map(({ name }) => name);
-    const names: Names = {
+    const names: NameAllocation = {
       taken: new Set([rootUser, operatorUser]),
-      held: new Set([rootUser, operatorUser, ...recorded.filter((name) => live.users.has(name))]),
+      counted: new Set([rootUser, operatorUser, ...recorded.filter((name) => live.users.has(name))]),
     };
     for (const user of this.#observation.users.toSorted(byAge)) {
       const name = userNameOf(user);
       const found = live.users.get(name);
       const mayAdopt = user.spec.adopt && found?.includes(rootUser) !== true;
-      const isRecorded = recorded.includes(name) || this.#isMarked("User", user, name);
+      const isRecorded = recorded.includes(name) || this.#isManaged("User", user, name);
       const isOurs = isRecorded || mayAdopt || found === undefined;
       if (this.#rejectsName("User", user, name, names, isOurs)) continue;
       const ref = passwordRefOf(user);
       const problem = ref && this.#problemOf(ref);
       const count = this.#changes.length;
       const given = user.spec.roles.filter((role) => roles.has(role));
-      const former = found === undefined ? undefined : this.#former.get(name);
+      const former = found === undefined ? undefined : this.#recreatedUsers.get(name);
       if (former !== undefined && problem === undefined) {
         // etcd cannot add a password to a user or remove it, so the user is deleted. The next reconcile adds it again.
         this.#changes.push({ kind: "DeleteUser", user: name });
         this.#users.set(name, {});
       } else if (problem === undefined || (found !== undefined && isRecorded)) {
-        this.#planUser(live, { name, ref, object: user.metadata.uid, roles: given, isExact: true });
+        this.#planUser(live, { name, ref, object: user.metadata.uid, roles: given, revokesOthers: true });
         if (former !== undefined) this.#users.set(name, former);
       } else if (recorded.includes(name)) {
         // Without its password, a user is neither created nor adopted.
@@ -249,7 +250,7 @@ class Planner {
   }
 
   /** Plans root and the operator's user. Authentication is only enabled once both can authenticate. */
-  #planOwnUsers(live: AuthState): void {
+  #planAdminUsers(live: AuthState): void {
     const { cluster } = this.#observation;
     const [own, root] = [operatorPasswordRefOf(cluster), rootPasswordRefOf(cluster)];
     const ownProblem = this.#problemOf(own);
@@ -263,7 +264,7 @@ class Planner {
       const isRejected =
         ref === own && live.authenticatedAs !== undefined && live.authenticatedAs !== own.user;
       this.#planUser(live, {
-        ...{ name: ref.user, ref, roles: [rootUser], isExact: false },
+        ...{ name: ref.user, ref, roles: [rootUser], revokesOthers: false },
       });
       const isSet = this.#changes
         .slice(count)
@@ -275,7 +276,7 @@ class Planner {
     }
   }
 
-  #planUser(live: AuthState, { name, ref, object, roles, isExact }: Wanted): void {
+  #planUser(live: AuthState, { name, ref, object, roles, revokesOthers }: DesiredUser): void {
     const found = live.users.get(name);
     const fact = ref && this.#observation.passwords.get(passwordKeyOf(ref));
     const before = this.#before.users.find((one) => one.name === name);
@@ -283,7 +284,7 @@ class Planner {
     const granted = roles
       .filter((role) => found?.includes(role) !== true)
       .map((role) => ({ kind: "GrantRole", user: name, role }) as const);
-    const revoked = (isExact ? (found ?? []) : [])
+    const revoked = (revokesOthers ? (found ?? []) : [])
       .filter((role) => !roles.includes(role))
       .map((role) => ({ kind: "RevokeRole", user: name, role }) as const);
     if (found === undefined) {
@@ -305,7 +306,7 @@ class Planner {
   /** Returns why the Secret provides no password. A missing Secret is created, unless it existed before. */
   #problemOf(ref: PasswordRef): PasswordProblem | undefined {
     const { user, secret, isGenerated, owner } = ref;
-    if (owner !== undefined && isGenerated && ownSecretNamesOf(this.#observation.cluster).includes(secret)) {
+    if (owner !== undefined && isGenerated && reservedSecretsOf(this.#observation.cluster).includes(secret)) {
       const remedy = "rename this object, or set passwordSecretRef to another Secret";
       return {
         reason: "SecretUnfit",
@@ -317,9 +318,9 @@ class Planner {
       return { reason: "SecretUnfit", message: `Secret ${secret}: ${fact.problem}` };
     }
     if (fact !== undefined) return undefined;
-    const isLost = this.#hadPassword.has(user) && this.#hadPassword.get(user) === namedSecretOf(ref);
+    const isLost = this.#pastPasswords.has(user) && this.#pastPasswords.get(user) === namedSecretOf(ref);
     if (isGenerated && (!isLost || user === operatorUser)) {
-      this.#missing ??= ref;
+      this.#missingSecret ??= ref;
       const message = `Secret ${secret} is being created`;
       return { reason: "SecretMissing", message, isBeingCreated: true };
     }
@@ -347,18 +348,18 @@ class Planner {
     }
   }
 
-  /** Whether the PVCs or the object's status mark it as managed. Older operators and backups drop status.accounts. */
-  #isMarked(kind: "User" | "Role", { status }: User | Role, name: string): boolean {
+  /** Whether the PVCs or its status mark the account as managed. Backups and older operators drop status.accounts. */
+  #isManaged(kind: "User" | "Role", { status }: User | Role, name: string): boolean {
     if (this.#recordedHashes.has(accountHashOf(kind, name))) return true;
     return status?.clusterId === this.#before.clusterId && status.name === name;
   }
 
-  /** Reports the object and returns true if it cannot have the name. Otherwise assigns the name to it. */
+  /** Assigns the name to the object. If the name is unavailable, reports the reason and returns true instead. */
   #rejectsName(
     kind: "User" | "Role",
     object: User | Role,
     name: string,
-    { taken, held }: Names,
+    { taken, counted }: NameAllocation,
     isOurs: boolean,
   ): boolean {
     const what = kind === "User" ? "user" : "role";
@@ -371,16 +372,16 @@ class Planner {
       this.#report(kind, object, "NameTaken", message);
       return true;
     }
-    if (held.has(name) || held.size < accountsMax) {
+    if (counted.has(name) || counted.size < accountsMax) {
       taken.add(name);
-      held.add(name);
+      counted.add(name);
       return false;
     }
     this.#report(kind, object, "TooMany", `a cluster can have at most ${accountsMax} declared ${what}s`);
     return true;
   }
 
-  /** `count` is the number of changes that were planned before those of this object. */
+  /** Reports Pending if the object added changes after the first `count` planned changes, and Applied otherwise. */
   #reportChanges(kind: "User" | "Role", object: User | Role, count: number): void {
     if (this.#changes.length > count) this.#report(kind, object, "Pending", "changes are being applied");
     else this.#report(kind, object, "Applied", "");
@@ -391,11 +392,11 @@ class Planner {
     this.#reports.push({ kind, object, reason, message, ...(reason === "Applied" ? { clusterId } : {}) });
   }
 
-  /** A name is recorded before its user or role is created, and stays recorded until that is deleted. */
+  /** Returns status.accounts. A user or role is listed from before its creation until after its deletion. */
   #currentRecord(live: AuthState, changes: readonly AuthChange[] = []): AccountsRecord | undefined {
     const users = new Map<string, RecordedUser>();
     for (const { name, ...record } of this.#before.users) {
-      const former = live.users.has(name) ? this.#former.get(name) : undefined;
+      const former = live.users.has(name) ? this.#recreatedUsers.get(name) : undefined;
       if (this.#users.has(name) || live.users.has(name)) users.set(name, former ?? record);
     }
     for (const name of this.#users.keys()) if (!users.has(name)) users.set(name, {});

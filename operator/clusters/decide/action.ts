@@ -16,7 +16,7 @@ export type Action = { readonly why: string } & (
   | CertificateAction
   /** Creates the object, and never changes an existing one with that name. */
   | { readonly kind: "CreateObject"; readonly object: k8s.AppliedObject }
-  /** Applies only to the observed object, which `uid` identifies. */
+  /** Server-side applies the object, on the condition that its UID is still `uid`. */
   | { readonly kind: "ApplyObject"; readonly object: k8s.AppliedObject; readonly uid: string }
   /** Deletes a Service of spec.services.aliases, with its EndpointSlice. */
   | { readonly kind: "DeleteAlias"; readonly name: string; readonly uid: string }
@@ -29,7 +29,7 @@ export type Action = { readonly why: string } & (
       readonly replicas: number;
     }
   | { readonly kind: "CreateCheckPod" | "CreateSnapshot"; readonly name: string }
-  /** Removes the operator's finalizers from the cluster with this name, although its migration is not aborted. */
+  /** Removes the operator's finalizers from a cluster that is being deleted, without aborting its migration first. */
   | { readonly kind: "ReleaseCluster"; readonly name: string }
   /** Adopts an object that a previous cluster with this name orphaned. */
   | { readonly kind: "OwnObject"; readonly object: Orphan }
@@ -51,9 +51,9 @@ export type Action = { readonly why: string } & (
   | { readonly kind: "DeleteMember"; readonly name: string }
   | { readonly kind: "CreateVolume"; readonly member: string }
   | { readonly kind: "ResizeVolume"; readonly name: string; readonly size: string | number }
-  /** Removes the instance label, by which Argo CD would prune the PVC. */
+  /** Removes the PVC's app.kubernetes.io/instance label, which would make Argo CD prune the PVC. */
   | { readonly kind: "UnlabelVolume"; readonly name: string }
-  /** Marks a PVC as this cluster's. The cluster only becomes its owner with reclaimPolicy Delete. */
+  /** Annotates a PVC with the cluster's UID. An owner reference is only set with reclaimPolicy Delete. */
   | { readonly kind: "ClaimVolume"; readonly name: string }
   | { readonly kind: "LatchVolume"; readonly name: string; readonly clusterId: string }
   | { readonly kind: "RecordOnVolume"; readonly name: string; readonly record: VolumeRecord }
@@ -68,7 +68,7 @@ export type Action = { readonly why: string } & (
       readonly initialCluster?: string;
       readonly initialClusterState?: "existing";
     }
-  /** With `isReplaced`, the Pod is only deleted if a dry run of its replacement succeeds. */
+  /** Deletes a member's Pod. With `isReplaced`, a dry-run creation of the replacement Pod must succeed first. */
   | {
       readonly kind: "DeletePod";
       readonly name: string;
@@ -101,17 +101,17 @@ export type Action = { readonly why: string } & (
   /** Writes a binding Secret. Its entries are rendered when the action runs, so that no action holds a password. */
   | { readonly kind: "WriteBinding"; readonly ref: BindingRef }
   | { readonly kind: "DeleteBinding"; readonly ref: BindingRef; readonly uid: string }
-  /** `record` is the value of status.accounts once all changes are applied. */
+  /** Applies changes to users and roles. `record` is the value of status.accounts once all of them are applied. */
   | {
       readonly kind: "ChangeAccounts";
       readonly changes: readonly AuthChange[];
       readonly record: AccountsRecord | undefined;
     }
-  /** Records the result in the EtcdLikeDefrag that `run` names. */
+  /** Defragments the member, and records the result in the EtcdLikeDefrag that `run` names. */
   | { readonly kind: "Defragment"; readonly run: string; readonly member: string }
 );
 
-/** Updates of existing Secrets are conditional on `resourceVersion`. For `request`, see SecretAnnotations. */
+/** The actions on TLS Secrets. Updates are conditional on `resourceVersion`; `request` is a rotation request's hash. */
 export type CertificateAction =
   | { readonly kind: "CreateAuthority"; readonly plane: Plane; readonly request?: string }
   | {
@@ -131,7 +131,7 @@ export type CertificateAction =
       readonly member?: string;
       readonly user?: string;
       readonly request?: string;
-      /** The version of the Secret whose certificate is replaced. */
+      /** The resourceVersion of the existing Secret, if its certificate is being replaced. */
       readonly resourceVersion?: string;
     }
   | {
@@ -141,7 +141,7 @@ export type CertificateAction =
       readonly resourceVersion: string;
     };
 
-export function isAboutCertificates(action: Action): action is Action & CertificateAction {
+export function isCertificateAction(action: Action): action is Action & CertificateAction {
   switch (action.kind) {
     case "CreateAuthority":
     case "RotateAuthority":
@@ -163,7 +163,7 @@ export function isBackgroundAction(action: Action): boolean {
     "WriteBinding",
     "DeleteBinding",
   ];
-  return isAboutCertificates(action) || kinds.includes(action.kind);
+  return isCertificateAction(action) || kinds.includes(action.kind);
 }
 
 /** Returns a key that is equal for the same kind of action on the same object. */
@@ -229,7 +229,7 @@ export function memberOf(action: Action): string | undefined {
   }
 }
 
-/** Whether the action deletes something, changes the membership or replaces a record. It is then decided again without the caches. */
+/** Whether the action deletes something, changes membership or overwrites state, and so needs an uncached read first. */
 export function isDestructive(action: Action): boolean {
   switch (action.kind) {
     case "OwnObject":

@@ -10,13 +10,13 @@ import { stepBeforeServing } from "./auth.ts";
 import { act, begin, type Step, wait } from "./decision.ts";
 import { compare, type View } from "./view.ts";
 
-interface Adoptable {
+interface AdoptableVolume {
   readonly volume: VolumeFact;
   readonly member: string;
   readonly slot: number;
 }
 
-/** Handles PVCs that belong to no member before the cluster is formed. Returns undefined if there are none. */
+/** Before a cluster is formed, adopts or waits for PVCs that belong to no member. Returns undefined if none exist. */
 export function stepBeforeAdopting(view: View): Step | undefined {
   const { observation } = view;
   const own = observation.members.map((one) => one.spec.volumeName);
@@ -30,10 +30,10 @@ export function stepBeforeAdopting(view: View): Step | undefined {
       return wait(`waiting for the PVCs of a previous cluster with this name to be deleted: ${listOf(kept)}`);
     }
     const memberList = observation.source?.memberList;
-    const ofSource = sourceEntriesOf(observation.cluster, memberList);
-    if (memberList !== undefined && ofSource.length > 0) {
+    const sourceEntries = sourceEntriesOf(observation.cluster, memberList);
+    if (memberList !== undefined && sourceEntries.length > 0) {
       const left = memberList.members
-        .filter((one) => !ofSource.includes(one))
+        .filter((one) => !sourceEntries.includes(one))
         .map(({ id }) => `etcdctl member remove ${id}`);
       return wait(
         `PVCs of an earlier attempt exist, and the source still has its own members: ${listOf(kept)}. ` +
@@ -54,8 +54,8 @@ export function stepBeforeAdopting(view: View): Step | undefined {
   const { clusterId } = adoptFrom;
   const [first] = adoptableOf(observation, clusterId);
   if (first === undefined) {
-    const there = kept.length === 0 ? "none" : listOf(kept);
-    return wait(`no PVC of cluster ${clusterId} can be adopted; existing PVCs: ${there}`, "VolumesExist");
+    const existing = kept.length === 0 ? "none" : listOf(kept);
+    return wait(`no PVC of cluster ${clusterId} can be adopted; existing PVCs: ${existing}`, "VolumesExist");
   }
   return begin(observation, {
     type: "Adopt",
@@ -65,7 +65,7 @@ export function stepBeforeAdopting(view: View): Step | undefined {
   });
 }
 
-/** Creates a member for each PVC and then records the cluster ID. From then on it is an ordinary cluster. */
+/** Returns the next step of an Adopt operation, which creates a member for each PVC and then records the cluster ID. */
 export function stepOfAdopt(view: View, operation: Operation): Step {
   const { clusterId = "", reason: why } = operation;
   const { observation } = view;
@@ -102,7 +102,7 @@ export function stepOfAdopt(view: View, operation: Operation): Step {
 }
 
 /** Returns the PVCs sorted by member. Quarantined PVCs are excluded, because their data may be stale. */
-function adoptableOf({ volumes }: Observation, clusterId: string): readonly Adoptable[] {
+function adoptableOf({ volumes }: Observation, clusterId: string): readonly AdoptableVolume[] {
   return volumes
     .filter((one) => one.clusterId === clusterId && !one.isQuarantined && !one.isTerminating && !one.isLost)
     .flatMap((volume) => {

@@ -11,13 +11,13 @@ import type { View } from "./view.ts";
 
 export function* stepsToAccounts(view: View): Generator<Step> {
   const { operation, clusterToken } = view.observation.cluster.status ?? {};
-  // The old members are about to be stopped by the restore.
+  // Users and roles are not changed on members that a restore is about to stop.
   if (operation?.type === "Restore" && clusterToken?.endsWith(`-${operation.runUid}`) !== true) return;
-  yield* stepsToChange(view);
+  yield* stepsToChangeAuth(view);
 }
 
-/** Yields the auth change and the password Secret as separate steps, so that neither blocks the other if rejected. */
-function* stepsToChange(view: View): Generator<Step> {
+/** Yields one step for auth changes and one for a missing password Secret, so a failure of one does not block the other. */
+function* stepsToChangeAuth(view: View): Generator<Step> {
   const { observation, hasQuorum } = view;
   // A member release without authentication support exits on the first auth entry in its Raft log.
   if (!hasQuorum || memberTooOldOf(view) !== undefined) return;
@@ -35,11 +35,11 @@ function* stepsToChange(view: View): Generator<Step> {
 /** If spec.auth.enabled is set, a new or restored cluster serves no clients until authentication is enabled. */
 export function stepBeforeServing(view: View): Step | undefined {
   const { cluster, auth } = view.observation;
-  const isOpen = cluster.spec.auth?.enabled === true && auth?.isEnabled !== true;
-  const steps = [...stepsToChange(view)];
+  const isAuthPending = cluster.spec.auth?.enabled === true && auth?.isEnabled !== true;
+  const steps = [...stepsToChangeAuth(view)];
   const next = steps.find((step) => rejectionOfStep(view, step) === undefined);
-  // A rejected user or role does not delay serving clients. It is retried once the cluster serves.
-  if (next !== undefined || !isOpen || !view.hasQuorum) return next;
+  // A failed change to a user or role does not delay serving clients. It is retried later.
+  if (next !== undefined || !isAuthPending || !view.hasQuorum) return next;
   if (steps.length > 0) return steps[0];
   const why =
     memberTooOldOf(view) ??
@@ -68,14 +68,14 @@ export function stepToRootPassword({ observation: { cluster, passwords } }: View
 }
 
 /** Returns why the operator cannot authenticate, if the members respond but reject its login. */
-export function lockOutOf({ probes, memberList, cluster, passwords }: Observation): string | undefined {
+export function lockoutOf({ probes, memberList, cluster, passwords }: Observation): string | undefined {
   if (memberList !== undefined) return undefined;
   const rejected = Object.values(probes).find(
     (probe) => !probe.hasResponded && probe.isLoginRejected === true,
   );
   if (rejected === undefined || rejected.hasResponded) return undefined;
   const { auth } = cluster.spec;
-  const whose = auth?.enabled === true ? "root" : "a user with the root role";
+  const account = auth?.enabled === true ? "root" : "a user with the root role";
   const ref = rootPasswordRefOf(cluster);
   const isNamed = auth !== undefined || credentialsRefOf(cluster) !== undefined;
   const unusable = !isNamed ? undefined : passwords.get(passwordKeyOf(ref))?.problem;
@@ -86,7 +86,7 @@ export function lockOutOf({ probes, memberList, cluster, passwords }: Observatio
     );
   }
   const remedy = isNamed
-    ? `put the username and password of ${whose} into Secret ${ref.secret}`
+    ? `put the username and password of ${account} into Secret ${ref.secret}`
     : "set spec.auth.credentialsSecretRef to a Secret with a username and password";
   return `the operator cannot authenticate to the members (${rejected.error}): ${remedy}`;
 }
@@ -95,9 +95,9 @@ export function authConditionOf({ observation }: View): readonly ClusterConditio
   const type = "AuthReady";
   const { cluster, auth } = observation;
   const { enabled } = cluster.spec.auth ?? {};
-  const lockOut = lockOutOf(observation);
-  if (cluster.spec.auth === undefined && lockOut === undefined) return [];
-  if (lockOut !== undefined) return [{ type, isTrue: false, reason: "LoginRefused", message: lockOut }];
+  const lockout = lockoutOf(observation);
+  if (cluster.spec.auth === undefined && lockout === undefined) return [];
+  if (lockout !== undefined) return [{ type, isTrue: false, reason: "LoginRefused", message: lockout }];
   const { problem, changes } = accountsPlanOf(observation);
   if (problem !== undefined) {
     const reason = problem.isBeingCreated ? "Changing" : problem.reason;

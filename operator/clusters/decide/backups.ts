@@ -42,7 +42,7 @@ export function backupStatusOf({
 
 const lagMsMax = alerts.ArchiveLagging.threshold * 1000;
 /** How long damage to the archive counts as recent. It matches the alert EtcdlikeArchiveDamaged. */
-const recentDamageMs = 6 * 3_600_000;
+const damageWindowMs = 6 * 3_600_000;
 
 export function archiveConditionOf(
   { cluster, nowMs, crdRevision = archiveConditionRevision }: Observation,
@@ -68,7 +68,7 @@ export function archiveConditionOf(
     return update("NotRestorable", "the latest state cannot be restored", ...damage, message);
   if (!isWithin(lagMsMax, archivedUntil, nowMs))
     return update("Lagging", `the archive has no writes after ${archivedUntil}`, message);
-  if (damage.length > 0 || isWithin(recentDamageMs, lastDamageAt, nowMs))
+  if (damage.length > 0 || isWithin(damageWindowMs, lastDamageAt, nowMs))
     return update("Healed", "the latest state can be restored, but files were missing or damaged", ...damage);
   return update("Restorable", "the latest state can be restored");
 }

@@ -52,14 +52,14 @@ function allStepsOf(observation: Observation): readonly Step[] {
   return [...stepsToDeleteCopies(observation), ...stepsOf(observation, wantedBindingsOf(observation))];
 }
 
-/** The cluster's own binding is written with priority, so that it exists when the cluster becomes Ready. */
-export function stepToOwnBinding(view: View): Step | undefined {
+/** Returns the step that writes the cluster's binding Secret. It runs early, so the Secret exists before Ready is True. */
+export function stepToClusterBinding(view: View): Step | undefined {
   const { observation } = view;
   const steps = stepsOf(observation, wantedBindingsOf(observation).slice(0, 1));
   return steps.find((step) => rejectionOfStep(view, step) === undefined);
 }
 
-/** Steps that were rejected before are only retried while the cluster is idle, the least recently tried first. */
+/** Returns the next binding Secret write or deletion. Rejected ones are only retried on an idle cluster, oldest first. */
 export function stepToWriteBinding(
   view: View,
   { isClusterIdle }: { readonly isClusterIdle: boolean },

@@ -27,11 +27,11 @@ import {
 import { act, type Step } from "./decision.ts";
 
 const dayMs = 24 * 3_600_000;
-/** Certificates are renewed long before they expire, so the operator can be down for weeks without harm. */
+/** The lifetime of a leaf certificate. Renewal is long before expiry, so the operator can be down for weeks. */
 export const certificateValidityMs = 90 * dayMs;
 export const caValidityMs = 3_650 * dayMs;
-/** Kubelets update a mounted Secret within about two sync periods, which are one minute each by default. */
-const settleMs = 5 * 60_000;
+/** The time allowed for kubelets to update a mounted Secret, which takes about two sync periods of 1 minute each. */
+const reloadMs = 5 * 60_000;
 const hourMs = 3_600_000;
 
 /** A leaf certificate that the operator issues. `fact` describes its Secret, if that exists. */
@@ -48,16 +48,16 @@ interface Leaf {
 
 function leavesOf(observation: Observation, plane: Plane): readonly Leaf[] {
   const { cluster, members } = observation;
-  const ofMembers = members.map(({ metadata: { name } }) => ({
+  const memberCerts = members.map(({ metadata: { name } }) => ({
     name: memberSecretNameOf(cluster, plane, name),
     member: name,
     commonName: name,
     hosts: memberHostsOf(cluster, plane, name),
   }));
-  const ofClients = [
+  const clientCerts = [
     { name: operatorSecretNameOf(cluster), commonName: "etcdlike-operator", hosts: [] },
     { name: clientSecretNameOf(cluster), commonName: `${cluster.metadata.name}-client`, hosts: [] },
-    // Only applied users get a certificate, so that declaring another user's name does not yield one.
+    // Only users that the operator manages get a certificate, so an EtcdLikeUser cannot impersonate an existing user.
     ...(issuesClientCertificates(cluster) ? appliedUsersOf(cluster, observation.users) : [])
       .filter(({ spec }) => spec.authentication === "Certificate")
       .map((user) => ({
@@ -67,7 +67,7 @@ function leavesOf(observation: Observation, plane: Plane): readonly Leaf[] {
         hosts: [],
       })),
   ];
-  return [...(plane === "client" ? ofClients : []), ...ofMembers].map((one) => ({
+  return [...(plane === "client" ? clientCerts : []), ...memberCerts].map((one) => ({
     ...one,
     plane,
     fact: factOf(observation, one.name),
@@ -86,7 +86,7 @@ export function* stepsToCertificates(observation: Observation): Generator<Step> 
     const leaves = leavesOf(observation, plane);
     const ca = factOf(observation, caSecretNameOf(cluster, plane));
     if (ca === undefined) {
-      // Holders of certificates from the lost CA would not trust a new one.
+      // The CA Secret was lost. It is not recreated, because holders of its certificates would not trust a new CA.
       if (leaves.some((one) => one.fact !== undefined)) continue;
       const why = `the ${plane} CA does not exist yet`;
       yield act({ kind: "CreateAuthority", plane, ...requestOf(cluster, "rotateAuthorities"), why });
@@ -137,10 +137,10 @@ function reasonToIssue({ cluster, nowMs }: Observation, ca: SecretFact, leaf: Le
   if (ca.certificate === undefined) return undefined;
   if (fact.signer !== ca.certificate.fingerprint) return "the CA has changed";
   const { notAfterMs } = fact.certificate;
-  const isNear = notAfterMs - nowMs <= cluster.spec.tls.rotation.renewBeforeSeconds * 1_000;
+  const isRenewalDue = notAfterMs - nowMs <= cluster.spec.tls.rotation.renewBeforeSeconds * 1_000;
   // No certificate outlives its CA.
   const renewedNotAfterMs = Math.min(nowMs + certificateValidityMs, ca.certificate.notAfterMs);
-  return isNear && renewedNotAfterMs - notAfterMs > hourMs
+  return isRenewalDue && renewedNotAfterMs - notAfterMs > hourMs
     ? `the certificate expires at ${secondTime(notAfterMs)}`
     : undefined;
 }
@@ -150,9 +150,9 @@ function stepToRotate(observation: Observation, plane: Plane, ca: SecretFact): S
   const { cluster, nowMs } = observation;
   const { resourceVersion } = ca;
   if (phaseOf(ca) === "Steady") {
-    const leftMs = (ca.certificate?.notAfterMs ?? 0) - nowMs;
+    const ttlMs = (ca.certificate?.notAfterMs ?? 0) - nowMs;
     const isRequested = isRotationRequested(cluster, "rotateAuthorities", ca);
-    if (!isRequested && leftMs > certificateValidityMs + 4 * overlapMsOf(cluster, plane)) return undefined;
+    if (!isRequested && ttlMs > certificateValidityMs + 4 * overlapMsOf(cluster, plane)) return undefined;
     const why = `rotating the ${plane} CA: ${isRequested ? "a rotation was requested" : "the current CA expires soon"}`;
     const request = requestOf(cluster, "rotateAuthorities");
     return act({ kind: "RotateAuthority", plane, to: "Introducing", resourceVersion, ...request, why });
@@ -181,34 +181,34 @@ function phaseOf(ca: SecretFact) {
   return ca.annotationSet.phase ?? "Steady";
 }
 
-/** Returns the earliest end time of a CA phase. Members must reload their files, and clients get caOverlapSeconds. */
+/** Returns the earliest end of a CA rotation phase: after members have reloaded, and caOverlapSeconds for clients. */
 function phaseEndMsOf(observation: Observation, plane: Plane, ca: SecretFact): number {
   const written = leavesOf(observation, plane).map((one) => one.fact?.annotationSet.writtenAtMs ?? 0);
-  const begunMs = ca.annotationSet.writtenAtMs ?? 0;
+  const startedMs = ca.annotationSet.writtenAtMs ?? 0;
   return Math.max(
-    begunMs + overlapMsOf(observation.cluster, plane),
-    Math.max(begunMs, ...written) + settleMs,
+    startedMs + overlapMsOf(observation.cluster, plane),
+    Math.max(startedMs, ...written) + reloadMs,
   );
 }
 
 function overlapMsOf(cluster: Cluster, plane: Plane): number {
-  return plane === "peer" ? settleMs : Math.max(settleMs, cluster.spec.tls.rotation.caOverlapSeconds * 1_000);
+  return plane === "peer" ? reloadMs : Math.max(reloadMs, cluster.spec.tls.rotation.caOverlapSeconds * 1_000);
 }
 
-type Request = "rotateCertificates" | "rotateAuthorities";
+type Rotation = "rotateCertificates" | "rotateAuthorities";
 
-function requestOf(cluster: Cluster, what: Request): { readonly request?: string } {
+function requestOf(cluster: Cluster, what: Rotation): { readonly request?: string } {
   const value = cluster.metadata.annotations?.[annotations[what]];
   return value === undefined ? {} : { request: shortHashOf(value) };
 }
 
-function isRotationRequested(cluster: Cluster, what: Request, { annotationSet }: SecretFact): boolean {
+function isRotationRequested(cluster: Cluster, what: Rotation, { annotationSet }: SecretFact): boolean {
   const { request } = requestOf(cluster, what);
   return request !== undefined && request !== annotationSet.request;
 }
 
 /** Returns why a member cannot start: a Secret that its Pod mounts is missing or would make it exit. */
-export function problemToStart(observation: Observation, member: string): string | undefined {
+export function secretProblemOf(observation: Observation, member: string): string | undefined {
   const { cluster } = observation;
   for (const plane of planes) {
     if (!hasTls(cluster, plane)) continue;
@@ -268,7 +268,7 @@ function reportOf(observation: Observation, plane: Plane) {
     ...(isIssued || facts.length > 0 ? [] : [`Secret ${given} does not exist`]),
     ...facts.flatMap((fact) => problemOf(fact, observation.nowMs)),
   ];
-  const ends = facts.flatMap(({ certificate }) =>
+  const expiries = facts.flatMap(({ certificate }) =>
     certificate === undefined ? [] : [certificate.notAfterMs],
   );
   const phase = ca === undefined ? undefined : phaseOf(ca);
@@ -282,7 +282,7 @@ function reportOf(observation: Observation, plane: Plane) {
   const status: PlaneStatus = {
     plane: plane === "peer" ? "Peer" : "Client",
     source: cluster.spec.tls[plane].source,
-    ...(ends.length === 0 ? {} : { expiresAt: secondTime(Math.min(...ends)) }),
+    ...(expiries.length === 0 ? {} : { expiresAt: secondTime(Math.min(...expiries)) }),
     ...(ca?.certificate === undefined ? {} : { authorityExpiresAt: secondTime(ca.certificate.notAfterMs) }),
     ...(phase === undefined ? {} : { authorityPhase: phase }),
     ...(isRotating && ca.annotationSet.writtenAtMs !== undefined
@@ -293,14 +293,14 @@ function reportOf(observation: Observation, plane: Plane) {
   return { status, problems, isComplete: leaves.every(({ fact }) => fact !== undefined) };
 }
 
-/** Returns the Secret's problem. Imminent expiry counts, because renewal is then failing or is the user's job. */
+/** Returns the Secret's problem, if any. Imminent expiry is a problem, because the certificate was not renewed in time. */
 function problemOf({ name, problem, certificate }: SecretFact, nowMs: number): readonly string[] {
   if (problem !== undefined) return [`Secret ${name}: ${problem}`];
   if (certificate === undefined) return [];
   const { notBeforeMs, notAfterMs } = certificate;
-  const lateMs = Math.min(3 * dayMs, (notAfterMs - notBeforeMs) / 10);
+  const warnBeforeMs = Math.min(3 * dayMs, (notAfterMs - notBeforeMs) / 10);
   if (nowMs >= notAfterMs) return [`Secret ${name}: the certificate expired at ${secondTime(notAfterMs)}`];
-  if (nowMs >= notAfterMs - lateMs) {
+  if (nowMs >= notAfterMs - warnBeforeMs) {
     return [`Secret ${name}: the certificate expires at ${secondTime(notAfterMs)} and has not been renewed`];
   }
   return [];

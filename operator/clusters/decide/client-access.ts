@@ -7,8 +7,8 @@ import type { Step } from "./decision.ts";
 import type { View } from "./view.ts";
 
 /**
- * Returns status.accessFrom, the default for spec.access. It is recorded when a cluster is bootstrapped, or adopts
- * members that were not open to all clients. A cluster without it predates spec.access.
+ * Returns status.accessFrom, the default for spec.access. The field is set when a cluster is bootstrapped, or adopts
+ * members that restricted client access. Clusters that predate spec.access lack the field.
  */
 export function accessRecordOf({ observation }: View, step: Step): Pick<ClusterStatus, "accessFrom"> {
   const { cluster } = observation;

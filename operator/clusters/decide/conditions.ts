@@ -8,7 +8,7 @@ import { secondTime } from "../../lib/time.ts";
 import { isHibernating, migrationOf } from "../../model/migration.ts";
 import { isOverdue } from "../../model/time-limits.ts";
 import { isBackgroundAction } from "./action.ts";
-import { authConditionOf, lockOutOf } from "./auth.ts";
+import { authConditionOf, lockoutOf } from "./auth.ts";
 import { archiveConditionOf } from "./backups.ts";
 import { bindingsConditionOf } from "./bindings.ts";
 import type { CertificatesReport } from "./certificates.ts";
@@ -24,7 +24,7 @@ import { storageConditionOf } from "./storage.ts";
 import { versionsConditionOf } from "./versions.ts";
 import { isHealthyVoter, lostQuorumText, type MemberView, type View } from "./view.ts";
 
-/** `step` is the step that the status reports. */
+/** Returns status.conditions. `step` is the step that the conditions describe. */
 export function conditionsOf(
   view: View,
   step: Step,
@@ -33,7 +33,7 @@ export function conditionsOf(
 ): readonly Condition[] {
   const { cluster, nowMs } = view.observation;
   return conditionValuesOf(view, step, status, report).map((one) =>
-    withTransition(one, cluster.status?.conditions ?? [], nowMs),
+    withTransitionTime(one, cluster.status?.conditions ?? [], nowMs),
   );
 }
 
@@ -142,8 +142,8 @@ function availableOf(view: View, step: Step, status: ClusterStatus): ClusterCond
     const message = `the cluster rejects writes: ${alarmSourceOf(raised)} raised the ${raised.alarm} alarm`;
     if (reason !== undefined) return { type, isTrue: false, reason, message };
   }
-  const lockOut = lockOutOf(view.observation);
-  if (lockOut !== undefined) return { type, isTrue: false, reason: "LoginRefused", message: lockOut };
+  const lockout = lockoutOf(view.observation);
+  if (lockout !== undefined) return { type, isTrue: false, reason: "LoginRefused", message: lockout };
   if (!view.hasQuorum) {
     return {
       type,
@@ -226,13 +226,13 @@ function problemOf(
   return { reason: stuck.problem.reason, message: `${stuck.name}: ${stuck.problem.message}` };
 }
 
-/** Members reject writes while one of these alarms is active. */
+/** Maps each alarm that makes members reject writes to its condition reason. */
 const writeBlockingAlarms = new Map([
   ["NOSPACE", "AlarmNoSpace"],
   ["CORRUPT", "AlarmCorrupt"],
 ] as const) as ReadonlyMap<string, "AlarmNoSpace" | "AlarmCorrupt">;
 
-/** Member ID 0 means that the alarm names no particular member. */
+/** Names the member that raised an alarm, for messages. Member ID 0 means no particular member. */
 function alarmSourceOf({ memberId }: { readonly memberId: string }): string {
   return memberId === "0" ? "members" : `member ${memberId}`;
 }
@@ -283,7 +283,7 @@ function certificatesReadyOf({
   return [{ type, isTrue: true, reason: "Valid", message: "all certificates exist and are valid" }];
 }
 
-/** The PodDisruptionBudget allows evicting a single member, because a node that can never be drained would be worse. */
+/** Reports whether a node drain causes downtime. The PDB lets a sole member be evicted, so that drains never hang. */
 function survivesDrainOf({ observation, voters }: View): ClusterConditionOf<"SurvivesDrain"> {
   const type = "SurvivesDrain";
   const count = Math.max(voters.length, observation.cluster.spec.replicas);
@@ -311,7 +311,7 @@ function updatedOf(view: View, status: ClusterStatus): ClusterConditionOf<"AllMe
   };
 }
 
-function withTransition(
+function withTransitionTime(
   condition: Omit<Condition, "lastTransitionTime">,
   before: readonly Condition[],
   nowMs: number,

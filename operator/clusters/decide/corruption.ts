@@ -27,43 +27,43 @@ export function hasMajorityHash(view: View): boolean {
   return majorityHashOf(view) !== undefined;
 }
 
-/** Whether a new member may get its data from this member. */
-export function mayBeCopied(view: View, { name, member, isCorrupt }: MemberView): boolean {
+/** Whether this member's data is trusted enough to seed a new member, given any CORRUPT alarm. */
+export function hasGoodData(view: View, { name, member, isCorrupt }: MemberView): boolean {
   const { memberList, hashes } = view.observation;
   if (memberList?.alarms.some(({ alarm }) => alarm === "CORRUPT") !== true) return true;
   const majorityHash = majorityHashOf(view);
   if (majorityHash !== undefined) return hashes?.get(name) === majorityHash;
-  // Without a majority hash the correct data is unknown, but a user who deletes a member gives up its data.
+  // Without a majority hash, any member is trusted unless the alarm names it or a user has deleted it.
   return !isCorrupt && member?.metadata.deletionTimestamp === undefined;
 }
 
 /**
- * Disarms the alarm of a removed member, which would block writes forever. It waits until all KV hashes match, because new writes
- * would make it harder to tell which member is correct.
+ * Disarms the CORRUPT alarm of a removed member, which would block writes forever. All KV hashes must match first,
+ * because new writes would make it harder to tell which member is correct.
  */
 export function stepToDisarm(view: View): Step | undefined {
   const { memberList, hashes } = view.observation;
-  const left = memberList?.alarms.find(
+  const staleAlarm = memberList?.alarms.find(
     ({ alarm, memberId }) =>
       alarm === "CORRUPT" && memberId !== noMemberId && !memberList.members.some(({ id }) => id === memberId),
   );
-  if (left === undefined) return undefined;
+  if (staleAlarm === undefined) return undefined;
   const majorityHash = majorityHashOf(view);
   const isSame = view.members.every((one) => !isCompared(one) || hashes?.get(one.name) === majorityHash);
   if (majorityHash === undefined || !isSame) return undefined;
   const why = "the member that raised CORRUPT has left the cluster";
-  return act({ kind: "DisarmCorrupt", id: left.memberId, why });
+  return act({ kind: "DisarmCorrupt", id: staleAlarm.memberId, why });
 }
 
-/** An unreachable member is skipped. The cluster's own corruption check covers it when it returns. */
+/** Whether the member's KV hash is compared. An unreachable voter is left to the cluster's periodic corruption check. */
 function isCompared({ entry, probe }: MemberView): boolean {
   return probe !== undefined && entry?.isLearner === false;
 }
 
-/** Members raise the alarm with this member ID when they cannot tell which member is corrupt. */
+/** The member ID in a CORRUPT alarm when the cluster cannot tell which member is corrupt. */
 const noMemberId = "0";
 
-export function stepAtCorruption(view: View): Step | undefined {
+export function stepOnCorruptAlarm(view: View): Step | undefined {
   const { memberList, hashes } = view.observation;
   if (memberList?.alarms.some(({ alarm }) => alarm === "CORRUPT") !== true) return undefined;
   const majorityHash = majorityHashOf(view);

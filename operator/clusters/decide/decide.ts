@@ -4,36 +4,36 @@
 import type { Operation } from "../../api/cluster-status.ts";
 import { instanceLabel, labels } from "../../api/group.ts";
 import { isWithin } from "../../lib/time.ts";
-import { holdsDeletion, isHibernating, migrationOf } from "../../model/migration.ts";
+import { blocksDeletion, isHibernating, migrationOf } from "../../model/migration.ts";
 import { initialClusterOf, memberOfPeerUrl, schemeOf } from "../../model/names.ts";
 import type { Observation } from "../../model/observation.ts";
-import { withLastCreation } from "../../model/restore-order.ts";
+import { withLastRestoreTime } from "../../model/restore-order.ts";
 import { jwtKeyRefOf } from "../../model/secret-copies.ts";
 import { isUsable } from "../../model/volumes.ts";
 import { templateHashOf } from "../../render/pod.ts";
 import { originOf } from "../../render/restore-source.ts";
 import { stepBeforeAdopting } from "./adopt.ts";
-import { lockOutOf, stepsToAccounts } from "./auth.ts";
-import { stepToOwnBinding, stepToWriteBinding } from "./bindings.ts";
+import { lockoutOf, stepsToAccounts } from "./auth.ts";
+import { stepToClusterBinding, stepToWriteBinding } from "./bindings.ts";
 import { stepsToCertificates } from "./certificates.ts";
-import { stepAtCorruption, stepToDisarm } from "./corruption.ts";
+import { stepOnCorruptAlarm, stepToDisarm } from "./corruption.ts";
 import { act, begin, type Decision, type Step, wait } from "./decision.ts";
 import { stepToDefragment } from "./defragment.ts";
-import { stepAtIgnoredFence, stepToFence } from "./fence.ts";
+import { stepOnIgnoredFence, stepToFence } from "./fence.ts";
 import { reasonToReplace } from "./healing.ts";
 import { learnersOf, newName } from "./joining.ts";
-import { holdsRestores, stepOfDeletion, stepOfMigration, stepToChangePhase } from "./migration.ts";
+import { blocksRestore, stepOfDeletion, stepOfMigration, stepToChangePhase } from "./migration.ts";
 import { stepBeforeJoining } from "./migration-start.ts";
-import { selectsPreviousCluster, stepBeforePeerService, stepsToObjects } from "./objects.ts";
-import { stepOf } from "./operations.ts";
+import { selectsPreviousCluster, stepsToObjects, waitIfPeerServiceTaken } from "./objects.ts";
+import { stepOfOperation } from "./operations.ts";
 import { stepsToOwnership } from "./orphans.ts";
-import { obstacleToPod, withPodPreconditions } from "./pod-preconditions.ts";
-import { stepBeforeLargerQuota, stepBeforeQuota } from "./quota.ts";
-import { stepsToRecord, withRestored } from "./record.ts";
-import { Postponed, rejectionOfStep } from "./rejected-steps.ts";
+import { podBlockerOf, withPodPreconditions } from "./pod-preconditions.ts";
+import { checkNewQuotaFits, checkQuotaFits } from "./quota.ts";
+import { stepsToRecord, withRestoreHistory } from "./record.ts";
+import { rejectionOfStep, StepRetryQueue } from "./rejected-steps.ts";
 import { stepToRecoverClusterId, stepToRestore } from "./restore.ts";
 import {
-  stepToChangeClass,
+  stepToChangeStorageClass,
   stepToCleanUp,
   stepToRemoveUnwantedLearner,
   stepToScale,
@@ -53,7 +53,7 @@ import {
 } from "./view.ts";
 
 export function decide(observed: Observation): Decision {
-  const cluster = withRestored(withLastCreation(observed.cluster, observed.restores), observed);
+  const cluster = withRestoreHistory(withLastRestoreTime(observed.cluster, observed.restores), observed);
   const observation = { ...observed, cluster };
   const view = viewOf(observation);
   const hashes = new Map<string, string>();
@@ -62,28 +62,28 @@ export function decide(observed: Observation): Decision {
     hashes.set(member, hash);
     return hash;
   };
-  const postponed = new Postponed(view);
+  const postponed = new StepRetryQueue(view);
   const step = withPodPreconditions(view, nextStep(view, { templateHash }, postponed));
-  // Healing comes first, so a failing change to users never blocks it.
-  const isFree = postponed.isFree(step) && !cluster.spec.paused && !holdsDeletion(cluster);
-  const accounts = isFree ? postponed.firstOf(stepsToAccounts(view)) : undefined;
+  // Member repair takes priority over auth changes, so a failing change to a user never blocks a repair.
+  const allowsOtherWork = postponed.allowsOtherWork(step) && !cluster.spec.paused && !blocksDeletion(cluster);
+  const accounts = allowsOtherWork ? postponed.firstOf(stepsToAccounts(view)) : undefined;
   const { tried, reported } = postponed.nextAttempt(accounts ?? step);
   const binding =
-    isFree && accounts === undefined
+    allowsOtherWork && accounts === undefined
       ? stepToWriteBinding(view, { isClusterIdle: tried.kind === "Idle" })
       : undefined;
   return statusOf(view, binding ?? tried, { reported, templateHash });
 }
 
-interface Rendered {
+interface TemplateHashes {
   readonly templateHash: (member: string) => string;
 }
 
-function nextStep(view: View, rendered: Rendered, postponed: Postponed): Step {
+function nextStep(view: View, templates: TemplateHashes, postponed: StepRetryQueue): Step {
   const { observation } = view;
   const { cluster } = observation;
   if (cluster.spec.paused) return wait("spec.paused is set", "Paused");
-  if (holdsDeletion(cluster)) {
+  if (blocksDeletion(cluster)) {
     const step = stepOfDeletion(view);
     // Members are kept running while the deletion is on hold, unless the garbage collector is deleting them.
     const members = view.members.filter(({ member }) => member?.metadata.deletionTimestamp === undefined);
@@ -94,7 +94,7 @@ function nextStep(view: View, rendered: Rendered, postponed: Postponed): Step {
   }
   const mismatch = schemeMismatch(view);
   if (mismatch !== undefined) return wait(mismatch, "NotSafe");
-  return postponed.firstOf(stepsToDependencies(view)) ?? mainStep(view, rendered, postponed);
+  return postponed.firstOf(stepsToDependencies(view)) ?? mainStep(view, templates, postponed);
 }
 
 /** Yields the steps for the objects that members depend on, and for those that route clients to them. */
@@ -105,42 +105,42 @@ function* stepsToDependencies(view: View): Generator<Step | undefined> {
   yield* stepsToObjects(view);
   yield* stepsToCertificates(view.observation);
   yield* stepsToRecord(view);
-  yield stepToOwnBinding(view);
+  yield stepToClusterBinding(view);
 }
 
-function mainStep(view: View, rendered: Rendered, postponed: Postponed): Step {
+function mainStep(view: View, templates: TemplateHashes, postponed: StepRetryQueue): Step {
   const { observation } = view;
   const { status = {} } = observation.cluster;
   const phaseChange = stepToChangePhase(view);
   if (phaseChange !== undefined) return phaseChange;
-  const corrected = postponed.firstOf(stepsToReplaceBrokenPods(view, rendered));
+  const corrected = postponed.firstOf(stepsToReplaceBrokenPods(view, templates));
   if (corrected !== undefined) return corrected;
 
   const operation = status.operation;
   // A restore supersedes any operation in progress, because that operation concerns members that are about to stop.
   if (operation?.type === "Restore") {
-    const step = stepOf(view, operation, rendered);
-    return postponed.firstOf([stepWhilePreparing(view, operation, step)]) ?? step;
+    const step = stepOfOperation(view, operation, templates);
+    return postponed.firstOf([stepWhileRestoreBlocked(view, operation, step)]) ?? step;
   }
   const restore =
-    status.clusterId === undefined || holdsRestores(view) ? undefined : stepToRestore(view, newName(view, 0));
+    status.clusterId === undefined || blocksRestore(view) ? undefined : stepToRestore(view, newName(view, 0));
   if (restore !== undefined) return restore;
   if (status.clusterId === undefined) {
-    if (operation !== undefined) return stepOf(view, operation, rendered);
+    if (operation !== undefined) return stepOfOperation(view, operation, templates);
     return stepBeforeBootstrap(view);
   }
-  const grown = postponed.firstOf([stepToExpandVolume(view)]);
-  if (grown !== undefined) return grown;
+  const expansion = postponed.firstOf([stepToExpandVolume(view)]);
+  if (expansion !== undefined) return expansion;
   if (isHibernating(observation.cluster)) return stepToHibernate(view);
 
-  // Missing Pods come before any planned work, because their members are down.
+  // Missing Pods are recreated before any planned work, because their members are down.
   const missing = stepToRecreatePod(view, operation);
   if (missing !== undefined) return missing;
   const disarmed = stepToDisarm(view);
   if (disarmed !== undefined) return disarmed;
-  if (operation !== undefined) return stepOf(view, operation, rendered);
-  const lockOut = lockOutOf(observation);
-  if (lockOut !== undefined) return wait(lockOut, "LoginRefused");
+  if (operation !== undefined) return stepOfOperation(view, operation, templates);
+  const lockout = lockoutOf(observation);
+  if (lockout !== undefined) return wait(lockout, "LoginRefused");
   if (!view.hasQuorum)
     return wait(`cannot make changes without quorum: ${lostQuorumText(view)}`, "QuorumLost");
   const migration = migrationOf(observation.cluster);
@@ -151,24 +151,24 @@ function mainStep(view: View, rendered: Rendered, postponed: Postponed): Step {
     stepToRemoveUnwantedLearner(view) ??
     stepToHeal(view) ??
     stepToCleanUp(view) ??
-    postponed.firstToDo(stepsOfHealthy(view, rendered)) ?? { kind: "Idle" }
+    postponed.firstActionable(maintenanceSteps(view, templates)) ?? { kind: "Idle" }
   );
 }
 
 /** Yields the steps that apply once the cluster has all its members. */
-function* stepsOfHealthy(view: View, rendered: Rendered): Generator<Step | undefined> {
-  const corruption = stepAtCorruption(view);
+function* maintenanceSteps(view: View, templates: TemplateHashes): Generator<Step | undefined> {
+  const corruption = stepOnCorruptAlarm(view);
   if (corruption === undefined) {
     yield stepToScale(view);
-    yield stepToChangeClass(view);
-    yield stepToUpdate(view, rendered);
+    yield stepToChangeStorageClass(view);
+    yield stepToUpdate(view, templates);
   }
   yield stepToDefragment(view);
   yield corruption;
-  yield stepAtIgnoredFence(view);
+  yield stepOnIgnoredFence(view);
 }
 
-/** Peer URLs identify members. If their scheme differs from the spec's, new Pods could not reach the existing members. */
+/** Returns an error message if a member's peer URL scheme differs from the spec's, as new Pods could not reach it. */
 function schemeMismatch({ observation: { cluster, memberList } }: View): string | undefined {
   if (migrationOf(cluster) !== undefined) return undefined;
   const scheme = schemeOf(cluster, "peer");
@@ -190,13 +190,13 @@ function stepBeforeBootstrap(view: View): Step {
       `waiting for the members of a previous cluster with this name to be deleted: ${foreignMembers.join(", ")}`,
     );
   }
-  const taken = stepBeforePeerService(view);
+  const taken = waitIfPeerServiceTaken(view);
   if (taken !== undefined) return taken;
   const seed = members.find((one) => one.spec.role === "Seed");
-  const tooLarge = stepBeforeQuota(observation);
+  const tooLarge = checkQuotaFits(observation);
   if (tooLarge !== undefined) return tooLarge;
-  const kept = stepBeforeAdopting(view);
-  if (kept !== undefined) return kept;
+  const adoption = stepBeforeAdopting(view);
+  if (adoption !== undefined) return adoption;
   const { migrateFrom } = cluster.spec.bootstrap ?? {};
   if (migrateFrom !== undefined) return stepBeforeJoining(observation, migrateFrom);
   if (seed === undefined && cluster.spec.replicas === 0) return { kind: "Idle" };
@@ -212,7 +212,7 @@ function stepBeforeBootstrap(view: View): Step {
 /** Immediately replaces outdated Pods that are not running, because the new spec may fix them. */
 function* stepsToReplaceBrokenPods(
   { observation, members }: View,
-  { templateHash }: Rendered,
+  { templateHash }: TemplateHashes,
 ): Generator<Step> {
   const { spec, status } = observation.cluster;
   if (spec.updateStrategy.type === "OnDelete" && status?.clusterId !== undefined) return;
@@ -222,7 +222,7 @@ function* stepsToReplaceBrokenPods(
     const isCurrent =
       pod.templateHash === templateHash(name) &&
       pod.jwtSecret === jwtKeyRefOf(observation.cluster)?.secretName;
-    if (isCurrent || obstacleToPod(observation, name) !== undefined) continue;
+    if (isCurrent || podBlockerOf(observation, name) !== undefined) continue;
     const why = "its Pod is not running and does not match the spec";
     yield act({ kind: "DeletePod", name, uid: pod.uid, isReplaced: true, why });
   }
@@ -242,10 +242,10 @@ function stepToHibernate(view: View): Step {
   return { kind: "Idle" };
 }
 
-/** Recreates missing or terminated Pods on the same volume. This alone heals most failures. */
+/** Recreates a missing or terminated Pod on the same volume, which is enough to recover from most failures. */
 function stepToRecreatePod(view: View, operation: Operation | undefined): Step | undefined {
   for (const one of view.members) {
-    // This includes a member that is being removed, because its vote counts until it has left the member list.
+    // A member that is being removed also gets its Pod back, because it is a voter until it leaves the member list.
     if (one.member === undefined || one.isFenced) continue;
     // Without quorum the member list is unknown, so every member gets a Pod, which may restore the quorum.
     if (view.hasQuorum && operation !== undefined && isManagedByOperation(operation, one.name)) continue;
@@ -263,9 +263,9 @@ function stepToRecreatePod(view: View, operation: Operation | undefined): Step |
   return undefined;
 }
 
-/** The old members serve until a restore stops them, so their missing Pods are recreated while the restore is blocked. */
-function stepWhilePreparing(view: View, operation: Operation, step: Step): Step | undefined {
-  // The status may already record the stop, but a rejected dry run of the new Pod can still prevent it.
+/** Recreates missing Pods of the old members while a restore is blocked, as they serve until the restore stops them. */
+function stepWhileRestoreBlocked(view: View, operation: Operation, step: Step): Step | undefined {
+  // `isPreparing` may already be cleared although the old Pods still run, if the new Pod's dry run was rejected.
   const isStopping = step.kind === "Act" && step.action.kind === "DeletePods";
   if ((operation.isPreparing !== true && !isStopping) || view.observation.cluster.spec.replicas === 0)
     return undefined;
@@ -276,13 +276,13 @@ function stepWhilePreparing(view: View, operation: Operation, step: Step): Step 
   return stepToRecreatePod({ ...view, members }, undefined);
 }
 
-/** Whether the operation itself manages this member's Pod. It does not for a member that is being replaced, which may recover. */
+/** Whether the operation manages this member's Pod. A Replace leaves the old member's Pod alone, as it may recover. */
 function isManagedByOperation(operation: Operation, name: string): boolean {
   if (operation.type === "Defragment" || operation.type === "Adopt") return false;
   return name === (operation.type === "Replace" ? operation.replacement : operation.member);
 }
 
-/** Fixes the labels from older operators: Pods need the cluster's UID for the Services, and PVCs must lose the instance label. */
+/** Migrates labels from older operators: adds the cluster UID to Pods, and removes the instance label from PVCs. */
 function stepToLabel(view: View): Step | undefined {
   const { observation, members } = view;
   const marked = observation.volumes.find(
@@ -297,7 +297,7 @@ function stepToLabel(view: View): Step | undefined {
     ({ member, pod }) =>
       member !== undefined && pod !== undefined && !pod.isTerminating && pod.clusterUid !== uid,
   );
-  // Services that still select a previous cluster's UID would lose their endpoints.
+  // Pods are not relabeled while a Service selects the previous cluster's UID, as it would lose its endpoints.
   if (other === undefined || selectsPreviousCluster(view)) return undefined;
   const why = `its label ${labels.clusterUid} was ${other.pod?.clusterUid ?? "missing"}`;
   return act({ kind: "UpdatePod", name: other.name, clusterUid: uid, why });
@@ -358,7 +358,7 @@ function stepToHeal(view: View): Step | undefined {
     begin(observation, {
       type: "Replace",
       member: one.name,
-      // An existing learner may be the replacement from an operation whose record was lost.
+      // An existing learner is reused, because it may be left over from a Replace whose status.operation was lost.
       replacement: learnersOf(view)[0]?.name ?? newName(view, one.member?.spec.slot ?? 0),
       order: "LearnerFirst",
       reason,
@@ -368,7 +368,7 @@ function stepToHeal(view: View): Step | undefined {
 
 const hourMs = 3_600_000;
 
-function stepToUpdate(view: View, { templateHash }: Rendered): Step | undefined {
+function stepToUpdate(view: View, { templateHash }: TemplateHashes): Step | undefined {
   const { spec } = view.observation.cluster;
   const outdated = view.members
     .filter((one) => one.pod !== undefined && one.pod.templateHash !== templateHash(one.name))
@@ -378,24 +378,24 @@ function stepToUpdate(view: View, { templateHash }: Rendered): Step | undefined 
         Number(a.isLeader) - Number(b.isLeader),
     )[0];
   if (outdated?.pod === undefined || spec.updateStrategy.type === "OnDelete") return undefined;
-  const stopper = view.members.find((one) => one.exitReason === "UNKNOWN_ENTRY");
-  if (stopper !== undefined && stopper.name !== outdated.name) {
-    return wait(`rolling update is stopped: ${stopper.name} exited with UNKNOWN_ENTRY`, "NotSafe");
+  const incompatible = view.members.find((one) => one.exitReason === "UNKNOWN_ENTRY");
+  if (incompatible !== undefined && incompatible.name !== outdated.name) {
+    return wait(`rolling update is stopped: ${incompatible.name} exited with UNKNOWN_ENTRY`, "NotSafe");
   }
   const unhealthy = view.members.find((one) => one.health !== "Healthy" && one.name !== outdated.name);
   if (unhealthy !== undefined)
     return wait(`not updating ${outdated.name} while ${unhealthy.name} is not healthy: ${unhealthy.reason}`);
-  const obstacle = obstacleToPod(view.observation, outdated.name);
+  const obstacle = podBlockerOf(view.observation, outdated.name);
   if (obstacle !== undefined) {
     return wait(`not updating ${outdated.name}: ${obstacle.message}`, obstacle.reason);
   }
-  const tooLarge = stepBeforeLargerQuota(view.observation, outdated);
+  const tooLarge = checkNewQuotaFits(view.observation, outdated);
   if (tooLarge !== undefined) return tooLarge;
   if (!mayRestart(view, outdated)) return wait(`restarting ${outdated.name} would lose quorum`, "NotSafe");
   const { name, pod } = outdated;
   const reason = "its Pod does not match the spec";
   const replaced = act({ kind: "DeletePod", name, uid: pod.uid, isReplaced: true, why: reason });
-  // A rejected Pod is retried without an operation, which would be abandoned each time, unless leadership must move.
+  // A rejected Pod replacement is retried without an Update operation, unless leadership must be transferred first.
   const skipsOperation =
     rejectionOfStep(view, replaced) !== undefined && !mustTransferLeadership(view, outdated);
   return skipsOperation ? replaced : begin(view.observation, { type: "Update", member: name, reason });

@@ -10,11 +10,11 @@ import type { Action } from "./action.ts";
 
 /** The new status of the cluster, and the one step that is taken next. */
 export interface Decision {
-  /** Written before the action runs, if it differs from the stored status. */
+  /** The new status. If it differs from the stored status, it is written before the action runs. */
   readonly status: ClusterStatus;
   readonly action: Action | undefined;
   readonly step: Step;
-  /** The statuses for the objects of users and roles. */
+  /** The statuses for the EtcdLikeUser and EtcdLikeRole objects. */
   readonly accounts: readonly AccountReport[];
   /** The delay until the next reconcile if nothing changes; 0 requeues immediately. */
   readonly requeueAfterMs: number;
@@ -29,19 +29,19 @@ type StepKind =
   /** Records the operation in the status, before its first step is decided. */
   | { readonly kind: "Begin"; readonly operation: Operation }
   /**
-   * Ends the recorded operation. With `retryAfterMs` it failed, and no member is added for that long. With `isUndone` it yields
-   * to other work without having changed anything.
+   * Clears status.operation. `retryAfterMs` means that the operation failed, and no member is added for that long.
+   * `isUndone` means that the operation was canceled before it changed anything, so that other work can run.
    */
   | { readonly kind: "Finish"; readonly retryAfterMs?: number; readonly isUndone?: true }
   /** Updates the record of the operation in progress. */
   | { readonly kind: "UpdateOperation"; readonly operation: Operation }
   /** Records the ID of the formed cluster, after which no member is ever started as a new cluster. */
   | { readonly kind: "RecordClusterId"; readonly clusterId: string; readonly clusterToken?: string }
-  /** Updates status.migration. Its phase determines whether status.clusterId is set to the source's. */
+  /** Updates status.migration. Depending on the phase, status.clusterId is set to the source cluster's ID. */
   | { readonly kind: "Migrate"; readonly migration: Migration }
   /** Rejects the restore, which then never starts. */
   | { readonly kind: "RejectRestore"; readonly name: string; readonly uid: string; readonly message: string }
-  /** Nothing can be done now. `needsComparison`: decide again with the KV hashes of all members. */
+  /** No action is possible now. `needsComparison` asks the reconciler to fetch all KV hashes and decide again. */
   | {
       readonly kind: "Wait";
       readonly reason: WaitReason;
@@ -51,7 +51,7 @@ type StepKind =
   /** Nothing has to be done. */
   | { readonly kind: "Idle" };
 
-/** `Waiting` resolves by itself. The other reasons need a user's attention. */
+/** Why the operator waits. `Waiting` resolves by itself, and the other reasons need a user's attention. */
 export type WaitReason =
   | "Waiting"
   | "Paused"

@@ -5,7 +5,7 @@ import { amountOf } from "../../lib/quantity.ts";
 export interface StoreSizes {
   readonly dbSizeBytes: number;
   readonly dbInUseBytes: number;
-  /** 0 without a quota. */
+  /** The storage quota, or 0 if there is none. */
   readonly dbQuotaBytes: number;
 }
 

@@ -12,10 +12,10 @@ import { act, begin, type Step, wait } from "./decision.ts";
 import { reasonToSkip } from "./defrag-rule.ts";
 import { compare, type MemberView, mayRestart, type View } from "./view.ts";
 
-/** An EtcdLikeDefrag that spec.maintenance.defrag created is kept this long. */
+/** The ttlSecondsAfterFinished of the EtcdLikeDefrags that are created for spec.maintenance.defrag. */
 const policyTtlSeconds = 86_400;
-// Above this share of the quota, a disarmed NOSPACE alarm would be raised again immediately.
-const disarmBelow = 0.9;
+// The fraction of the quota below which NOSPACE is disarmed. A fuller member would raise the alarm again immediately.
+const disarmQuotaRatio = 0.9;
 
 /** Returns the next step of the existing runs or of spec.maintenance.defrag; undefined if there is nothing to do. */
 export function stepToDefragment(view: View): Step | undefined {
@@ -29,7 +29,7 @@ export function stepToDefragment(view: View): Step | undefined {
     const why = "ttlSecondsAfterFinished has expired";
     return act({ kind: "DeleteDefrag", name: expired.metadata.name, why });
   }
-  const run = runs.find((one) => !isOver(one) && one.metadata.deletionTimestamp === undefined);
+  const run = runs.find((one) => !isFinished(one) && one.metadata.deletionTimestamp === undefined);
   return run === undefined ? stepOfPolicy(view) : stepOfRun(view, run);
 }
 
@@ -38,12 +38,12 @@ export function stepOfDefragment(view: View, operation: Operation): Step {
   const { member: name, reason: why } = operation;
   const run = view.observation.defrags.find((one) => one.metadata.name === operation.run);
   const entry = run?.status?.members?.find((one) => one.name === name);
-  if (run === undefined || entry === undefined || !isOpen(entry)) return { kind: "Finish" };
+  if (run === undefined || entry === undefined || !isUnfinished(entry)) return { kind: "Finish" };
   const member = view.members.find((one) => one.name === name);
   if (member?.entry === undefined && view.hasQuorum) {
     return record(run, name, { outcome: "Skipped", reason: "it is no longer a member" });
   }
-  if (member === undefined || obstacleOf(view, member) !== undefined) return { kind: "Finish" };
+  if (member === undefined || blockerOf(view, member) !== undefined) return { kind: "Finish" };
   const elapsedMs = view.observation.nowMs - Date.parse(operation.startedAt);
   const timeoutSeconds = secondsForStore(run.spec.memberTimeoutSeconds, entry.dbSizeBytesBefore);
   if (elapsedMs > timeoutSeconds * 1_000) {
@@ -64,10 +64,10 @@ export function withOutcome(
   return { ...status, members };
 }
 
-/** Returns the status of a run whose cluster does not exist; undefined if it already says so, or the run has finished. */
+/** Returns the status for an EtcdLikeDefrag whose cluster is missing; undefined if it is up to date or finished. */
 export function statusWithoutCluster(run: Defrag): DefragStatus | undefined {
   const message = `EtcdLikeCluster ${run.spec.clusterRef.name} does not exist in this namespace`;
-  if (isOver(run) || run.status?.message === message) return undefined;
+  if (isFinished(run) || run.status?.message === message) return undefined;
   return { ...run.status, phase: run.status?.phase ?? "Pending", message };
 }
 
@@ -83,7 +83,7 @@ function stepOfRun(view: View, run: Defrag): Step {
   if (status?.members === undefined)
     return write(run, plannedStatus(view, run), "the members to defragment have been selected");
   const open = status.members
-    .filter(isOpen)
+    .filter(isUnfinished)
     .map((entry) => ({ entry, member: view.members.find((one) => one.name === entry.name) }))
     .toSorted((a, b) => Number(a.member?.isLeader === true) - Number(b.member?.isLeader === true));
   const [next] = open;
@@ -91,7 +91,7 @@ function stepOfRun(view: View, run: Defrag): Step {
   if (next.member === undefined) {
     return record(run, next.entry.name, { outcome: "Skipped", reason: "it is no longer a member" });
   }
-  const obstacle = obstacleOf(view, next.member);
+  const obstacle = blockerOf(view, next.member);
   if (obstacle !== undefined) return reportWaiting(run, obstacle);
   return begin(view.observation, {
     type: "Defragment",
@@ -101,7 +101,7 @@ function stepOfRun(view: View, run: Defrag): Step {
   });
 }
 
-function obstacleOf(view: View, member: MemberView): string | undefined {
+function blockerOf(view: View, member: MemberView): string | undefined {
   const unhealthy = view.members.find((one) => one.health !== "Healthy");
   if (unhealthy !== undefined) return `${unhealthy.name} is not healthy: ${unhealthy.reason}`;
   // Defragmentation keeps the member's disk busy and may fail, so the others must have quorum without it.
@@ -132,7 +132,7 @@ function stepToFinish(view: View, run: Defrag, { message: _, ...status }: Defrag
   const message = failed.map((one) => `${one.name}: ${one.reason ?? ""}`).join(", ");
   const full = (memberList?.alarms ?? []).filter(({ alarm }) => alarm === "NOSPACE");
   const hasFreeSpace = view.members.every(({ probe }) => {
-    return probe !== undefined && probe.dbSizeBytes < probe.dbQuotaBytes * disarmBelow;
+    return probe !== undefined && probe.dbSizeBytes < probe.dbQuotaBytes * disarmQuotaRatio;
   });
   const disarm = done.length > 0 && hasFreeSpace ? full.map(({ memberId }) => memberId) : [];
   const completedAt = secondTime(nowMs);
@@ -189,7 +189,7 @@ function stepOfPolicy(view: View): Step | undefined {
   });
 }
 
-/** Writes the reason for waiting into the run's status, once. It is truncated, because scheduler messages can be long. */
+/** Writes the reason for waiting into the EtcdLikeDefrag's status, truncated because scheduler messages can be long. */
 function reportWaiting(run: Defrag, why: string): Step {
   const message = plainLine(why).slice(0, 1_024);
   if (run.status?.message === message) return wait(message);
@@ -210,11 +210,11 @@ function write(run: Defrag, status: DefragStatus, why: string, disarm: readonly 
   return act({ kind: "WriteDefrag", name: run.metadata.name, status, disarm, why });
 }
 
-function isOpen({ outcome }: DefragOutcome): boolean {
+function isUnfinished({ outcome }: DefragOutcome): boolean {
   return outcome === "Pending" || outcome === "Running";
 }
 
-function isOver({ status }: Defrag): boolean {
+function isFinished({ status }: Defrag): boolean {
   return status?.completedAt !== undefined;
 }
 

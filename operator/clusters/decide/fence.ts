@@ -3,12 +3,12 @@
 import { begin, type Step, wait } from "./decision.ts";
 import { type MemberView, mayRestart, type View } from "./view.ts";
 
-function isToStop({ isFenced, pod }: MemberView): boolean {
+function needsStop({ isFenced, pod }: MemberView): boolean {
   return isFenced && pod !== undefined && !pod.isTerminating;
 }
 
 export function stepToFence(view: View): Step | undefined {
-  const next = view.members.find((one) => isToStop(one) && mayRestart(view, one));
+  const next = view.members.find((one) => needsStop(one) && mayRestart(view, one));
   return (
     next &&
     begin(view.observation, {
@@ -20,11 +20,11 @@ export function stepToFence(view: View): Step | undefined {
 }
 
 /** Reports an entry of spec.fencedMembers that has no effect. */
-export function stepAtIgnoredFence({ observation, members }: View): Step | undefined {
+export function stepOnIgnoredFence({ observation, members }: View): Step | undefined {
   for (const name of observation.cluster.spec.fencedMembers ?? []) {
     const one = members.find((each) => each.name === name);
     if (one === undefined) return wait(`spec.fencedMembers names ${name}, which is not a member`, "NotSafe");
-    if (!one.isFenced || isToStop(one))
+    if (!one.isFenced || needsStop(one))
       return wait(`not fencing ${name}: the cluster would lose quorum`, "NotSafe");
   }
   return undefined;

@@ -5,8 +5,8 @@ import { stepBeforeServing } from "./auth.ts";
 import { act, type Step, wait } from "./decision.ts";
 import { lostQuorumText, type MemberView, nameWithNode, type View } from "./view.ts";
 
-/** `isFormed` means that the cluster ID is recorded. Returns undefined when all steps are done. */
-export function stepToForm(
+/** Returns the first member's next bootstrap step, or undefined when done. `isFormed`: the cluster ID is recorded. */
+export function stepToFormCluster(
   view: View,
   seed: MemberView,
   { isFormed, why }: { readonly isFormed: boolean; readonly why: string },
@@ -40,7 +40,7 @@ function stepToWaitFor(seed: MemberView): Step {
   return wait(`${nameWithNode(seed)} has not formed the cluster yet: ${seed.reason}`);
 }
 
-/** Records the cluster ID on the member and its PVC, and marks its Pod as existing, so that none can bootstrap another cluster. */
+/** Records the cluster ID on the member and its PVC, and sets its Pod's initial cluster state to "existing". */
 function stepToRecordClusterId(view: View, seed: MemberView, clusterId: string): Step | undefined {
   const why = "recording the cluster ID so that the member cannot bootstrap a second cluster";
   const member = must(seed.member, "the seed has an object");

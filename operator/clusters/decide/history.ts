@@ -6,9 +6,9 @@ import type { View } from "./view.ts";
 
 /** Clients that compact the history do so more often than this. kube-apiserver does it every five minutes. */
 const compactionOverdueMs = 3_600_000;
-/** A warning needs this many more uncompacted revisions than keys. Above half the quota, `someRevisions` applies. */
-const manyRevisions = 10_000;
-const someRevisions = 100;
+/** A warning needs this many more uncompacted revisions than keys. Above half the quota, `warnRevisionsHalfFull` applies. */
+const warnRevisions = 10_000;
+const warnRevisionsHalfFull = 100;
 
 export function compactionRecordOf({ observation, leader }: View): Pick<ClusterStatus, "compaction"> {
   const { spec, status } = observation.cluster;
@@ -32,7 +32,7 @@ export function historyConditionOf(view: View): readonly ClusterConditionOf<"His
   if (probe?.history === undefined || compaction === undefined) return lastConditionOf(view);
   const { revision, compactRevision, keyCount } = probe.history;
   const isHalfFull = probe.dbQuotaBytes > 0 && probe.dbInUseBytes > probe.dbQuotaBytes / 2;
-  if (revision - compactRevision - keyCount < (isHalfFull ? someRevisions : manyRevisions)) {
+  if (revision - compactRevision - keyCount < (isHalfFull ? warnRevisionsHalfFull : warnRevisions)) {
     return [{ type, isTrue: true, reason: "Small", message: "there is little history to compact" }];
   }
   if (compactRevision > 0 && nowMs - Date.parse(compaction.since) < compactionOverdueMs) {

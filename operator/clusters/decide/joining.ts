@@ -17,7 +17,7 @@ import { act, type Step, wait } from "./decision.ts";
 import { releaseOf } from "./versions.ts";
 import type { MemberView, View } from "./view.ts";
 
-/** Returns the next step until the learner responds, and undefined afterwards. */
+/** Returns the next step to add and start a learner, or undefined once the learner responds. */
 export function stepToAddLearner(view: View, name: string, slot: number, why: string): Step | undefined {
   const { observation } = view;
   const { cluster, memberList } = observation;
@@ -43,7 +43,7 @@ export function stepToAddLearner(view: View, name: string, slot: number, why: st
       why: "its initial member list has changed",
     });
   }
-  if (!hasStarted && hasOtherSize(joiner)) {
+  if (!hasStarted && hasWrongPvcSize(joiner)) {
     const step = stepToDeletePodAndVolume(
       joiner,
       "its PVC is not bound yet and requests a different size than the spec",
@@ -79,15 +79,15 @@ export function stepToAddLearner(view: View, name: string, slot: number, why: st
 export function needsTwoLearners(view: View): boolean {
   const { replicas, version } = view.observation.cluster.spec;
   const voter = view.members.find(({ entry }) => entry?.isLearner === false);
-  if (view.voters.length !== 1 || replicas < 3 || voter?.pod?.takesTwoLearners !== true) return false;
+  if (view.voters.length !== 1 || replicas < 3 || voter?.pod?.allowsTwoLearners !== true) return false;
   return isAtLeast020(version) && isAtLeast020(releaseOf(view, voter) ?? version);
 }
 
 /**
- * Whether a migration blocks the next promotion. Until the user confirms, the source's members must be a quorum on their own, so
- * that they survive the loss of all new members, as when the EtcdLikeCluster is deleted.
+ * Whether a migration blocks the next promotion. Until the goal is Complete, the source's members alone must form a
+ * quorum, so that the source survives the loss of all new members, for example if the EtcdLikeCluster is deleted.
  */
-export function holdsPromotion({ observation: { cluster }, voters, sources }: View): boolean {
+export function blocksPromotion({ observation: { cluster }, voters, sources }: View): boolean {
   if (!isInPhase(cluster, "Joining", "Paused") || migrationOf(cluster)?.goal === "Complete") return false;
   return sources.filter(({ entry }) => entry?.isLearner === false).length < quorumOf(voters.length + 1);
 }
@@ -96,8 +96,8 @@ export function learnersOf({ members }: View): readonly MemberView[] {
   return members.filter(({ entry }) => entry?.isLearner === true);
 }
 
-/** The user may have corrected spec.storage.size since the PVC was created, and an unbound PVC cannot be resized. */
-function hasOtherSize({ member, volume }: MemberView): boolean {
+/** Whether an unbound PVC requests a size other than the member's spec. An unbound PVC cannot be resized. */
+function hasWrongPvcSize({ member, volume }: MemberView): boolean {
   if (member === undefined || volume === undefined || volume.bound !== undefined) return false;
   return volume.requestedBytes !== amountOf(member.spec.storage.size);
 }
@@ -121,7 +121,7 @@ export function stepToPromote(joiner: MemberView, why: string): Step | undefined
   if (joiner.pod !== undefined && joiner.pod.role !== "voter") {
     return act({ kind: "UpdatePod", name: joiner.name, role: "voter", why: "it is a voter now" });
   }
-  // If the member fails from now on, it is healed like any other voter.
+  // The join is complete. A later failure of this member is handled like that of any other voter.
   return undefined;
 }
 
@@ -145,12 +145,12 @@ export function stepToRollBackJoin(view: View, name: string, why: string): Step 
   return undefined;
 }
 
-const stuckAfterMs = 60_000;
+const terminatingTimeoutMs = 60_000;
 
-/** Whether the Pod is stuck terminating, as on an unreachable node. Once the member is removed, that no longer matters. */
-export function isStuck(view: View, of: MemberView): boolean {
-  const since = of.pod?.terminatingSinceMs;
-  return since !== undefined && view.observation.nowMs - since > stuckAfterMs;
+/** Whether the Pod is stuck terminating, as on an unreachable node. The cleanup of a removed member then goes ahead. */
+export function isStuck(view: View, member: MemberView): boolean {
+  const since = member.pod?.graceEndsAtMs;
+  return since !== undefined && view.observation.nowMs - since > terminatingTimeoutMs;
 }
 
 export function memberSpecOf(
@@ -173,7 +173,7 @@ export function memberSpecOf(
   };
 }
 
-/** The lowest slot that no member has. */
+/** Returns the lowest member ordinal (slot) that is not in use. */
 export function freeSlot(view: View): number {
   const taken = new Set(view.members.map((one) => one.member?.spec.slot));
   let slot = 0;

@@ -6,11 +6,11 @@ import { act, begin, type Step } from "./decision.ts";
 import { isStuck, newName } from "./joining.ts";
 import { type MemberView, nameWithNode, type View } from "./view.ts";
 
-/** How long to wait before starting over if no node can mount the volume. This limits the rate of attempts. */
+/** The minimum age of a first member that is replaced because no node can mount its volume. It limits the retry rate. */
 const unschedulableMaxMs = 120_000;
 
 /** During a Bootstrap or Restore, replaces the first member if its node is lost, and deletes the replaced member. */
-export function stepAtLostSeed(view: View, operation: Operation): Step | undefined {
+export function stepOnLostSeed(view: View, operation: Operation): Step | undefined {
   const unformed = view.members.filter((one) => isUnformedSeed(view, one, operation));
   const replaced = unformed.find(({ name }) => name !== operation.member);
   // The member's Pod and PVC are garbage-collected with it.
@@ -40,17 +40,17 @@ function isUnformedSeed({ observation }: View, { member }: MemberView, { type, r
 function isUnrecoverable(view: View, seed: MemberView): boolean {
   if (isStuck(view, seed)) return true;
   const { member, pod, volume } = seed;
-  // If the Pod also mounts a source PVC, that PVC may be the obstacle, and it would block every replacement too.
+  // If the Pod also mounts a PVC to restore from, that PVC may be the cause, and would block a new member too.
   const origin = member?.spec.restoreFrom;
   if (origin?.survivor !== undefined || origin?.source?.pvc !== undefined) return false;
-  const isPinned = /volume node affinity conflict|PersistentVolume's node affinity/.test(
+  const hasAffinityConflict = /volume node affinity conflict|PersistentVolume's node affinity/.test(
     pod?.unschedulable ?? "",
   );
   const ageMs = view.observation.nowMs - Date.parse(member?.metadata.creationTimestamp ?? "");
-  return isPinned && volume?.bound !== undefined && ageMs > unschedulableMaxMs;
+  return hasAffinityConflict && volume?.bound !== undefined && ageMs > unschedulableMaxMs;
 }
 
 /** Whether this is the terminating Pod of a first member that never served clients. Nothing has to wait for its deletion. */
-export function isDiscarded({ isTerminating, initialClusterState, role }: PodFact): boolean {
+export function isDiscardedSeedPod({ isTerminating, initialClusterState, role }: PodFact): boolean {
   return isTerminating && initialClusterState === "new" && role === undefined;
 }

@@ -22,10 +22,10 @@ const passed = (message: string): Result => ({ passed: true, message });
 const failed = (message: string): Result => ({ passed: false, message });
 
 /**
- * etcdlike's store also holds the key index, so it can be larger than etcd's database. A new member that exceeds its
- * quota would stop the source cluster's writes.
+ * The assumed ratio of etcdlike's database size to etcd's for the same data, as etcdlike also stores the key index. A
+ * new member that exceeds its quota would stop the source cluster's writes.
  */
-const sizeFactor = 2;
+const dbGrowthFactor = 2;
 const mebibyte = 2 ** 20;
 
 /** Returns all checks except the peer check. Without a connection, it returns only the failed connection check. */
@@ -42,16 +42,16 @@ export function sourceChecksOf(observation: Observation, spec: MigrationSpec): r
   const alarms = [...new Set(source.memberList.alarms.map(({ alarm }) => alarm))];
   return [
     checkOf("Connection", passed(`the source is cluster ${source.memberList.clusterId}`)),
-    checkOf("Versions", versionsOf(observation, results)),
-    checkOf("Health", healthOf(observation, entries)),
+    checkOf("Versions", versionCheckOf(observation, results)),
+    checkOf("Health", healthCheckOf(observation, entries)),
     checkOf(
       "Alarms",
       alarms.length === 0 ? passed("no alarm is active") : failed(`active alarms: ${alarms.join(", ")}`),
     ),
-    checkOf("Size", sizeOf(observation, results)),
-    checkOf("FaultTolerance", toleranceCheckOf(observation, toleranceOf(entries.length))),
-    checkOf("Authentication", authenticationOf(observation)),
-    checkOf("HandOver", handOverOf(observation, spec, entries)),
+    checkOf("Size", sizeCheckOf(observation, results)),
+    checkOf("FaultTolerance", toleranceCheckOf(observation, faultToleranceOf(entries.length))),
+    checkOf("Authentication", authCheckOf(observation)),
+    checkOf("HandOver", takeOverCheckOf(observation, spec, entries)),
     checkOf("UpgradeHook", hookCheckOf(source.hook)),
   ];
 }
@@ -61,7 +61,7 @@ export function finalChecksOf(observation: Observation, spec: MigrationSpec): re
   const { cluster, memberList } = observation;
   return [
     checkOf("FaultTolerance", toleranceCheckOf(observation, cluster.status?.migration?.faultTolerance ?? 0)),
-    checkOf("HandOver", handOverOf(observation, spec, sourceEntriesOf(cluster, memberList))),
+    checkOf("HandOver", takeOverCheckOf(observation, spec, sourceEntriesOf(cluster, memberList))),
   ];
 }
 
@@ -70,7 +70,7 @@ export function checkOf(name: MigrationCheck["name"], result: Result): Migration
 }
 
 /** Returns how many of `voters` healthy voters may fail. */
-export function toleranceOf(voters: number): number {
+export function faultToleranceOf(voters: number): number {
   return Math.max(0, voters - quorumOf(voters));
 }
 
@@ -82,9 +82,9 @@ function loginProblemOf({ cluster, passwords }: Observation): string | undefined
   return fact.problem === undefined ? undefined : `Secret ${ref.secret}: ${fact.problem}`;
 }
 
-type Responded = Probe & { readonly hasResponded: true };
+type SuccessfulProbe = Probe & { readonly hasResponded: true };
 
-function versionsOf({ cluster: { spec } }: Observation, results: readonly Responded[]): Result {
+function versionCheckOf({ cluster: { spec } }: Observation, results: readonly SuccessfulProbe[]): Result {
   if (!isAtLeast020(spec.version))
     return failed(`a migration needs spec.version 0.2.0 or newer, not ${spec.version}`);
   const versions = [...new Set(results.map(({ version }) => version))].toSorted();
@@ -94,7 +94,7 @@ function versionsOf({ cluster: { spec } }: Observation, results: readonly Respon
   return minors.size > 1 ? failed(`${text}: finish its upgrade first`) : passed(text);
 }
 
-function healthOf({ source, probes }: Observation, entries: readonly MemberListEntry[]): Result {
+function healthCheckOf({ source, probes }: Observation, entries: readonly MemberListEntry[]): Result {
   if (entries.length < (source?.memberList?.members.length ?? 0)) {
     return failed(
       "the source still lists members of an earlier attempt: remove them with etcdctl member remove",
@@ -117,11 +117,11 @@ function healthOf({ source, probes }: Observation, entries: readonly MemberListE
   return passed(`all ${entries.length} members are healthy`);
 }
 
-function sizeOf({ cluster: { spec } }: Observation, results: readonly Responded[]): Result {
+function sizeCheckOf({ cluster: { spec } }: Observation, results: readonly SuccessfulProbe[]): Result {
   const quotaBytes = spec.options.quotaBackendBytes ?? quotaBytesFor(amountOf(spec.storage.size));
   const neededBytes = Math.max(
     0,
-    ...results.flatMap((one) => [one.dbSizeBytes, sizeFactor * one.dbInUseBytes]),
+    ...results.flatMap((one) => [one.dbSizeBytes, dbGrowthFactor * one.dbInUseBytes]),
   );
   // Rounded up to a power of two, so that writes to the source rarely change the message.
   const neededMib = 2 ** Math.ceil(Math.log2(Math.max(1, neededBytes / mebibyte)));
@@ -132,15 +132,15 @@ function sizeOf({ cluster: { spec } }: Observation, results: readonly Responded[
 }
 
 function toleranceCheckOf({ cluster: { spec } }: Observation, tolerance: number): Result {
-  const least = 2 * tolerance + 1;
-  return spec.replicas >= least
+  const minReplicas = 2 * tolerance + 1;
+  return spec.replicas >= minReplicas
     ? passed(`the cluster keeps tolerating the loss of ${tolerance} of its members`)
     : failed(
-        `spec.replicas is ${spec.replicas}, but must be at least ${least} to keep the source's fault tolerance`,
+        `spec.replicas is ${spec.replicas}, but must be at least ${minReplicas} to keep the source's fault tolerance`,
       );
 }
 
-function authenticationOf(observation: Observation): Result {
+function authCheckOf(observation: Observation): Result {
   const { cluster, source, jwtProblem } = observation;
   const problem = loginProblemOf(observation) ?? jwtProblem;
   if (problem !== undefined) return failed(problem);
@@ -169,7 +169,7 @@ function authenticationOf(observation: Observation): Result {
   }
 }
 
-function handOverOf(
+function takeOverCheckOf(
   observation: Observation,
   spec: MigrationSpec,
   entries: readonly MemberListEntry[],
@@ -214,7 +214,7 @@ function hookCheckOf(hook: HookFact | undefined): Result {
   }
 }
 
-/** Returns the ordinal if `name` is the name of a Pod of the StatefulSet, and undefined otherwise. */
+/** Returns the ordinal if `name` is a Pod name of the StatefulSet, and undefined otherwise. */
 export function ordinalOf(statefulSet: string, name: string): number | undefined {
   const rest = name.startsWith(`${statefulSet}-`) ? name.slice(statefulSet.length + 1) : "";
   return /^\d{1,4}$/.test(rest) ? Number(rest) : undefined;
@@ -273,7 +273,7 @@ function servicesProblemOf(
 }
 
 /** Returns why the Pod that checks the peer connections cannot be created. */
-export function obstacleToPeerCheck(observation: Observation): string | undefined {
+export function peerCheckBlockerOf(observation: Observation): string | undefined {
   const { cluster, source, settings } = observation;
   const scheme = migrationSchemeOf(cluster);
   const lists = sourceEntriesOf(cluster, source?.memberList).map(
@@ -288,9 +288,9 @@ export function obstacleToPeerCheck(observation: Observation): string | undefine
   return problemOfImage(cluster, settings) ?? problemOfSourceCertificate(observation);
 }
 
-/** Returns undefined while the Pod has no result yet and nothing prevents it from running. */
+/** Returns the result of the peer connectivity check, or undefined while the check Pod is still expected to report. */
 export function peerCheckOf(observation: Observation): MigrationCheck | undefined {
-  const obstacle = obstacleToPeerCheck(observation);
+  const obstacle = peerCheckBlockerOf(observation);
   if (obstacle !== undefined) return checkOf("Peers", failed(obstacle));
   const pod = observation.source?.checkPod;
   if (pod === undefined || pod.hash !== checkPodOf(observation).hash) return undefined;

@@ -1,9 +1,9 @@
 // Compares the KV hashes of old and new members before a migration pauses, and before the first old member is removed.
 import type { MigrationCheck } from "../../api/migration-status.ts";
 import { checkOf } from "./migration-checks.ts";
-import { knownNameOf, type View } from "./view.ts";
+import { displayNameOf, type View } from "./view.ts";
 
-/** Returns undefined while the hashes are unknown. A source member that is down is named in the message, but blocks nothing. */
+/** Returns the result of the KV hash check, or undefined until the hashes are read. Members that are down are skipped. */
 export function hashCheckOf({
   observation: { comparison },
   members,
@@ -14,7 +14,7 @@ export function hashCheckOf({
   const groups = new Map<string, string[]>();
   const skipped: string[] = [];
   for (const one of [...sources, ...members].filter(({ entry }) => entry !== undefined)) {
-    const [name, result] = [knownNameOf(one), comparison.get(one.name)];
+    const [name, result] = [displayNameOf(one), comparison.get(one.name)];
     if (result === undefined) skipped.push(name);
     else if (result.hash === undefined) return fail(`cannot read the KV hash of ${name}: ${result.error}`);
     else groups.set(result.hash, [...(groups.get(result.hash) ?? []), name]);

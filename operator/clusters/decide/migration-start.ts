@@ -18,15 +18,15 @@ import { externalMemberNameOf } from "../../model/names.ts";
 import type { MemberList, Observation } from "../../model/observation.ts";
 import { checkPodOf } from "../../render/migration.ts";
 import { act, type Step, wait } from "./decision.ts";
-import { obstacleToPeerCheck, peerCheckOf, sourceChecksOf, toleranceOf } from "./migration-checks.ts";
+import { faultToleranceOf, peerCheckBlockerOf, peerCheckOf, sourceChecksOf } from "./migration-checks.ts";
 import { hashCheckOf } from "./migration-hashes.ts";
 import type { View } from "./view.ts";
 
-/** A failed peer check is repeated once its Pod is this old. */
+/** The Pod age after which a failed peer connectivity check is retried. */
 const peerRetryMs = 90_000;
 
-/** Records a new phase. The other fields are kept unless `fields` overrides them. */
-export function enter(
+/** Returns the step that enters a migration phase. Other status.migration fields are kept unless in `fields`. */
+export function setPhase(
   { cluster, nowMs }: Observation,
   phase: MigrationPhase,
   fields: Partial<Migration> = {},
@@ -48,26 +48,27 @@ export function sourceRecordOf(
       ...(clientUrl && { clientUrl }),
     };
   });
-  return { faultTolerance: toleranceOf(entries.length), members };
+  return { faultTolerance: faultToleranceOf(entries.length), members };
 }
 
-/** Returns the next step while the cluster has no ID. */
+/** Returns the next migration step before any member joins the source: the checks, and then the snapshot. */
 export function stepBeforeJoining(observation: Observation, spec: MigrationSpec): Step {
   const { cluster, source, nowMs } = observation;
   const { phase, clusterId } = cluster.status?.migration ?? {};
   if (spec.goal === "Abort") {
-    if (phase !== "Aborted") return enter(observation, "Aborted");
+    if (phase !== "Aborted") return setPhase(observation, "Aborted");
     const message =
       "the migration is aborted: delete this cluster, or set spec.bootstrap.migrateFrom.goal to start again";
     return stepToDeleteCheckPod(observation) ?? wait(message, "MigrationPaused");
   }
-  const isOther = source?.memberList !== undefined && source.memberList.clusterId !== clusterId;
-  const isSnapshotting = phase === "Snapshotting" && spec.goal !== "Check" && !isOther;
-  if (!isSnapshotting && phase !== "Checking" && phase !== "Checked") return enter(observation, "Checking");
+  const isOtherCluster = source?.memberList !== undefined && source.memberList.clusterId !== clusterId;
+  const isSnapshotting = phase === "Snapshotting" && spec.goal !== "Check" && !isOtherCluster;
+  if (!isSnapshotting && phase !== "Checking" && phase !== "Checked")
+    return setPhase(observation, "Checking");
   const failed = sourceChecksOf(observation, spec).find(({ passed }) => !passed);
-  if (isSnapshotting) return failed === undefined ? stepOfSnapshot(observation) : stepAtFailure(failed);
-  const unfinished = failed === undefined ? stepToCheckPeers(observation) : stepAtFailure(failed);
-  if (unfinished !== undefined) return phase === "Checked" ? enter(observation, "Checking") : unfinished;
+  if (isSnapshotting) return failed === undefined ? stepOfSnapshot(observation) : stepOnFailedCheck(failed);
+  const unfinished = failed === undefined ? stepToCheckPeers(observation) : stepOnFailedCheck(failed);
+  if (unfinished !== undefined) return phase === "Checked" ? setPhase(observation, "Checking") : unfinished;
   if (spec.goal !== "Check") {
     const snapshot = `${cluster.metadata.name}-${shortHashOf(`${cluster.metadata.uid}/${nowMs}`).slice(0, 8)}`;
     const record = {
@@ -75,16 +76,16 @@ export function stepBeforeJoining(observation: Observation, spec: MigrationSpec)
       clusterId: source?.memberList?.clusterId ?? "",
       ...sourceRecordOf(observation, source?.memberList),
     };
-    return enter(observation, "Snapshotting", { ...record, checks: checksOf(observation, spec) });
+    return setPhase(observation, "Snapshotting", { ...record, checks: checksOf(observation, spec) });
   }
-  if (phase !== "Checked") return enter(observation, "Checked");
+  if (phase !== "Checked") return setPhase(observation, "Checked");
   return wait(
     "all checks passed: set spec.bootstrap.migrateFrom.goal to Join to start the migration",
     "MigrationPaused",
   );
 }
 
-export function stepAtFailure({ name, message }: MigrationCheck): Step {
+export function stepOnFailedCheck({ name, message }: MigrationCheck): Step {
   return wait(`migration check ${name} failed: ${message}`, "MigrationBlocked");
 }
 
@@ -92,7 +93,7 @@ function stepToCheckPeers(observation: Observation): Step | undefined {
   const name = checkPodNameOf(observation.cluster);
   const [pod, result] = [observation.source?.checkPod, peerCheckOf(observation)];
   if (result?.passed === true) return undefined;
-  if (obstacleToPeerCheck(observation) === undefined) {
+  if (peerCheckBlockerOf(observation) === undefined) {
     if (pod === undefined)
       return act({ kind: "CreateCheckPod", name, why: "checking the peer connections to the source" });
     const isDue = pod.outcome === "Failed" && observation.nowMs - pod.createdMs > peerRetryMs;
@@ -102,7 +103,7 @@ function stepToCheckPeers(observation: Observation): Step | undefined {
   }
   return result === undefined
     ? wait(`Pod ${name} is checking the peer connections to the source`)
-    : stepAtFailure(result);
+    : stepOnFailedCheck(result);
 }
 
 export function stepToDeleteCheckPod({ cluster, source }: Observation): Step | undefined {
@@ -117,10 +118,10 @@ function stepOfSnapshot(observation: Observation): Step {
   const found = snapshots.find(({ metadata }) => metadata.name === name);
   if (found === undefined)
     return act({ kind: "CreateSnapshot", name, why: "a snapshot precedes the first change of the source" });
-  const { phase, conditions = [], clusterId: takenOf = clusterId } = found.status ?? {};
+  const { phase, conditions = [], clusterId: snapshotClusterId = clusterId } = found.status ?? {};
   const verified = conditions.find(({ type }) => type === "Verified");
-  if (phase === "Succeeded" && verified?.status === "True" && takenOf === clusterId) {
-    return enter(observation, "Joining", sourceRecordOf(observation, source?.memberList));
+  if (phase === "Succeeded" && verified?.status === "True" && snapshotClusterId === clusterId) {
+    return setPhase(observation, "Joining", sourceRecordOf(observation, source?.memberList));
   }
   const message = (verified ?? conditions[0])?.message ?? "it has not started";
   return phase === "Failed" || phase === "Succeeded"

@@ -14,19 +14,19 @@ import { quorumOf } from "../../model/quorum.ts";
 import { awaitsHandOver } from "../../render/aliases.ts";
 import { act, begin, type Step, wait } from "./decision.ts";
 import { reasonToReplace } from "./healing.ts";
-import { holdsPromotion, learnersOf, stepToRollBackJoin } from "./joining.ts";
+import { blocksPromotion, learnersOf, stepToRollBackJoin } from "./joining.ts";
 import { finalChecksOf, ordinalOf } from "./migration-checks.ts";
 import { hashCheckOf } from "./migration-hashes.ts";
-import { enter, sourceRecordOf, stepAtFailure, stepToDeleteCheckPod } from "./migration-start.ts";
+import { setPhase, sourceRecordOf, stepOnFailedCheck, stepToDeleteCheckPod } from "./migration-start.ts";
 import { stepToMoveLeader } from "./operations.ts";
 import { stepToAdd, stepToCleanUp, withRemovalWarning } from "./scaling.ts";
-import { hasLeft, isHealthyVoter, knownNameOf, type MemberView, mayRemove, type View } from "./view.ts";
+import { displayNameOf, hasLeft, isHealthyVoter, type MemberView, mayRemove, type View } from "./view.ts";
 
-/** kube-proxy needs a moment to follow a Service that was taken over. */
-const serviceSettleMs = 5_000;
-/** Clients may cache the address of a member's host name this long. They can use the other names meanwhile. */
-const nameSettleMs = 30_000;
-/** A deletion waits this long for quorum once no new member has a Pod, as in a namespace that is being deleted. */
+/** The time allowed for kube-proxy to update its rules after a Service is taken over. */
+const kubeProxySyncMs = 5_000;
+/** How long clients may cache the DNS record of a removed member. The next removal waits this long. */
+const dnsTtlMs = 30_000;
+/** How long the deletion of a cluster waits for quorum if no new member has a Pod, as during a namespace deletion. */
 const deletionTimeoutMs = 120_000;
 const hourMs = 3_600_000;
 
@@ -41,17 +41,17 @@ export function stepToChangePhase(view: View): Step | undefined {
     // The status was lost, and the cluster ID was recovered from the members.
     if (!hasQuorum) return undefined;
     const isOver = sources.length === 0 && members.every((one) => !hasMigrationUrl(view, one));
-    return enter(observation, isOver ? "Completed" : "Joining", {
+    return setPhase(observation, isOver ? "Completed" : "Joining", {
       clusterId,
       ...sourceRecordOf(observation, memberList),
     });
   }
-  // A restore has formed another cluster.
-  if (migration?.clusterId !== clusterId) return enter(observation, "Completed");
+  // A restore has replaced the migrated cluster with a new one, which ends the migration.
+  if (migration?.clusterId !== clusterId) return setPhase(observation, "Completed");
   if (spec.goal !== "Abort" || !isInPhase(cluster, "Joining", "Paused")) return undefined;
   // If the user has removed the source's members manually, an abort would leave no cluster.
   if (!hasQuorum || sources.length === 0) return undefined;
-  return operation === undefined ? enter(observation, "Aborting") : { kind: "Finish", isUndone: true };
+  return operation === undefined ? setPhase(observation, "Aborting") : { kind: "Finish", isUndone: true };
 }
 
 /** Returns the next step of a cluster that is deleted while its members are part of the source. */
@@ -77,11 +77,11 @@ export function stepOfDeletion(view: View): Step {
   if (cluster.status?.operation !== undefined) return { kind: "Finish", isUndone: true };
   return isInPhase(cluster, "Aborting")
     ? stepOfAborting(view, "the cluster is being deleted")
-    : enter(observation, "Aborting");
+    : setPhase(observation, "Aborting");
 }
 
 /** Whether a restore must wait, because it would stop members that the source's quorum depends on. */
-export function holdsRestores({ observation: { cluster } }: View): boolean {
+export function blocksRestore({ observation: { cluster } }: View): boolean {
   return isJoined(cluster) && isInPhase(cluster, "Joining", "Paused", "Aborting");
 }
 
@@ -99,9 +99,9 @@ export function stepOfMigration(view: View, spec: MigrationSpec): Step {
     case "Removing":
       return stepOfRemoving(view, spec, migration);
     case "Securing":
-      return stepOfSecuring(view);
+      return stepToSwitchPeerUrls(view);
     default:
-      return stepToRecordLeft(view, migration) ?? stepOfJoining(view, spec, migration);
+      return stepToRecordRemovals(view, migration) ?? stepOfJoining(view, spec, migration);
   }
 }
 
@@ -111,7 +111,7 @@ function stepOfJoining(view: View, spec: MigrationSpec, { phase }: Migration): S
   const isConfirmed = spec.goal === "Complete" || sources.length === 0;
   if (phase === "Paused") {
     if (isConfirmed || (joining !== undefined && joining.kind !== "Wait"))
-      return enter(observation, "Joining");
+      return setPhase(observation, "Joining");
     const message = "the new members have joined: set spec.bootstrap.migrateFrom.goal to Complete or Abort";
     return joining ?? wait(message, "MigrationPaused");
   }
@@ -129,35 +129,35 @@ function stepOfJoining(view: View, spec: MigrationSpec, { phase }: Migration): S
       message: "comparing the KV hashes of all members",
       needsComparison: true,
     };
-  if (!hashes.passed) return stepAtFailure(hashes);
-  if (!isConfirmed) return enter(observation, "Paused");
+  if (!hashes.passed) return stepOnFailedCheck(hashes);
+  if (!isConfirmed) return setPhase(observation, "Paused");
   // The source may have gained or replaced members since the start.
-  return enter(observation, "Removing", {
+  return setPhase(observation, "Removing", {
     members: sourceRecordOf(observation, observation.memberList).members,
   });
 }
 
-/** Returns the next step until there are spec.replicas healthy new members, with as many promoted as is allowed. */
+/** Returns the next step towards spec.replicas healthy new members, which are promoted as far as the goal allows. */
 function stepToJoin(view: View): Step | undefined {
   const { observation, members, sources } = view;
   const { cluster, nowMs, memberList } = observation;
   const broken = stepToRemoveFailedMember(view);
   if (broken !== undefined) return broken;
   const [learner] = learnersOf(view);
-  const isHeld = learner?.health === "Healthy" && holdsPromotion(view);
+  const isBlocked = learner?.health === "Healthy" && blocksPromotion(view);
   const unfinished =
-    isHeld && members.every(({ entry }) => entry !== undefined) ? undefined : stepToCleanUp(view);
-  if (unfinished !== undefined && (!isHeld || members.some(hasLeft))) return unfinished;
+    isBlocked && members.every(({ entry }) => entry !== undefined) ? undefined : stepToCleanUp(view);
+  if (unfinished !== undefined && (!isBlocked || members.some(hasLeft))) return unfinished;
   const unhealthy = members.find(({ health, entry }) => entry !== undefined && health !== "Healthy");
   if (unhealthy !== undefined) return wait(`${unhealthy.name} is not healthy: ${unhealthy.reason}`);
-  if (isHeld || members.length >= cluster.spec.replicas) return undefined;
+  if (isBlocked || members.length >= cluster.spec.replicas) return undefined;
   const alarm = memberList?.alarms[0]?.alarm;
   if (alarm !== undefined)
     return wait(`not adding a member while the ${alarm} alarm is active`, "MigrationBlocked");
   const unreachable = sources.find((one) => !isHealthyVoter(one));
   if (unreachable !== undefined) {
     return wait(
-      `not adding a member while ${knownNameOf(unreachable)} of the source is not a healthy voter`,
+      `not adding a member while ${displayNameOf(unreachable)} of the source is not a healthy voter`,
       "MigrationBlocked",
     );
   }
@@ -171,7 +171,7 @@ function stepToJoin(view: View): Step | undefined {
   return stepToAdd(view);
 }
 
-/** Removes a failed new member first, because it lowers the fault tolerance. Its replacement joins afterwards. */
+/** Removes a failed new member before its replacement joins, because a failed member lowers the fault tolerance. */
 function stepToRemoveFailedMember(view: View): Step | undefined {
   for (const one of view.members) {
     const reason = one.entry === undefined ? undefined : reasonToReplace(view, one);
@@ -189,7 +189,7 @@ function stepToTakeLeadership(view: View): Step | undefined {
 function stepOfAborting(view: View, why: string): Step {
   // Learners and unhealthy members are removed first.
   const [next] = view.members.toSorted((a, b) => Number(isHealthyVoter(a)) - Number(isHealthyVoter(b)));
-  if (next === undefined) return enter(view.observation, "Aborted");
+  if (next === undefined) return setPhase(view.observation, "Aborted");
   const leader = view.members.find(({ isLeader }) => isLeader);
   if (leader !== undefined)
     return must(stepToMoveLeader(view, leader, why, view.sources), "the source has voters");
@@ -202,41 +202,41 @@ function stepOfRemoving(view: View, spec: MigrationSpec, migration: Migration): 
   const why = "spec.bootstrap.migrateFrom.goal is Complete";
   const handOver =
     stepToTakeServices(view, { isHeadless: false }) ??
-    stepToRecordLeft(view, migration) ??
+    stepToRecordRemovals(view, migration) ??
     stepToScaleDown(view, spec, migration);
   if (handOver !== undefined) return handOver;
-  // Down or re-added members leave first, as they only lower fault tolerance. The rest leave by descending ordinal.
+  // Source members that are not healthy voters are removed first, and the rest by descending StatefulSet ordinal.
   const rankOf = ({ entry }: MemberView) =>
     ordinalOf(spec.takeOver?.statefulSet ?? "", entry?.name ?? "") ?? 0;
   const [next] = sources.toSorted(
     (a, b) => Number(isHealthyVoter(a)) - Number(isHealthyVoter(b)) || rankOf(b) - rankOf(a),
   );
-  if (next === undefined) return enter(observation, "Securing");
+  if (next === undefined) return setPhase(observation, "Securing");
   const id = must(next.entry, "a member of the source is in the member list").id;
   const removal = act({
     kind: "RemoveMember",
     member: next.name,
     id,
-    why: `${knownNameOf(next)} leaves: ${why}`,
+    why: `${displayNameOf(next)} leaves: ${why}`,
   });
   if (!isHealthyVoter(next)) return removal;
   const joining = stepToJoin(view) ?? stepToTakeLeadership(view);
   if (joining !== undefined) return joining;
   if (view.healthyVoters - 1 - quorumOf(view.voters.length - 1) < (migration.faultTolerance ?? 0)) {
     return wait(
-      `removing ${knownNameOf(next)} would lower the fault tolerance: raise spec.replicas`,
+      `removing ${displayNameOf(next)} would lower the fault tolerance: raise spec.replicas`,
       "NotSafe",
     );
   }
   const { nowMs } = observation;
   const isSettling =
-    isWithin(serviceSettleMs, migration.since, nowMs) ||
-    migration.members?.some(({ leftAt }) => leftAt !== undefined && isWithin(nameSettleMs, leftAt, nowMs)) ===
+    isWithin(kubeProxySyncMs, migration.since, nowMs) ||
+    migration.members?.some(({ leftAt }) => leftAt !== undefined && isWithin(dnsTtlMs, leftAt, nowMs)) ===
       true;
-  return isSettling ? wait(`giving clients time to follow before ${knownNameOf(next)} leaves`) : removal;
+  return isSettling ? wait(`giving clients time to follow before ${displayNameOf(next)} leaves`) : removal;
 }
 
-/** The source's members find each other through the headless Services, so these are taken over last. */
+/** Takes over the source's next Service. Headless Services come last, because its members use them for peer DNS. */
 function stepToTakeServices(
   { observation }: View,
   { isHeadless }: { readonly isHeadless: boolean },
@@ -254,7 +254,7 @@ function stepToTakeServices(
   });
 }
 
-function stepToRecordLeft({ observation, sources }: View, migration: Migration): Step | undefined {
+function stepToRecordRemovals({ observation, sources }: View, migration: Migration): Step | undefined {
   const isGone = ({ peerUrls, leftAt }: SourceMember) =>
     leftAt === undefined && !sources.some(({ entry }) => peerUrls.includes(entry?.peerUrl ?? ""));
   if (migration.members?.some(isGone) !== true) return undefined;
@@ -265,7 +265,7 @@ function stepToRecordLeft({ observation, sources }: View, migration: Migration):
   return migration.phase === "Removing" ? step : withRemovalWarning(step, names);
 }
 
-/** Stops the Pods of members that have left, before their start scripts try to rejoin. */
+/** Scales down the source's StatefulSet, before the start scripts of removed members try to rejoin. */
 function stepToScaleDown(
   { observation: { source } }: View,
   { takeOver }: MigrationSpec,
@@ -292,12 +292,12 @@ function stepToScaleDown(
 }
 
 /** Switches members to their final peer URLs. They listen at both URLs, so no member has to restart. */
-function stepOfSecuring(view: View): Step {
+function stepToSwitchPeerUrls(view: View): Step {
   const { observation } = view;
   const handOver = stepToTakeServices(view, { isHeadless: true });
   if (handOver !== undefined) return handOver;
   const next = view.members.find((one) => hasMigrationUrl(view, one));
-  if (next?.entry === undefined) return enter(observation, "Completed");
+  if (next?.entry === undefined) return setPhase(observation, "Completed");
   const peerUrl = peerUrlOf(observation.cluster, next.name);
   const why = "peer traffic moves to the settings of spec.tls.peer";
   return act({ kind: "UpdatePeerUrl", member: next.name, id: next.entry.id, peerUrl, why });

@@ -14,30 +14,30 @@ import { act, type Step, wait } from "./decision.ts";
 import { rejectionOfStep } from "./rejected-steps.ts";
 import type { View } from "./view.ts";
 
-/** An object that drifts again within this time is reported instead of corrected, so as not to fight another controller. */
-const correctionMs = 60_000;
-const aliasCorrectionMs = 1_000;
+/** The minimum interval between drift corrections of one object, so as not to fight another controller. */
+const driftCooldownMs = 60_000;
+const aliasCooldownMs = 1_000;
 
-interface Compared {
+interface ObjectDiff {
   readonly key: string;
   readonly object: k8s.AppliedObject;
   readonly fact: ObjectFact | undefined;
   /** The path of the first field that differs from the desired object. */
   readonly difference: string | undefined;
-  /** Whether the desired object is unchanged since the last write, so that a difference was made by someone else. */
-  readonly isChanged: boolean;
+  /** Whether the desired object is the same as at the last write, so that any difference is an external change. */
+  readonly hasSameHash: boolean;
 }
 
-const known = new WeakMap<View, readonly Compared[]>();
+const diffCache = new WeakMap<View, readonly ObjectDiff[]>();
 
-/** Cached per view, because both the next step and the condition need the result. */
-function compared(view: View): readonly Compared[] {
-  const all = known.get(view) ?? compare(view);
-  known.set(view, all);
+/** Compares desired and actual objects. The result is cached, because the next step and the condition both need it. */
+function objectDiffsOf(view: View): readonly ObjectDiff[] {
+  const all = diffCache.get(view) ?? compare(view);
+  diffCache.set(view, all);
   return all;
 }
 
-function compare({ observation, voters }: View): readonly Compared[] {
+function compare({ observation, voters }: View): readonly ObjectDiff[] {
   return renderedObjects(observation, voters.length).map(({ object, hash }) => {
     const key = objectKey(object);
     const fact = observation.objects[key];
@@ -45,19 +45,19 @@ function compare({ observation, voters }: View): readonly Compared[] {
       fact &&
       (differenceOf(comparedPartOf(object), fact.content) ??
         (hasOtherSelector(object, fact) ? "spec.selector" : undefined));
-    return { key, object, fact, difference, isChanged: fact?.hash === hash };
+    return { key, object, fact, difference, hasSameHash: fact?.hash === hash };
   });
 }
 
 export function* stepsToObjects(view: View): Generator<Step> {
   const { nowMs, cluster } = view.observation;
-  for (const { key, object, fact, difference, isChanged } of compared(view)) {
+  for (const { key, object, fact, difference, hasSameHash } of objectDiffsOf(view)) {
     if (fact === undefined) yield act({ kind: "CreateObject", object, why: `${key} is missing` });
     if (fact?.owner !== "Ours" || difference === undefined) continue;
     const ageMs = Math.abs(nowMs - (fact.writtenAtMs ?? 0));
     const alias = cluster.spec.services.aliases?.find(({ name }) => key === `Service/${name}`);
-    // An upgrade of the source's Helm release resets the selector and ports, which cuts clients off until it is undone.
-    if (alias !== undefined && isChanged && ageMs >= aliasCorrectionMs && hasOtherSelector(object, fact)) {
+    // A Helm upgrade of the source resets the Service's selector and ports, which cuts clients off until corrected.
+    if (alias !== undefined && hasSameHash && ageMs >= aliasCooldownMs && hasOtherSelector(object, fact)) {
       yield act({
         kind: "TakeOverService",
         name: alias.name,
@@ -65,7 +65,7 @@ export function* stepsToObjects(view: View): Generator<Step> {
         why: `${key} differs: spec.selector`,
       });
     }
-    if (isChanged && ageMs < correctionMs) continue;
+    if (hasSameHash && ageMs < driftCooldownMs) continue;
     yield act({ kind: "ApplyObject", object, uid: fact.uid, why: `${key} differs: ${difference}` });
   }
   yield* stepsToDeleteAliases(view);
@@ -90,7 +90,7 @@ function* stepsToDeleteAliases({ observation: { cluster, objects } }: View): Gen
   }
 }
 
-/** An extra selector label, such as one that an upgrade of the source's chart restores, makes a Service select no member. */
+/** Whether a Service's selector differs from the desired one. An extra label, as from a Helm upgrade, selects no Pod. */
 function hasOtherSelector(object: k8s.AppliedObject, { content }: ObjectFact): boolean {
   return (
     object.kind === "Service" &&
@@ -108,22 +108,22 @@ export function selectsPreviousCluster({ observation: { cluster, objects } }: Vi
 }
 
 /** Waits while the peer Service belongs to someone else, because the members' DNS names would resolve to other Pods. */
-export function stepBeforePeerService({ observation: { cluster, objects } }: View): Step | undefined {
+export function waitIfPeerServiceTaken({ observation: { cluster, objects } }: View): Step | undefined {
   const key = peerServiceKey(cluster);
   const fact = objects[key];
   if (fact === undefined || fact.owner === "Ours") return undefined;
-  return wait(takenText(key, fact), fact.owner === "Earlier" ? "Waiting" : "NameTaken");
+  return wait(conflictText(key, fact), fact.owner === "Earlier" ? "Waiting" : "NameTaken");
 }
 
-function takenText(key: string, { owner }: ObjectFact): string {
+function conflictText(key: string, { owner }: ObjectFact): string {
   if (owner === "Earlier") return `${key} belongs to a cluster of this name that is being deleted`;
   return `${key} already exists and does not belong to this cluster, so it is left unchanged`;
 }
 
 export function objectsConditionOf(view: View): ClusterConditionOf<"ObjectsReady"> {
   const type = "ObjectsReady";
-  const all = compared(view);
-  const taken = all.flatMap(({ key, fact }) => (fact?.owner === "Other" ? [takenText(key, fact)] : []));
+  const all = objectDiffsOf(view);
+  const taken = all.flatMap(({ key, fact }) => (fact?.owner === "Other" ? [conflictText(key, fact)] : []));
   if (taken.length > 0) return { type, isTrue: false, reason: "NameTaken", message: taken.join("; ") };
   const rejected = [...stepsToObjects(view)].flatMap((step) => rejectionOfStep(view, step) ?? []);
   if (rejected.length > 0) {
@@ -132,7 +132,7 @@ export function objectsConditionOf(view: View): ClusterConditionOf<"ObjectsReady
   }
   const missing = all.filter(({ fact }) => fact?.owner !== "Ours").map(({ key }) => key);
   if (missing.length > 0) return { type, isTrue: false, reason: "Missing", message: missing.join(", ") };
-  const changed = all.filter(({ difference, isChanged }) => isChanged && difference !== undefined);
+  const changed = all.filter(({ difference, hasSameHash }) => hasSameHash && difference !== undefined);
   if (changed.length > 0) {
     const message = changed
       .map(({ key, difference }) => `${difference} of ${key} was changed outside of the operator`)
@@ -147,7 +147,7 @@ export function objectsConditionOf(view: View): ClusterConditionOf<"ObjectsReady
   };
 }
 
-/** Omits apiVersion and kind, which list items lack, and the owner, which is checked before any comparison. */
+/** Returns the fields to compare. It omits apiVersion and kind, which list items lack, and the owner references. */
 function comparedPartOf(object: k8s.AppliedObject): Json {
   const { labels = {}, annotations = {} } = object.metadata;
   const { apiVersion: _version, kind: _kind, ...fields } = object;

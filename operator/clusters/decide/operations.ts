@@ -10,14 +10,14 @@ import { isOverdue } from "../../model/time-limits.ts";
 import { originOf } from "../../render/restore-source.ts";
 import { stepOfAdopt } from "./adopt.ts";
 import { stepToRootPassword } from "./auth.ts";
-import { mayBeCopied } from "./corruption.ts";
+import { hasGoodData } from "./corruption.ts";
 import { act, type Step, wait } from "./decision.ts";
 import { stepOfDefragment } from "./defragment.ts";
-import { stepToForm } from "./forming.ts";
+import { stepToFormCluster } from "./forming.ts";
 import { reasonToReplace } from "./healing.ts";
 import {
+  blocksPromotion,
   freeSlot,
-  holdsPromotion,
   isStuck,
   learnersOf,
   memberSpecOf,
@@ -27,11 +27,11 @@ import {
   stepToPromote,
   stepToRollBackJoin,
 } from "./joining.ts";
-import { stepAtLostSeed } from "./lost-seed.ts";
-import { obstacleToPod } from "./pod-preconditions.ts";
+import { stepOnLostSeed } from "./lost-seed.ts";
+import { podBlockerOf } from "./pod-preconditions.ts";
 import { rejectionOfStep } from "./rejected-steps.ts";
 import { stepOfRestore } from "./restore.ts";
-import { hasOtherClass } from "./storage.ts";
+import { needsClassChange } from "./storage.ts";
 import {
   hasLeft,
   hasLostVolume,
@@ -44,12 +44,12 @@ import {
   type View,
 } from "./view.ts";
 
-export interface Rendered {
+export interface TemplateHashes {
   /** Returns the template hash of a member's desired Pod. */
   readonly templateHash: (member: string) => string;
 }
 
-export function stepOf(view: View, operation: Operation, rendered: Rendered): Step {
+export function stepOfOperation(view: View, operation: Operation, templates: TemplateHashes): Step {
   if (hasLostJoiner(view, operation)) return { kind: "Finish", isUndone: true };
   switch (operation.type) {
     case "Bootstrap":
@@ -61,7 +61,7 @@ export function stepOf(view: View, operation: Operation, rendered: Rendered): St
     case "Remove":
       return stepOfRemove(view, operation);
     case "Update":
-      return stepOfUpdate(view, operation, rendered);
+      return stepOfUpdate(view, operation, templates);
     case "Defragment":
       return stepOfDefragment(view, operation);
     case "Adopt":
@@ -85,7 +85,7 @@ function hasLostJoiner(view: View, { type, member, replacement, isAbandoned }: O
 function stepOfBootstrap(view: View, operation: Operation): Step {
   const { observation } = view;
   const { member: name, reason: why } = operation;
-  const lost = stepAtLostSeed(view, operation);
+  const lost = stepOnLostSeed(view, operation);
   if (lost !== undefined) return lost;
   const seed = find(view, name);
   const found = originOf(observation);
@@ -101,14 +101,14 @@ function stepOfBootstrap(view: View, operation: Operation): Step {
   }
   const isFormed = observation.cluster.status?.clusterId !== undefined;
   const { spec } = seed.member;
-  const isOther =
+  const isOutdated =
     (found.ok && canonical(found.origin ?? {}) !== canonical(spec.restoreFrom ?? {})) ||
     spec.storage.storageClassName !== observation.cluster.spec.storage.storageClassName ||
     amountOf(spec.storage.size) !== amountOf(observation.cluster.spec.storage.size);
-  if (!isFormed && isOther && seed.probe === undefined) return stepToRollBackBootstrap(seed);
-  const isRestoredNext = !isFormed && spec.restoreFrom !== undefined && seed.pod === undefined;
-  const password = isRestoredNext ? stepToRootPassword(view) : undefined;
-  return password ?? stepToForm(view, seed, { isFormed, why }) ?? { kind: "Finish" };
+  if (!isFormed && isOutdated && seed.probe === undefined) return stepToRollBackBootstrap(seed);
+  const isAboutToRestore = !isFormed && spec.restoreFrom !== undefined && seed.pod === undefined;
+  const password = isAboutToRestore ? stepToRootPassword(view) : undefined;
+  return password ?? stepToFormCluster(view, seed, { isFormed, why }) ?? { kind: "Finish" };
 }
 
 /** Deletes a first member that was created from an outdated spec, with its PVC, so that it is created again. */
@@ -130,14 +130,14 @@ function stepOfAdd(view: View, operation: Operation): Step {
     if (joiner !== undefined && needsReplacement(joiner)) {
       return { kind: "UpdateOperation", operation: { ...operation, isAbandoned: true } };
     }
-    // This member was to be the second learner, but a second learner is no longer needed.
+    // This operation was started to add a second learner, which is no longer needed.
     if (joiner?.entry === undefined && view.learners.length > 0 && !needsTwoLearners(view)) {
       return { kind: "Finish", isUndone: true };
     }
     const joining =
       stepToReplaceCorruptLeader(view, why) ?? stepToStart(view, name, why) ?? stepToAwaitBothLearners(view);
     if (joining !== undefined) return joining;
-    if (joiner !== undefined && holdsPromotion(view)) {
+    if (joiner !== undefined && blocksPromotion(view)) {
       return hasCaughtUp(view, joiner) ? { kind: "Finish" } : wait(`waiting for ${name} to catch up`);
     }
   }
@@ -162,7 +162,7 @@ function stepToStart(view: View, name: string, why: string): Step | undefined {
   return step?.kind === "Act" ? step : own;
 }
 
-/** Delays a promotion until two learners have caught up. A missing learner gets its own operation. */
+/** Delays a promotion until two learners have caught up. The second learner is added by a separate Add operation. */
 function stepToAwaitBothLearners(view: View): Step | undefined {
   if (!needsTwoLearners(view)) return undefined;
   const learners = learnersOf(view).filter(({ probe }) => probe !== undefined);
@@ -183,17 +183,17 @@ function stepOfReplace(view: View, operation: Operation): Step {
   const isRemoved = view.hasQuorum && old?.entry === undefined;
   if (!isRemoved) {
     const hasRecovered =
-      old !== undefined && isHealthyVoter(old) && !mustLeave(old) && !hasOtherClass(view, old);
+      old !== undefined && isHealthyVoter(old) && !mustLeave(old) && !needsClassChange(view, old);
     if (operation.isAbandoned === true) {
       return (
         stepToRollBackJoin(view, newName, "the replacement was abandoned") ??
         (hasRecovered ? { kind: "Finish" } : retryLater())
       );
     }
-    // The storage class was corrected before the new member had a volume.
-    const isMisplaced =
-      joiner !== undefined && joiner.volume?.bound === undefined && hasOtherClass(view, joiner);
-    if (hasRecovered || isMisplaced || isOverdue(view.observation, operation)) {
+    // spec.storage.storageClassName changed before the replacement's PVC was bound.
+    const hasWrongClass =
+      joiner !== undefined && joiner.volume?.bound === undefined && needsClassChange(view, joiner);
+    if (hasRecovered || hasWrongClass || isOverdue(view.observation, operation)) {
       return { kind: "UpdateOperation", operation: { ...operation, isAbandoned: true } };
     }
     if (operation.order === "RemoveFirst")
@@ -224,7 +224,7 @@ function stepAfterReplacing(view: View, joiner: MemberView, old: MemberView | un
 function stepOfRemove(view: View, { member: name, reason: why }: Operation): Step {
   if (!view.hasQuorum) return wait("removing a member requires quorum", "QuorumLost");
   const leaving = find(view, name);
-  // Another member has to be healed first.
+  // The removal would lose quorum now, so it is canceled until the unhealthy members have recovered or been replaced.
   if (leaving?.entry !== undefined && !mayRemove(view, leaving)) return { kind: "Finish", isUndone: true };
   if (leaving?.entry !== undefined) return stepToRemove(view, leaving, why);
   return (
@@ -249,7 +249,7 @@ function stepToRemove(view: View, leaving: MemberView, why: string): Step {
 /** Transfers leadership away from a leader that may be corrupt, because a learner gets its data from the leader. */
 function stepToReplaceCorruptLeader(view: View, why: string): Step | undefined {
   const { leader } = view;
-  return leader === undefined || mayBeCopied(view, leader) ? undefined : stepToMoveLeader(view, leader, why);
+  return leader === undefined || hasGoodData(view, leader) ? undefined : stepToMoveLeader(view, leader, why);
 }
 
 /** If `from` is the leader, transfers leadership to the most up-to-date of `candidates`. */
@@ -262,7 +262,7 @@ export function stepToMoveLeader(
   if (!mustTransferLeadership(view, from)) return undefined;
   const best = candidates
     .filter((one) => one.name !== from.name && isHealthyVoter(one) && !mustLeave(one) && !one.isFenced)
-    .filter((one) => mayBeCopied(view, one))
+    .filter((one) => hasGoodData(view, one))
     .toSorted((a, b) => (b.probe?.raftIndex ?? 0) - (a.probe?.raftIndex ?? 0))[0];
   if (best?.entry === undefined) return wait("no other voter can take over leadership", "NotSafe");
   return act({ kind: "MoveLeader", from: from.name, to: best.name, toId: best.entry.id, why });
@@ -289,22 +289,22 @@ function stepToCleanUpMember(
   return undefined;
 }
 
-function stepOfUpdate(view: View, { member: name, reason: why }: Operation, rendered: Rendered): Step {
+function stepOfUpdate(view: View, { member: name, reason: why }: Operation, templates: TemplateHashes): Step {
   const updated = find(view, name);
   if (updated?.member === undefined) return { kind: "Finish" };
   const { pod } = updated;
   if (updated.isFenced && updated.health !== "Healthy") return { kind: "Finish" };
-  // The update ends so that healing can handle what a restart does not fix, including a Pod that is stuck terminating.
+  // The update ends early if the member must be replaced, for example because its Pod is stuck terminating.
   if (updated.health !== "Healthy" && reasonToReplace(view, updated) !== undefined) return { kind: "Finish" };
   if (pod === undefined) {
     if (updated.volume === undefined) return { kind: "Finish" };
     return act({ kind: "CreatePod", member: name, initialClusterState: "existing", why });
   }
   if (pod.isTerminating) return wait(`the Pod of ${name} is being deleted`);
-  if (pod.templateHash !== rendered.templateHash(name)) {
+  if (pod.templateHash !== templates.templateHash(name)) {
     const replaced = act({ kind: "DeletePod", name, uid: pod.uid, isReplaced: true, why });
     const undone = { kind: "Finish", isUndone: true } as const;
-    if (!mayRestart(view, updated) || obstacleToPod(view.observation, name) !== undefined) return undone;
+    if (!mayRestart(view, updated) || podBlockerOf(view.observation, name) !== undefined) return undone;
     const transfer = stepToMoveLeader(view, updated, why);
     return transfer ?? (rejectionOfStep(view, replaced) === undefined ? replaced : undone);
   }
@@ -324,17 +324,17 @@ function find(view: View, name: string): MemberView | undefined {
 }
 
 /** Whether the member must leave even if it is healthy now. */
-function mustLeave(of: MemberView): boolean {
-  if (of.member?.metadata.deletionTimestamp !== undefined) return true;
-  if (needsReplacement(of) || hasLostVolume(of)) return true;
-  return of.exitReason !== undefined && remedies[of.exitReason] === "Remove";
+function mustLeave(target: MemberView): boolean {
+  if (target.member?.metadata.deletionTimestamp !== undefined) return true;
+  if (needsReplacement(target) || hasLostVolume(target)) return true;
+  return target.exitReason !== undefined && remedies[target.exitReason] === "Remove";
 }
 
 function slotFor(view: View, old: MemberView | undefined): number {
   return old?.member?.spec.slot ?? freeSlot(view);
 }
 
-/** Whether the learner has reached 90 % of the leader's index, as promotion requires. No member is removed earlier. */
+/** Whether the learner has reached 90% of the leader's commit index, as promotion requires. Removals wait for this. */
 function hasCaughtUp(view: View, learner: MemberView): boolean {
   const leaderIndex = view.leader?.probe?.raftIndex;
   return leaderIndex !== undefined && (learner.probe?.raftIndex ?? 0) >= leaderIndex * 0.9;

@@ -17,7 +17,7 @@ import type { View } from "./view.ts";
 export function* stepsToOwnership(view: View): Generator<Step> {
   const { observation, members } = view;
   const { orphans = [], cluster } = observation;
-  // Root's Secret is retained before the PVCs are, because the cluster may be deleted at any moment.
+  // The root password Secret loses its owner before the PVCs do, because the cluster may be deleted at any moment.
   yield* stepsToKeepPassword(observation);
   for (const object of orphans) {
     const why = `${object.kind} ${object.name} was orphaned by a previous cluster with this name`;
@@ -40,7 +40,7 @@ export function* stepsToOwnership(view: View): Generator<Step> {
   yield* stepsToLabel(view);
 }
 
-/** Restores lost labels. Services, policies and certificates get theirs back when they are next written. */
+/** Restores removed labels. Services, policies and certificates are skipped, as their next write restores the labels. */
 function* stepsToLabel({ observation, members }: View): Generator<Step> {
   const { cluster, unlabelledSecrets = [] } = observation;
   const label = (kind: string, name: string, labelSet: Readonly<Record<string, string>>) =>
@@ -62,9 +62,9 @@ function* stepsToLabel({ observation, members }: View): Generator<Step> {
 function* stepsToKeepPassword({ cluster, passwords, volumes }: Observation): Generator<Step> {
   const ref = rootPasswordRefOf(cluster);
   const { secret: name } = ref;
-  const resourceVersion = passwords.get(passwordKeyOf(ref))?.ownedAt;
+  const resourceVersion = passwords.get(passwordKeyOf(ref))?.ownedVersion;
   if (resourceVersion === undefined || !retainsData(cluster, volumes)) return;
-  // The spec may name the Secret that the operator created.
+  // Only a Secret that the operator created is retained, even if the spec names it explicitly.
   const isCopyOfOwnData = usesCopy(cluster, "root") && migrationOf(cluster) === undefined;
   if (name !== rootSecretNameOf(cluster) && !isCopyOfOwnData) return;
   const why = "the root password is needed to access the data on PVCs that outlive the cluster";

@@ -2,7 +2,7 @@
 import type { DeclaredPermission } from "../../api/accounts.ts";
 import type { Permission } from "../../model/accounts.ts";
 
-const noEnd = "00";
+const openRangeEnd = "00";
 
 /** Returns one permission per range. If a range is declared twice, the access types are combined. */
 export function permissionsOf(declared: readonly DeclaredPermission[]): readonly Permission[] {
@@ -25,7 +25,7 @@ function rangeOf({
   if (key !== undefined) return { key: hexOf(key), rangeEnd: "" };
   if (prefix !== undefined) return { key: firstKeyOf(prefix), rangeEnd: endOfPrefix(prefix) };
   const to = range?.to;
-  return { key: firstKeyOf(range?.from ?? ""), rangeEnd: to === undefined ? noEnd : hexOf(to) };
+  return { key: firstKeyOf(range?.from ?? ""), rangeEnd: to === undefined ? openRangeEnd : hexOf(to) };
 }
 
 /** Keys cannot be empty, so the lowest key is a single zero byte. */
@@ -37,7 +37,7 @@ function firstKeyOf(text: string): string {
 function endOfPrefix(prefix: string): string {
   const bytes = new TextEncoder().encode(prefix);
   const last = bytes.length - 1;
-  if (last < 0) return noEnd;
+  if (last < 0) return openRangeEnd;
   bytes[last] = (bytes[last] ?? 0) + 1;
   return hexOfBytes(bytes);
 }

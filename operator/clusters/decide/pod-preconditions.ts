@@ -4,16 +4,16 @@ import { problemOfIdentity } from "../../render/artifact.ts";
 import { problemOfImage } from "../../render/image.ts";
 import { problemOfPod } from "../../render/pod.ts";
 import type { Action } from "./action.ts";
-import { problemToStart } from "./certificates.ts";
+import { secretProblemOf } from "./certificates.ts";
 import { type Step, type WaitReason, wait } from "./decision.ts";
 import type { View } from "./view.ts";
 
-/** No Pod is created before the Secrets that it mounts, and no member is stopped for a Pod that cannot be created. */
+/** Replaces the step with a Wait if it would create, or stop a member for, a Pod whose preconditions are not met. */
 export function withPodPreconditions({ observation }: View, step: Step): Step {
   const started = step.kind === "Act" ? startedBy(step.action, observation) : undefined;
   if (started === undefined) return step;
   const { member, isFirst } = started;
-  const obstacle = obstacleToPod(observation, member);
+  const obstacle = podBlockerOf(observation, member);
   if (obstacle !== undefined) return wait(`not starting ${member}: ${obstacle.message}`, obstacle.reason);
   if (!isFirst) return step;
   const source = observation.members.find(({ metadata }) => metadata.name === member)?.spec.restoreFrom
@@ -23,7 +23,7 @@ export function withPodPreconditions({ observation }: View, step: Step): Step {
   return problem === undefined ? step : wait(`not starting ${member}: ${problem}`, "RestoreRefused");
 }
 
-/** Returns the member that the action starts, or stops Pods for. `isFirst` means that it will form a new cluster. */
+/** Returns the member whose new Pod the action creates or prepares for. `isFirst`: that member forms a new cluster. */
 function startedBy(
   action: Action,
   { cluster }: Observation,
@@ -43,7 +43,7 @@ function startedBy(
 }
 
 /** Returns why the member's desired Pod cannot be created. */
-export function obstacleToPod(
+export function podBlockerOf(
   observation: Observation,
   member: string,
 ): { readonly reason: WaitReason; readonly message: string } | undefined {
@@ -53,6 +53,6 @@ export function obstacleToPod(
   if (template !== undefined) return { reason: "TemplateRefused", message: template };
   const { jwtProblem } = observation;
   if (jwtProblem !== undefined) return { reason: "CredentialsMissing", message: jwtProblem };
-  const certificate = problemToStart(observation, member);
+  const certificate = secretProblemOf(observation, member);
   return certificate === undefined ? undefined : { reason: "CertificateProblem", message: certificate };
 }

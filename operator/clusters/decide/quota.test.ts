@@ -2,7 +2,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { amountOf } from "../../lib/quantity.ts";
-import { fitOf, quotaBytesFor } from "../../model/disk-space.ts";
+import { quotaBytesFor, quotaFitOf } from "../../model/disk-space.ts";
 import type { VolumeFact } from "../../model/observation.ts";
 import { podOf } from "../../render/pod.ts";
 import { decide } from "./decide.ts";
@@ -16,7 +16,7 @@ const sized = (size: string, more: object = {}): object => ({
 
 test("the derived quota leaves space for a copy of the database and the WAL at every volume size", () => {
   for (const size of ["100Mi", "512Mi", "1Gi", "2Gi", "8Gi", "20Gi", "1Ti"]) {
-    assert.equal(fitOf(quotaBytesFor(amountOf(size)), amountOf(size)), "Fits", size);
+    assert.equal(quotaFitOf(quotaBytesFor(amountOf(size)), amountOf(size)), "Fits", size);
   }
   assert.ok(quotaBytesFor(8 * gibibyte) > 2 * gibibyte);
   assert.equal(quotaBytesFor(100 * gibibyte), 45_952 * 2 ** 20);

@@ -10,7 +10,7 @@ import { act, type Step } from "./decision.ts";
 import type { View } from "./view.ts";
 
 /** Returns the cluster with a status.restored that merges what the status, the PVCs and the EtcdLikeRestores record. */
-export function withRestored(cluster: Cluster, { restores, volumes }: Observation): Cluster {
+export function withRestoreHistory(cluster: Cluster, { restores, volumes }: Observation): Cluster {
   const { restored = [], clusterToken = "" } = cluster.status ?? {};
   const done = restores.filter(
     ({ metadata, status }) => status?.phase === "Succeeded" || clusterToken.endsWith(`-${metadata.uid}`),
@@ -24,7 +24,7 @@ export function withRestored(cluster: Cluster, { restores, volumes }: Observatio
   return { ...cluster, status: { ...cluster.status, restored: all.slice(0, restoredMax) } };
 }
 
-/** Membership protection is recorded with a cluster's first member. If the status is lost, it is recovered from the PVCs. */
+/** Returns status.membershipProtection. It is set with a cluster's first member, and recovered from the PVCs if lost. */
 export function protectionRecordOf(
   { cluster, volumes }: Observation,
   step: Step,
@@ -41,7 +41,7 @@ export function protectionRecordOf(
 
 export function* stepsToRecord({ observation, members }: View): Generator<Step> {
   const { clusterId, operation } = observation.cluster.status ?? {};
-  // The record waits for an Adopt operation, which may still choose the quota.
+  // The PVC annotation is not written during an Adopt operation, which may still change the quota.
   if (clusterId === undefined || operation?.type === "Adopt") return;
   const record = volumeRecordOf(observation);
   const text = canonical(record);
@@ -72,7 +72,7 @@ export function volumeRecordOf(observation: Observation): VolumeRecord {
   };
 }
 
-/** A user or role stays recorded while it exists in the cluster, even if its object has not been recreated yet. */
+/** Returns the name hashes of managed users and roles. A hash is kept while the account exists, even without its object. */
 function accountHashesOf({ cluster, volumes, auth }: Observation): readonly string[] {
   const { users = [], roles = [] } = cluster.status?.accounts ?? {};
   const before = recordsOf(volumes).flatMap(({ accounts }) => accounts);

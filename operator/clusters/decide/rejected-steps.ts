@@ -18,7 +18,7 @@ export function rejectionOfStep(
  * Postpones rejected steps, so that they block no other work on a running cluster. They are retried in turn when there is nothing
  * else to do.
  */
-export class Postponed {
+export class StepRetryQueue {
   readonly #view: View;
   readonly #steps: Step[] = [];
 
@@ -36,8 +36,8 @@ export class Postponed {
     return undefined;
   }
 
-  /** Returns the first step that can be performed. A Wait step yields to the steps after it. */
-  firstToDo(steps: Iterable<Step | undefined>): Step | undefined {
+  /** Returns the first step that is neither postponed nor a Wait, or else the first Wait. */
+  firstActionable(steps: Iterable<Step | undefined>): Step | undefined {
     const waiting: Step[] = [];
     const pendingSteps = function* () {
       for (const step of steps) {
@@ -49,16 +49,16 @@ export class Postponed {
   }
 
   /** Whether `step` is idle or was rejected, so that other work can run instead. */
-  isFree(step: Step): boolean {
+  allowsOtherWork(step: Step): boolean {
     return isIdle(step) || this.#isRejected(step);
   }
 
   /**
-   * `tried` is `main`, unless `main` is idle or was rejected; then it is the least recently rejected step. `reported`
-   * is the step that the status describes. It is stable between retries, because a status change triggers a reconcile.
+   * Returns the step to run (`tried`): `main`, or the least recently rejected step if `main` is idle or was rejected.
+   * The status describes `reported`, which is stable between retries because a status change triggers a reconcile.
    */
   nextAttempt(main: Step): { readonly tried: Step; readonly reported: Step } {
-    if (!this.isFree(main)) return { tried: main, reported: main };
+    if (!this.allowsOtherWork(main)) return { tried: main, reported: main };
     const steps = this.#isRejected(main) ? [main, ...this.#steps] : this.#steps;
     const rejections = this.#view.observation.rejections ?? [];
     const rankOf = (step: Step) =>

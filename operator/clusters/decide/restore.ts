@@ -14,16 +14,16 @@ import { type Candidate, chooseSurvivor, positionsOf } from "../../model/survivo
 import { isUsable } from "../../model/volumes.ts";
 import { templateHashOf } from "../../render/pod.ts";
 import { originOfRestore } from "../../render/restore-source.ts";
-import { lockOutOf, stepToRootPassword } from "./auth.ts";
+import { lockoutOf, stepToRootPassword } from "./auth.ts";
 import { act, begin, type Step, wait } from "./decision.ts";
-import { stepToForm } from "./forming.ts";
+import { stepToFormCluster } from "./forming.ts";
 import { isStuck, memberSpecOf } from "./joining.ts";
-import { isDiscarded, stepAtLostSeed } from "./lost-seed.ts";
+import { isDiscardedSeedPod, stepOnLostSeed } from "./lost-seed.ts";
 import { compare, type MemberView, type View } from "./view.ts";
 
 /**
- * Recovers the cluster ID from orphaned members after their cluster is recreated. During a restore, both the old members and the
- * new first member exist, and the new one wins if it has formed its cluster.
+ * Recovers the cluster ID from orphaned members after the EtcdLikeCluster is recreated. If a restore was interrupted,
+ * the ID of its new first member takes precedence over the old members' ID, provided that the new cluster was formed.
  */
 export function stepToRecoverClusterId(view: View): Step | undefined {
   const seed = seedOfInterruptedRestore(view);
@@ -51,7 +51,7 @@ function seedOfInterruptedRestore({ members }: View): MemberView | undefined {
     .at(-1);
 }
 
-/** Ends an interrupted restore. If it has formed a new cluster, that cluster continues; otherwise the old members do. */
+/** Completes an interrupted restore if it has formed the new cluster, and otherwise rolls it back. */
 function stepToEndInterruptedRestore(view: View): Step | undefined {
   const seed = seedOfInterruptedRestore(view);
   if (seed === undefined) return undefined;
@@ -61,11 +61,11 @@ function stepToEndInterruptedRestore(view: View): Step | undefined {
   return begin(view.observation, isFormed ? record : { ...record, isAbandoned: true });
 }
 
-/** Starts or rejects the restore that is due. A restore that cannot start yet blocks nothing. */
+/** Starts or rejects the next EtcdLikeRestore. Returns undefined if none can start yet, so that other work continues. */
 export function stepToRestore(view: View, newName: string): Step | undefined {
   const left = stepToEndInterruptedRestore(view);
   if (left !== undefined) return left;
-  const restore = dueRestore(view);
+  const restore = nextRestore(view);
   if (restore === undefined) return undefined;
   const { name, uid, creationTimestamp } = restore.metadata;
   const record = {
@@ -90,7 +90,7 @@ export function stepToRestore(view: View, newName: string): Step | undefined {
 /** How long a restore waits for the members to report their Raft log positions. */
 const survivorTimeoutMs = 60_000;
 
-/** For an unreachable member, the last log position comes from its volume or from its last response. */
+/** Returns the members that could be the survivor. An unreachable member's log position comes from the restore's status. */
 function candidatesOf({ members }: View, { status }: Restore): readonly Candidate[] {
   return members
     .filter(({ member, volume }) => member !== undefined && isUsable(volume))
@@ -109,7 +109,7 @@ function candidatesOf({ members }: View, { status }: Restore): readonly Candidat
 }
 
 /** Returns the oldest unfinished restore, once its source is verified. A blocked restore may wait forever, so it is skipped. */
-function dueRestore({ observation }: View): Restore | undefined {
+function nextRestore({ observation }: View): Restore | undefined {
   const { cluster, restores } = observation;
   const createdMs = Date.parse(cluster.metadata.creationTimestamp ?? "1970-01-01T00:00:00Z");
   const [first] = restores
@@ -130,7 +130,7 @@ function dueRestore({ observation }: View): Restore | undefined {
   return isAccepted(first) ? first : undefined;
 }
 
-/** A survivor's data cannot be verified in advance, because it is only read after all members have stopped. */
+/** Whether the restore passed verification. Restoring from a member's volume is exempt, as that needs a stopped member. */
 function isAccepted({ spec, status }: Pick<Restore, "spec" | "status">): boolean {
   const verified = status?.conditions?.find(({ type }) => type === "Verified");
   return verified?.status === "True" || (spec.survivor !== undefined && verified !== undefined);
@@ -152,7 +152,7 @@ export function stepOfRestore(view: View, operation: Operation): Step {
   const restore = observation.restores.find(({ metadata }) => metadata.uid === operation.runUid);
   const isDeleted = restore === undefined || restore.metadata.deletionTimestamp !== undefined;
   if (isDeleted && !isFormed) return stepToRollBackRestore(view, operation, seed);
-  const lost = isFormed ? undefined : stepAtLostSeed(view, operation);
+  const lost = isFormed ? undefined : stepOnLostSeed(view, operation);
   if (lost !== undefined) return lost;
   if (seed?.member === undefined) {
     if (restore === undefined) return { kind: "Finish" };
@@ -170,7 +170,7 @@ export function stepOfRestore(view: View, operation: Operation): Step {
   if (!isFormed && restore !== undefined) {
     // The old members keep serving until the new member has a PVC.
     if (seed.volume === undefined) return act({ kind: "CreateVolume", member: name, why });
-    const old = pods.filter((pod) => pod.name !== name && !isDiscarded(pod));
+    const old = pods.filter((pod) => pod.name !== name && !isDiscardedSeedPod(pod));
     const running = old.filter((pod) => !pod.isTerminating).map((pod) => ({ name: pod.name, uid: pod.uid }));
     const password = seed.pod === undefined ? stepToRootPassword(view) : undefined;
     if (password !== undefined) return password;
@@ -178,28 +178,28 @@ export function stepOfRestore(view: View, operation: Operation): Step {
       return stepBeforeStopping(view, restore, seed) ?? act({ kind: "DeletePods", pods: running, why });
     // An old member that still runs could acknowledge writes, so the restore waits for its Pod indefinitely.
     const [last] = old;
-    if (last !== undefined) return wait(awaitedPodText(last, observation.nowMs));
+    if (last !== undefined) return wait(podWaitMessage(last, observation.nowMs));
   }
-  const forming = stepToForm(view, seed, { isFormed, why });
+  const forming = stepToFormCluster(view, seed, { isFormed, why });
   // A first member that is lost after it has formed the cluster must not block the next restore.
   const isLost = isFormed && seed.probe === undefined && observation.nowMs - seed.sinceMs > seedTimeoutMs;
-  const yields = forming?.kind === "Wait" && isLost && dueRestore(view) !== undefined;
+  const yields = forming?.kind === "Wait" && isLost && nextRestore(view) !== undefined;
   if (forming !== undefined && !yields) return forming;
   return stepToQuarantineOldMembers(view, name, why) ?? { kind: "Finish" };
 }
 
 const seedTimeoutMs = 60_000;
-/** How long to wait for a provisioning warning. Binding is not awaited, as a PVC may wait for its first consumer. */
-const provisioningMs = 5_000;
+/** How long to watch a new PVC for a provisioning warning. It may not bind until it has a Pod (WaitForFirstConsumer). */
+const provisioningWaitMs = 5_000;
 
 /** Delays stopping the old members while the new member would fail to start or would reject the operator's login. */
 function stepBeforeStopping(view: View, restore: Restore, { member, volume }: MemberView): Step | undefined {
   const { observation } = view;
-  const lockOut = needsCurrentLogin(observation.cluster, restore) ? lockOutOf(observation) : undefined;
-  if (lockOut !== undefined) return wait(lockOut, "LoginRefused");
+  const lockout = needsCurrentLogin(observation.cluster, restore) ? lockoutOf(observation) : undefined;
+  if (lockout !== undefined) return wait(lockout, "LoginRefused");
   if (volume?.problem !== undefined)
     return wait(`the new PVC ${volume.name} is not bound: ${volume.problem.message}`, "RestoreRefused");
-  // Without a quorum, the old members have nothing to lose by stopping.
+  // Without quorum the cluster is already unavailable, so stopping the old members needs no further checks.
   if (!view.hasQuorum) return undefined;
   for (const { name, pod } of view.members) {
     const isStuckPod = pod?.problem !== undefined && pod.problem.reason !== "OOMKilled";
@@ -210,7 +210,7 @@ function stepBeforeStopping(view: View, restore: Restore, { member, volume }: Me
       );
   }
   const mayBeProvisioning = isWithin(
-    provisioningMs,
+    provisioningWaitMs,
     member?.metadata.creationTimestamp ?? "",
     observation.nowMs,
   );
@@ -219,10 +219,10 @@ function stepBeforeStopping(view: View, restore: Restore, { member, volume }: Me
     : undefined;
 }
 
-/** A forced deletion is only suggested when the Pod has outlasted its grace period by 30 s. */
-function awaitedPodText({ name, nodeName, terminatingSinceMs }: PodFact, nowMs: number): string {
+/** Returns the message for a Pod that blocks a restore. It suggests a forced deletion 30 s after the grace period. */
+function podWaitMessage({ name, nodeName, graceEndsAtMs }: PodFact, nowMs: number): string {
   const text = `the restore is waiting for Pod ${name} to be deleted`;
-  if (nowMs - (terminatingSinceMs ?? nowMs) < 30_000) return text;
+  if (nowMs - (graceEndsAtMs ?? nowMs) < 30_000) return text;
   const node = nodeName === undefined ? "its node" : `node ${nodeName}`;
   return `${text}. If ${node} is lost, make sure that it is powered off, and run: kubectl delete pod ${name} --force`;
 }

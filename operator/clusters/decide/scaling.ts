@@ -1,8 +1,8 @@
-// Decides which member is added or removed next on a cluster that has a quorum and nothing to heal.
+// Decides which member to add or remove next, on a cluster that has quorum and no member that needs replacing.
 import { begin, type Step, wait } from "./decision.ts";
 import { freeSlot, learnersOf, needsTwoLearners, newName } from "./joining.ts";
 import { retryAfterMs } from "./operations.ts";
-import { hasOtherClass } from "./storage.ts";
+import { needsClassChange } from "./storage.ts";
 import { compare, hasLeft, isHealthyVoter, type MemberView, mayRemove, type View } from "./view.ts";
 
 /** Removes a learner that is no longer wanted, because it would prevent adding another learner. */
@@ -15,7 +15,7 @@ export function stepToRemoveUnwantedLearner(view: View): Step | undefined {
   return begin(view.observation, { type: "Remove", member: learner.name, reason });
 }
 
-/** Cleans up after a lost operation record or an external membership change, and adds the second of two learners. */
+/** Finishes a half-done join or removal, as after a lost status.operation, and adds a second learner if one is needed. */
 export function stepToCleanUp(view: View): Step | undefined {
   const learners = learnersOf(view);
   const unlisted = view.members.find(({ entry }) => entry === undefined);
@@ -23,19 +23,19 @@ export function stepToCleanUp(view: View): Step | undefined {
   const isWaitingForSecond =
     learners.length === 1 && unreachable?.pod === undefined && needsTwoLearners(view);
   if (isWaitingForSecond && unlisted === undefined) return stepToAdd(view);
-  const left = isWaitingForSecond ? unlisted : (unreachable ?? learners[0] ?? unlisted);
-  if (left === undefined) return undefined;
-  const { name: member, entry } = left;
+  const pending = isWaitingForSecond ? unlisted : (unreachable ?? learners[0] ?? unlisted);
+  if (pending === undefined) return undefined;
+  const { name: member, entry } = pending;
   // A member that was never added still has to join. A member that has left the member list counts as removed.
   const isRemoved =
-    hasLeft(left) || (entry === undefined && left.member?.metadata.deletionTimestamp !== undefined);
+    hasLeft(pending) || (entry === undefined && pending.member?.metadata.deletionTimestamp !== undefined);
   if (!isRemoved) return begin(view.observation, { type: "Add", member, reason: "it was about to join" });
   const step = begin(view.observation, {
     type: "Remove",
     member,
     reason: "it is no longer in the member list",
   });
-  return hasLeft(left) ? withRemovalWarning(step, [member]) : step;
+  return hasLeft(pending) ? withRemovalWarning(step, [member]) : step;
 }
 
 export function withRemovalWarning(step: Step, names: readonly string[]): Step {
@@ -78,10 +78,10 @@ export function stepToAdd(view: View): Step {
 }
 
 /** Replaces one member whose PVC has another StorageClass than the spec, the leader last. */
-export function stepToChangeClass(view: View): Step | undefined {
+export function stepToChangeStorageClass(view: View): Step | undefined {
   const { storage, updateStrategy } = view.observation.cluster.spec;
   const [next] = view.members
-    .filter((one) => hasOtherClass(view, one))
+    .filter((one) => needsClassChange(view, one))
     .toSorted((a, b) => Number(a.isLeader) - Number(b.isLeader));
   if (next === undefined || updateStrategy.type === "OnDelete") return undefined;
   const unhealthy = view.members.find((one) => !isHealthyVoter(one));
@@ -103,14 +103,14 @@ export function stepToChangeClass(view: View): Step | undefined {
 
 /** Orders members for removal: unhealthy ones first, then followers, then those that share a node, then the highest slot. */
 function removalOrder(view: View): (a: MemberView, b: MemberView) => number {
-  const onNode = (one: MemberView) =>
+  const colocatedCount = (one: MemberView) =>
     view.members.filter(
       (other) => other.pod?.nodeName !== undefined && other.pod.nodeName === one.pod?.nodeName,
     ).length;
   return (a, b) =>
     Number(a.health === "Healthy") - Number(b.health === "Healthy") ||
     Number(a.isLeader) - Number(b.isLeader) ||
-    onNode(b) - onNode(a) ||
+    colocatedCount(b) - colocatedCount(a) ||
     (b.member?.spec.slot ?? 0) - (a.member?.spec.slot ?? 0) ||
     compare(a.name, b.name);
 }

@@ -3,7 +3,7 @@ import { operatorUser } from "../../api/group.ts";
 import { credentialsRefOf, passwordKeyOf, rootPasswordRefOf } from "../../model/accounts.ts";
 import type { Observation } from "../../model/observation.ts";
 import { copyNameOf, usesCopy } from "../../model/secret-copies.ts";
-import { lockOutOf } from "./auth.ts";
+import { lockoutOf } from "./auth.ts";
 import { act, type Step } from "./decision.ts";
 
 export function* stepsToCopy(observation: Observation): Generator<Step> {
@@ -14,20 +14,20 @@ export function* stepsToCopy(observation: Observation): Generator<Step> {
   }
 }
 
-/** A Helm chart may generate a password that the members do not know. It must not overwrite the working copy. */
+/** Whether the copy of root's password may be overwritten. A Helm upgrade may generate a password that does not work. */
 function mayReplacePassword(observation: Observation): boolean {
   const { cluster, memberList } = observation;
   const { clusterId, accounts } = cluster.status ?? {};
   if (clusterId === undefined) return true;
-  // The spec names another Secret now. It replaces the copy once the operator can authenticate without the copy.
+  // The spec names another Secret now. The copy is overwritten once the operator can authenticate with that Secret.
   if (!usesCopy(cluster, "root")) return memberList !== undefined;
   const hasOwnUser = accounts?.users.some(
     ({ name, password }) => name === operatorUser && password !== undefined,
   );
-  return (cluster.spec.auth?.enabled === true && hasOwnUser === true) || lockOutOf(observation) !== undefined;
+  return (cluster.spec.auth?.enabled === true && hasOwnUser === true) || lockoutOf(observation) !== undefined;
 }
 
-/** Reports a missing Secret that the next member start or login will need. AuthReady covers managed passwords. */
+/** Returns a message if the JWT key or login Secret is missing. The AuthReady condition covers managed passwords. */
 export function missingSecretOf({ cluster, jwtProblem, passwords, auth }: Observation): string | undefined {
   if (cluster.status?.clusterId === undefined) return undefined;
   if (jwtProblem !== undefined)

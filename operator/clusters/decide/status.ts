@@ -1,5 +1,5 @@
-// Computes the status for a decision. It is written before the action runs, so the operation in progress is always recorded. It
-// also stays accurate while members are down.
+// Computes the cluster's status for a decision. The status is written before the action runs, so the operation in
+// progress is always recorded. The status also stays accurate while members are down.
 
 import type { ClusterStatus, MemberStatus } from "../../api/cluster-status.ts";
 import { labels } from "../../api/group.ts";
@@ -7,7 +7,7 @@ import { plainLine } from "../../lib/plain-text.ts";
 import { isWithin, secondTime } from "../../lib/time.ts";
 import { isJoined, joinedPhases } from "../../model/migration.ts";
 import { clusterTokenOf } from "../../model/names.ts";
-import { creationOf } from "../../model/restore-order.ts";
+import { creationTimeOf } from "../../model/restore-order.ts";
 import { revisionCeilingOf } from "../../model/revisions.ts";
 import { hasTls } from "../../model/tls-names.ts";
 import { accountsPlanOf } from "./accounts.ts";
@@ -22,17 +22,17 @@ import { migrationRecordOf } from "./migration-start.ts";
 import { aliasRecordOf } from "./objects.ts";
 import { quotaRecordOf } from "./quota.ts";
 import { protectionRecordOf } from "./record.ts";
-import { hasOtherClass, storageRecordOf } from "./storage.ts";
+import { needsClassChange, storageRecordOf } from "./storage.ts";
 import { lowestVersionsOf, releaseOf } from "./versions.ts";
-import { isHealthyVoter, knownNameOf, type MemberView, quorumText, type View } from "./view.ts";
+import { displayNameOf, isHealthyVoter, type MemberView, quorumText, type View } from "./view.ts";
 
 const waitMs = 2_000;
-/** No Kubernetes event signals that a new member serves, so it is polled more often early in its operation. */
-const joining = { waitMs: 400, youngMs: 60_000, types: ["Bootstrap", "Add", "Replace"] };
+/** Faster polling early in operations that start a member, because no watch event signals that the member is serving. */
+const fastPoll = { waitMs: 400, windowMs: 60_000, types: ["Bootstrap", "Add", "Replace"] };
 const idleRequeueMs = 10_000;
 const hourMs = 3_600_000;
-// If only lastProbeTime would change, the status is written at most this often.
-const probeTimeStepMs = 60_000;
+// The minimum interval between status writes that only change lastProbeTime.
+const heartbeatIntervalMs = 60_000;
 
 export function statusOf(
   view: View,
@@ -46,7 +46,7 @@ export function statusOf(
   const accounts = accountsPlanOf(view.observation);
   const members = view.members.slice(0, 20).map((one) => memberStatusOf(view, one));
   const updated = view.members.filter(
-    (one) => one.pod?.templateHash === templateHash(one.name) && !hasOtherClass(view, one),
+    (one) => one.pod?.templateHash === templateHash(one.name) && !needsClassChange(view, one),
   ).length;
   const withoutConditions: ClusterStatus = {
     observedGeneration: cluster.metadata.generation ?? 0,
@@ -69,7 +69,7 @@ export function statusOf(
     ...accessRecordOf(view, step),
     ...protectionRecordOf(view.observation, step),
     ...aliasRecordOf(view),
-    ...(view.leader === undefined ? {} : { leader: knownNameOf(view.leader).slice(0, 253) }),
+    ...(view.leader === undefined ? {} : { leader: displayNameOf(view.leader).slice(0, 253) }),
     ...lowestVersionsOf(members, before),
     ...settledVersionOf(view, updated),
     ...probeTimeOf(before, nowMs),
@@ -131,7 +131,7 @@ function recordOf(view: View, step: Step): Partial<ClusterStatus> {
   };
 }
 
-/** A migration records the source's cluster ID with its first change, and drops it when it is aborted. */
+/** Returns status.clusterId after the step. A migration sets the source's ID when it joins, and clears it on abort. */
 function clusterIdOf({ clusterId }: ClusterStatus, step: Step): string | undefined {
   if (step.kind === "RecordClusterId") return step.clusterId;
   if (step.kind !== "Migrate" || step.migration.phase === "Completed") return clusterId;
@@ -142,10 +142,10 @@ function clusterIdOf({ clusterId }: ClusterStatus, step: Step): string | undefin
 function isHealing(view: View, step: Step): boolean {
   if (step.kind !== "Begin") return false;
   const old = view.members.find(({ name }) => name === step.operation.member);
-  // In a migration, a failed member is removed before another joins. A member that was removed externally has not failed.
+  // A migration replaces a failed member by removing it first. An external removal does not count as a failure.
   if (step.operation.type === "Remove") return isJoined(view.observation.cluster) && old?.entry !== undefined;
   if (step.operation.type !== "Replace") return false;
-  return old === undefined || old.health !== "Healthy" || !hasOtherClass(view, old);
+  return old === undefined || old.health !== "Healthy" || !needsClassChange(view, old);
 }
 
 function plaintextMembersOf({ observation, members }: View): Pick<ClusterStatus, "plaintextMembers"> {
@@ -165,8 +165,8 @@ function lastRestoreOf({ observation }: View, step: Step): ClusterStatus["lastRe
   }
   if (step.kind === "Finish" && operation?.runUid !== undefined && operation.isAbandoned !== true) {
     const { run: name = "", runUid: uid, runCreatedAt, startedAt } = operation;
-    // An older operator may have started the restore without recording the time. Restores created before its start count as older.
-    const createdAt = runCreatedAt ?? creationOf(restores, uid) ?? startedAt;
+    // Older operators did not record runCreatedAt. If the EtcdLikeRestore is gone too, the start time is used.
+    const createdAt = runCreatedAt ?? creationTimeOf(restores, uid) ?? startedAt;
     return { name, uid, completedAt, createdAt };
   }
   return before;
@@ -199,8 +199,9 @@ function memberStatusOf(view: View, one: MemberView): MemberStatus {
     .map((each) => each.alarm)
     .toSorted();
   const release = releaseOf(view, one);
-  // The revision is kept while the member is down, for a restore from its volume.
-  const revision = probe?.revision === undefined ? before?.revision : near(before?.revision, probe.revision);
+  // The last known revision is kept while the member is down, in case a restore uses its volume.
+  const revision =
+    probe?.revision === undefined ? before?.revision : debounced(before?.revision, probe.revision);
   return {
     name: one.name,
     ...(id === undefined ? {} : { id }),
@@ -216,17 +217,17 @@ function memberStatusOf(view: View, one: MemberView): MemberStatus {
       : {
           version: probe.version,
           // Sizes and indexes change constantly, so the status shows approximate values.
-          ...seenOf(view, before, probe),
+          ...memberStatsOf(view, before, probe),
         }),
     ...(alarms.length === 0 ? {} : { alarms }),
   };
 }
 
 /**
- * Keeps the previous values unless they are far off, so that a busy cluster does not cause constant status writes. Without quorum
- * the index is exact, because nothing changes and a user may have to choose a survivor by it.
+ * Returns a member's sizes and indexes. Small changes are ignored, so that a busy cluster does not cause constant
+ * status writes. Without quorum the index is exact, because a user may need it to choose the member to restore from.
  */
-function seenOf(
+function memberStatsOf(
   { hasQuorum, observation }: View,
   before: MemberStatus | undefined,
   probe: NonNullable<MemberView["probe"]>,
@@ -235,9 +236,9 @@ function seenOf(
   "dbSizeBytes" | "dbInUseBytes" | "raftIndex" | "lastLogTerm" | "lastLogIndex" | "seenAt"
 > {
   const seen = {
-    dbSizeBytes: near(before?.dbSizeBytes, probe.dbSizeBytes),
-    dbInUseBytes: near(before?.dbInUseBytes, probe.dbInUseBytes),
-    raftIndex: hasQuorum ? near(before?.raftIndex, probe.raftIndex) : probe.raftIndex,
+    dbSizeBytes: debounced(before?.dbSizeBytes, probe.dbSizeBytes),
+    dbInUseBytes: debounced(before?.dbInUseBytes, probe.dbInUseBytes),
+    raftIndex: hasQuorum ? debounced(before?.raftIndex, probe.raftIndex) : probe.raftIndex,
     ...(probe.lastLog === undefined || hasQuorum
       ? {}
       : { lastLogTerm: probe.lastLog.term, lastLogIndex: probe.lastLog.index }),
@@ -252,7 +253,7 @@ function seenOf(
   return { ...seen, seenAt: isSame ? before.seenAt : secondTime(observation.nowMs) };
 }
 
-function near(old: number | undefined, now: number): number {
+function debounced(old: number | undefined, now: number): number {
   return old !== undefined && Math.abs(now - old) <= Math.max(1_000, old * 0.1) ? old : now;
 }
 
@@ -276,7 +277,7 @@ function settledVersionOf({ observation, members }: View, updated: number): Part
 
 function probeTimeOf(before: ClusterStatus, nowMs: number): Partial<ClusterStatus> {
   const last = before.lastProbeTime;
-  if (last !== undefined && isWithin(probeTimeStepMs, last, nowMs)) return { lastProbeTime: last };
+  if (last !== undefined && isWithin(heartbeatIntervalMs, last, nowMs)) return { lastProbeTime: last };
   return { lastProbeTime: secondTime(nowMs) };
 }
 
@@ -286,7 +287,7 @@ function waitMsOf(
 ): number {
   if (reason === "MigrationPaused") return idleRequeueMs;
   const { type = "", startedAt = "" } = cluster.status?.operation ?? {};
-  return joining.types.includes(type) && isWithin(joining.youngMs, startedAt, nowMs)
-    ? joining.waitMs
+  return fastPoll.types.includes(type) && isWithin(fastPoll.windowMs, startedAt, nowMs)
+    ? fastPoll.waitMs
     : waitMs;
 }

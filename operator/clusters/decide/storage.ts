@@ -8,10 +8,10 @@ import { isUsable } from "../../model/volumes.ts";
 import { act, type Step } from "./decision.ts";
 import type { MemberView, View } from "./view.ts";
 
-/** A rejected expansion is retried after this time, because the StorageClass may have changed. */
+/** The delay before a rejected expansion is retried, in case the StorageClass has changed. */
 const rejectionRetryMs = 600_000;
 
-/** Expansion stops no member, so it also runs during operations and without quorum. */
+/** Returns the next step to resize a PVC. It stops no member, so it also runs during operations and without quorum. */
 export function stepToExpandVolume(view: View): Step | undefined {
   const { size } = view.observation.cluster.spec.storage;
   const wantedBytes = amountOf(size);
@@ -36,18 +36,18 @@ export function stepToExpandVolume(view: View): Step | undefined {
  * Whether the member must be replaced to change its StorageClass. A member that was created for the desired class is
  * never replaced, even if a webhook changed its PVC's class.
  */
-export function hasOtherClass({ observation }: View, { member, volume }: MemberView): boolean {
+export function needsClassChange({ observation }: View, { member, volume }: MemberView): boolean {
   const wanted = observation.cluster.spec.storage.storageClassName;
   if (wanted === undefined || member === undefined || volume === undefined) return false;
   return member.spec.storage.storageClassName !== wanted && volume.storageClassName !== wanted;
 }
 
-/** Records the size of the largest provisioned volume, as volumes cannot shrink. Capacity beyond the request does not count. */
+/** Returns status.storageSize: the largest provisioned size, as volumes cannot shrink. Excess capacity is ignored. */
 export function storageRecordOf(view: View): Pick<ClusterStatus, "storageSize"> {
-  const given = view.members.flatMap(({ volume }) =>
+  const sizes = view.members.flatMap(({ volume }) =>
     volume?.bound === undefined ? [] : Math.min(volume.bound.requestedBytes, volume.bound.capacityBytes),
   );
-  if (given.length > 0) return { storageSize: String(Math.max(...given)) };
+  if (sizes.length > 0) return { storageSize: String(Math.max(...sizes)) };
   const { storageSize } = view.observation.cluster.status ?? {};
   return storageSize === undefined ? {} : { storageSize };
 }
@@ -73,7 +73,7 @@ export function storageConditionOf(view: View): ClusterConditionOf<"StorageReady
       message: `PVC ${unbound.name} is not bound yet${unbound.problem === undefined ? "" : `: ${unbound.problem.message}`}`,
     };
   }
-  const moving = view.members.find((one) => hasOtherClass(view, one));
+  const moving = view.members.find((one) => needsClassChange(view, one));
   if (moving !== undefined) {
     const message = `${moving.name} is not on StorageClass ${view.observation.cluster.spec.storage.storageClassName} yet`;
     return { type, isTrue: false, reason: "ChangingClass", message };

@@ -15,7 +15,7 @@ interface Feature {
   readonly isUsed: (observation: Observation) => boolean;
 }
 
-/** Add a row for every field that older members cannot serve. */
+/** The features that need a minimum member release. Add a row for every field that older members do not support. */
 const features: readonly Feature[] = [
   { name: "spec.auth.enabled", since: "0.1.0", isUsed: ({ cluster }) => cluster.spec.auth?.enabled === true },
   { name: "an EtcdLikeUser", since: "0.1.0", isUsed: ({ users }) => users.length > 0 },
@@ -27,7 +27,7 @@ const features: readonly Feature[] = [
   },
 ];
 
-/** A member that is down counts with its last known release, because it may come back with that release. */
+/** Returns the member's etcdlike release. If the member is down, returns its last known release from the status. */
 export function releaseOf({ observation }: View, { name, probe }: MemberView): string | undefined {
   return probe?.release ?? observation.cluster.status?.members?.find((one) => one.name === name)?.release;
 }
@@ -47,7 +47,7 @@ export function lowestVersionsOf(
   };
 }
 
-/** Describes the first member that is too old for something declared; undefined when there is none. */
+/** Returns a message naming the first member whose release lacks a feature in use, or undefined if there is none. */
 export function memberTooOldOf(view: View): string | undefined {
   const { observation, members } = view;
   for (const { name, since } of features.filter(({ isUsed }) => isUsed(observation))) {

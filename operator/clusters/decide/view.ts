@@ -1,4 +1,4 @@
-// Joins an observation by member: each member with its Pod, PVC, member list entry and health.
+// Groups an observation by member: each member with its Pod, PVC, member list entry and health.
 
 import type { MemberStatus } from "../../api/cluster-status.ts";
 import { loginHealthRevision } from "../../api/group.ts";
@@ -19,7 +19,7 @@ import { canRemove, canRestart, quorumOf, type Votes } from "../../model/quorum.
 
 export interface MemberView {
   readonly name: string;
-  /** Undefined for a member list entry without an EtcdLikeMember. */
+  /** The EtcdLikeMember; undefined for a member list entry that has none. */
   readonly member: Member | undefined;
   readonly pod: PodFact | undefined;
   readonly volume: VolumeFact | undefined;
@@ -41,7 +41,7 @@ export interface MemberView {
 
 export interface View {
   readonly observation: Observation;
-  /** Sorted by slot. Member list entries without an EtcdLikeMember come last. */
+  /** The members, sorted by slot. Member list entries without an EtcdLikeMember come last. */
   readonly members: readonly MemberView[];
   /** The members of the migration source. They count for the quorum, and are not among `members`. */
   readonly sources: readonly MemberView[];
@@ -78,7 +78,7 @@ export function viewOf(observation: Observation): View {
   };
 }
 
-/** A member of the source has no Pod that the operator knows of, so only its probe tells its health. */
+/** Returns the view of a migration source's member. It has no known Pod, so its health comes from the probe alone. */
 function sourceView(observation: Observation, { id }: MemberListEntry): MemberView {
   const view = memberView(observation, externalMemberNameOf(id));
   if (view.probe?.isParticipating === true) return { ...view, health: "Healthy", reason: "" };
@@ -108,15 +108,15 @@ function memberView(observation: Observation, name: string): MemberView {
   const isCorrupt =
     memberList?.alarms.some(({ alarm, memberId }) => alarm === "CORRUPT" && memberId === entry?.id) === true;
   const found = healthOf({ observation, member, pod, probe: given, entry, problem });
-  const isWrong = isCorrupt && found[0] === "Healthy";
+  const isDiverged = isCorrupt && found[0] === "Healthy";
   const isFenced = fencedNamesOf(observation).includes(name) && entry?.isLearner !== true;
-  const [health, reason] = isWrong
+  const [health, reason] = isDiverged
     ? (["Failed", "its data differs from that of the other members"] as const)
     : isFenced && found[0] === "Stopped"
       ? (["Fenced", "it is listed in spec.fencedMembers"] as const)
       : found;
   const before = cluster.status?.members?.find((one) => one.name === name);
-  // Time spent fenced does not count towards a replacement.
+  // Fencing or unfencing resets `sinceMs`, so time spent fenced does not count towards the replacement timeout.
   const isUnchanged =
     before !== undefined &&
     ["Healthy", "Fenced"].every((one) => (before.health === one) === (health === one));
@@ -259,7 +259,7 @@ export function mustTransferLeadership(view: View, { isLeader }: MemberView): bo
 }
 
 /** Returns the member's name for messages. For a member of the migration source, that is its name in the member list. */
-export function knownNameOf({ name, member, entry }: MemberView): string {
+export function displayNameOf({ name, member, entry }: MemberView): string {
   return member === undefined ? entry?.name || entry?.peerUrl || name : name;
 }
 
