@@ -84,7 +84,7 @@ export async function runTool(
   const [first = "-"] = argv;
   if (first === "--help" || first === "-h") return printed(usage(await commandsText(program, "")));
   const found = await findCommand(program, argv);
-  // Members and commands share some flag names, and a member's --name may be a command name such as "defrag".
+  // Start a member if the command name may be a flag's value, as in `etcdlike --name defrag`.
   if (first.startsWith("-") && (found === undefined || found.followsUnknownFlag)) return undefined;
   try {
     if (missingCommands.has(first)) throw new Error(missingCommands.get(first));

@@ -21,7 +21,7 @@ const etcdctlFlags = {
   cluster: { help: "use the client URLs of all members in the member list" },
 } satisfies Flags;
 
-/** The etcd server's flag names for the same files. */
+/** Aliases for etcdctl's TLS flags, with the names that the etcd server uses. */
 const aliases = { cacert: "trusted-ca-file", cert: "cert-file", key: "key-file" };
 
 const withVariable = (name: string, flag: Flag): Flag => ({
@@ -37,7 +37,7 @@ export const connectionFlags: Flags = Object.fromEntries([
   ]),
 ]);
 
-/** For commands that are read-only by default, and so can safely default to the member on localhost. */
+/** The connection flags with localhost as the default endpoint, which is safe for commands that only read by default. */
 export const localConnectionFlags: Flags = {
   ...connectionFlags,
   endpoints: withVariable("endpoints", { ...etcdctlFlags.endpoints, default: "127.0.0.1:2379" }),
@@ -106,7 +106,7 @@ export async function withMembers(given: Arguments, connection = connectionOf(gi
   return endpoints.length === 0 ? connection : { ...connection, endpoints };
 }
 
-/** The first request to a member includes the time to connect. */
+/** Returns the timeout for a short request, plus the dial timeout, because the first request must also connect. */
 export function shortTimeoutMs(timeouts: Pick<Connection, "dialTimeoutMs" | "commandTimeoutMs">): number {
   return timeouts.dialTimeoutMs + timeouts.commandTimeoutMs;
 }

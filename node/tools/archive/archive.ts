@@ -5,8 +5,8 @@
 // This module reads individual archive files and checks that they belong together, which needs no private key.
 
 import {
-  ArchivedArtifact,
   type ArtifactStore,
+  ColdStorageError,
   MissingArtifact,
   readSmall,
   type StoredFile,
@@ -26,7 +26,7 @@ import {
   type SegmentHeader,
 } from "./format.ts";
 
-/** The size limit for reading a file. A segment is closed at 8 MiB, but holds at least one request of any size. */
+/** The maximum size of a file to read. A segment is closed at 8 MiB, but holds at least one request of any size. */
 const fileBytesMax = 1 << 30;
 /** The number of segments to prefetch, which hides the latency of object storage. */
 const readAheadCount = 4;
@@ -37,9 +37,9 @@ export interface Tail
     Pick<SegmentHeader, "totalBytes" | "lastMark" | "completeMs" | "coveredMs" | "keyCount"> {
   /** The sequence number of the last segment, or 0 if there is none. */
   readonly sequence: number;
-  /** The checksum that the next segment stores in `previous`. */
+  /** The last segment's checksum, which the next segment stores in `previous` to form a hash chain. */
   readonly checksum: string;
-  /** Undefined before the first segment. */
+  /** The clock period of the last segment; undefined before the first segment. */
   readonly period: Period | undefined;
 }
 
@@ -75,7 +75,7 @@ export class Archive {
     return segment;
   }
 
-  /** Yields a base snapshot, still packed if `identities` is undefined. Verifies the checksum after the last chunk. */
+  /** Streams a base snapshot, and then verifies its checksum. Decrypts and decompresses only if `identities` is set. */
   async *snapshot(
     range: RangeRecord,
     base: BaseRecord,
@@ -96,7 +96,7 @@ export class Archive {
     try {
       yield* identities === undefined ? stored() : unpack(stored(), base, identities);
     } catch (cause) {
-      if (storageError instanceof ArchivedArtifact) throw new ArchiveError(storageError.message);
+      if (storageError instanceof ColdStorageError) throw new ArchiveError(storageError.message);
       if (storageError instanceof MissingArtifact) throw new ArchiveError(`${name} is missing`);
       throw (
         storageError ?? new ArchiveError(`${name} cannot be read: ${(cause as Error).message}`, { cause })
@@ -114,18 +114,18 @@ export class Archive {
     for (let sequence = base.sequence; sequence <= lastSequence; sequence++) {
       while (reads.length < readAheadCount && sequence + reads.length <= lastSequence) {
         const read = this.segment(range, sequence + reads.length);
-        // The consumer may stop before it awaits this read.
+        // Avoid an unhandled rejection if the consumer stops before it awaits this read.
         read.catch(() => {});
         reads.push(read);
       }
       const segment = await (reads.shift() as Promise<Segment>);
-      checkFollows(range, segment, previous);
+      checkHashChain(range, segment, previous);
       previous = segment.checksum;
       yield segment;
     }
   }
 
-  /** Returns undefined for a missing file. */
+  /** Reads a whole archive file. Returns undefined if the file is missing. */
   read(name: string): Promise<Uint8Array | undefined> {
     const tooLarge = `${name} has more than ${fileBytesMax} bytes`;
     return readSmall(this.at(name), { bytesMax: fileBytesMax, tooLarge }, ArchiveError);
@@ -138,7 +138,7 @@ export function asArchiveError(error: unknown): ArchiveError {
   throw error;
 }
 
-export function checkFollows(range: RangeRecord, { header }: Segment, previous: string): void {
+export function checkHashChain(range: RangeRecord, { header }: Segment, previous: string): void {
   if (header.previous === previous) return;
   const name = names.segment(range.number, header.sequence);
   throw new ArchiveError(

@@ -3,27 +3,27 @@
 // no member can continue the range. Member and storage failures are retried, and show up as lag.
 
 import type { Logger } from "../../lib/log.ts";
-import { isRejectedCredentials, type Probe } from "../object-store/store.ts";
+import { isRejectedCredentials, type ProbeResult } from "../object-store/store.ts";
 import { type Candidate, newRangeOf, survey } from "./choose-cluster.ts";
 import { encodeRecord, names, type RangeRecord } from "./format.ts";
 import { damageOf, type Overview, overviewOf, type Row, rowsOf } from "./overview.ts";
-import { settleMs } from "./range-writer.ts";
-import { type Part, runSession, type Session, type Settings } from "./session.ts";
+import { writeSettleMs } from "./range-writer.ts";
+import { type ArchiveSettings, type Component, runSession, type Session } from "./session.ts";
 import { type Connection, EntrySource, isRejectedLogin, membersOf } from "./source.ts";
 import type { ListScope } from "./spans.ts";
-import { clockToleranceMs, type Offset, offsetOf, sleep } from "./time.ts";
+import { type ClockOffset, clockToleranceMs, offsetOf, sleep } from "./time.ts";
 
-const retryMs = { first: 250, most: 5_000 };
-/** An unresponsive endpoint may belong to the archived cluster, so wait this long before archiving another cluster. */
-const takeoverMs = 30_000;
-/** A timeline that was written within this time counts as active. */
-const activeMs = 10_000;
-const sameWarningEveryMs = 60_000;
+const backoffMs = { first: 250, max: 5_000 };
+/** The wait before archiving another cluster while an endpoint, possibly of the archived cluster, does not respond. */
+const takeoverDelayMs = 30_000;
+/** If a timeline was last written less than this long ago, another archiver is assumed to be still writing it. */
+const activeWindowMs = 10_000;
+const warningIntervalMs = 60_000;
 
-export interface ArchiverOptions extends Settings {
+export interface ArchiverOptions extends ArchiveSettings {
   readonly endpoints: readonly string[];
   readonly connect: (endpoint: string) => Connection;
-  /** The ID of a cluster that may be archived although the location belongs to another cluster. */
+  /** The cluster ID from --adopt-cluster. That cluster is archived even if the location belongs to another cluster. */
   readonly adoptedCluster: string | undefined;
   /** Returns 32 random hexadecimal digits. */
   readonly newId: () => string;
@@ -37,40 +37,40 @@ export interface ArchiverState {
   readonly overview: Overview;
   /** The restorable time intervals, oldest first. */
   readonly rows: readonly Row[];
-  /** The range that is being written. */
+  /** The archive range that the archiver is currently writing. */
   readonly current: RangeRecord | undefined;
   /** Whether the newest archived state can be restored. */
   readonly isRestorable: boolean;
   /** The age of the latest restorable point in time. */
   readonly lagMs: number;
-  /** When damage was last found, in Unix time. */
+  /** The Unix time at which the archiver last found a missing or damaged file. */
   readonly lastDamageMs: number | undefined;
-  /** The ID of the cluster at the endpoints, if it is not archived because another cluster owns the location. */
+  /** Set to the connected cluster's ID while the archiver rejects it, because another cluster owns the location. */
   readonly foreignCluster: string | undefined;
-  /** The failures that are being retried. */
+  /** The error messages of the failures that are being retried. */
   readonly problems: readonly string[];
 }
 
 export class Archiver {
   readonly #options: ArchiverOptions;
   readonly #source: EntrySource;
-  readonly #problems = new Map<Part, { readonly text: string; readonly loggedMs: number }>();
+  readonly #problems = new Map<Component, { readonly text: string; readonly loggedMs: number }>();
   readonly #startedMs: number;
-  readonly #wanted = { base: false };
+  readonly #needs = { base: false };
   #overview: Overview = { ranges: [], unreadable: [], lastNumber: 0 };
-  #reading: Promise<unknown> = Promise.resolve();
-  #storage: (Probe & { readonly clock: Offset }) | undefined;
+  #lastRefresh: Promise<unknown> = Promise.resolve();
+  #storageProbe: (ProbeResult & { readonly clock: ClockOffset }) | undefined;
   #session: Session | undefined;
-  /** The newest range that this process has seen. It is remembered if the location becomes empty, as after an unmount. */
-  #newest: RangeRecord | undefined;
+  /** The newest range that this process has seen. Kept even if the storage becomes empty, as after an unmount. */
+  #newestRange: RangeRecord | undefined;
   #lastDamageMs: number | undefined;
   #foreignCluster: string | undefined;
 
   constructor(options: ArchiverOptions) {
     this.#options = options;
     this.#startedMs = options.time.nowMs();
-    const onFailure = (error: Error | undefined) => this.#note("member", error);
-    this.#source = new EntrySource({ ...options, storageClock: () => this.#storage?.clock, onFailure });
+    const onFailure = (error: Error | undefined) => this.#report("member", error);
+    this.#source = new EntrySource({ ...options, storageClock: () => this.#storageProbe?.clock, onFailure });
   }
 
   get state(): ArchiverState {
@@ -103,32 +103,32 @@ export class Archiver {
     };
   }
 
-  /** After `stop` is aborted, resolves once the last entries are stored. That may never happen, so use a timeout. */
+  /** Archives until `stop` is aborted and the last entries are stored. Storing may hang, so callers need a timeout. */
   async run(stop: AbortSignal): Promise<void> {
     const { archive, time, newId, log } = this.#options;
     try {
-      this.#storage = await this.#retrying(async () => {
+      this.#storageProbe = await this.#withRetry(async () => {
         const sentMs = time.nowMs();
         const probe = await archive.at(`ranges/probe-${newId()}`).probe();
         return { ...probe, clock: offsetOf(time, probe.modifiedMs, sentMs) };
       }, stop);
-      const { isExclusive } = this.#storage;
+      const { isExclusive } = this.#storageProbe;
       if (!isExclusive)
         log.warn("the storage ignores conditional writes; run only one archiver for this location");
       for (;;) {
-        const { range, member } = await this.#open(stop);
+        const { range, member } = await this.#chooseRange(stop);
         await runSession(
           {
             ...{ ...this.#options, source: this.#source, isExclusive },
             overview: () => this.#overview,
             refresh: (from) => this.#refresh(from),
             isSuperseded: async (signal) => (await this.#survey(signal)).options[0]?.kind === "continued",
-            note: (part, error) => this.#note(part, error),
+            report: (part, error) => this.#report(part, error),
             isConnected: () => !this.#problems.has("member"),
-            retrying: (request) => this.#retrying(request, undefined),
-            wanted: this.#wanted,
+            withRetry: (request) => this.#withRetry(request, undefined),
+            needs: this.#needs,
             onFork: (text) => {
-              this.#wanted.base = true;
+              this.#needs.base = true;
               this.#reportDamage([text]);
             },
             onStart: (session) => {
@@ -141,29 +141,29 @@ export class Archiver {
           { range, member },
           stop,
         );
-        await sleep(time, retryMs.first, stop);
+        await sleep(time, backoffMs.first, stop);
       }
     } catch (error) {
       if (!stop.aborted) throw error;
     }
   }
 
-  /** Returns a range and a member that continues it. Starts a new range if the best cluster at the endpoints needs one. */
-  async #open(stop: AbortSignal) {
+  /** Chooses the archive range to write and a member to stream from. Creates a new range if the cluster needs one. */
+  async #chooseRange(stop: AbortSignal) {
     const { time, onRejected, endpoints } = this.#options;
     let waitingSinceMs: number | undefined;
     for (let attempts = 0; ; attempts++) {
-      await this.#retrying(() => this.#refresh("base"), stop);
+      await this.#withRetry(() => this.#refresh("base"), stop);
       const { options, failures } = await this.#survey(stop);
       const [best] = options;
       const rejections = failures.filter(isRejectedLogin);
-      const isSilent = best === undefined && rejections.length === 0;
-      waitingSinceMs = isSilent ? undefined : (waitingSinceMs ?? time.nowMs());
-      const mayWait = failures.length > 0 && time.nowMs() - (waitingSinceMs ?? 0) < takeoverMs;
+      const isOffline = best === undefined && rejections.length === 0;
+      waitingSinceMs = isOffline ? undefined : (waitingSinceMs ?? time.nowMs());
+      const mayWait = failures.length > 0 && time.nowMs() - (waitingSinceMs ?? 0) < takeoverDelayMs;
       const verdict = best && this.#decide(best, mayWait);
       this.#foreignCluster = verdict === "reject" ? best?.member.clusterId : undefined;
-      this.#note("cluster", verdict === "reject" ? best && this.#foreignError(best) : undefined);
-      this.#note("member", verdict === "archive" ? undefined : (rejections[0] ?? failures[0]));
+      this.#report("cluster", verdict === "reject" ? best && this.#foreignError(best) : undefined);
+      this.#report("member", verdict === "archive" ? undefined : (rejections[0] ?? failures[0]));
       if (best !== undefined && verdict === "archive") {
         if (best.range !== undefined && best.blocker === undefined)
           return { range: best.range, member: best.member };
@@ -172,7 +172,7 @@ export class Archiver {
       } else if (rejections[0] !== undefined && (!mayWait || rejections.length === endpoints.length)) {
         onRejected(rejections[0]);
       }
-      await sleep(time, Math.min(retryMs.first * 1.5 ** attempts, isSilent ? 2_000 : retryMs.most), stop);
+      await sleep(time, Math.min(backoffMs.first * 1.5 ** attempts, isOffline ? 2_000 : backoffMs.max), stop);
     }
   }
 
@@ -181,19 +181,19 @@ export class Archiver {
       kind,
       member: { clusterId },
     } = option;
-    const isFree =
+    const isUnclaimed =
       this.#overview.ranges.length === 0 &&
-      clusterId === ((this.#session?.record ?? this.#newest)?.clusterId ?? clusterId);
-    if (isFree || clusterId === this.#options.adoptedCluster || kind === "continued" || kind === "gap")
+      clusterId === ((this.#session?.record ?? this.#newestRange)?.clusterId ?? clusterId);
+    if (isUnclaimed || clusterId === this.#options.adoptedCluster || kind === "continued" || kind === "gap")
       return "archive";
     if (kind === "foreign" || this.#isCopy(option)) return "reject";
     return mayWait ? "wait" : "archive";
   }
 
-  /** Whether this cluster was restored from a cluster that another process still archives, as after a recovery drill. */
+  /** Whether the candidate is a restored copy, as from a recovery drill, of a cluster that is still being archived. */
   #isCopy({ kind, range, member }: Candidate): boolean {
     const lastMs = range?.tail?.completeMs ?? 0;
-    const isRecent = Math.abs((member.greeting?.nowMs ?? 0) - lastMs) < activeMs;
+    const isRecent = Math.abs((member.greeting?.nowMs ?? 0) - lastMs) < activeWindowMs;
     return kind === "restored" && isRecent && range?.record.id !== this.#session?.record.id;
   }
 
@@ -210,7 +210,7 @@ export class Archiver {
   }
 
   #foreignError({ kind, member: { endpoint, clusterId, revision } }: Candidate): Error {
-    const owner = this.#newest?.clusterId;
+    const owner = this.#newestRange?.clusterId;
     const other =
       owner === clusterId
         ? `cluster ${clusterId} has started again empty`
@@ -222,14 +222,14 @@ export class Archiver {
     );
   }
 
-  /** Does nothing if another archiver creates the range first, or if the storage fails. The caller rereads the archive. */
+  /** Writes a new range's record. Does nothing if another archiver is first or the storage fails; the caller rereads. */
   async #startRange(option: Candidate, others: readonly Candidate[], stop: AbortSignal): Promise<void> {
     const { archive, time, newId, log } = this.#options;
     const peers = others.filter(
       ({ member, kind }) => member.clusterId === option.member.clusterId && kind === option.kind,
     );
     const members = [...new Set(peers.flatMap(({ member }) => membersOf(member)))];
-    const lastNumber = Math.max(this.#overview.lastNumber, this.#newest?.number ?? 0);
+    const lastNumber = Math.max(this.#overview.lastNumber, this.#newestRange?.number ?? 0);
     const record = newRangeOf(
       option,
       { ...this.#overview, lastNumber },
@@ -238,7 +238,7 @@ export class Archiver {
     const isWritten = await archive
       .at(names.range(record.number))
       .write([encodeRecord(record)])
-      .catch((error: Error) => this.#note("storage", error));
+      .catch((error: Error) => this.#report("storage", error));
     if (isWritten !== true) return;
     const fields = {
       range: record.number,
@@ -254,7 +254,7 @@ export class Archiver {
         "starting a new timeline that is not known to descend from the others, so retention keeps them",
         fields,
       );
-    if (this.#storage?.isExclusive === false) await sleep(time, settleMs, stop);
+    if (this.#storageProbe?.isExclusive === false) await sleep(time, writeSettleMs, stop);
   }
 
   /** Rereads the overview. Reads are serialized, so that an older result never replaces a newer result. */
@@ -265,14 +265,14 @@ export class Archiver {
       const lost = lostBaseOf(before, overview);
       const known = new Set(damageOf(before));
       const found = [...new Set([...lost, ...damageOf(overview)])].filter((text) => !known.has(text));
-      if (lost.length > 0) this.#wanted.base = true;
+      if (lost.length > 0) this.#needs.base = true;
       if (found.length > 0) this.#reportDamage(found);
       this.#overview = overview;
-      this.#newest = overview.ranges.at(-1)?.record ?? this.#newest;
+      this.#newestRange = overview.ranges.at(-1)?.record ?? this.#newestRange;
       return overview;
     };
-    const result = this.#reading.then(read, read);
-    this.#reading = result;
+    const result = this.#lastRefresh.then(read, read);
+    this.#lastRefresh = result;
     return result;
   }
 
@@ -281,20 +281,20 @@ export class Archiver {
     this.#options.log.error("the archive is damaged", { problems: texts.slice(0, 10) });
   }
 
-  async #retrying<T>(request: () => Promise<T>, stop: AbortSignal | undefined): Promise<T> {
+  async #withRetry<T>(request: () => Promise<T>, stop: AbortSignal | undefined): Promise<T> {
     for (let failures = 0; ; failures++) {
       try {
         const result = await request();
-        this.#note("storage", undefined);
+        this.#report("storage", undefined);
         return result;
       } catch (error) {
-        this.#note("storage", error as Error);
-        await sleep(this.#options.time, Math.min(retryMs.first * 2 ** failures, retryMs.most), stop);
+        this.#report("storage", error as Error);
+        await sleep(this.#options.time, Math.min(backoffMs.first * 2 ** failures, backoffMs.max), stop);
       }
     }
   }
 
-  #note(part: Part, error: Error | undefined): void {
+  #report(part: Component, error: Error | undefined): void {
     const { log, time, onRejected } = this.#options;
     const known = this.#problems.get(part);
     if (error === undefined) {
@@ -303,13 +303,13 @@ export class Archiver {
     }
     // Object Lock may reject deletions and overwrites even with valid credentials.
     if (part !== "retention" && isRejectedCredentials(error)) onRejected(error);
-    const isLogged = known !== undefined && time.nowMs() - known.loggedMs < sameWarningEveryMs;
+    const isLogged = known !== undefined && time.nowMs() - known.loggedMs < warningIntervalMs;
     if (!isLogged) log.warn("failed; retrying", { part, error: error.message });
     this.#problems.set(part, { text: error.message, loggedMs: isLogged ? known.loggedMs : time.nowMs() });
   }
 }
 
-/** Reports the loss of the newest base snapshot, which retention never deletes. Its records may be lost as well. */
+/** Returns an error message if the newest base snapshot has disappeared since `before`. Retention never deletes it. */
 function lostBaseOf(before: Overview, after: Overview): readonly string[] {
   const range = before.ranges.at(-1);
   const base = range?.bases.at(-1);

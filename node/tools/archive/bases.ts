@@ -7,22 +7,22 @@ import { Digester } from "../snapshot/digest.ts";
 import { type Packing, pack, packedBy } from "../snapshot/packing.ts";
 import type { Archive, Tail } from "./archive.ts";
 import { type BaseRecord, encodeRecord, names, type RangeRecord } from "./format.ts";
-import { isUnhealed } from "./overview.ts";
+import { isBlocking } from "./overview.ts";
 import type { RangeWriter } from "./range-writer.ts";
 import { type EntrySource, membersOf } from "./source.ts";
 import type { RangeState } from "./spans.ts";
 
-/** A base snapshot is also taken after this many bytes of entries, so that a replay stays short. */
-const replayBytes = { least: 1 << 30, perSnapshotByte: 4 };
-/** The member's second progress confirmation after a snapshot starts is certain to cover the snapshot's entries. */
+/** The volume of archived entries that triggers a new base snapshot, so that a restore has little to replay. */
+const replayBytes = { min: 1 << 30, perSnapshotByte: 4 };
+/** The maximum number of flushes to wait for a snapshot's entries. The second flush is certain to include them. */
 const flushesMax = 3;
 
 /** Even an idle cluster gets base snapshots, so no file outlives the recovery window by more than one interval. */
 export function isBaseDue(range: RangeState, tail: Tail, intervalMs: number): boolean {
   const last = range.bases.at(-1);
-  if (last === undefined || range.damage.some((one) => one.sequence !== undefined && isUnhealed(range, one)))
+  if (last === undefined || range.damage.some((one) => one.sequence !== undefined && isBlocking(range, one)))
     return true;
-  const bytesMax = Math.max(replayBytes.least, replayBytes.perSnapshotByte * last.snapshotBytes);
+  const bytesMax = Math.max(replayBytes.min, replayBytes.perSnapshotByte * last.snapshotBytes);
   const ageMs = Math.max(tail.completeMs - last.mark.timeMs, tail.coveredMs - last.coveredMs);
   return ageMs >= intervalMs || tail.totalBytes - last.totalBytes >= bytesMax;
 }
@@ -50,7 +50,7 @@ export async function takeBase(options: BaseOptions): Promise<BaseRecord> {
       throw new Error(`${client.endpoint} sent no snapshot`);
     const { mark, minLeaseTtlSeconds, blob } = first.value;
     if (mark.index < before.lastIndex) throw new Error(`${client.endpoint} is behind the archive`);
-    const reached = untilReached(writer, before, mark);
+    const reached = waitForMark(writer, before, mark);
     reached.catch(() => {});
     let snapshotBytes = blob.length;
     const garbage = new GarbageLimit();
@@ -63,7 +63,7 @@ export async function takeBase(options: BaseOptions): Promise<BaseRecord> {
       }
     };
     const packed = packedBy(packing);
-    // An idle cluster repeats its index, so the name may be taken. An existing file is not reused: it may expire soon.
+    // An idle cluster's index is constant, so the file name may be taken. Do not reuse that file: it may expire soon.
     const plain = { mark, copy: 0, ...packed };
     const isTaken =
       previous?.mark.index === mark.index ||
@@ -101,8 +101,8 @@ export async function takeBase(options: BaseOptions): Promise<BaseRecord> {
   }
 }
 
-/** Resolves when the segments reach the snapshot's index, which shows that they share its history and its clock. */
-async function untilReached(writer: RangeWriter, before: Tail, mark: BaseRecord["mark"]) {
+/** Waits until the archived entries reach the snapshot's index, which shows that both share one history and clock. */
+async function waitForMark(writer: RangeWriter, before: Tail, mark: BaseRecord["mark"]) {
   for (let count = 0; count < flushesMax; count++) {
     const { period, lastIndex, completeMs, coveredMs } = await writer.flush();
     if (

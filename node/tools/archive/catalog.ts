@@ -1,4 +1,4 @@
-// Reads an archive's JSON records. A lost or damaged record affects as little of its range as possible, and no other.
+// Reads an archive's JSON metadata files (records). A lost or damaged record never affects another range.
 
 import type { StoredFile } from "../object-store/store.ts";
 import { type Archive, asArchiveError } from "./archive.ts";
@@ -9,7 +9,7 @@ import {
   decodeHead,
   decodeRange,
   type HeadRecord,
-  LaterFormatError,
+  NewerFormatError,
   names,
   type RangeRecord,
   rangeNumberOf,
@@ -20,43 +20,43 @@ const filesMax = 100_000;
 const recordPattern = /^bases\/\d{6}-\d{16}(\.\d+)?\.json$/;
 const filePattern = /^(ranges\/\d{6}(\.head)?\.json|bases\/\d{6}-\d{16}\.[\w.]+)$/;
 
-/** The placeholder cluster ID for a range that release 0.2.0 wrote and whose record is lost. */
+/** The placeholder for the cluster ID of a range from release 0.2.0 whose metadata file is lost. */
 export const unknownCluster = "unknown";
 
 /** A file that is missing or damaged. */
 export interface Damage {
   readonly text: string;
-  /** The range is unusable from this segment up to the next intact base snapshot. If undefined, no data is affected. */
+  /** The first unusable segment; restores work again from the next intact base snapshot. Undefined if no data is lost. */
   readonly sequence?: number | undefined;
 }
 
 export interface Range {
-  /** If the range's record file is lost, a base snapshot's copy of it is used, or a guess with `unknownCluster`. */
+  /** The range's metadata. If its file is lost, this is a base snapshot's copy, or a guess with `unknownCluster`. */
   readonly record: RangeRecord;
   readonly hasRecord: boolean;
-  /** The head record, or an ArchiveError if it is damaged. */
+  /** The head record, which points to the range's last segment, or an ArchiveError if that record is damaged. */
   readonly head: HeadRecord | ArchiveError | undefined;
   /** The base snapshots that have both a record and a data file, oldest first. */
   readonly bases: readonly BaseRecord[];
-  /** The last segment that any record mentions, or 0. */
+  /** The highest segment sequence number that any of the range's metadata files refers to, or 0. */
   readonly lastSequence: number;
   /** The range's files in bases/, with or without a record. */
   readonly baseFiles: readonly StoredFile[];
   /** Whether another archive has written base snapshots with this range's number. */
-  readonly isShared: boolean;
+  readonly hasForeignBases: boolean;
   readonly damage: readonly Damage[];
 }
 
 export interface Catalog {
-  /** Sorted by range number. */
+  /** The readable ranges, sorted by range number. */
   readonly ranges: readonly Range[];
   /** The ranges that have no usable record, each with the reason. */
   readonly unreadable: readonly { readonly number: number; readonly text: string }[];
-  /** The highest range number in any record. */
+  /** The highest range number in the name of any metadata or base snapshot file. */
   readonly lastNumber: number;
 }
 
-/** Does not reread base snapshot records that are unchanged since `before`. Rejects if the storage is unreachable. */
+/** Reads the metadata of all ranges, reusing unchanged records from `before`. Rejects if the storage is unreachable. */
 export async function catalogOf(archive: Archive, before: readonly Range[] = []): Promise<Catalog> {
   const byNumber = new Map<number, StoredFile[]>();
   let count = 0;
@@ -96,7 +96,7 @@ async function readRange(
       .read(name)
       .then((bytes) => bytes && decode(bytes, name))
       .catch(asArchiveError);
-  // Read the head record first. The listing may be stale, but retention keeps the base snapshot that the head names.
+  // Read the head record first: the listing may be stale, but retention keeps the base snapshot that this record names.
   const anyHead = await read(names.head(number), decodeHead);
   const recorded = new Map<string, BaseRecord | ArchiveError>();
   const known = new Map(before?.bases.map((base) => [names.base(number, base), base]));
@@ -117,7 +117,7 @@ async function readRange(
   const loss = stored instanceof ArchiveError ? stored.message : `${names.range(number)} is missing`;
   const hasRecord = stored !== undefined && !(stored instanceof ArchiveError);
   const own = hasRecord ? stored : standInFor(number, intact);
-  if (own === undefined || stored instanceof LaterFormatError) return loss;
+  if (own === undefined || stored instanceof NewerFormatError) return loss;
 
   const head = anyHead instanceof ArchiveError || anyHead?.rangeId === own.id ? anyHead : undefined;
   const damage: Damage[] = hasRecord ? [] : [{ text: loss }];
@@ -126,7 +126,7 @@ async function readRange(
   const ofRange = intact.filter(({ rangeId }) => rangeId === own.id);
   const bases: BaseRecord[] = [];
   for (const [name, base] of recorded) {
-    const text = base instanceof ArchiveError ? base.message : faultOfBase(base, { name, range: own, sizes });
+    const text = base instanceof ArchiveError ? base.message : baseErrorOf(base, { name, range: own, sizes });
     const sequence = base instanceof ArchiveError ? sequenceBefore(name, number, ofRange) : base.sequence;
     if (text === undefined) bases.push(base as BaseRecord);
     else damage.push({ text, sequence });
@@ -143,9 +143,9 @@ async function readRange(
     hasRecord,
     head,
     damage,
-    isShared: ofRange.length < intact.length,
+    hasForeignBases: ofRange.length < intact.length,
     bases: intact.filter((base) => bases.includes(base)),
-    // Since 0.3.0, a base snapshot's record is written after the segment at which its replay starts.
+    // Since 0.3.0, a base snapshot's record is written only after the first segment to replay on that snapshot.
     lastSequence: Math.max(
       named?.sequence ?? 0,
       ...ofRange.map((base) => base.sequence - (base.range ? 0 : 1)),
@@ -154,7 +154,7 @@ async function readRange(
   };
 }
 
-function faultOfBase(
+function baseErrorOf(
   base: BaseRecord,
   { name, range, sizes }: { name: string; range: RangeRecord; sizes: ReadonlyMap<string, number> },
 ): string | undefined {
@@ -189,7 +189,7 @@ function standInFor(number: number, bases: readonly BaseRecord[]): RangeRecord |
   };
 }
 
-/** A range that follows a gap continues the timeline of the range before it. */
+/** Guesses the timeline of each range whose record is lost. Ranges on both sides of a gap share one timeline. */
 function withGuessedTimelines(ranges: readonly Range[]): readonly Range[] {
   let highest = 0;
   return ranges.map((range, i) => {

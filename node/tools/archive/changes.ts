@@ -6,15 +6,15 @@ import { KeyValueScan } from "../../wire/hot-kv.ts";
 import type { Archive } from "./archive.ts";
 import { ArchiveError, type BaseRecord } from "./format.ts";
 import { overviewOf, rowsOf } from "./overview.ts";
-import { notFound } from "./points.ts";
-import { type Replayed, type Workspace, withReplay } from "./replay.ts";
+import { notFoundError } from "./points.ts";
+import { type ReplayedEntry, type Workspace, withReplay } from "./replay.ts";
 
 export interface Change {
   /** An upper bound on the time of the change. Undefined if the archive has no timestamp for it. */
   readonly timeMs: number | undefined;
   readonly timeline: number;
   readonly revision: number;
-  /** Empty without authentication. */
+  /** The user who made the change; empty if authentication is disabled. */
   readonly user: string;
   /** "revoke" is the deletion of a key whose lease expired or was revoked. */
   readonly type: "put" | "delete" | "revoke";
@@ -24,13 +24,13 @@ export interface Change {
 
 export interface ChangeFilter {
   readonly prefix: Uint8Array;
-  /** Unix time. */
+  /** The time interval to list, in Unix time. */
   readonly sinceMs: number;
   readonly untilMs: number;
   readonly timeline: number | undefined;
 }
 
-const slice = { recordsMax: 1_000, bytesMax: 4 << 20 };
+const sliceLimits = { recordsMax: 1_000, bytesMax: 4 << 20 };
 
 /** Calls `onChange` for each change, oldest first. Rejects as `withReplay` does. */
 export async function listChanges(
@@ -40,7 +40,7 @@ export async function listChanges(
 ): Promise<void> {
   const overview = await overviewOf(archive);
   const ranges = overview.ranges.filter(({ record }) => (timeline ?? record.timeline) === record.timeline);
-  if (rowsOf(ranges).length === 0) throw notFound(overview, { kind: "latest", timeline });
+  if (rowsOf(ranges).length === 0) throw notFoundError(overview, { kind: "latest", timeline });
   for (const [record, span] of ranges.flatMap((range) =>
     range.spans.map((one) => [range.record, one] as const),
   )) {
@@ -51,7 +51,7 @@ export async function listChanges(
       continue;
     const base = bases.findLast(({ mark }) => isInOrder && mark.timeMs < sinceMs) ?? (bases[0] as BaseRecord);
     const point = { range: record, base, lastSequence, end: { index: lastIndex } };
-    const onRevision = ({ request, store, timeMs }: Replayed): boolean => {
+    const onRevision = ({ request, store, timeMs }: ReplayedEntry): boolean => {
       if (timeMs !== undefined && (timeMs < sinceMs || timeMs > untilMs))
         return isInOrder && timeMs > untilMs;
       const about = {
@@ -77,7 +77,7 @@ export async function listChanges(
 
 function* lastEventsOf({ history, currentRevision: revision }: Store) {
   for (let sub: number | undefined = 0; sub !== undefined; ) {
-    const { events, nextSub } = history.readPart({ revision, sub }, slice);
+    const { events, nextSub } = history.readPart({ revision, sub }, sliceLimits);
     for (const { event } of events) yield event;
     sub = nextSub;
   }

@@ -3,32 +3,32 @@
 import type { Backup } from "../../wire/rpc.ts";
 import { unknownCluster } from "./catalog.ts";
 import type { RangeRecord } from "./format.ts";
-import { coveredMsOf, looksRestored } from "./lineage.ts";
+import { archivedMsOf, looksRestored } from "./lineage.ts";
 import type { Overview } from "./overview.ts";
-import { type EntrySource, type MemberInfo, Mismatch, mismatchOf } from "./source.ts";
+import { type EntrySource, type MemberInfo, MismatchError, mismatchOf } from "./source.ts";
 import type { RangeState } from "./spans.ts";
 
-/** An endpoint may be a load balancer. This many requests per member most likely reach every member. */
+/** The number of probes per member, so that an endpoint that is a load balancer most likely reaches every member. */
 const requestsPerMember = 7;
 
-/** In order of preference. */
-const kinds = ["continued", "gap", "restored", "returned", "unproven", "foreign"] as const;
+/** The ways in which a member can relate to the archive (see Candidate.kind), in order of preference. */
+const kindsByRank = ["continued", "gap", "restored", "returned", "unproven", "foreign"] as const;
 
 export interface Candidate {
   /**
    * "continued" and "gap": the member continues the newest timeline. "returned": it continues an older timeline.
    * "restored": it descends from `range`. "unproven": restored from an unknown source, but its IDs match the archive.
    */
-  readonly kind: (typeof kinds)[number];
+  readonly kind: (typeof kindsByRank)[number];
   readonly member: MemberInfo;
-  /** The last range of the timeline that the member belongs to or descends from. */
+  /** The last range of the timeline that the member's data belongs to, or was restored from. */
   readonly range?: RangeState;
-  /** The reason why the member cannot continue that range; undefined if it can. */
+  /** The reason why archiving from this member cannot append to `range`; undefined if it can. */
   readonly blocker?: string;
 }
 
 export interface Survey {
-  /** Best first. */
+  /** The members that could be archived, best candidate first. */
   readonly options: readonly Candidate[];
   /** The errors of the endpoints that did not respond. */
   readonly failures: readonly Error[];
@@ -75,16 +75,16 @@ export async function survey(
       }
     }
   }
-  // If any member has a new data directory, its cluster was recreated. After a gap, the WAL cannot show that.
+  // A member with a new data directory means that the cluster was recreated. After a gap, its WAL cannot reveal that.
   const isRecreated = ({ range, blocker }: Candidate) =>
     blocker !== undefined &&
     options.some(
       ({ member }) => member.clusterId === range?.record.clusterId && mismatchOf(member, range.record),
     );
   const rankOf = ({ kind, member }: Candidate) =>
-    kinds.indexOf(kind) - (member.clusterId === adopted ? kinds.length : 0);
-  const sound = options.filter((one) => one.kind === "restored" || !isRecreated(one));
-  return { options: sound.sort((a, b) => rankOf(a) - rankOf(b)), failures: [...failures.values()] };
+    kindsByRank.indexOf(kind) - (member.clusterId === adopted ? kindsByRank.length : 0);
+  const valid = options.filter((one) => one.kind === "restored" || !isRecreated(one));
+  return { options: valid.sort((a, b) => rankOf(a) - rankOf(b)), failures: [...failures.values()] };
 }
 
 async function candidateOf(
@@ -139,15 +139,15 @@ async function blockerOf(
     (await source.connect({ ...record, ...tail }, stop, endpoint)).client.close();
     return undefined;
   } catch (error) {
-    if (error instanceof Mismatch) return error;
+    if (error instanceof MismatchError) return error;
     throw error;
   }
 }
 
-/** Returns the backup's timeline, if exactly one timeline fits. A snapshot has member IDs, but no cluster ID. */
+/** Returns the timeline that a backup was taken on, if exactly one matches. Snapshots have member IDs but no cluster ID. */
 function timelineOf(backup: Backup, ranges: readonly RangeState[]): number | undefined {
   if (backup.range !== "") return ranges.find(({ record }) => record.id === backup.range)?.record.timeline;
-  // An entry creates at most one revision.
+  // Each Raft entry creates at most one revision, so the revisions cannot differ by more than the indexes.
   const fits = ({ index, revision }: { readonly index: number; readonly revision: number }) => {
     const [entries, revisions] = [backup.index - index, backup.revision - revision];
     return entries * revisions >= 0 && Math.abs(revisions) <= Math.abs(entries);
@@ -157,7 +157,7 @@ function timelineOf(backup: Backup, ranges: readonly RangeState[]): number | und
       ...bases.map(({ mark }) => mark),
       ...(tail?.lastMark ? [tail.lastMark] : []),
     ]);
-    // A backup from before the first archived time mark could also belong to a cluster that restarted empty.
+    // A backup older than all archived data could also come from a cluster that was recreated with the same IDs.
     const isArchived = marks.some(({ index }) => index <= backup.index);
     const isOwnMember = own.some(({ record }) => backup.members.some((id) => record.members.includes(id)));
     return isOwnMember && isArchived && marks.every(fits);
@@ -165,7 +165,7 @@ function timelineOf(backup: Backup, ranges: readonly RangeState[]): number | und
   return fitting.length === 1 ? fitting[0]?.[0] : undefined;
 }
 
-/** Returns the record of the new range for the chosen member. */
+/** Builds the metadata record for a new archive range that starts at the chosen member's last index. */
 export function newRangeOf(
   { kind, member, range }: Candidate,
   { ranges, lastNumber }: Overview,
@@ -187,6 +187,6 @@ export function newRangeOf(
     parent:
       range === undefined
         ? null
-        : { timeline: range.record.timeline, rangeId: range.record.id, coveredMs: coveredMsOf(range) },
+        : { timeline: range.record.timeline, rangeId: range.record.id, coveredMs: archivedMsOf(range) },
   };
 }

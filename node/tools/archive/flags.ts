@@ -16,7 +16,7 @@ export interface ArchiveContext extends Context {
 }
 
 /** Declares a command whose one argument is the location of an archive. */
-export function onArchive(
+export function withArchive(
   command: Omit<Command, "wordCount" | "run"> & { run(context: ArchiveContext): Promise<CommandResult> },
 ): Command {
   return {
@@ -52,7 +52,7 @@ export function targetOf(given: Arguments): Target {
   const name = given.oneOf("to-time", "to-revision", "to-position");
   const timeline = given.integer("timeline", 0);
   if (name === undefined) return { kind: "latest", timeline };
-  // An empty value, as from an unset variable, must not mean the latest state.
+  // Reject an empty value, as from an unset shell variable, instead of restoring the latest state.
   const value = given.text(name)?.trim() || fail(`--${name} is empty`);
   if (name === "to-time") return { kind: "time", timeMs: given.timeMs(name) ?? 0, timeline };
   if (name === "to-revision") return { kind: "revision", revision: given.integer(name, 1) ?? 0, timeline };

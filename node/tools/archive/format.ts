@@ -8,14 +8,14 @@ import { compressions, type Packed } from "../snapshot/packing.ts";
 
 const format = 1;
 const checksumBytes = 32;
-/** A directory of segments fits into one page of an S3 listing. */
+/** The number of segment files per directory, chosen so that a directory fits into one page of an S3 listing. */
 export const segmentsPerFolder = 1_000;
 
-/** The last archived entry that holds a request. Request IDs are unique, so it distinguishes diverged Raft logs. */
+/** Identifies the last archived Raft entry with a request. Request IDs are unique, so it detects diverged Raft logs. */
 export interface Anchor {
   readonly index: number;
   readonly term: number;
-  /** In hexadecimal. */
+  /** The ID of the entry's request, in hexadecimal. */
   readonly requestId: string;
 }
 
@@ -28,7 +28,7 @@ export interface LogPosition {
 const rangeReasons = ["first", "gap", "restore"] as const;
 
 /** The timeline that a cluster was restored from, and where it ended when the restored cluster was first seen. */
-export interface Parent {
+export interface ParentTimeline {
   readonly timeline: number;
   /** The ID of the parent timeline's last range. */
   readonly rangeId: string;
@@ -38,25 +38,25 @@ export interface Parent {
 /** A contiguous sequence of archived Raft entries, which begins after `lastIndex`. */
 export interface RangeRecord extends LogPosition {
   readonly number: number;
-  /** A random ID. Every other file of the range repeats it. */
+  /** The range's random ID. Every other file of the range stores it as `rangeId`. */
   readonly id: string;
-  /** Ranges of one history have the same timeline. */
+  /** The timeline number, as in PostgreSQL: a restore starts a new timeline, and a gap in the archive does not. */
   readonly timeline: number;
   readonly clusterId: string;
   readonly reason: (typeof rangeReasons)[number];
   readonly startedMs: number;
-  /** Set by a timeline's first range. Null if no parent could be proven; "unknown" in files written by 0.2.0. */
-  readonly parent: Parent | null | "unknown";
+  /** The timeline that this timeline was restored from. Null if none is proven; "unknown" in files of release 0.2.0. */
+  readonly parent: ParentTimeline | null | "unknown";
   /** Each element is a member ID, or MEMBER:DIRECTORY with the ID of the member's data directory. */
   readonly members: readonly string[];
 }
 
-/** A part of a range whose timestamps come from one clock without a jump. */
+/** A clock period: a part of an archive range whose timestamps all come from one clock that did not jump. */
 export interface Period {
   /** The period's first segment, and the last Raft index before that segment. */
   readonly sequence: number;
   readonly index: number;
-  /** The commit times of entries before this time are unknown. */
+  /** The Unix time and revision from which commit times are known in this period. */
   readonly sinceMs: number;
   readonly revision: number;
   /** How far the member's clock was ahead of the archiver's; 0 if it agreed with the archiver's or the storage's. */
@@ -67,7 +67,7 @@ export interface Period {
 
 export interface SegmentHeader extends LogPosition, Packed {
   readonly rangeId: string;
-  /** Starts at 1. */
+  /** The segment's number within its range, starting at 1. */
   readonly sequence: number;
   /** The checksum of the previous segment, or the range's ID for the first segment. */
   readonly previous: string;
@@ -75,14 +75,14 @@ export interface SegmentHeader extends LogPosition, Packed {
   /** The uncompressed size of this segment's entries, and the running total for the range. */
   readonly entryBytes: number;
   readonly totalBytes: number;
-  /** Each element is a TimeMark: time, index, revision. */
+  /** The time marks of the segment's entries. Each says which index and revision were applied at a time. */
   readonly marks: readonly (readonly [number, number, number])[];
-  /** The last time mark of the range so far. */
+  /** The latest TimeMark (time, index and revision) in this or an earlier segment of the range. */
   readonly lastMark: TimeMark | null;
-  /** The range can be restored up to this time. It never decreases within a period. */
+  /** The Unix time up to which the range can be restored. It never decreases within a clock period. */
   readonly completeMs: number;
   readonly period: Period;
-  /** The total time archived in this range so far, measured by monotonic clocks and excluding outages. */
+  /** The total duration for which an archiver was connected to the cluster in this range, by monotonic clocks. */
   readonly coveredMs: number;
   /** The number of keys after `lastIndex` is applied, if known. */
   readonly keyCount: number | null;
@@ -91,7 +91,7 @@ export interface SegmentHeader extends LogPosition, Packed {
 export interface Segment {
   readonly header: SegmentHeader;
   readonly body: Uint8Array;
-  /** In hexadecimal. */
+  /** The segment's SHA-256, in hexadecimal. */
   readonly checksum: string;
 }
 
@@ -99,26 +99,26 @@ export interface BaseRecord extends Packed {
   readonly rangeId: string;
   /** The time, index and revision of the snapshot. */
   readonly mark: TimeMark;
-  /** The segment at which a replay starts, and the value of `previous` in that segment's header. */
+  /** The first segment to replay on top of this snapshot, and the checksum of the segment before it. */
   readonly sequence: number;
   readonly previous: string;
-  /** The `totalBytes` of the segment before `sequence`. */
+  /** The uncompressed size of all entries that the range holds before segment `sequence`. */
   readonly totalBytes: number;
   readonly minLeaseTtlSeconds: number;
   /** The checksum of the stored file, followed by the snapshot's size before and after compression and encryption. */
   readonly sha256: string;
   readonly snapshotBytes: number;
   readonly storedBytes: number | null;
-  /** Distinguishes base snapshots with the same index, which an idle cluster produces. It is 0 for the first. */
+  /** A file name suffix for base snapshots with the same index, which an idle cluster produces; 0 for the first. */
   readonly copy: number;
   /** A copy of the range's record, because a bucket lifecycle rule may delete the much older original. */
   readonly range: RangeRecord | null;
-  /** The period that `mark.timeMs` belongs to, and the range's `coveredMs` at about that time. */
+  /** The clock period of the snapshot's timestamp, and the range's archived duration at about that time. */
   readonly period: Period;
   readonly coveredMs: number;
   /** The file name of the previous base snapshot's record, so that its loss can be detected. */
   readonly previousBase: string | null;
-  /** The archiver's settings. */
+  /** The archiver's recovery window and age public keys when it took the snapshot. */
   readonly windowMs: number | null;
   readonly recipients: readonly string[];
 }
@@ -129,7 +129,7 @@ export interface HeadRecord {
   readonly sequence: number;
   readonly completeMs: number;
   readonly coveredMs: number;
-  /** The segment's last index. Without conditional writes, another archiver may have replaced it by a shorter segment. */
+  /** The segment's last Raft index. Without conditional writes, another archiver may overwrite it with fewer entries. */
   readonly endIndex: number | null;
   /** The file name of the newest base snapshot's record. */
   readonly base: string | null;
@@ -145,7 +145,7 @@ export class ArchiveError extends Error {
 }
 
 /** The file is intact, but has the format of a later release. */
-export class LaterFormatError extends ArchiveError {}
+export class NewerFormatError extends ArchiveError {}
 
 type BaseName = Pick<BaseRecord, "mark" | "copy">;
 
@@ -196,7 +196,7 @@ type Check = (value: unknown) => boolean;
 type Checks<T> = Readonly<Record<keyof T, Check>>;
 
 const isCount: Check = (value) => Number.isSafeInteger(value) && (value as number) >= 0;
-/** The upper bound is the maximum value of a Date. */
+/** Checks for a Unix time in milliseconds that a Date can represent. */
 const isTime: Check = (value) => isCount(value) && (value as number) <= 8.64e15;
 const isHex: Check = (value) => typeof value === "string" && /^[0-9a-f]{1,64}$/.test(value);
 const oneOf =
@@ -207,7 +207,7 @@ const orNull =
   (check: Check): Check =>
   (value) =>
     value === null || check(value);
-const having =
+const hasFields =
   <T>(checks: Checks<T>): Check =>
   (value) =>
     invalidField(Object(value), checks) === undefined;
@@ -217,20 +217,20 @@ const listOf =
   (value) =>
     Array.isArray(value) && value.every((one) => typeof one === "string" && pattern.test(one));
 const isBaseName: Check = (value) => listOf(/^bases\/[\d.-]+\.json$/)([value]);
-const isParent = having<Parent>({ timeline: isCount, rangeId: isHex, coveredMs: isCount });
-const isPeriod = having<Period>({
+const isParent = hasFields<ParentTimeline>({ timeline: isCount, rangeId: isHex, coveredMs: isCount });
+const isPeriod = hasFields<Period>({
   ...{ sequence: isCount, index: isCount, sinceMs: isTime, revision: isCount },
   ...{ skewMs: Number.isSafeInteger, previousUntilMs: isTime },
 });
-const isMark = having<TimeMark>({ timeMs: isTime, index: isCount, revision: isCount });
-const position = {
+const isMark = hasFields<TimeMark>({ timeMs: isTime, index: isCount, revision: isCount });
+const positionChecks = {
   lastIndex: isCount,
-  anchor: orNull(having<Anchor>({ index: isCount, term: isCount, requestId: isHex })),
+  anchor: orNull(hasFields<Anchor>({ index: isCount, term: isCount, requestId: isHex })),
 };
-const packed = { compression: oneOf(compressions), encryption: oneOf(["none", "age"]) };
+const packedChecks = { compression: oneOf(compressions), encryption: oneOf(["none", "age"]) };
 
 const rangeChecks: Checks<RangeRecord> = {
-  ...position,
+  ...positionChecks,
   ...{ number: isCount, id: isHex, timeline: isCount, clusterId: isHex },
   ...{ reason: oneOf(rangeReasons), startedMs: isTime },
   parent: (parent) => parent === null || parent === "unknown" || isParent(parent),
@@ -241,16 +241,16 @@ const headChecks: Checks<HeadRecord> = {
   ...{ coveredMs: isCount, endIndex: orNull(isCount), base: orNull(isBaseName) },
 };
 const baseChecks: Checks<BaseRecord> = {
-  ...packed,
+  ...packedChecks,
   ...{ rangeId: isHex, mark: isMark, sequence: isCount, previous: isHex, totalBytes: isCount },
   ...{ minLeaseTtlSeconds: isCount, sha256: isHex, snapshotBytes: isCount },
-  ...{ storedBytes: orNull(isCount), copy: isCount, range: orNull(having(rangeChecks)) },
+  ...{ storedBytes: orNull(isCount), copy: isCount, range: orNull(hasFields(rangeChecks)) },
   ...{ period: isPeriod, coveredMs: isCount, previousBase: orNull(isBaseName) },
   ...{ windowMs: orNull(isCount), recipients: listOf(/^age1/i) },
 };
 const segmentChecks: Checks<SegmentHeader> = {
-  ...position,
-  ...packed,
+  ...positionChecks,
+  ...packedChecks,
   ...{ rangeId: isHex, sequence: isCount, previous: isHex, firstIndex: isCount },
   ...{ entryBytes: isCount, totalBytes: isCount, lastMark: orNull(isMark), completeMs: isTime },
   ...{ period: isPeriod, coveredMs: isCount, keyCount: orNull(isCount) },
@@ -260,7 +260,7 @@ const segmentChecks: Checks<SegmentHeader> = {
 };
 
 /** Defaults for the fields that release 0.2.0 did not write. */
-export const absentFields = {
+export const legacyDefaults = {
   ...{
     parent: "unknown",
     members: [],
@@ -274,12 +274,12 @@ export const absentFields = {
   period: { sequence: 1, index: 0, sinceMs: 0, revision: 0, skewMs: 0, previousUntilMs: 0 },
 } as const;
 
-/** Returns one line of JSON. */
+/** Encodes a metadata record as one line of JSON. */
 export function encodeRecord(record: RangeRecord | HeadRecord | BaseRecord | SegmentHeader): Uint8Array {
   return utf8(`${JSON.stringify({ format, ...record })}\n`);
 }
 
-// The decoders throw an ArchiveError that begins with `name`.
+// Each decoder throws an ArchiveError whose message begins with the file's name.
 
 export const decodeRange = (bytes: Uint8Array, name: string) => decodeRecord(bytes, name, rangeChecks);
 export const decodeHead = (bytes: Uint8Array, name: string) => decodeRecord(bytes, name, headChecks);
@@ -305,7 +305,7 @@ export function decodeSegment(bytes: Uint8Array, name: string): Segment {
   return { header, body: content.subarray(bodyStart), checksum: checksum.toString("hex") };
 }
 
-/** Ignores unknown fields, which later releases may add. */
+/** Parses and validates a JSON record. Ignores unknown fields, which later releases may add. */
 function decodeRecord<T>(bytes: Uint8Array, name: string, checks: Checks<T>): T {
   let fields: Record<string, unknown>;
   try {
@@ -315,10 +315,10 @@ function decodeRecord<T>(bytes: Uint8Array, name: string, checks: Checks<T>): T 
   }
   const shown = (field: string) => String(JSON.stringify(fields[field])).slice(0, 100);
   if (fields["format"] !== format) {
-    const kind = Number(fields["format"]) > format ? LaterFormatError : ArchiveError;
+    const kind = Number(fields["format"]) > format ? NewerFormatError : ArchiveError;
     throw new kind(`${name} has format ${shown("format")}, expected ${format}`);
   }
-  for (const field in checks) if (!(field in fields)) fields[field] = Object(absentFields)[field];
+  for (const field in checks) if (!(field in fields)) fields[field] = Object(legacyDefaults)[field];
   const invalid = invalidField(fields, checks);
   if (invalid !== undefined) throw new ArchiveError(`${name} has an invalid ${invalid}: ${shown(invalid)}`);
   const record: Record<string, unknown> = {};

@@ -15,7 +15,7 @@ function predecessorOf(ranges: readonly RangeState[], { record }: RangeState): R
   if (parent === null || parent === "unknown") return undefined;
   const last = ranges.findLast((one) => one.record.timeline === parent.timeline);
   // If the original cluster kept running after the restore, the restored copy does not supersede it.
-  const hasEnded = last?.record.id === parent.rangeId && coveredMsOf(last) <= parent.coveredMs;
+  const hasEnded = last?.record.id === parent.rangeId && archivedMsOf(last) <= parent.coveredMs;
   return hasEnded && last.record.number < number ? last : undefined;
 }
 
@@ -27,13 +27,13 @@ export function lineageOf(ranges: readonly RangeState[], newest: RangeState): re
   return lineage;
 }
 
-/** Returns the first range of the same history. The timeline number is not used: it is a guess if a record is lost. */
-export function startOf(ranges: readonly RangeState[], range: RangeState): RangeState {
+/** Returns the first range of `range`'s timeline. Follows ancestry, because a lost record's timeline is only guessed. */
+export function firstRangeOf(ranges: readonly RangeState[], range: RangeState): RangeState {
   const lineage = lineageOf(ranges, range);
   return lineage.find(({ record }) => record.reason !== "gap") ?? lineage.at(-1) ?? range;
 }
 
-export function coveredMsOf({ tail, spans }: RangeState): number {
+export function archivedMsOf({ tail, spans }: RangeState): number {
   return tail?.coveredMs ?? spans.at(-1)?.coveredMs ?? 0;
 }
 
@@ -72,17 +72,17 @@ export function windowStartOf(
   return undefined;
 }
 
-/** After a file is lost, a span can mix two archivers' `coveredMs`, so the elapsed wall-clock time caps the result. */
+/** Returns the duration archived since a base snapshot, capped by wall-clock time: two archivers' counters may mix. */
 function coveredSince({ mark, period, coveredMs }: BaseRecord, span: Span): number {
-  let passedMs = 0;
+  let elapsedMs = 0;
   for (const { period: own, first, last } of span.times) {
     if (own.sequence >= period.sequence)
-      passedMs += last.timeMs - (own.sequence > period.sequence ? first : mark).timeMs;
+      elapsedMs += last.timeMs - (own.sequence > period.sequence ? first : mark).timeMs;
   }
-  return Math.max(0, Math.min(span.coveredMs - coveredMs, passedMs));
+  return Math.max(0, Math.min(span.coveredMs - coveredMs, elapsedMs));
 }
 
-/** Two archivers can write two ranges of one cluster for a while, and that time must not count twice. */
+/** Whether two consecutive ranges overlap in time, as with two archivers. That time must not count twice. */
 function overlaps({ spans }: RangeState, later: RangeState | undefined): boolean {
   const [end, start] = [spans.at(-1)?.times.at(-1)?.last, later?.spans[0]?.times[0]?.first];
   return (

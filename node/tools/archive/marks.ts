@@ -28,7 +28,7 @@ export async function stateAt(archive: Archive, row: Row, timeMs: number): Promi
   return found;
 }
 
-/** Returns the time of the first time mark at or after `revision`, from `base` on; undefined on a damaged segment. */
+/** Returns the first recorded time at which the cluster had reached `revision`, or undefined if a segment is damaged. */
 export async function timeOfRevision(
   archive: Archive,
   {
@@ -47,7 +47,7 @@ export async function timeOfRevision(
   return fault === undefined ? found?.timeMs : undefined;
 }
 
-/** Binary search for the first segment where `isBefore` is false. Later damage must not prevent a restore. */
+/** Binary search for the first segment where `isBefore` is false. Steps back over damaged segments. */
 async function bisect(
   archive: Archive,
   range: RangeRecord,

@@ -5,20 +5,20 @@ import type { Archive } from "./archive.ts";
 import { type Catalog, catalogOf, type Damage } from "./catalog.ts";
 import { type BaseRecord, headIntervalMsOf, names, type RangeRecord, rangeNumberOf } from "./format.ts";
 import { type WindowStart, windowStartOf } from "./lineage.ts";
-import { type ListScope, type RangeState, type Span, stateOf, type Times } from "./spans.ts";
+import { type ListScope, type PeriodTimes, type RangeState, type Span, stateOf } from "./spans.ts";
 
 export interface Overview extends Pick<Catalog, "unreadable" | "lastNumber"> {
-  /** Sorted by range number. Their `damage` omits files that are older than the recovery window. */
+  /** The archive's ranges, sorted by number. Their `damage` omits files that are older than the recovery window. */
   readonly ranges: readonly RangeState[];
 }
 
-/** A time interval that can be restored without a gap. */
-export interface Row extends Times {
+/** One row of `archive status`: a time interval in which every point can be restored. */
+export interface Row extends PeriodTimes {
   readonly range: RangeState;
   readonly span: Span;
 }
 
-/** Rejects with the storage's error if the storage is unreachable. */
+/** Reads the state of all ranges. Rejects with the storage's error if the storage is unreachable. */
 export async function overviewOf(
   archive: Archive,
   from: ListScope["from"] = "start",
@@ -34,7 +34,7 @@ export async function overviewOf(
   return damageOf(overview).length === 0 ? overview : withoutPrunedDamage(archive, overview);
 }
 
-/** Ignores files that retention deleted during the read. It deletes a base snapshot's record before its segments. */
+/** Drops damage reports for files that retention deleted during the read. Retention deletes records before segments. */
 async function withoutPrunedDamage(archive: Archive, overview: Overview): Promise<Overview> {
   const left = new Set<string>();
   for (const dir of ["bases/", "ranges/"]) for await (const { name } of archive.files(dir)) left.add(name);
@@ -64,8 +64,8 @@ export function damageOf({ ranges, unreadable }: Overview): readonly string[] {
   return [...unreadable, ...ranges.flatMap(({ damage }) => damage)].map(({ text }) => text);
 }
 
-/** True if no base snapshot was taken after the damaged segment. */
-export function isUnhealed({ bases }: RangeState, { sequence }: Damage): boolean {
+/** Whether the damage can block a restore of the range's latest state, because no base snapshot was taken after it. */
+export function isBlocking({ bases }: RangeState, { sequence }: Damage): boolean {
   return sequence === undefined || sequence >= (bases.at(-1)?.sequence ?? 0);
 }
 
@@ -96,7 +96,7 @@ function withoutExpiredDamage(ranges: readonly RangeState[]): readonly RangeStat
   if (newest === undefined || windowMs === undefined) return ranges;
   // Several clusters may be archived at once, each with its own retention.
   const lastRanges = new Map(ranges.map((range) => [range.record.timeline, range]));
-  // An idle archive's end time comes from its head record, which two archivers may overwrite alternately.
+  // Allow some slack: an idle archive's end time is in its head record, which two archivers may overwrite in turn.
   const checkedMsOf = (base: BaseRecord | undefined) => {
     const own = base?.windowMs ?? windowMs;
     return own - headIntervalMsOf(own);

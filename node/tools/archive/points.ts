@@ -4,7 +4,7 @@ import { must } from "../../lib/assert.ts";
 import type { Archive } from "./archive.ts";
 import { unknownCluster } from "./catalog.ts";
 import { ArchiveError, type BaseRecord, type RangeRecord } from "./format.ts";
-import { lineageOf, looksRestored, startOf } from "./lineage.ts";
+import { firstRangeOf, lineageOf, looksRestored } from "./lineage.ts";
 import { stateAt, timeOfRevision } from "./marks.ts";
 import { damageOf, type Overview, overviewOf, type Row, rowsOf, timeText } from "./overview.ts";
 import type { RangeState } from "./spans.ts";
@@ -14,11 +14,11 @@ export type Target = { readonly timeline?: number | undefined } & (
   | { readonly kind: "latest" }
   | { readonly kind: "time"; readonly timeMs: number }
   | { readonly kind: "revision"; readonly revision: number }
-  /** A position identifies the same entry even as the archive grows. */
+  /** A range number and Raft index, which identify the same entry even as the archive grows. */
   | { readonly kind: "position"; readonly range: number; readonly index: number }
 );
 
-/** The inputs of a replay. It stops after the entry with `end.index`, or the entry that creates `end.revision`. */
+/** A restore point: a base snapshot, and the segments to replay up to the entry with `end.index` or `end.revision`. */
 export interface Point {
   readonly range: RangeRecord;
   readonly base: BaseRecord;
@@ -28,10 +28,10 @@ export interface Point {
     | { readonly revision: number; readonly index?: undefined };
 }
 
-export interface Choice {
+export interface FindOptions {
   /** If absent, the overview is read from the archive. */
   readonly overview?: Overview;
-  /** Returns the exact number of keys for the list of candidates, or undefined if that would take too long. */
+  /** Counts the keys at a restore point, for the error about an ambiguous target. Undefined if that takes too long. */
   readonly countKeys?: (point: Point) => Promise<number | undefined>;
 }
 
@@ -45,12 +45,12 @@ interface Candidate {
 
 const listedMax = 5;
 
-/** For an ambiguous or unavailable target, rejects with an ArchiveError that lists the alternatives. */
-export async function findPoint(archive: Archive, target: Target, choice: Choice = {}): Promise<Point> {
+/** Resolves a target to a restore point. If it is ambiguous or unavailable, the ArchiveError lists the alternatives. */
+export async function findPoint(archive: Archive, target: Target, choice: FindOptions = {}): Promise<Point> {
   const overview = choice.overview ?? (await overviewOf(archive));
   const { candidates, problem } = await candidatesOf(archive, overview, target);
   const [chosen] = candidates;
-  if (chosen === undefined) throw notFound(overview, target);
+  if (chosen === undefined) throw notFoundError(overview, target);
   if (problem === undefined) return chosen.point;
   const texts: string[] = [];
   for (const { row, point, timeMs, revision } of candidates.slice(-listedMax)) {
@@ -65,19 +65,19 @@ export async function findPoint(archive: Archive, target: Target, choice: Choice
   throw new ArchiveError(`${problem}. Choose with a timeline or a revision: ${texts.join("; ")}`);
 }
 
-interface Found {
+interface Matches {
   readonly candidates: readonly Candidate[];
   /** The reason why no candidate can be chosen automatically. */
   readonly problem?: string | undefined;
 }
 
-function candidatesOf(archive: Archive, overview: Overview, target: Target): Found | Promise<Found> {
+function candidatesOf(archive: Archive, overview: Overview, target: Target): Matches | Promise<Matches> {
   const ranges = overview.ranges.filter(
     ({ record }) => (target.timeline ?? record.timeline) === record.timeline,
   );
   switch (target.kind) {
     case "latest":
-      return latestOf(overview, ranges, target);
+      return atLatest(overview, ranges, target);
     case "position":
       return atPosition(rowsOf(ranges), target);
     case "time":
@@ -88,10 +88,10 @@ function candidatesOf(archive: Archive, overview: Overview, target: Target): Fou
 }
 
 /** `ranges` are the ranges of the target's timeline, or all ranges if the target names no timeline. */
-function latestOf(overview: Overview, ranges: readonly RangeState[], { timeline }: Target): Found {
+function atLatest(overview: Overview, ranges: readonly RangeState[], { timeline }: Target): Matches {
   const newest = ranges.at(-1);
   if (newest === undefined) return { candidates: [] };
-  const lastRows = new Map(rowsOf(ranges).map((row) => [startOf(overview.ranges, row.range), row]));
+  const lastRows = new Map(rowsOf(ranges).map((row) => [firstRangeOf(overview.ranges, row.range), row]));
   const candidates = [...lastRows.values()].map((row) => {
     const { lastIndex, lastRevision } = row.span;
     return { row, point: pointAt(row, lastIndex), timeMs: row.last.timeMs, revision: lastRevision };
@@ -104,20 +104,20 @@ function latestOf(overview: Overview, ranges: readonly RangeState[], { timeline 
       [...newest.damage, ...lost].map(({ text }) => text).join("; ") || "it has no base snapshot yet";
     return { candidates, problem: `the newest archived state cannot be restored: ${why}` };
   }
-  const rival = rivalOf(newest, ranges, overview);
+  const rival = conflictingRangeOf(newest, ranges, overview);
   if (rival === undefined) return { candidates: candidates.filter(({ row }) => row.range === newest) };
   const timelines = `timeline ${newest.record.timeline} is not known to replace timeline ${rival.record.timeline}`;
   return { candidates, problem: `the latest state is ambiguous, because ${timelines}` };
 }
 
-/** Returns a range that is not an ancestor of `newest`, and directly precedes or overlaps the history of `newest`. */
-function rivalOf(
+/** Returns a range that makes "latest" ambiguous: it precedes or overlaps `newest`'s timeline but is no ancestor. */
+function conflictingRangeOf(
   newest: RangeState,
   ranges: readonly RangeState[],
   { ranges: all }: Overview,
 ): RangeState | undefined {
-  const [start, lineage] = [startOf(all, newest), lineageOf(all, newest)];
-  const own = ranges.filter((range) => startOf(all, range) === start);
+  const [start, lineage] = [firstRangeOf(all, newest), lineageOf(all, newest)];
+  const own = ranges.filter((range) => firstRangeOf(all, range) === start);
   const sinceMs = (rowsOf(own)[0]?.first.timeMs ?? 0) + clockToleranceMs;
   const others = ranges.filter((range) => !lineage.includes(range));
   const overlapping = rowsOf(others).findLast(
@@ -132,7 +132,7 @@ function rivalOf(
     : undefined;
 }
 
-/** 0.2.0 recorded no parent timeline, and started a new timeline for the same history if `before` lost its record. */
+/** Whether a timeline from release 0.2.0, which recorded no parent, appears to be a restore or continuation of `before`. */
 function isLegacyRestore({ record, bases }: RangeState, before: RangeState): boolean {
   const [mark, end] = [bases[0]?.mark, before.spans.at(-1)];
   if (record.parent !== "unknown" || mark === undefined) return false;
@@ -146,7 +146,7 @@ function isLegacyRestore({ record, bases }: RangeState, before: RangeState): boo
 function atPosition(
   rows: readonly Row[],
   { range: number, index }: Target & { readonly kind: "position" },
-): Found {
+): Matches {
   const row = rows.find(
     ({ range, span }) =>
       range.record.number === number && (span.bases[0]?.mark.index ?? 0) <= index && index <= span.lastIndex,
@@ -159,31 +159,31 @@ async function atTime(
   overview: Overview,
   rows: readonly Row[],
   timeMs: number,
-): Promise<Found> {
-  const reach = {
+): Promise<Matches> {
+  const bounds = {
     starts: ({ first }: Row) => first.timeMs <= timeMs,
     ends: ({ last }: Row) => timeMs <= last.timeMs,
   };
-  const held = rows.filter((row) => reach.starts(row) && reach.ends(row));
+  const matching = rows.filter((row) => bounds.starts(row) && bounds.ends(row));
   const states = new Map<string, Candidate>();
-  for (const row of held.slice(-2 * listedMax)) {
+  for (const row of matching.slice(-2 * listedMax)) {
     const { index, revision } = await stateAt(archive, row, timeMs);
-    const history = startOf(overview.ranges, row.range).record.number;
+    const history = firstRangeOf(overview.ranges, row.range).record.number;
     states.set(`${history} ${index}`, { row, point: pointAt(row, index), timeMs, revision });
   }
   const candidates = [...states.values()];
   const what = `the time ${timeText(timeMs)}`;
   const isTrusted = ({ period }: Row) => period.skewMs === 0;
-  const several = severalTimelines(
+  const ambiguity = ambiguityText(
     overview,
-    rows.filter((row) => isTrusted(row) || held.includes(row)),
-    reach,
+    rows.filter((row) => isTrusted(row) || matching.includes(row)),
+    bounds,
   );
-  if (several !== undefined) return { candidates, problem: `${what} ${several}` };
+  if (ambiguity !== undefined) return { candidates, problem: `${what} ${ambiguity}` };
   if (candidates.length > 1)
     return { candidates, problem: `${what} is ambiguous, because a clock has shown it more than once` };
-  if (held.some(isTrusted)) return { candidates };
-  const seconds = (held[0]?.period.skewMs ?? 0) / 1000;
+  if (matching.some(isTrusted)) return { candidates };
+  const seconds = (matching[0]?.period.skewMs ?? 0) / 1000;
   return {
     candidates,
     problem: `${what} is uncertain, because the member's clock differed from the archiver's by ${seconds} s`,
@@ -195,34 +195,34 @@ async function atRevision(
   overview: Overview,
   rows: readonly Row[],
   revision: number,
-): Promise<Found> {
-  const reach = {
+): Promise<Matches> {
+  const bounds = {
     starts: ({ span }: Row) => span.firstRevision <= revision,
     ends: ({ span }: Row) => revision <= span.lastRevision,
   };
-  const held = rows.filter((row) => reach.starts(row) && reach.ends(row));
-  const several = severalTimelines(overview, rows, reach);
+  const matching = rows.filter((row) => bounds.starts(row) && bounds.ends(row));
+  const ambiguity = ambiguityText(overview, rows, bounds);
   const candidates: Candidate[] = [];
   for (const row of [
-    ...new Map(held.map((one) => [startOf(overview.ranges, one.range), one])).values(),
+    ...new Map(matching.map((one) => [firstRangeOf(overview.ranges, one.range), one])).values(),
   ].slice(-listedMax)) {
     const { bases, lastSequence } = row.span;
     // A base snapshot at exactly this revision may also hold later leases and users, so prefer an earlier snapshot.
     const base = bases.findLast(({ mark }) => mark.revision < revision) ?? (bases[0] as BaseRecord);
     const point = { range: row.range.record, base, lastSequence, end: { revision } };
-    const timeMs = several === undefined ? undefined : await timeOfRevision(archive, point, revision);
+    const timeMs = ambiguity === undefined ? undefined : await timeOfRevision(archive, point, revision);
     candidates.push({ row, point, revision, timeMs: timeMs ?? base.mark.timeMs });
   }
-  return { candidates, problem: several && `revision ${revision} ${several}` };
+  return { candidates, problem: ambiguity && `revision ${revision} ${ambiguity}` };
 }
 
-/** Names the timelines that span the target, if there are several. A timeline with a gap at the target also counts. */
-function severalTimelines(
+/** Returns an error text if several timelines span the target. A timeline with a gap at the target also counts. */
+function ambiguityText(
   { ranges }: Overview,
   rows: readonly Row[],
   { starts, ends }: Readonly<Record<"starts" | "ends", (row: Row) => boolean>>,
 ): string | undefined {
-  const timelines = [...Map.groupBy(rows, ({ range }) => startOf(ranges, range))]
+  const timelines = [...Map.groupBy(rows, ({ range }) => firstRangeOf(ranges, range))]
     .filter(([, own]) => own.some(starts) && own.some(ends))
     .map(([{ record }]) => record.timeline);
   return timelines.length > 1 ? `is on several timelines (${timelines.join(", ")})` : undefined;
@@ -249,7 +249,7 @@ function keysText(count: number | null, at = ""): string {
 export const noArchiveText = "there is no archive with a base snapshot at this location";
 
 /** Returns the error that lists what can be restored instead of the target. */
-export function notFound(overview: Overview, target: Target): ArchiveError {
+export function notFoundError(overview: Overview, target: Target): ArchiveError {
   const rows = rowsOf(overview.ranges);
   const damage = damageOf(overview).slice(-listedMax);
   if (rows.length === 0) return new ArchiveError([...damage, noArchiveText].join("; "));

@@ -7,7 +7,7 @@ import { realClock } from "../../observe/real-clock.ts";
 import { packEntries, unpackEntries } from "../../wire/packed-entries.ts";
 import type { Entry } from "../../wire/raft.ts";
 import { FileStore } from "../object-store/file-store.ts";
-import { Archive, checkFollows, emptyTailOf, entriesOf } from "./archive.ts";
+import { Archive, checkHashChain, emptyTailOf, entriesOf } from "./archive.ts";
 import { names, type RangeRecord } from "./format.ts";
 import { RangeWriter, type RangeWriterOptions } from "./range-writer.ts";
 import type { Batch } from "./source.ts";
@@ -41,7 +41,7 @@ function batchOf(entries: readonly Entry[]): Batch {
   };
 }
 
-function writerOn(archive: Archive, retrying: RangeWriterOptions["retrying"]): RangeWriter {
+function writerOn(archive: Archive, withRetry: RangeWriterOptions["withRetry"]): RangeWriter {
   const packing = { compression: "none", recipients: [] } as const;
   return new RangeWriter({
     archive,
@@ -54,7 +54,7 @@ function writerOn(archive: Archive, retrying: RangeWriterOptions["retrying"]): R
     time: { ...realClock, wallMs: Date.now },
     newestBase: () => null,
     onFork: assert.fail,
-    retrying,
+    withRetry,
   });
 }
 
@@ -66,7 +66,7 @@ async function storedEntries(archive: Archive): Promise<readonly Entry[]> {
     sequence++
   ) {
     const segment = await archive.segment(range, sequence);
-    checkFollows(range, segment, previous);
+    checkHashChain(range, segment, previous);
     previous = segment.checksum;
     assert.equal(segment.header.firstIndex, entries.length + 1);
     entries.push(...unpackEntries(await entriesOf(range, segment, [])));

@@ -26,8 +26,8 @@ const segmentBytesMax = 8 * mebibyte;
 /** The memory budget for entries while the storage is unreachable. Further entries stay in the members' WALs. */
 const queueBytesMax = Math.min(64 * mebibyte, fitToMemory(128 * mebibyte));
 const queueCountMax = 100_000;
-/** Without conditional writes, a competing write is expected to arrive within this time. */
-export const settleMs = 1_000;
+/** On storage without conditional writes, the time to wait for a competing write before reading a segment back. */
+export const writeSettleMs = 1_000;
 
 export interface RangeWriterOptions {
   readonly archive: Archive;
@@ -39,26 +39,26 @@ export interface RangeWriterOptions {
   /** Whether the storage supports conditional writes (see Probe). */
   readonly isExclusive: boolean;
   readonly time: Time;
-  /** Returns the value of HeadRecord.base. */
+  /** Returns the file name of the newest base snapshot's record, for the head record. */
   readonly newestBase: () => string | null;
-  /** Called when two archivers wrote different versions of a segment, as after its loss. The hash chain may be broken. */
+  /** Called when two archivers wrote different versions of one segment, which may break the hash chain. */
   readonly onFork: (text: string) => void;
-  /** Runs a request to the storage until it succeeds. */
-  readonly retrying: <T>(request: () => Promise<T>) => Promise<T>;
+  /** Retries a storage request until it succeeds. */
+  readonly withRetry: <T>(request: () => Promise<T>) => Promise<T>;
 }
 
 /** A batch stays queued until its segment is stored. An urgent batch is stored immediately, even if it is empty. */
-type Queued = Batch & { readonly arrivedMs: number; readonly isUrgent: boolean };
+type QueuedBatch = Batch & { readonly arrivedMs: number; readonly isUrgent: boolean };
 
 export class RangeWriter {
   readonly #options: RangeWriterOptions;
   readonly #garbage = new GarbageLimit();
-  #queue: Queued[] = [];
+  #queue: QueuedBatch[] = [];
   #queueBytes = 0;
   #tail: Tail;
-  /** The times from the member's last empty batch. Only the head record stores them. */
-  #idle = { completeMs: 0, coveredMs: 0 };
-  #headMs = Number.NEGATIVE_INFINITY;
+  /** The progress that an idle member last reported. It is stored in the head record instead of a segment. */
+  #idleTimes = { completeMs: 0, coveredMs: 0 };
+  #lastHeadMs = Number.NEGATIVE_INFINITY;
   #headBase: string | null = null;
   #writtenMs: number;
   #isOwnTail = false;
@@ -74,8 +74,8 @@ export class RangeWriter {
 
   /** The end of the range. Everything that was committed before its `completeMs` is stored. */
   get tail(): Tail {
-    const completeMs = Math.max(this.#tail.completeMs, this.#idle.completeMs);
-    const coveredMs = coveredAfter(this.#tail, this.#idle.coveredMs, completeMs - this.#tail.completeMs);
+    const completeMs = Math.max(this.#tail.completeMs, this.#idleTimes.completeMs);
+    const coveredMs = capDuration(this.#tail, this.#idleTimes.coveredMs, completeMs - this.#tail.completeMs);
     return { ...this.#tail, completeMs, coveredMs };
   }
 
@@ -83,10 +83,10 @@ export class RangeWriter {
     return this.#queue.length === 0;
   }
 
-  /** Resolves when there is space for the next batch. Rejects after `end`. */
+  /** Queues a batch, and resolves when the queue has space for the next batch. Rejects after `end` is called. */
   async add(batch: Batch): Promise<void> {
     const last = this.#queue.at(-1);
-    const rest = after(batch, this.#tail.lastIndex);
+    const rest = batchAfter(batch, this.#tail.lastIndex);
     const { completeMs, coveredMs } = batch;
     const isForced = this.#isNextUrgent && completeMs > 0;
     const isNewPeriod =
@@ -105,16 +105,16 @@ export class RangeWriter {
         sent: last.isAfterJump ? last.sent : batch.sent,
         coveredMs,
       };
-    else if (completeMs > 0) this.#idle = { completeMs, coveredMs };
+    else if (completeMs > 0) this.#idleTimes = { completeMs, coveredMs };
     this.#queueBytes += rest.entries.length;
     this.#notify();
-    await this.#until(() => this.#queueBytes <= queueBytesMax && this.#queue.length <= queueCountMax);
+    await this.#waitUntil(() => this.#queueBytes <= queueBytesMax && this.#queue.length <= queueCountMax);
   }
 
-  /** Waits for the member's next progress confirmation and stores it. Resolves with the tail. Rejects after `end`. */
+  /** Stores all entries up to the member's next progress report, and returns the tail. Rejects after `end`. */
   async flush(): Promise<Tail> {
     this.#isNextUrgent = true;
-    await this.#until(() => !this.#isNextUrgent && !this.#queue.some(({ isUrgent }) => isUrgent));
+    await this.#waitUntil(() => !this.#isNextUrgent && !this.#queue.some(({ isUrgent }) => isUrgent));
     return this.tail;
   }
 
@@ -124,7 +124,7 @@ export class RangeWriter {
     this.#notify();
   }
 
-  /** Returns early if the storage has another version of the tail, or a next segment that does not follow it. */
+  /** Writes segments until `end` is called. Returns early if another archiver has written a conflicting segment. */
   async run(): Promise<void> {
     const { time, segmentIntervalMs, headIntervalMs, newestBase } = this.#options;
     for (;;) {
@@ -138,9 +138,9 @@ export class RangeWriter {
       if (isDue) this.#notify();
       this.#garbage.check();
       const isLast = this.#isEnding && this.#queue.length === 0;
-      const hasProgress = isDue || this.#idle.completeMs > this.#tail.completeMs;
+      const hasProgress = isDue || this.#idleTimes.completeMs > this.#tail.completeMs;
       const isHeadDue =
-        newestBase() !== this.#headBase || (hasProgress && time.nowMs() - this.#headMs >= headIntervalMs);
+        newestBase() !== this.#headBase || (hasProgress && time.nowMs() - this.#lastHeadMs >= headIntervalMs);
       if (isLast || isHeadDue) await this.#writeHead();
       else if (!isDue) {
         const timer = waitMs === undefined ? undefined : time.after(waitMs, () => this.#notify());
@@ -156,7 +156,7 @@ export class RangeWriter {
     this.#changed = Promise.withResolvers();
   }
 
-  async #until(isReached: () => boolean): Promise<void> {
+  async #waitUntil(isReached: () => boolean): Promise<void> {
     while (!isReached()) {
       if (this.#isEnding) throw new Error("the range is no longer written");
       await this.#changed.promise;
@@ -164,16 +164,16 @@ export class RangeWriter {
   }
 
   async #writeSegment(): Promise<boolean> {
-    const { archive, range, retrying, time, isExclusive } = this.#options;
+    const { archive, range, withRetry, time, isExclusive } = this.#options;
     if (!isExclusive && this.#tail.sequence > 0) {
-      await sleep(time, this.#writtenMs + settleMs - time.nowMs());
+      await sleep(time, this.#writtenMs + writeSettleMs - time.nowMs());
       const { sequence, checksum } = this.#tail;
       // If the segment is missing, continue: the next base snapshot makes the range restorable again.
-      const exists = () => retrying(() => archive.at(names.segment(range.number, sequence)).exists());
+      const exists = () => withRetry(() => archive.at(names.segment(range.number, sequence)).exists());
       if ((await this.#read(sequence))?.checksum !== checksum && (await exists())) return false;
     }
-    // After an outage, the segment is built again with all that has arrived meanwhile.
-    const { header, count, checksum, isWritten } = await retrying(() => this.#createSegment());
+    // Each retry rebuilds the segment, so that it includes the entries that arrived during a storage outage.
+    const { header, count, checksum, isWritten } = await withRetry(() => this.#createSegment());
     // An existing file may also be this writer's earlier attempt, whose response was lost.
     const stored = isWritten ? { header, checksum } : await this.#read(header.sequence);
     if (stored?.header.previous !== this.#tail.checksum) {
@@ -186,10 +186,10 @@ export class RangeWriter {
     this.#writtenMs = time.nowMs();
     this.#tail = tailAfter(stored);
     this.#isOwnTail = stored.checksum === checksum;
-    this.#idle = { completeMs: 0, coveredMs: 0 };
+    this.#idleTimes = { completeMs: 0, coveredMs: 0 };
     this.#queue = this.#queue
       .slice(this.#isOwnTail ? count : 0)
-      .map((batch) => after(batch, this.#tail.lastIndex))
+      .map((batch) => batchAfter(batch, this.#tail.lastIndex))
       .filter(
         (batch) => batch.entries.length > 0 || (batch.isUrgent && batch.lastIndex >= this.#tail.lastIndex),
       );
@@ -209,8 +209,8 @@ export class RangeWriter {
   }
 
   async #read(sequence: number): Promise<Segment | undefined> {
-    const { archive, range, retrying } = this.#options;
-    const segment = await retrying(() => archive.segment(range, sequence).catch(asArchiveError));
+    const { archive, range, withRetry } = this.#options;
+    const segment = await withRetry(() => archive.segment(range, sequence).catch(asArchiveError));
     return segment instanceof ArchiveError ? undefined : segment;
   }
 
@@ -242,7 +242,7 @@ export class RangeWriter {
       };
     }
     const { lastIndex, anchor, totalBytes, completeMs, keyCount, lastMark } = tail;
-    const coveredMs = coveredAfter(
+    const coveredMs = capDuration(
       before,
       tail.coveredMs,
       period === before.period ? completeMs - before.completeMs : 0,
@@ -271,7 +271,7 @@ export class RangeWriter {
       endIndex,
       base: this.#headBase,
     });
-    this.#headMs = time.nowMs();
+    this.#lastHeadMs = time.nowMs();
     await archive
       .at(names.head(range.number))
       .replace(head)
@@ -282,14 +282,14 @@ export class RangeWriter {
   }
 }
 
-/** Two archivers count `coveredMs` separately, so the value must not grow by more than the elapsed time. */
-function coveredAfter({ coveredMs }: Tail, countedMs: number, passedMs: number): number {
-  return Math.max(coveredMs, Math.min(countedMs, coveredMs + passedMs));
+/** Limits the growth of the archived duration to the elapsed time, because two archivers count it separately. */
+function capDuration({ coveredMs }: Tail, countedMs: number, elapsedMs: number): number {
+  return Math.max(coveredMs, Math.min(countedMs, coveredMs + elapsedMs));
 }
 
 /**
- * Returns the period of a batch that follows `tail`: the tail's period, or a new period. If another process wrote the
- * tail, only a member whose time marks reach back to the tail can show that no clock has jumped since.
+ * Returns the clock period for a batch: the tail's period if the clock has not jumped, or else a new period. If another
+ * process wrote the tail, ruling out a jump needs a member whose time marks go back to the tail.
  */
 function periodOf(tail: Tail, { sent, skewMs, isAfterJump, oldestMark }: Batch, isOwnTail: boolean): Period {
   const { period, lastIndex, lastMark } = tail;
@@ -319,7 +319,7 @@ function periodOf(tail: Tail, { sent, skewMs, isAfterJump, oldestMark }: Batch, 
 }
 
 /** Returns the batch without the entries up to `index`. */
-function after<T extends Batch>(batch: T, index: number): T {
+function batchAfter<T extends Batch>(batch: T, index: number): T {
   let start = batch.lastIndex <= index ? batch.entries.length : 0;
   for (const entry of unpackEntries(batch.entries.subarray(start))) {
     if (entry.index > index) break;

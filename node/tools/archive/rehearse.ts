@@ -9,29 +9,29 @@ import {
 } from "../../common/etcd-client/member-client.ts";
 import { hexId } from "../../lib/ids.ts";
 import { services } from "../../wire/services.ts";
-import type { Content } from "../snapshot/verify.ts";
+import type { StoreSummary } from "../snapshot/verify.ts";
 import type { Archive } from "./archive.ts";
 import { ArchiveError } from "./format.ts";
 import { overviewOf } from "./overview.ts";
 import { findPoint } from "./points.ts";
 import type { Workspace } from "./replay.ts";
-import { type Restored, trialRestore } from "./restore.ts";
+import { type RestoredState, trialRestore } from "./restore.ts";
 
 const waitSecondsMax = 120;
 
-/** Rejects with an ArchiveError if the archive is at fault, and with another Error if there can be no comparison. */
+/** Rejects with an ArchiveError if the archive fails the check, and with another Error if the check cannot run. */
 export async function rehearse(
   archive: Archive,
   cluster: ClusterAccess,
   workspace: Workspace,
-): Promise<Restored & Content> {
+): Promise<RestoredState & StoreSummary> {
   workspace.onProgress("asking the cluster for its KV hash");
   const { client, result: live } = await firstResponding(cluster, (one) =>
     one.call(services.maintenance.hashKV, { revision: 0 }, wholeStoreTimeoutMs),
   );
   client.close();
   const revision = live.hashRevision;
-  const timeline = await untilArchived(
+  const timeline = await waitForRevision(
     archive,
     { clusterId: hexId(live.header?.clusterId ?? 0n), revision },
     workspace,
@@ -50,8 +50,8 @@ export async function rehearse(
   );
 }
 
-/** Returns the timeline on which the cluster is archived. */
-async function untilArchived(
+/** Waits until the archive has the cluster's revision, and returns the timeline that holds it. */
+async function waitForRevision(
   archive: Archive,
   { clusterId, revision }: { readonly clusterId: string; readonly revision: number },
   { onProgress }: Workspace,

@@ -49,7 +49,7 @@ export interface RestoreJob {
 }
 
 /** A replayed entry that created a revision. */
-export interface Replayed {
+export interface ReplayedEntry {
   readonly request: ReadEntry;
   readonly store: Store;
   /** An upper bound on the time when the entry was applied; undefined if the archive has no timestamp for it. */
@@ -63,14 +63,14 @@ export interface Replayed {
 export async function withReplay<T>(
   { archive, point, workspace }: RestoreJob,
   use: (replay: Replay) => T | Promise<T>,
-  onRevision?: (replayed: Replayed) => boolean,
+  onRevision?: (replayed: ReplayedEntry) => boolean,
 ): Promise<T> {
   const { range, base, lastSequence, end } = point;
   const { identities, onProgress } = workspace;
   const path = join(workspace.directory, "base.db");
   onProgress(`downloading the base snapshot of revision ${base.mark.revision}`);
   await pipeline(archive.snapshot(range, base, identities), createWriteStream(path, { mode: 0o600 }));
-  return withStoreOf({ path, workspace, minTtlSeconds: base.minLeaseTtlSeconds }, async (replay) => {
+  return withSnapshotStore({ path, workspace, minTtlSeconds: base.minLeaseTtlSeconds }, async (replay) => {
     await rm(path);
     if (replay.index !== base.mark.index) {
       const name = names.snapshot(range.number, base);
@@ -95,7 +95,7 @@ export async function withReplay<T>(
 }
 
 /** Calls `use` with a temporary store that is loaded from a snapshot file. Rejects as `withSnapshot` does. */
-export async function withStoreOf<T>(
+export async function withSnapshotStore<T>(
   {
     path,
     workspace,
@@ -161,7 +161,7 @@ export class Replay {
     this.#term = this.#base?.term ?? 0;
   }
 
-  /** The last entry that was applied. */
+  /** The Raft index of the last applied entry. */
   get index(): number {
     return this.#index;
   }
@@ -170,7 +170,7 @@ export class Replay {
     return this.#applier.storageVersion;
   }
 
-  /** Resolves when no flush is under way. */
+  /** Resolves when no backend commit is in progress. */
   get flushed(): Promise<void> {
     return this.#flushed;
   }
@@ -187,7 +187,7 @@ export class Replay {
       onRevision,
     }: {
       readonly isAtEnd: () => boolean;
-      readonly onRevision: ((replayed: Replayed) => boolean) | undefined;
+      readonly onRevision: ((replayed: ReplayedEntry) => boolean) | undefined;
     },
   ): Promise<boolean> {
     const { store, backend } = this;
@@ -235,7 +235,7 @@ export class Replay {
     }
   }
 
-  /** Starts a flush. It runs in the store's thread while the next entries are applied. */
+  /** Starts a backend commit, which runs in the store's thread while the next entries are applied. */
   async #flush(): Promise<void> {
     await this.#flushed;
     this.#flushed = new Promise((done) => this.backend.flush(done));

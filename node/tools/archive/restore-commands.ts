@@ -11,23 +11,23 @@ import { FileStore } from "../object-store/file-store.ts";
 import { digestOf } from "../snapshot/digest.ts";
 import { bootstrapMember } from "../snapshot/first-member.ts";
 import * as shared from "../snapshot/flags.ts";
-import { type Result, reporting, resultFlag } from "../snapshot/result.ts";
+import { type Result, resultFlag, withJsonResult } from "../snapshot/result.ts";
 import type { Archive } from "./archive.ts";
-import { type ArchiveContext, checkFlags, onArchive, stalenessOf, targetFlags, targetOf } from "./flags.ts";
+import { type ArchiveContext, checkFlags, stalenessOf, targetFlags, targetOf, withArchive } from "./flags.ts";
 import { ArchiveError } from "./format.ts";
 import { damageOf, highestRevisionOf, type Overview, overviewOf } from "./overview.ts";
 import { findPoint, type Target } from "./points.ts";
 import { rehearse } from "./rehearse.ts";
 import type { Workspace } from "./replay.ts";
-import { countKeys, type Restored, restoreToSnapshot, trialRestore } from "./restore.ts";
-import { inWorkspace, progressOn, workspaceFlags } from "./workspace.ts";
+import { countKeys, type RestoredState, restoreToSnapshot, trialRestore } from "./restore.ts";
+import { progressReporter, withWorkspace, workspaceFlags } from "./workspace.ts";
 
 const pointFlags: Flags = {
   ...targetFlags,
   "to-position": { value: "RANGE:INDEX", help: "the state that an earlier rehearsal has reported" },
 };
 
-export const restore = onArchive({
+export const restore = withArchive({
   synopsis: "LOCATION [--to-time TIME | --to-revision N] (--data-dir DIR | --out FILE) [flags]",
   summary: "Creates a data directory or an etcd snapshot file from an archive.",
   details: "Without a target, restores the latest state.",
@@ -41,7 +41,7 @@ export const restore = onArchive({
   run: runRestore,
 });
 
-export const rehearseCommand = onArchive({
+export const rehearseCommand = withArchive({
   synopsis: "LOCATION [--endpoints URL,... | --to-time TIME | --to-revision N] [flags]",
   summary: "Restores an archive into a temporary directory, to prove that this works.",
   details: `With --endpoints, compares the KV hash with the running cluster's, and --check-login has no effect.
@@ -54,10 +54,10 @@ The result is one line of JSON.`,
     ...resultFlag,
     ...connectionFlags,
   },
-  run: reporting(runRehearsal),
+  run: withJsonResult(runRehearsal),
 });
 
-export const bootstrap = onArchive({
+export const bootstrap = withArchive({
   synopsis: "LOCATION --data-dir DIR --name NAME [flags]",
   summary: "Restores an archive for a single member, unless its data directory already contains data.",
   details: "The result is one line of JSON.",
@@ -75,7 +75,7 @@ export const bootstrap = onArchive({
     },
   },
   ignores: { ...shared.restoreFlags, ...shared.ignoredByRestore, ...workspaceFlags },
-  run: reporting(runBootstrap),
+  run: withJsonResult(runBootstrap),
 });
 
 /** The output is created only after the whole replay has succeeded. */
@@ -111,7 +111,7 @@ async function runRestore(context: ArchiveContext): Promise<CommandResult> {
       throw new Error(`${out} exists`);
     return printed(`Restored revision ${revision} of timeline ${timeline} to ${plainLine(output)}\n`);
   };
-  return inWorkspace(context, restoreIn, nearestDirectory(dirname(resolve(output))));
+  return withWorkspace(context, restoreIn, nearestDirectory(dirname(resolve(output))));
 }
 
 async function restoreJobOf(
@@ -140,7 +140,7 @@ async function runRehearsal(context: ArchiveContext): Promise<Result> {
     if (stale !== undefined) throw new ArchiveError(stale);
     const [damage] = given.isSet("check") ? damageOf(overview) : [];
     if (damage !== undefined) throw new ArchiveError(damage);
-    const restored = await inWorkspace(context, async (workspace) =>
+    const restored = await withWorkspace(context, async (workspace) =>
       cluster === undefined
         ? trialRestore(await restoreJobOf({ archive, overview, workspace }, target), { loginCheck })
         : rehearse(archive, cluster, workspace),
@@ -157,14 +157,14 @@ async function runRehearsal(context: ArchiveContext): Promise<Result> {
 async function runBootstrap(context: ArchiveContext): Promise<Result> {
   const { given, archive, uri } = context;
   const target = targetOf(given);
-  let reached: Restored | undefined;
+  let reached: RestoredState | undefined;
   const member = shared.firstMemberOf(context);
   const isFromHighest = given.isSet("bump-from-highest") && member.bumpRevision > 0;
   const result = await bootstrapMember(member, async (directory) => {
     const workspace = {
       directory,
       identities: shared.identitiesOf(context),
-      onProgress: progressOn(context),
+      onProgress: progressReporter(context),
     };
     const overview = await overviewOf(archive);
     const job = await restoreJobOf({ archive, overview, workspace }, target);

@@ -8,32 +8,32 @@ import type { HashKv } from "../../core/mvcc/hash-kv.ts";
 import type { Store } from "../../core/mvcc/store.ts";
 import { assert, must } from "../../lib/assert.ts";
 import { nodeDisk, withoutSyncs } from "../../storage/disk.ts";
-import { writeBuckets, writeNew } from "../datadir/export-data-dir.ts";
+import { writeBuckets, writeNewFile } from "../datadir/export-data-dir.ts";
 import { loginProblemOf } from "../snapshot/login-check.ts";
-import type { Content, VerifyOptions } from "../snapshot/verify.ts";
+import type { StoreSummary, VerifyOptions } from "../snapshot/verify.ts";
 import { asArchiveError } from "./archive.ts";
 import type { Point } from "./points.ts";
 import { type Replay, type RestoreJob, withReplay } from "./replay.ts";
 
-const countedBytesMax = 256 << 20;
-const countedSegmentsMax = 1_000;
+const countKeysBytesMax = 256 << 20;
+const countKeysSegmentsMax = 1_000;
 
-export interface Restored {
+export interface RestoredState {
   readonly timeline: number;
   readonly revision: number;
-  /** RANGE:INDEX, which identifies the same state even as the archive grows. */
+  /** The restore point as RANGE:INDEX (range number and Raft index), which stays valid as the archive grows. */
   readonly position: string;
 }
 
 /** Writes the snapshot into the workspace, with etcd's checksum at its end. Rejects as `withReplay` does. */
-export async function restoreToSnapshot(job: RestoreJob): Promise<Restored & { readonly path: string }> {
+export async function restoreToSnapshot(job: RestoreJob): Promise<RestoredState & { readonly path: string }> {
   const { directory, onProgress } = job.workspace;
   const path = join(directory, "snapshot.db");
   const reached = await withReplay(job, async (replay) => {
     await replay.complete();
     onProgress("writing the snapshot");
-    writeNew(withoutSyncs(nodeDisk), path, (file) => writeBuckets(replay.backend, file));
-    return restoredBy(replay, job.point);
+    writeNewFile(withoutSyncs(nodeDisk), path, (file) => writeBuckets(replay.backend, file));
+    return restoredStateOf(replay, job.point);
   });
   const sha = createHash("sha256");
   for await (const block of createReadStream(path, { highWaterMark: 1 << 20 })) sha.update(block);
@@ -51,7 +51,7 @@ export function trialRestore(
     compactRevision = -1,
     loginCheck,
   }: { readonly compactRevision?: number } & Pick<VerifyOptions, "loginCheck"> = {},
-): Promise<Restored & Content & { readonly loginProblem: string | undefined }> {
+): Promise<RestoredState & StoreSummary & { readonly loginProblem: string | undefined }> {
   return withReplay(job, async (replay) => {
     const { store, storageVersion } = replay;
     if (compactRevision > store.compactRevision) store.compact(compactRevision);
@@ -62,18 +62,18 @@ export function trialRestore(
     const totalKeys = must(store.keyCount, "a replay ends with a whole revision");
     const content = { hash, compactRevision: store.compactRevision, totalKeys, storageVersion };
     const loginProblem = loginCheck && (await loginProblemOf(replay.backend, loginCheck.login));
-    return { ...restoredBy(replay, job.point), ...content, loginProblem };
+    return { ...restoredStateOf(replay, job.point), ...content, loginProblem };
   });
 }
 
-/** Returns the number of keys at a point. Returns undefined if a replay would take long, or if it fails. */
+/** Returns the number of keys at a restore point. Returns undefined if the replay would take long, or if it fails. */
 export async function countKeys({ archive, point, workspace }: RestoreJob): Promise<number | undefined> {
   const { range, base, lastSequence } = point;
   const directory = await mkdtemp(join(workspace.directory, "count-"));
   try {
     const last = lastSequence < base.sequence ? base : (await archive.segment(range, lastSequence)).header;
-    const isLong = base.snapshotBytes + last.totalBytes - base.totalBytes > countedBytesMax;
-    if (isLong || lastSequence - base.sequence > countedSegmentsMax) return undefined;
+    const isLong = base.snapshotBytes + last.totalBytes - base.totalBytes > countKeysBytesMax;
+    if (isLong || lastSequence - base.sequence > countKeysSegmentsMax) return undefined;
     return (await trialRestore({ archive, point, workspace: { ...workspace, directory } })).totalKeys;
   } catch (error) {
     asArchiveError(error);
@@ -83,7 +83,7 @@ export async function countKeys({ archive, point, workspace }: RestoreJob): Prom
   }
 }
 
-function restoredBy({ store, index }: Replay, { range }: Point): Restored {
+function restoredStateOf({ store, index }: Replay, { range }: Point): RestoredState {
   return { timeline: range.timeline, revision: store.currentRevision, position: `${range.number}:${index}` };
 }
 

@@ -10,9 +10,9 @@ import type { TimeMark } from "../../wire/rpc.ts";
 import { FileStore } from "../object-store/file-store.ts";
 import { Archive, emptyTailOf, type Tail, tailAfter } from "./archive.ts";
 import {
-  absentFields,
   encodeRecord,
   encodeSegment,
+  legacyDefaults,
   names,
   type RangeRecord,
   type SegmentHeader,
@@ -53,11 +53,11 @@ function writeArchive(dir: string, random: SeededRandom): readonly (readonly Tim
         sequence: tail.sequence + 1,
         previous: tail.checksum,
         totalBytes: 0,
-        period: absentFields.period,
+        period: legacyDefaults.period,
         ...plain,
       };
       if (count === 0 || random.below(4) === 0) {
-        const base = { ...absentFields, ...link, mark, coveredMs: mark.timeMs };
+        const base = { ...legacyDefaults, ...link, mark, coveredMs: mark.timeMs };
         write(names.snapshot(range.number, base), Uint8Array.of(1));
         write(
           names.base(range.number, base),

@@ -2,7 +2,7 @@
 // (lineage.ts); any other history needs `deleteRanges`. Records are deleted before the files that they describe, so an
 // interrupted run leaves no record of a missing file, and the next run removes the rest.
 
-import { unfinishedMsMax } from "../object-store/store.ts";
+import { abandonedAfterMs } from "../object-store/store.ts";
 import type { Archive } from "./archive.ts";
 import { type BaseRecord, names, segmentsPerFolder, sequenceOf, stemOf } from "./format.ts";
 import { windowStartOf } from "./lineage.ts";
@@ -21,14 +21,14 @@ export async function prune(
 ): Promise<number> {
   if (!current.isRestorable) return 0;
   const start = windowStartOf(ranges, current, windowMs);
-  const shared = [start?.range, ...(start?.expired ?? [])].find((range) => range?.isShared);
+  const shared = [start?.range, ...(start?.expired ?? [])].find((range) => range?.hasForeignBases);
   if (shared !== undefined)
     throw new Error(
       `range ${shared.record.number} has base snapshots of another archive: move them away, so that retention can go on`,
     );
   let count = await deleteRanges(archive, start?.expired ?? [], stop);
   if (start !== undefined) count += await deleteBefore(archive, start.range, start.base, stop);
-  // A snapshot without a record may belong to another archiver's running upload. Ages use only the storage's clock.
+  // Delete unfinished snapshots only when they are old by the storage's clock: another archiver may still be uploading.
   const newestMs = Math.max(...current.baseFiles.map(({ modifiedMs }) => modifiedMs));
   const stems = new Set(
     current.baseFiles
@@ -37,7 +37,7 @@ export async function prune(
       .map(stemOf),
   );
   const unrecorded = current.baseFiles.filter(
-    ({ name, modifiedMs }) => !stems.has(stemOf(name)) && modifiedMs < newestMs - unfinishedMsMax,
+    ({ name, modifiedMs }) => !stems.has(stemOf(name)) && modifiedMs < newestMs - abandonedAfterMs,
   );
   for (const { name } of unrecorded) await archive.at(name).remove();
   return count + unrecorded.length;
@@ -84,7 +84,7 @@ async function deleteBefore(
     .sort((a, b) => (stemOf(a) < stemOf(b) ? -1 : 1));
   for (const name of [...older.filter(isRecord), ...older.filter((one) => !isRecord(one))])
     await remove(name);
-  // Most runs find no older base snapshot, and listing all segments is expensive.
+  // Skip the expensive listing of all segments if there is nothing to delete, as in most runs.
   if (
     first !== undefined &&
     older.length === 0 &&

@@ -8,18 +8,18 @@ import { realClock } from "../../observe/real-clock.ts";
 import { listenAddressOf, printed } from "../command.ts";
 import { connectionFlags, connectionOf } from "../connection.ts";
 import { packingFlags, packingOf } from "../snapshot/flags.ts";
-import { reporting } from "../snapshot/result.ts";
+import { withJsonResult } from "../snapshot/result.ts";
 import { Archiver } from "./archiver.ts";
-import { onArchive } from "./flags.ts";
+import { withArchive } from "./flags.ts";
 import { serveStatus } from "./status-server.ts";
 
 /** After a signal, the archiver has this long to store its buffered entries. Kubernetes' grace period is 30 s. */
 const shutdownMs = 20_000;
 
-/** Omits --cluster: the membership changes while the archiver runs, so a member list would go stale. */
+/** The connection flags without --cluster, whose member list would go stale while the archiver runs. */
 const { cluster: _, ...fixedConnectionFlags } = connectionFlags;
 
-export const run = onArchive({
+export const run = withArchive({
   synopsis: "LOCATION --endpoints URL,... [flags]",
   summary: "Archives base snapshots and all committed Raft entries, until SIGTERM or SIGINT.",
   details: "Requires the root role.",
@@ -74,6 +74,6 @@ export const run = onArchive({
     });
     const unfinished = await Promise.race([archiver.run(stopping.signal), timedOut]);
     const error = (await ending.promise) ?? unfinished;
-    return error === undefined ? printed() : reporting(() => Promise.reject(error))(context);
+    return error === undefined ? printed() : withJsonResult(() => Promise.reject(error))(context);
   },
 });

@@ -15,21 +15,21 @@ import { type EntrySource, type MemberInfo, membersOf } from "./source.ts";
 import type { ListScope, RangeState } from "./spans.ts";
 import { sleep, type Time } from "./time.ts";
 
-/** The backoff is long, because even a failed base snapshot is expensive for the member. */
-const baseRetryMs = { first: 1_000, most: 300_000 };
+/** The retry backoff for base snapshots. It is long, because even a failed snapshot is expensive for the member. */
+const baseBackoffMs = { first: 1_000, max: 300_000 };
 const minuteMs = 60_000;
-const pruneEveryMsMax = 60 * minuteMs;
+const pruneIntervalMs = 60 * minuteMs;
 /** With the default segment interval, the archive is checked once a minute, and every fifth check lists a day's segments. */
-const check = { segmentIntervals: 20, deepEvery: 5 };
+const scan = { segmentIntervals: 20, deepEvery: 5 };
 /** On shutdown, the archiver waits this long to receive the entries that are already committed. */
-const drainMsMax = 5_000;
+const drainTimeoutMs = 5_000;
 
-export type Part = "cluster" | "member" | "clock" | "storage" | "base snapshot" | "retention";
+export type Component = "cluster" | "member" | "clock" | "storage" | "base snapshot" | "retention";
 
-export interface Settings {
+export interface ArchiveSettings {
   readonly archive: Archive;
   readonly packing: Packing;
-  /** The recovery window. */
+  /** The recovery window: how far back in time a restore must be possible. */
   readonly windowMs: number;
   readonly baseIntervalMs: number;
   readonly segmentIntervalMs: number;
@@ -41,21 +41,21 @@ export interface Session {
   readonly writer: RangeWriter;
 }
 
-export interface SessionOptions extends Settings {
+export interface SessionOptions extends ArchiveSettings {
   readonly source: EntrySource;
   readonly isExclusive: boolean;
   readonly log: Logger;
-  /** Returns the result of the last `refresh`. */
+  /** Returns the archive's state as of the last `refresh`. */
   readonly overview: () => Overview;
   readonly refresh: (from: ListScope["from"]) => Promise<Overview>;
-  /** Whether a cluster at the endpoints continues the newest timeline. */
+  /** Whether a cluster at the endpoints continues the newest timeline, which then takes priority over this range. */
   readonly isSuperseded: (stop: AbortSignal) => Promise<boolean>;
   readonly isConnected: () => boolean;
   /** Reports that a part of the archiver has failed or, if `error` is undefined, has recovered. */
-  readonly note: (part: Part, error: Error | undefined) => void;
-  readonly retrying: <T>(request: () => Promise<T>) => Promise<T>;
-  /** Whether a base snapshot is needed immediately. This object outlives the session. */
-  readonly wanted: { base: boolean };
+  readonly report: (part: Component, error: Error | undefined) => void;
+  readonly withRetry: <T>(request: () => Promise<T>) => Promise<T>;
+  /** `base` is set to request a base snapshot immediately. The archiver shares this object across sessions. */
+  readonly needs: { base: boolean };
   readonly onFork: (text: string) => void;
   readonly onStart: (session: Session) => void;
 }
@@ -66,7 +66,7 @@ interface Context extends SessionOptions, Session {
   readonly ending: AbortController;
 }
 
-/** Resolves when the range cannot be continued, and rejects when `stop` is aborted; in both cases after storing its entries. */
+/** Archives until the range cannot be continued, or rejects when `stop` is aborted. Stores the queued entries first. */
 export async function runSession(
   options: SessionOptions,
   { range, member }: { readonly range: RangeState; readonly member: MemberInfo },
@@ -88,9 +88,9 @@ export async function runSession(
   const { signal } = ending;
   signal.addEventListener("abort", () => writer.end());
   const drain = async () => {
-    // Flush twice, because the member may have sent the first confirmation before the shutdown began.
+    // Flush twice, because the member may have sent the first progress report before the shutdown began.
     const flushed = async () => (await writer.flush()) && writer.flush();
-    if (isConnected()) await Promise.race([flushed(), sleep(time, drainMsMax, signal)]).catch(() => {});
+    if (isConnected()) await Promise.race([flushed(), sleep(time, drainTimeoutMs, signal)]).catch(() => {});
     ending.abort();
   };
   stop.addEventListener("abort", drain);
@@ -101,35 +101,35 @@ export async function runSession(
     writer.run(),
     ...[checkRegularly, takeBases, pruneRegularly].map((loop) => loop(context)),
   ];
-  const untilEnded = (error: unknown) => {
+  const ignoreAbort = (error: unknown) => {
     if (!signal.aborted) throw error;
   };
-  await Promise.all(loops.map((loop) => loop.catch(untilEnded).finally(() => ending.abort())));
+  await Promise.all(loops.map((loop) => loop.catch(ignoreAbort).finally(() => ending.abort())));
   stop.removeEventListener("abort", drain);
   stop.throwIfAborted();
 }
 
-/** Returns when the archive has changed so that the range has to be chosen again. */
+/** Rereads the archive periodically. Returns when it has changed so that the archiver must choose a range again. */
 async function checkRegularly(context: Context): Promise<void> {
-  const { record, writer, time, windowMs, segmentIntervalMs, refresh, state, note, ending } = context;
+  const { record, writer, time, windowMs, segmentIntervalMs, refresh, state, report, ending } = context;
   const intervalMs = Math.min(
-    check.segmentIntervals * segmentIntervalMs,
+    scan.segmentIntervals * segmentIntervalMs,
     Math.max(1_000, windowMs / 4),
     minuteMs,
   );
   const known = new Set(context.overview().ranges.map((one) => one.record.id));
   for (let count = 1; ; count++) {
-    await writeLostRecords(context).catch((error: Error) => note("retention", error));
+    await rewriteLostRecords(context).catch((error: Error) => report("retention", error));
     await sleep(time, intervalMs, ending.signal);
     const { sequence, period } = writer.tail;
     const skew = `the member's clock differs from the archiver's by ${(period?.skewMs ?? 0) / 1000} s`;
-    note(
+    report(
       "clock",
       period?.skewMs ? new Error(`${skew}, so these writes can be restored only by revision`) : undefined,
     );
-    const { ranges } = await context.retrying(() => refresh(count % check.deepEvery === 0 ? "base" : "end"));
+    const { ranges } = await context.withRetry(() => refresh(count % scan.deepEvery === 0 ? "base" : "end"));
     const range = state();
-    // Another archiver has started a range or written further, or the last segment is lost.
+    // End the session if another archiver has started a range or added segments, or if the last segment is lost.
     if (ranges.some((one) => !known.has(one.record.id))) return;
     if (range === undefined) continue;
     if (writer.isIdle && range.lastSequence > writer.tail.sequence) return;
@@ -139,18 +139,18 @@ async function checkRegularly(context: Context): Promise<void> {
   }
 }
 
-async function writeLostRecords({ archive, record, overview, state }: Context): Promise<void> {
+async function rewriteLostRecords({ archive, record, overview, state }: Context): Promise<void> {
   const lost = overview().ranges.filter((range) => !range.hasRecord && range.damage.length > 0);
   const records = lost.map((range) => (range === state() ? record : range.record));
-  const isFree = !overview().ranges.some((range) => range.record.number === record.number);
-  for (const one of [...records, ...(isFree ? [record] : [])].filter(
+  const isUnclaimed = !overview().ranges.some((range) => range.record.number === record.number);
+  for (const one of [...records, ...(isUnclaimed ? [record] : [])].filter(
     ({ clusterId }) => clusterId !== unknownCluster,
   ))
     await archive.at(names.range(one.number)).replace(encodeRecord(one));
 }
 
 async function takeBases(context: Context): Promise<never> {
-  const { archive, record, writer, packing, baseIntervalMs, windowMs, time, log, note, state, wanted } =
+  const { archive, record, writer, packing, baseIntervalMs, windowMs, time, log, report, state, needs } =
     context;
   const stop = context.ending.signal;
   // Retention deletes a base snapshot together with its segments, so a short window needs frequent snapshots.
@@ -159,14 +159,14 @@ async function takeBases(context: Context): Promise<never> {
     base?.windowMs === windowMs &&
     base.encryption === packedBy(packing).encryption &&
     `${base.recipients}` === `${packing.recipients}`;
-  // Checked only at the start, so that two archivers with different settings do not alternate forever.
-  wanted.base ||= !hasSettings(state()?.bases.at(-1));
+  // Compare the settings only at startup, or two archivers with different settings would take snapshots forever.
+  needs.base ||= !hasSettings(state()?.bases.at(-1));
   for (let failures = 0; ; ) {
-    // Refresh after a new period starts, because the archiver's lag is computed from the last overview.
+    // Reread the overview when a new clock period starts, because the archiver's lag is computed from it.
     if ((state()?.tail ?? writer.tail).period?.sequence !== writer.tail.period?.sequence)
-      await context.retrying(() => context.refresh("end"));
+      await context.withRetry(() => context.refresh("end"));
     const range = state();
-    if (range === undefined || wanted.base || isBaseDue(range, writer.tail, intervalMs)) {
+    if (range === undefined || needs.base || isBaseDue(range, writer.tail, intervalMs)) {
       try {
         const members = [...new Set([...record.members, ...(range?.record.members ?? [])])];
         const base = await takeBase({
@@ -175,24 +175,24 @@ async function takeBases(context: Context): Promise<never> {
           previous: range?.bases.at(-1),
           stop,
         });
-        // Rewrite the record so that lifecycle rules keep it. If Object Lock forbids that, the base record has a copy.
+        // Rewrite the range record so that lifecycle rules keep it. If Object Lock forbids that, the base has a copy.
         await archive
           .at(names.range(record.number))
           .replace(encodeRecord(base.range ?? record))
           .catch(() => {});
-        await context.retrying(() => context.refresh("end"));
+        await context.withRetry(() => context.refresh("end"));
         log.info("stored a base snapshot", { revision: base.mark.revision, bytes: base.snapshotBytes });
-        note("base snapshot", undefined);
-        [failures, wanted.base] = [0, false];
+        report("base snapshot", undefined);
+        [failures, needs.base] = [0, false];
       } catch (error) {
         stop.throwIfAborted();
-        note("base snapshot", error as Error);
+        report("base snapshot", error as Error);
         failures++;
       }
-    } else note("base snapshot", undefined);
+    } else report("base snapshot", undefined);
     await sleep(
       time,
-      Math.min(baseRetryMs.first * 2 ** failures, baseRetryMs.most, Math.max(1_000, intervalMs / 4)),
+      Math.min(baseBackoffMs.first * 2 ** failures, baseBackoffMs.max, Math.max(1_000, intervalMs / 4)),
       stop,
     );
   }
@@ -203,14 +203,14 @@ async function pruneRegularly({
   windowMs,
   time,
   log,
-  note,
+  report,
   refresh,
   record,
   ending,
 }: Context): Promise<never> {
   const stop = ending.signal;
-  // The first run comes early, so that an archiver that restarts often still deletes.
-  for (let waitMs = Math.min(minuteMs, windowMs / 4); ; waitMs = Math.min(pruneEveryMsMax, windowMs / 4)) {
+  // The first retention run comes early, so that old files are deleted even if the archiver restarts often.
+  for (let waitMs = Math.min(minuteMs, windowMs / 4); ; waitMs = Math.min(pruneIntervalMs, windowMs / 4)) {
     await sleep(time, waitMs, stop);
     try {
       const overview = await refresh("start");
@@ -222,10 +222,10 @@ async function pruneRegularly({
       }
       for (const dir of ["bases/", "ranges/", names.dir(record.number, current?.lastSequence ?? 0)])
         await archive.at(dir).removeUnfinished();
-      note("retention", undefined);
+      report("retention", undefined);
     } catch (error) {
       stop.throwIfAborted();
-      note("retention", error as Error);
+      report("retention", error as Error);
     }
   }
 }

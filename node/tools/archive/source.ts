@@ -12,17 +12,17 @@ import type { EntriesResponse, Greeting, TimeMark } from "../../wire/rpc.ts";
 import { services } from "../../wire/services.ts";
 import { unknownCluster } from "./catalog.ts";
 import type { Anchor, LogPosition, RangeRecord } from "./format.ts";
-import { clockToleranceMs, leadMs, type Offset, offsetOf, sleep, type Time } from "./time.ts";
+import { type ClockOffset, clockLeadMs, clockToleranceMs, offsetOf, sleep, type Time } from "./time.ts";
 
-/** A member responds every second while it has a quorum. The timeout grows with each failure, for slow links. */
-const idleTimeoutMs = { first: 3_000, most: 30_000 };
-/** One-off requests are not retried immediately, so they use the timeout that applies after this many failures. */
-const slowFailures = 6;
-const retryMs = { first: 50, most: 2_000 };
-/** A member with a wrong clock, or without timestamps for the next entries, is skipped up to this many times. */
-const skipsMax = 3;
-/** A longer wait for a member's progress confirmation is an outage, and is not added to `coveredMs`. */
-const confirmationMsMax = 5_000;
+/** The stream's idle timeout. A member with a quorum responds every second. Failures raise it, to allow for slow links. */
+const idleTimeoutMs = { first: 3_000, max: 30_000 };
+/** The backoff level (a failure count) that gives a probe a longer idle timeout, as it is not retried immediately. */
+const probeBackoff = 6;
+const backoffMs = { first: 50, max: 2_000 };
+/** How often to try another member when a member has a wrong clock, or no timestamps for the next entries. */
+const memberSkipsMax = 3;
+/** The longest gap between two progress reports that counts as archived time. The rest of a gap is an outage. */
+const progressGapMsMax = 5_000;
 
 export type Connection = Pick<MemberClient, "endpoint" | "stream" | "close">;
 
@@ -32,39 +32,39 @@ export interface MemberInfo extends LogPosition {
   readonly clusterId: string;
   readonly memberId: string;
   readonly revision: number;
-  /** These two fields are undefined for a member of release 0.2.0. */
+  /** The data directory's ID, and the details in the member's first response. Release 0.2.0 sends neither. */
   readonly directory: string | undefined;
   readonly greeting: Greeting | undefined;
 }
 
 /** The last archived position, and the cluster that it belongs to. */
-export type Archived = LogPosition & Pick<RangeRecord, "clusterId" | "members">;
+export type ArchiveEnd = LogPosition & Pick<RangeRecord, "clusterId" | "members">;
 
-/** New entries. An empty batch only confirms that no more entries are committed. */
+/** A batch of newly committed entries. An empty batch is a progress report: nothing more has been committed. */
 export interface Batch extends LogPosition {
-  /** In the form of wire/packed-entries.ts. */
+  /** The Raft entries, encoded as in wire/packed-entries.ts. */
   readonly entries: Uint8Array;
   readonly marks: readonly TimeMark[];
-  /** See EntriesResponse.completeMs. */
+  /** The Unix time up to which all committed entries have been sent, or 0. See EntriesResponse.completeMs. */
   readonly completeMs: number;
-  /** See SegmentHeader.coveredMs. */
+  /** The total duration archived in this range so far. See SegmentHeader.coveredMs. */
   readonly coveredMs: number;
   readonly keyCount: number | null;
   /** The member's clock and revision when it sent the batch. */
   readonly sent: { readonly timeMs: number; readonly revision: number };
-  /** See Period.skewMs. */
+  /** How far the member's clock is ahead of the archiver's; 0 if it is trusted. See Period.skewMs. */
   readonly skewMs: number;
   /** Whether the clock has jumped since the previous batch. */
   readonly isAfterJump: boolean;
-  /** The oldest time mark that the member still has. */
+  /** The oldest TimeMark (time, index and revision) that the member still has. */
   readonly oldestMark: TimeMark | undefined;
 }
 
-/** A member cannot continue a range. "gap": it no longer has the next entry. "history": its Raft log differs. */
-export class Mismatch extends Error {
+/** A member cannot supply the archive's next entry. "gap": it no longer has that entry. "history": its Raft log differs. */
+export class MismatchError extends Error {
   readonly reason: "gap" | "history";
 
-  constructor(reason: Mismatch["reason"], endpoint: string, text: string) {
+  constructor(reason: MismatchError["reason"], endpoint: string, text: string) {
     super(`${endpoint} does not continue the archive: ${text}`);
     this.reason = reason;
   }
@@ -75,23 +75,23 @@ export interface SourceOptions {
   /** Returns a new client, which may reach another member behind the same endpoint. */
   readonly connect: (endpoint: string) => Connection;
   readonly time: Time;
-  /** Returns the offset of the storage's clock. */
-  readonly storageClock: () => Offset | undefined;
+  /** Returns the offset of the storage server's clock from the local monotonic clock. */
+  readonly storageClock: () => ClockOffset | undefined;
   /** Called with each failure, and with undefined after each successful batch. */
   readonly onFailure: (error: Error | undefined) => void;
 }
 
 export class EntrySource {
   readonly #options: SourceOptions;
-  #turn = 0;
+  #endpointIndex = 0;
   /** The clock offset of the member that sent the last batch. */
-  #clock: Offset | undefined;
+  #clock: ClockOffset | undefined;
 
   constructor(options: SourceOptions) {
     this.#options = options;
   }
 
-  /** The member's clock, which the archive's times are compared with. */
+  /** The current time by the member's clock, which is the clock that the archive's timestamps come from. */
   get nowMs(): number {
     const { time } = this.#options;
     return this.#clock === undefined ? time.wallMs() : Math.round(time.nowMs() + this.#clock[0]);
@@ -101,8 +101,8 @@ export class EntrySource {
   async identify(endpoint: string, stop: AbortSignal): Promise<MemberInfo> {
     const client = this.#options.connect(endpoint);
     try {
-      for await (const response of this.#responses(client, { startIndex: 0, failures: slowFailures }, stop)) {
-        const { lastIndex, anchor } = newPartOf(
+      for await (const response of this.#responses(client, { startIndex: 0, failures: probeBackoff }, stop)) {
+        const { lastIndex, anchor } = newEntriesOf(
           response,
           { lastIndex: response.startIndex - 1, anchor: null },
           endpoint,
@@ -120,15 +120,15 @@ export class EntrySource {
    * endpoint, beginning with the current endpoint. Rejects with a Mismatch or another Error.
    */
   async connect(
-    from: Archived,
+    from: ArchiveEnd,
     stop: AbortSignal,
     endpoint?: string,
   ): Promise<{ readonly client: Connection; readonly member: MemberInfo }> {
     const attemptsMax = endpoint === undefined ? this.#options.endpoints.length : 1;
     for (let attempt = 0; ; attempt++) {
-      const client = this.#options.connect(endpoint ?? this.#endpointAt(this.#turn + attempt));
+      const client = this.#options.connect(endpoint ?? this.#endpointAt(this.#endpointIndex + attempt));
       try {
-        for await (const { member } of this.#continuing(client, from, slowFailures, stop))
+        for await (const { member } of this.#verified(client, from, probeBackoff, stop))
           return { client, member };
       } catch (error) {
         client.close();
@@ -138,35 +138,35 @@ export class EntrySource {
   }
 
   /**
-   * Passes each batch of entries after `from` to `take`, and awaits it. Resolves when members respond, but none
+   * Passes each batch of entries after `from` to `onBatch`, and awaits it. Resolves when members respond, but none
    * continues the range. Rejects when `stop` is aborted.
    */
   async follow(
-    from: Archived & Pick<Batch, "completeMs" | "coveredMs"> & { readonly endpoint: string },
-    take: (batch: Batch) => Promise<void>,
+    from: ArchiveEnd & Pick<Batch, "completeMs" | "coveredMs"> & { readonly endpoint: string },
+    onBatch: (batch: Batch) => Promise<void>,
     stop: AbortSignal,
   ): Promise<void> {
     const { endpoints, connect, time, onFailure } = this.#options;
     const progress = { ...from, lastMs: from.completeMs, skips: 0 };
-    this.#turn = endpoints.indexOf(from.endpoint);
+    this.#endpointIndex = endpoints.indexOf(from.endpoint);
     for (let failures = 0, rejections = 0; rejections < Math.max(3, endpoints.length); failures++) {
-      const client = connect(this.#endpointAt(this.#turn));
+      const client = connect(this.#endpointAt(this.#endpointIndex));
       try {
         for await (const batch of this.#batches(client, progress, failures, stop)) {
           [failures, rejections] = [0, 0];
           onFailure(undefined);
-          await take(batch);
+          await onBatch(batch);
         }
         rejections = 0;
       } catch (error) {
         stop.throwIfAborted();
         onFailure(error as Error);
-        if (error instanceof Mismatch || isRejectedLogin(error)) rejections++;
+        if (error instanceof MismatchError || isRejectedLogin(error)) rejections++;
       } finally {
         client.close();
       }
-      this.#turn++;
-      await sleep(time, Math.min(retryMs.first * 1.5 ** failures, retryMs.most), stop);
+      this.#endpointIndex++;
+      await sleep(time, Math.min(backoffMs.first * 1.5 ** failures, backoffMs.max), stop);
     }
   }
 
@@ -175,10 +175,10 @@ export class EntrySource {
     return endpoints[turn % endpoints.length] as string;
   }
 
-  /** Yields the batches of one stream, and advances `progress`. Returns when the clocks have to be compared again. */
+  /** Yields the batches of one stream, and advances `progress`. Returns if the member's clock jumps or it is skipped. */
   async *#batches(
     client: Connection,
-    progress: { -readonly [K in keyof Archived]: Archived[K] } & {
+    progress: { -readonly [K in keyof ArchiveEnd]: ArchiveEnd[K] } & {
       coveredMs: number;
       lastMs: number;
       skips: number;
@@ -188,9 +188,9 @@ export class EntrySource {
   ): AsyncGenerator<Batch> {
     const { time } = this.#options;
     const wallClock = () => offsetOf(time, time.wallMs());
-    let stream: { readonly clock: Offset; readonly leadMs: number; readonly skewMs: number } | undefined;
+    let stream: { readonly clock: ClockOffset; readonly leadMs: number; readonly skewMs: number } | undefined;
     let confirmedMs: number | undefined;
-    for await (const { member, clock: stated, response, part } of this.#continuing(
+    for await (const { member, clock: reported, response, part } of this.#verified(
       client,
       progress,
       failures,
@@ -199,18 +199,18 @@ export class EntrySource {
       const { oldestMark, members = [] } = member.greeting ?? {};
       let isAfterJump = false;
       if (stream === undefined) {
-        const clock = stated ?? this.#clock ?? wallClock();
+        const clock = reported ?? this.#clock ?? wallClock();
         const references = [wallClock(), this.#options.storageClock() ?? wallClock()];
-        const isTrusted = references.some((one) => Math.abs(leadMs(clock, one)) <= clockToleranceMs);
+        const isTrusted = references.some((one) => Math.abs(clockLeadMs(clock, one)) <= clockToleranceMs);
         const lacksMarks =
           (oldestMark?.index ?? 0) > progress.lastIndex ||
           (progress.lastMs > 0 && (oldestMark?.timeMs ?? 0) > progress.lastMs + clockToleranceMs);
-        const isWorse = !isTrusted || lacksMarks;
-        if (isWorse && members.length > 1 && progress.skips++ < skipsMax) return;
+        const shouldSkip = !isTrusted || lacksMarks;
+        if (shouldSkip && members.length > 1 && progress.skips++ < memberSkipsMax) return;
         isAfterJump =
-          Math.abs(leadMs(clock, this.#clock ?? clock)) >= jumpMsMin ||
+          Math.abs(clockLeadMs(clock, this.#clock ?? clock)) >= jumpMsMin ||
           time.nowMs() + clock[1] <= progress.lastMs - jumpMsMin;
-        const lead = leadMs(clock, wallClock());
+        const lead = clockLeadMs(clock, wallClock());
         stream = { clock, leadMs: lead, skewMs: isTrusted ? 0 : lead };
         this.#clock = clock;
         progress.skips = 0;
@@ -222,10 +222,10 @@ export class EntrySource {
           confirmedMs !== undefined
         )
           return;
-        progress.coveredMs += Math.min(time.nowMs() - (confirmedMs ?? time.nowMs()), confirmationMsMax);
+        progress.coveredMs += Math.min(time.nowMs() - (confirmedMs ?? time.nowMs()), progressGapMsMax);
         confirmedMs = time.nowMs();
       }
-      // A member of release 0.2.0 keeps the time marks that it recorded while its clock was wrong.
+      // Drop future time marks: a member of release 0.2.0 keeps the marks that it recorded while its clock was wrong.
       const marks = part.marks.filter((mark) => mark.timeMs <= this.nowMs + clockToleranceMs);
       isAfterJump ||= marks.length < part.marks.length;
       for (const timeMs of [...marks.map((mark) => mark.timeMs), ...(completeMs > 0 ? [completeMs] : [])]) {
@@ -247,23 +247,23 @@ export class EntrySource {
     }
   }
 
-  /** Yields responses, starting with the first that proves that the member continues `from`. Ends only by throwing. */
-  async *#continuing(client: Connection, from: Archived, failures: number, stop: AbortSignal) {
+  /** Yields a member's responses once they prove that its Raft log continues `from`. Ends only by throwing. */
+  async *#verified(client: Connection, from: ArchiveEnd, failures: number, stop: AbortSignal) {
     const { endpoint } = client;
     const { time } = this.#options;
     const sentMs = time.nowMs();
     let position: LogPosition = { lastIndex: from.lastIndex, anchor: from.anchor };
-    let first: { readonly member: MemberInfo; readonly clock: Offset | undefined } | undefined;
+    let first: { readonly member: MemberInfo; readonly clock: ClockOffset | undefined } | undefined;
     const startIndex = from.anchor?.index ?? from.lastIndex + 1;
     for await (const response of this.#responses(client, { startIndex, failures }, stop)) {
       if (first === undefined) {
         const member = { ...identityOf(response), ...position, endpoint };
         const difference = mismatchOf(member, from);
-        if (difference !== undefined) throw new Mismatch("history", endpoint, difference);
+        if (difference !== undefined) throw new MismatchError("history", endpoint, difference);
         const timeMs = response.greeting?.nowMs ?? response.completeMs;
         first = { member, clock: timeMs > 0 ? offsetOf(time, timeMs, sentMs) : undefined };
       }
-      const part = newPartOf(response, position, endpoint);
+      const part = newEntriesOf(response, position, endpoint);
       position = part;
       // An empty response proves nothing while the member is still searching its WAL for the start entry.
       if (part.entries.length > 0 || response.completeMs > 0) yield { ...first, response, part };
@@ -275,7 +275,7 @@ export class EntrySource {
     { startIndex, failures }: { readonly startIndex: number; readonly failures: number },
     stop: AbortSignal,
   ): AsyncGenerator<EntriesResponse> {
-    const timeoutMs = Math.min(idleTimeoutMs.first + 1_000 * Math.floor(failures / 3), idleTimeoutMs.most);
+    const timeoutMs = Math.min(idleTimeoutMs.first + 1_000 * Math.floor(failures / 3), idleTimeoutMs.max);
     const ending = new AbortController();
     const end = () => ending.abort(stop.reason);
     const arm = () =>
@@ -295,9 +295,9 @@ export class EntrySource {
     } catch (error) {
       if (!(error instanceof RequestError)) throw error;
       const { status, details, message } = error;
-      if (status === "OUT_OF_RANGE") throw new Mismatch("gap", client.endpoint, details);
+      if (status === "OUT_OF_RANGE") throw new MismatchError("gap", client.endpoint, details);
       if (status === "FAILED_PRECONDITION" && details.includes("start_index"))
-        throw new Mismatch("history", client.endpoint, details);
+        throw new MismatchError("history", client.endpoint, details);
       throw status === "UNIMPLEMENTED"
         ? new Error(`${message}: an archive needs members of etcdlike 0.2.0 or newer`)
         : error;
@@ -308,7 +308,7 @@ export class EntrySource {
   }
 }
 
-/** Conclusive only on a new connection, because a stream opened before `auth enable` gets the same errors. */
+/** Whether a member rejected the credentials. `auth enable` ends open streams with the same errors, so retry first. */
 export function isRejectedLogin(error: unknown): boolean {
   return (
     error instanceof RequestError &&
@@ -316,7 +316,7 @@ export function isRejectedLogin(error: unknown): boolean {
   );
 }
 
-/** Returns the elements that a member contributes to `RangeRecord.members`. */
+/** Returns the member IDs and the data directory ID that a member reports, in the form of `RangeRecord.members`. */
 export function membersOf({ memberId, directory, greeting }: MemberInfo): readonly string[] {
   return [
     ...(greeting?.members ?? [memberId]),
@@ -324,10 +324,10 @@ export function membersOf({ memberId, directory, greeting }: MemberInfo): readon
   ];
 }
 
-/** Returns why a member is not in the archived cluster, or undefined. A member that loses its data gets a new ID. */
+/** Returns why a member does not belong to the archived cluster (another cluster ID or data directory), or undefined. */
 export function mismatchOf(
   member: Pick<MemberInfo, "clusterId" | "memberId" | "directory">,
-  { clusterId, members }: Pick<Archived, "clusterId" | "members">,
+  { clusterId, members }: Pick<ArchiveEnd, "clusterId" | "members">,
 ): string | undefined {
   const { memberId, directory } = member;
   if (![member.clusterId, unknownCluster].includes(clusterId))
@@ -348,8 +348,8 @@ function identityOf({ header, greeting }: EntriesResponse) {
   };
 }
 
-/** Returns the response's entries after `position`. A new stream repeats the anchor. Throws a Mismatch if it differs. */
-function newPartOf(response: EntriesResponse, position: LogPosition, endpoint: string) {
+/** Returns the response's entries after `position`. Throws if an entry that is sent again differs from the archive. */
+function newEntriesOf(response: EntriesResponse, position: LogPosition, endpoint: string) {
   const { entries, marks, completeMs } = response;
   let next = Math.min(response.startIndex, position.lastIndex + 1);
   let newStart = 0;
@@ -367,11 +367,11 @@ function newPartOf(response: EntriesResponse, position: LogPosition, endpoint: s
       isRequest ? anchorOf(entry) : null,
     ];
     if (known?.term !== sent?.term || known?.requestId !== sent?.requestId)
-      throw new Mismatch("history", endpoint, `its entry ${entry.index} differs from the archived one`);
+      throw new MismatchError("history", endpoint, `its entry ${entry.index} differs from the archived one`);
     newStart += packedBytesOf(entry);
   }
   if (completeMs > 0 && next <= position.lastIndex)
-    throw new Mismatch("history", endpoint, `its Raft log ends at ${next - 1}, before the archive`);
+    throw new MismatchError("history", endpoint, `its Raft log ends at ${next - 1}, before the archive`);
   return {
     entries: entries.subarray(newStart),
     marks: marks.filter(({ index }) => index > position.lastIndex),
@@ -385,7 +385,7 @@ function anchorOf({ index, term, data }: Entry): Anchor {
     const { header, ID } = codecs.InternalRaftRequest.decode(data);
     return { index, term, requestId: hexId(BigInt.asUintN(64, header?.ID ?? ID)) };
   } catch (error) {
-    // A request of etcd's v2 API.
+    // An etcd v2 API request cannot be decoded, so it has no request ID.
     if (error instanceof WireError) return { index, term, requestId: "0" };
     throw error;
   }

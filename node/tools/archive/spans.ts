@@ -13,9 +13,9 @@ import {
 
 /** If the last segment is damaged, up to this many earlier segments are tried. */
 const damagedSegmentsMax = 100;
-/** Only this many of the newest periods are listed, because each costs a request. */
+/** The maximum number of clock periods to read, newest first, because each costs a storage request. */
 const periodsMax = 1_000;
-/** Limits the number of listings if a record has an implausibly high sequence number. */
+/** The maximum number of empty directories to list, in case a record has an implausibly high sequence number. */
 const emptyDirsMax = 1_000;
 
 export interface Moment {
@@ -23,8 +23,8 @@ export interface Moment {
   readonly revision: number;
 }
 
-/** The part of a clock period that lies within a span. */
-export interface Times {
+/** The first and last restorable points of one clock period within a span. */
+export interface PeriodTimes {
   readonly period: Period;
   readonly first: Moment;
   readonly last: Moment;
@@ -33,7 +33,7 @@ export interface Times {
 
 /** A base snapshot and the segments after it, up to the end of the range or the next missing segment. */
 export interface Span {
-  /** Oldest first; at least one. */
+  /** The span's base snapshots, oldest first; never empty. */
   readonly bases: readonly BaseRecord[];
   readonly lastSequence: number;
   readonly lastIndex: number;
@@ -42,17 +42,17 @@ export interface Span {
   /** The number of keys at the end of the span, if known. */
   readonly keyCount: number | null;
   readonly coveredMs: number;
-  /** Oldest first; never empty. Revisions between two intervals can be restored, but have no known times. */
-  readonly times: readonly Times[];
+  /** The restorable time intervals, oldest first; never empty. Between two intervals, only revisions can be restored. */
+  readonly times: readonly PeriodTimes[];
 }
 
-/** The segments from `first` to `last`, both included, are missing. */
+/** A run of missing segments, by sequence number, with both ends included. */
 type Hole = readonly [first: number, last: number];
 
 export interface RangeState extends Range {
   readonly spans: readonly Span[];
   readonly holes: readonly Hole[];
-  /** Undefined if the last segment is missing or damaged. */
+  /** The range's state after its last segment; undefined if that segment is missing or damaged. */
   readonly tail: Tail | undefined;
   /** Whether the newest archived state of the range can be restored. */
   readonly isRestorable: boolean;
@@ -119,7 +119,7 @@ export async function stateOf(archive: Archive, range: Range, scope: ListScope):
   return { ...range, lastSequence, damage, spans, holes, tail, isRestorable };
 }
 
-/** The span begins at `bases[0]`. `end` is its last segment or, without segments, the time until which it was idle. */
+/** Builds the span that begins at `bases[0]`. `end` is its last segment or, if it has none, its end time. */
 async function spanOf(
   bases: readonly BaseRecord[],
   end: Tail | number,
@@ -129,20 +129,20 @@ async function spanOf(
   const { mark, period } = base;
   const start = { timeMs: mark.timeMs, revision: mark.revision };
   const revisionOf = (tail: Tail) => Math.max(mark.revision, tail.lastMark?.revision ?? 0);
-  const alone = (untilMs: number): Times => {
+  const baseOnly = (untilMs: number): PeriodTimes => {
     const last = { ...start, timeMs: Math.max(start.timeMs, untilMs) };
     return { period, first: start, last, lastSequence: base.sequence - 1 };
   };
   if (typeof end === "number") {
     return {
-      ...{ bases: [base], lastSequence: base.sequence - 1, lastIndex: mark.index, times: [alone(end)] },
+      ...{ bases: [base], lastSequence: base.sequence - 1, lastIndex: mark.index, times: [baseOnly(end)] },
       firstRevision: mark.revision,
       lastRevision: mark.revision,
       keyCount: null,
       coveredMs: base.coveredMs,
     };
   }
-  const times: Times[] = [];
+  const times: PeriodTimes[] = [];
   let [tail, untilMs]: [Tail | undefined, number] = [end, end.completeMs];
   for (let count = 0; tail?.period !== undefined && count < periodsMax; count++) {
     const { sequence, sinceMs, revision, previousUntilMs }: Period = tail.period;
@@ -160,7 +160,7 @@ async function spanOf(
     ...{ bases: inside, lastSequence: end.sequence, lastIndex: end.lastIndex, keyCount: end.keyCount },
     firstRevision: mark.revision,
     coveredMs: end.coveredMs,
-    times: times.length > 0 ? times : [alone(0)],
+    times: times.length > 0 ? times : [baseOnly(0)],
     lastRevision: Math.max(revisionOf(end), ...inside.map((one) => one.mark.revision)),
   };
 }

@@ -5,15 +5,15 @@ import { plainLine } from "../../lib/text/plain-text.ts";
 import { type CommandResult, fail, formatFlag, printed, wantsJson } from "../command.ts";
 import { identitiesOf, identityFlag } from "../snapshot/flags.ts";
 import { listChanges } from "./changes.ts";
-import { checkFlags, onArchive, stalenessOf, timeHelp, timelineFlag } from "./flags.ts";
+import { checkFlags, stalenessOf, timeHelp, timelineFlag, withArchive } from "./flags.ts";
 import { changeHeading, changeJson, changeLine, statusJson, statusText } from "./output.ts";
-import { damageOf, isUnhealed, overviewOf, rowsOf } from "./overview.ts";
-import { notFound } from "./points.ts";
+import { damageOf, isBlocking, overviewOf, rowsOf } from "./overview.ts";
+import { notFoundError } from "./points.ts";
 import { deleteRanges } from "./retention.ts";
 import { checkKeys, verifyArchive } from "./verify.ts";
-import { inWorkspace, progressOn, workspaceFlags } from "./workspace.ts";
+import { progressReporter, withWorkspace, workspaceFlags } from "./workspace.ts";
 
-export const status = onArchive({
+export const status = withArchive({
   synopsis: "LOCATION [flags]",
   summary: "Prints the times and revisions that can be restored, and the files that are missing.",
   details: "With --age-identity, also checks that the key decrypts every base snapshot.",
@@ -26,34 +26,34 @@ export const status = onArchive({
     const newest = overview.ranges.at(-1);
     if (newest === undefined || rowsOf(overview.ranges).length === 0)
       return withProblems("", [...all, `there is no archive with a base snapshot at ${uri}`]);
-    // Damage before a later base snapshot is only a warning, unless --check is set.
-    const healed = overview.ranges
+    // Damage that is followed by an intact base snapshot is only a warning, unless --check is set.
+    const oldDamage = overview.ranges
       .flatMap((range) =>
         range.damage.filter(
-          (one) => one.sequence !== undefined && (range !== newest || !isUnhealed(range, one)),
+          (one) => one.sequence !== undefined && (range !== newest || !isBlocking(range, one)),
         ),
       )
       .map(({ text }) => text)
       .filter(() => !given.isSet("check"));
     const identities = identitiesOf(context);
     const errors = [
-      ...all.filter((text) => !healed.includes(text)),
+      ...all.filter((text) => !oldDamage.includes(text)),
       ...(newest.bases.length === 0 ? [`range ${newest.record.number} has no base snapshot yet`] : []),
       ...(identities.length === 0 ? [] : await checkKeys(archive, overview, identities)),
       ...stalenessOf(given, overview),
     ];
     const result = withProblems(
-      isJson ? statusJson(overview, [...healed, ...errors]) : statusText(overview),
+      isJson ? statusJson(overview, [...oldDamage, ...errors]) : statusText(overview),
       errors,
     );
     return {
       ...result,
-      stderr: healed.map((text) => `Warning: ${plainLine(text)}\n`).join("") + result.stderr,
+      stderr: oldDamage.map((text) => `Warning: ${plainLine(text)}\n`).join("") + result.stderr,
     };
   },
 });
 
-export const log = onArchive({
+export const log = withArchive({
   synopsis: "LOCATION [flags]",
   summary: "Lists the changes of keys, with time, revision and user.",
   flags: {
@@ -72,7 +72,7 @@ export const log = onArchive({
       timeline: given.integer("timeline", 0),
     };
     let heading = isJson ? "" : changeHeading;
-    await inWorkspace(context, (workspace) =>
+    await withWorkspace(context, (workspace) =>
       listChanges({ archive, workspace }, filter, (change) => {
         write(1, heading + (isJson ? changeJson(change) : changeLine(change)));
         heading = "";
@@ -82,13 +82,13 @@ export const log = onArchive({
   },
 });
 
-export const verify = onArchive({
+export const verify = withArchive({
   synopsis: "LOCATION [flags]",
   summary: "Checks the checksum of every file and the chain of segments.",
   details: "With --age-identity, also decrypts the files.",
   flags: identityFlag,
   async run(context) {
-    const options = { identities: identitiesOf(context), onProgress: progressOn(context) };
+    const options = { identities: identitiesOf(context), onProgress: progressReporter(context) };
     const { baseCount, segmentCount, problems } = await verifyArchive(context.archive, options);
     const verdict = problems.length === 0 ? "the archive is intact" : "the archive is damaged";
     return withProblems(
@@ -98,7 +98,7 @@ export const verify = onArchive({
   },
 });
 
-export const deleteTimeline = onArchive({
+export const deleteTimeline = withArchive({
   synopsis: "LOCATION --timeline N [flags]",
   summary: "Deletes a timeline that retention keeps.",
   flags: {
@@ -109,7 +109,7 @@ export const deleteTimeline = onArchive({
     const timeline = given.integer("timeline", 0) ?? fail("--timeline is required");
     const overview = await overviewOf(archive);
     const ranges = overview.ranges.filter(({ record }) => record.timeline === timeline);
-    if (ranges.length === 0) throw notFound(overview, { kind: "latest", timeline });
+    if (ranges.length === 0) throw notFoundError(overview, { kind: "latest", timeline });
     if (!overview.ranges.some((range) => range.spans.length > 0 && !ranges.includes(range)))
       throw new Error(`not deleting timeline ${timeline}, because no other timeline can be restored`);
     const table = statusText({ ...overview, ranges });

@@ -13,7 +13,7 @@ const listedMax = 32;
 const lastGapMsOf = ({ overview }: ArchiverState) =>
   overview.ranges.findLast(({ record }) => record.reason === "gap")?.record.startedMs;
 /** The last restorable point of the range that is being written, or else of the archive. */
-const lastOf = ({ rows, current }: ArchiverState) =>
+const lastPointOf = ({ rows, current }: ArchiverState) =>
   (rows.findLast(({ range }) => range.record.id === current?.id) ?? rows.at(-1))?.last;
 
 const gauges: readonly (readonly [name: string, help: string, value: (state: ArchiverState) => number])[] = [
@@ -31,7 +31,7 @@ const gauges: readonly (readonly [name: string, help: string, value: (state: Arc
   [
     "last_recoverable_timestamp_seconds",
     "Last recoverable time, or 0.",
-    (state) => (lastOf(state)?.timeMs ?? 0) / 1000,
+    (state) => (lastPointOf(state)?.timeMs ?? 0) / 1000,
   ],
   [
     "last_gap_timestamp_seconds",
@@ -52,8 +52,8 @@ function statusText(state: ArchiverState): string {
   const recipients = overview.ranges.flatMap(({ bases }) => bases.map((base) => base.recipients));
   return JSON.stringify({
     first: moment(rows[0]?.first),
-    last: moment(lastOf(state)),
-    completeAt: time(lastOf(state)?.timeMs),
+    last: moment(lastPointOf(state)),
+    completeAt: time(lastPointOf(state)?.timeMs),
     ...{ timeline: current?.timeline, lagSeconds: lagMs / 1000, isRestorable, foreignCluster, problems },
     lastGapAt: time(lastGapMsOf(state)),
     lastDamageAt: time(lastDamageMs),

@@ -6,24 +6,24 @@ import type { Clock } from "../../lib/clock.ts";
 export const clockToleranceMs = 5_000;
 
 export interface Time extends Pick<Clock, "nowMs" | "after"> {
-  /** Unix time. It may be wrong, and may jump. */
+  /** Returns the wall-clock Unix time, which may be wrong and may jump. */
   wallMs(): number;
 }
 
 /** A clock's offset from the monotonic clock. Reading a remote clock takes time, so only bounds are known. */
-export type Offset = readonly [leastMs: number, mostMs: number];
+export type ClockOffset = readonly [minMs: number, maxMs: number];
 
 /** Returns the offset of a clock that showed `timeMs` between the monotonic time `sentMs` and now. */
-export function offsetOf(time: Pick<Time, "nowMs">, timeMs: number, sentMs = time.nowMs()): Offset {
+export function offsetOf(time: Pick<Time, "nowMs">, timeMs: number, sentMs = time.nowMs()): ClockOffset {
   return [timeMs - time.nowMs(), timeMs - sentMs];
 }
 
-/** Returns the minimum lead of the first clock over the second: negative if it is behind, 0 if they may be equal. */
-export function leadMs([least, most]: Offset, [otherLeast, otherMost]: Offset): number {
-  return Math.round(Math.max(0, least - otherMost) + Math.min(0, most - otherLeast));
+/** Returns the minimum by which the first clock is ahead of the second: negative if behind, 0 if they may be equal. */
+export function clockLeadMs([min, max]: ClockOffset, [otherMin, otherMax]: ClockOffset): number {
+  return Math.round(Math.max(0, min - otherMax) + Math.min(0, max - otherMin));
 }
 
-/** Rejects with the signal's reason. */
+/** Waits for `delayMs`. Rejects with the abort reason if `stop` is aborted. */
 export function sleep(time: Time, delayMs: number, stop?: AbortSignal): Promise<void> {
   return new Promise((resolve, reject) => {
     stop?.throwIfAborted();

@@ -1,7 +1,7 @@
 // Reads every file that a restore could need, and checks checksums and the chain of segments. With the private key, it also
 // decrypts them. Files that retention deletes meanwhile are skipped.
 
-import { type Archive, asArchiveError, checkFollows, entriesOf } from "./archive.ts";
+import { type Archive, asArchiveError, checkHashChain, entriesOf } from "./archive.ts";
 import { catalogOf } from "./catalog.ts";
 import { type BaseRecord, names } from "./format.ts";
 import { damageOf, type Overview, overviewOf } from "./overview.ts";
@@ -11,10 +11,10 @@ import type { RangeState } from "./spans.ts";
 
 const problemsMax = 100;
 
-export interface Verified {
+export interface VerifyResult {
   readonly baseCount: number;
   readonly segmentCount: number;
-  /** Each message names a file. The check stops after 100 problems. */
+  /** One message for each missing or damaged file. The check stops after 100 problems. */
   readonly problems: readonly string[];
 }
 
@@ -22,7 +22,7 @@ export interface Verified {
 export async function verifyArchive(
   archive: Archive,
   { identities, onProgress }: Omit<Workspace, "directory">,
-): Promise<Verified> {
+): Promise<VerifyResult> {
   const counts = { baseCount: 0, segmentCount: 0 };
   const problems: string[] = [];
   const verifyRange = async ({ record, bases, spans }: RangeState): Promise<void> => {
@@ -68,7 +68,7 @@ export async function verifyArchive(
           () => kept.some((base) => base.sequence <= sequence),
           async () => {
             const segment = await archive.segment(record, sequence);
-            for (const one of expected) if (one !== undefined) checkFollows(record, segment, one);
+            for (const one of expected) if (one !== undefined) checkHashChain(record, segment, one);
             if (identities.length > 0 || segment.header.encryption === "none")
               await entriesOf(record, segment, identities);
             counts.segmentCount++;
@@ -79,7 +79,7 @@ export async function verifyArchive(
     }
   };
   for (const range of (await overviewOf(archive)).ranges) await verifyRange(range);
-  // A second overview distinguishes files that retention has deleted from lost files.
+  // Read the overview again, to tell files that retention deleted during the check from lost files.
   const overview = await overviewOf(archive);
   const none = overview.ranges.some(({ bases }) => bases.length > 0) ? [] : [noArchiveText];
   return {

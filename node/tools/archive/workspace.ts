@@ -14,20 +14,20 @@ export const workspaceFlags: Flags = {
   ...identityFlag,
 };
 
-const progressEveryMs = 2_000;
+const progressIntervalMs = 2_000;
 
 /** Returns a function that prints a line of progress on standard error, at most every 2 seconds. */
-export function progressOn({ write }: Terminal): (text: string) => void {
+export function progressReporter({ write }: Terminal): (text: string) => void {
   let shownMs = performance.now();
   return (text) => {
-    if (performance.now() - shownMs < progressEveryMs) return;
+    if (performance.now() - shownMs < progressIntervalMs) return;
     shownMs = performance.now();
     write(2, `${text}\n`);
   };
 }
 
 /** Creates a private directory in --scratch-dir or `fallback`, and removes it after `work`, also on SIGINT and SIGTERM. */
-export async function inWorkspace<T>(
+export async function withWorkspace<T>(
   context: Context,
   work: (workspace: Workspace) => Promise<T>,
   fallback = tmpdir(),
@@ -42,7 +42,7 @@ export async function inWorkspace<T>(
   };
   process.on("SIGINT", interrupt).on("SIGTERM", interrupt);
   try {
-    return await work({ directory, identities, onProgress: progressOn(context) });
+    return await work({ directory, identities, onProgress: progressReporter(context) });
   } finally {
     process.off("SIGINT", interrupt).off("SIGTERM", interrupt);
     remove();

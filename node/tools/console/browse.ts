@@ -12,15 +12,15 @@ import {
   type RangeRequest,
   type SearchRequest,
 } from "../../wire/rpc.ts";
-import type { Name, Page } from "./calls.ts";
+import type { Child, Page } from "./calls.ts";
 import type { Task } from "./source.ts";
 
 export type Parent = Pick<ChildrenRequest, "prefix" | "separator">;
 
-const pageItems = 200;
-/** After this time, a listing returns a partial page. */
-const listingMs = 1_500;
-const searchingMs = 10_000;
+const pageSize = 200;
+/** The time limit for listing keys, after which a partial page is returned. */
+const listTimeoutMs = 1_500;
+const searchTimeoutMs = 10_000;
 
 /** Yields the readable keys of a span, page by page at one revision. Calls `onProgress` with a message after each page. */
 export async function* scan(
@@ -44,25 +44,25 @@ export async function* scan(
   }
 }
 
-export async function names(
+export async function listChildren(
   { prefix, separator, start, revision }: Parent & { readonly start: Uint8Array; readonly revision: number },
   { source, stop }: Task,
-): Promise<Page<Name>> {
+): Promise<Page<Child>> {
   const request = codecs.ChildrenRequest.create({
     prefix,
     separator,
     startKey: start,
     view: ChildrenView.NAMES,
-    limit: pageItems,
+    limit: pageSize,
   });
   const response = revision === 0 ? await source.children(request, stop) : undefined;
   if (response !== undefined) {
     const items = response.children.map(({ key, isPrefix }) => ({ key: keyText(key), isPrefix }));
     return { items, next: keyText(response.nextKey) };
   }
-  const items: Name[] = [];
-  const deadline = performance.now() + listingMs;
-  // All keys before `next` belong to listed children. It is undefined after the last key.
+  const items: Child[] = [];
+  const deadline = performance.now() + listTimeoutMs;
+  // The first key that no listed child covers yet; undefined after the last key.
   let next: Uint8Array | undefined = start;
   for (const span of await source.readable(spanOfPrefix(prefix))) {
     while (next !== undefined && (span.end === undefined || compareBytes(next, span.end) < 0)) {
@@ -71,13 +71,13 @@ export async function names(
         ...rangeOf({ start: from, end: span.end }),
         revision,
         keysOnly: true,
-        limit: 5 * pageItems,
+        limit: 5 * pageSize,
       };
       const { kvs, more } = await source.range(codecs.RangeRequest.create(range), stop);
       for (const { key } of kvs) {
         if (next === undefined || compareBytes(key, next) < 0) continue;
         const isFull =
-          items.length === pageItems ||
+          items.length === pageSize ||
           (items.length > 0 && key === kvs[0]?.key && performance.now() > deadline);
         if (isFull) return { items, next: keyText(key) };
         const at = Buffer.from(key).indexOf(separator, prefix.length);
@@ -99,11 +99,11 @@ export async function search(
 ): Promise<Page<string>> {
   const isGlob = /[*?]/.test(Buffer.from(pattern).toString("latin1"));
   const items: string[] = [];
-  const deadline = performance.now() + searchingMs;
-  const isEnough = () => items.length >= pageItems || performance.now() > deadline;
+  const deadline = performance.now() + searchTimeoutMs;
+  const isEnough = () => items.length >= pageSize || performance.now() > deadline;
   let [startKey, examined] = [start, 0];
   for (;;) {
-    const request = { prefix: emptyBytes, pattern, isGlob, startKey, limit: pageItems - items.length };
+    const request = { prefix: emptyBytes, pattern, isGlob, startKey, limit: pageSize - items.length };
     const response = await task.source.search(request, task.stop);
     if (response === undefined) break;
     items.push(...response.keys.map(keyText));
@@ -122,7 +122,7 @@ export async function search(
   return { items, next: "" };
 }
 
-/** Throws an Error for a malformed glob. */
+/** Compiles a search pattern. Throws an Error for a malformed glob. */
 export function patternOf({ pattern, isGlob }: Pick<SearchRequest, "pattern" | "isGlob">): KeyPattern {
   const parsed = isGlob ? KeyPattern.glob(pattern) : KeyPattern.substring(pattern);
   if (parsed === undefined)

@@ -6,7 +6,7 @@ import { fileURLToPath } from "node:url";
 import { rolldown } from "rolldown";
 
 export interface PageFile {
-  /** The content type. */
+  /** The file's HTTP Content-Type. */
   readonly type: string;
   readonly text: string;
 }

@@ -12,16 +12,16 @@ export interface Calls {
   about: Call<Empty, About>;
   overview: Call<Empty, Overview>;
   /** The keys and prefixes directly below a prefix. Revision 0 means the current revision. */
-  names: Call<Parent & { start: string; revision: number }, Page<Name>>;
-  /** The sizes of the first `limit` children. The list is empty if the server is etcd. */
+  names: Call<Parent & { start: string; revision: number }, Page<Child>>;
+  /** The key counts and sizes of a prefix's first `limit` children. The list is empty if the server is etcd. */
   figures: Call<Parent & { start: string; limit: number }, readonly Footprint[]>;
   search: Call<{ pattern: string; start: string }, Page<string>>;
-  /** Null if the key does not exist at the revision. */
+  /** A key's value for display; null if the key does not exist at the revision. */
   value: Call<{ key: string; revision: number; format: Format | "auto"; reveal: boolean }, Value | null>;
   /** The whole value in base64. */
   download: Call<{ key: string; revision: number; reveal: boolean }, string>;
   /** The current value for the editor, and the mod revision that a later `put` must pass. */
-  editable: Call<{ key: string; reveal: boolean }, Editable>;
+  editable: Call<{ key: string; reveal: boolean }, EditableValue>;
   /** Streams the current revision as a partial result, initially and whenever the key or prefix changes. */
   follow: Call<{ key: string; isPrefix: boolean }, number>;
   /** The versions of a key, from a revision back to the key's creation. */
@@ -29,13 +29,13 @@ export interface Calls {
   /** The latest changes of a key including deletions. This makes the server read its whole history. */
   changes: Call<{ key: string }, Versions>;
   /** The latest revisions that changed keys with the prefix. */
-  recent: Call<{ prefix: string }, Recent>;
+  recent: Call<{ prefix: string }, ChangeList>;
   revisionAt: Call<{ timeMs: number }, number>;
   /** The Unix time in milliseconds of each revision for which the member has a timestamp. */
   times: Call<{ revisions: readonly number[] }, Readonly<Record<number, number>>>;
   undoPreview: Call<UndoTarget, UndoPreview>;
   usage: Call<Parent, Usage>;
-  /** Null if the server is etcd or a snapshot. */
+  /** The busiest clients, prefixes and keys; null if the server is etcd or a snapshot. */
   top: Call<Empty, Top | null>;
   leases: Call<{ start: string }, Leases>;
   accounts: Call<Empty, Accounts>;
@@ -75,7 +75,7 @@ export interface About {
   readonly kind: "etcdlike" | "etcd" | "snapshot";
   /** The endpoints, or the snapshot's path. */
   readonly place: string;
-  /** Empty without authentication. */
+  /** The name of the etcd user; empty if authentication is disabled. */
   readonly user: string;
   readonly allowsWrites: boolean;
   readonly hasLogin: boolean;
@@ -87,12 +87,12 @@ export interface Page<Item> {
   readonly next: string;
 }
 
-export interface Name {
+export interface Child {
   readonly key: string;
   readonly isPrefix: boolean;
 }
 
-export interface Footprint extends Name {
+export interface Footprint extends Child {
   readonly keyCount: number;
   readonly liveBytes: number;
   readonly historyBytes: number;
@@ -137,7 +137,7 @@ export type Format = "text" | "json" | "yaml" | "hex";
 /** "crlf" is text in which each CRLF is shown as LF. "escaped" is text with backslash escapes, as in keys. */
 export type EditFormat = "text" | "crlf" | "escaped" | "hex";
 
-export interface Editable {
+export interface EditableValue {
   readonly revision: number;
   readonly text: string;
   readonly format: EditFormat;
@@ -153,7 +153,7 @@ export interface Version {
 }
 
 export interface Versions {
-  /** Newest first. */
+  /** The key's versions, newest first. */
   readonly items: readonly Version[];
   /** The reason why the list ends. With "more", older versions exist before the last item. */
   readonly end: "more" | "created" | "compacted" | "missing";
@@ -167,22 +167,22 @@ export interface Change {
   readonly deletedCount: number;
 }
 
-export interface Recent {
-  /** Newest first. */
+export interface ChangeList {
+  /** The changes, one per revision, newest first. */
   readonly items: readonly Change[];
   readonly end: "more" | "compacted" | "created";
 }
 
 export interface Value extends Version {
   readonly createRevision: number;
-  /** In hexadecimal; empty without a lease. */
+  /** The lease ID in hexadecimal; empty if the key has no lease. */
   readonly lease: string;
   readonly format: Format;
   readonly formats: readonly Format[];
-  /** For display: control characters are escaped, except for the line endings of a "crlf" value. */
+  /** The value for display. Control characters are escaped, except for the line endings of a "crlf" value. */
   readonly text: string;
   readonly isTruncated: boolean;
-  /** Such as "v1 Pod"; empty for other values. */
+  /** A label for a Kubernetes value, such as "v1 Pod"; empty for other values. */
   readonly description: string;
   readonly secret: "none" | "masked" | "revealed";
   readonly editFormat: EditFormat;
@@ -195,7 +195,7 @@ export interface UndoTarget {
   readonly revision: number;
 }
 
-/** The numbers of keys by outcome. */
+/** The number of keys that an undo restored, deleted or skipped. */
 export interface UndoResult {
   /** The number of keys that were restored, including keys that the undo deleted. */
   readonly done: number;
@@ -219,7 +219,7 @@ export interface MemberRow {
   readonly name: string;
   readonly url: string;
   readonly role: "leader" | "follower" | "learner" | "unknown";
-  /** Undefined if the member did not respond, or was not queried. */
+  /** The member's status; undefined if the member did not respond, or was not queried. */
   readonly status:
     | {
         readonly version: string;
@@ -228,14 +228,14 @@ export interface MemberRow {
         readonly lag: number;
         readonly sizeBytes: number;
         readonly sizeInUseBytes: number;
-        /** 0 if the quota is unknown. */
+        /** The member's backend quota; 0 if it is unknown. */
         readonly quotaBytes: number;
         readonly isNearQuota: boolean;
       }
     | undefined;
   /** Why the member did not respond; empty otherwise. */
   readonly error: string;
-  /** The names of the responding members that have, and that lack, a peer connection to this member. */
+  /** The names of the members that have a peer connection to this member, and of those that report none. */
   readonly reachedBy: readonly string[];
   readonly missedBy: readonly string[];
 }
@@ -254,7 +254,7 @@ export interface Sample {
   readonly writesPerSecond: number | null;
   /** The duration of one linearizable read by the console. */
   readonly readMs: number | null;
-  /** The 99th percentile of the slowest member. */
+  /** The p99 WAL fsync latency of the slowest member. */
   readonly walSyncMs: number | null;
 }
 
@@ -271,7 +271,7 @@ export interface Overview {
 export interface Lease {
   readonly id: string;
   readonly ttlSeconds: number;
-  /** Null in a snapshot. */
+  /** The lease's remaining TTL; null in a snapshot. */
   readonly remainingSeconds: number | null;
   readonly keyCount: number;
   /** The first few attached keys. */

@@ -7,8 +7,8 @@ import { isIPv6 } from "node:net";
 import type { Arguments } from "../../common/cli/flags.ts";
 import { secureContextOf } from "../../lib/pem-files.ts";
 import { describeSystemError } from "../../lib/text/system-errors.ts";
-import { withStoreOf } from "../archive/replay.ts";
-import { inWorkspace, workspaceFlags } from "../archive/workspace.ts";
+import { withSnapshotStore } from "../archive/replay.ts";
+import { withWorkspace, workspaceFlags } from "../archive/workspace.ts";
 import { type Command, type Context, fail, listenAddressOf, printed, type Terminal } from "../command.ts";
 import { connectionOf, localConnectionFlags, withMembers } from "../connection.ts";
 import { ClusterSource } from "./cluster/cluster-source.ts";
@@ -18,7 +18,7 @@ import { SnapshotSource } from "./snapshot-source.ts";
 
 const defaultAddress = { host: "127.0.0.1", port: 2390 };
 
-type Listener = Omit<ConsoleOptions, "sessions"> & { readonly isAutoPort: boolean };
+type ListenOptions = Omit<ConsoleOptions, "sessions"> & { readonly isAutoPort: boolean };
 
 export const consoleCommand: Command = {
   synopsis: "[--endpoints URL,... | --snapshot FILE] [flags]",
@@ -49,7 +49,7 @@ gives access. Any other address requires --listen-cert and --listen-key, and the
   },
 };
 
-function listenerOf(given: Arguments): Listener {
+function listenerOf(given: Arguments): ListenOptions {
   const { host = "0.0.0.0", port } = listenAddressOf(given) ?? defaultAddress;
   if (port > 65_535) fail(`the port in --listen must be at most 65535, not ${port}`);
   if (given.has("listen-cert") !== given.has("listen-key"))
@@ -67,7 +67,7 @@ function listenerOf(given: Arguments): Listener {
   return { ...plain, tls: { cert: readFileSync(certificate.path), key: readFileSync(key.path) } };
 }
 
-async function sessionsOf(given: Arguments, { tls }: Listener): Promise<Sessions> {
+async function sessionsOf(given: Arguments, { tls }: ListenOptions): Promise<Sessions> {
   const connection = connectionOf(given);
   if (tls === undefined) return new TokenSession(new ClusterSource(await withMembers(given, connection)));
   if (connection.access.login !== undefined)
@@ -77,19 +77,19 @@ async function sessionsOf(given: Arguments, { tls }: Listener): Promise<Sessions
   return new LoginSessions(connection, (options) => withMembers(given, { ...connection, ...options }));
 }
 
-function serveSnapshot(context: Context, listener: Listener): Promise<void> {
+function serveSnapshot(context: Context, listener: ListenOptions): Promise<void> {
   const { given } = context;
   for (const name of ["endpoints", "allow-writes", "listen-cert"])
     if (given.has(name)) fail(`--snapshot and --${name} exclude each other`);
   const path = given.text("snapshot") || fail("--snapshot is empty");
-  return inWorkspace(context, (workspace) =>
-    withStoreOf({ path, workspace }, (replay) =>
+  return withWorkspace(context, (workspace) =>
+    withSnapshotStore({ path, workspace }, (replay) =>
       serve(new TokenSession(new SnapshotSource(path, replay)), listener, context),
     ),
   );
 }
 
-async function serve(sessions: Sessions, listener: Listener, { write }: Terminal): Promise<void> {
+async function serve(sessions: Sessions, listener: ListenOptions, { write }: Terminal): Promise<void> {
   const { host, tls, allowsWrites, isAutoPort } = listener;
   const address = isIPv6(host) ? `[${host}]` : host;
   const start = (port: number): Promise<number> =>
@@ -103,7 +103,7 @@ async function serve(sessions: Sessions, listener: Listener, { write }: Terminal
   const query = sessions instanceof TokenSession ? `?token=${sessions.token}` : "";
   write(
     1,
-    `${tls === undefined ? `http://${address}` : `https://${certifiedName(tls.cert, address)}`}:${port}/${query}\n`,
+    `${tls === undefined ? `http://${address}` : `https://${hostForUrl(tls.cert, address)}`}:${port}/${query}\n`,
   );
   write(
     2,
@@ -113,7 +113,7 @@ async function serve(sessions: Sessions, listener: Listener, { write }: Terminal
 }
 
 /** A browser cannot open a wildcard address such as 0.0.0.0, so the URL then uses the certificate's first name. */
-function certifiedName(certificate: Buffer, address: string): string {
+function hostForUrl(certificate: Buffer, address: string): string {
   if (address !== "0.0.0.0" && address !== "[::]") return address;
   const names = new X509Certificate(certificate).subjectAltName ?? "";
   return /(?:^|, )(?:DNS|IP Address):([\w.-]+)(?:,|$)/.exec(names)?.[1] ?? "localhost";

@@ -6,7 +6,7 @@ import { escapedByte, stringOfBytes } from "../../lib/text/go-string.ts";
 import { keyOfText } from "../../lib/text/key-text.ts";
 import { plainText } from "../../lib/text/plain-text.ts";
 import type { KeyValue } from "../../wire/rpc.ts";
-import type { Editable, EditFormat } from "./calls.ts";
+import type { EditableValue, EditFormat } from "./calls.ts";
 
 /** Chooses the format in which a value can be edited losslessly. `text` is a result of `stringOfBytes`. */
 export function editFormatOf(text: string): EditFormat {
@@ -16,7 +16,7 @@ export function editFormatOf(text: string): EditFormat {
   return !/(?<!\r)\n/.test(text) && plainText(withoutCr) === withoutCr ? "crlf" : "escaped";
 }
 
-export function editableOf({ value, modRevision }: KeyValue): Editable {
+export function editableOf({ value, modRevision }: KeyValue): EditableValue {
   const text = stringOfBytes(value);
   const format = editFormatOf(text);
   const texts: Record<EditFormat, () => string> = {
@@ -32,7 +32,7 @@ export function editableOf({ value, modRevision }: KeyValue): Editable {
   return { revision: modRevision, text: texts[format](), format };
 }
 
-/** Throws an Error for malformed hexadecimal text. */
+/** Converts the editor's text back to bytes. Throws an Error for malformed hexadecimal text. */
 export function bytesOfEdited(text: string, format: EditFormat): Uint8Array {
   if (format === "escaped") return keyOfText(text);
   if (format !== "hex") return utf8(format === "crlf" ? text.replaceAll("\n", "\r\n") : text);

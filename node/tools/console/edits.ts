@@ -10,7 +10,7 @@ import { services } from "../../wire/services.ts";
 import { applyUndo, keysInCluster, planUndo, type Step } from "../undo/undo.ts";
 import type { UndoPreview, UndoResult, UndoTarget } from "./calls.ts";
 import type { Cluster } from "./cluster/cluster.ts";
-import { type Keys, spanOf, type Task } from "./source.ts";
+import { type KeySelector, spanOf, type Task } from "./source.ts";
 
 const shownStepsMax = 200;
 
@@ -21,13 +21,13 @@ export function clusterOf({ source }: Task): Cluster {
   return source.cluster;
 }
 
-function keysOf({ key, isPrefix }: Keys) {
+function keysOf({ key, isPrefix }: KeySelector) {
   return isPrefix ? rangeOf(spanOfPrefix(key)) : { key, rangeEnd: emptyBytes };
 }
 
 /** Counts the keys that the user may read. `revision` is 0 if the user may read no part of the range. */
 export async function count(
-  keys: Keys,
+  keys: KeySelector,
   { source, stop }: Task,
 ): Promise<{ count: number; revision: number }> {
   const ranges = keys.isPrefix
@@ -45,7 +45,7 @@ export async function count(
   return { count, revision };
 }
 
-/** Keeps the key's lease. Returns the new revision. */
+/** Writes a key if its mod revision equals `revision`, and keeps its lease. Returns the new revision. */
 export async function put(
   { key, value, revision }: { key: Uint8Array; value: Uint8Array; revision: number },
   task: Task,
@@ -65,8 +65,8 @@ export async function put(
   );
 }
 
-/** Returns the number of deleted keys. */
-export async function remove(keys: Keys, countedRevision: number, task: Task): Promise<number> {
+/** Deletes the keys unless one was written after `countedRevision`. Returns the number of deleted keys. */
+export async function remove(keys: KeySelector, countedRevision: number, task: Task): Promise<number> {
   const request = codecs.DeleteRangeRequest.create(keysOf(keys));
   const compare = { ...keysOf(keys), result: CompareResult.LESS };
   const { responses } = await writeIf(
@@ -97,7 +97,7 @@ export async function previewUndo(
   task: Task,
   onProgress: (text: string) => void,
 ): Promise<UndoPreview> {
-  // This read rejects a compacted revision with the console's own message.
+  // Read through the source first, so that a compacted revision fails with a user-friendly message.
   const { revision: previewRevision } = await task.source.range(
     codecs.RangeRequest.create({
       key: rangeOf(spanOfUndo(undo)).key,

@@ -6,7 +6,7 @@ import { services } from "../../wire/services.ts";
 import { revisionAt } from "../undo/undo.ts";
 import { clusterTop } from "../usage/cluster-top.ts";
 import { nameText } from "./accounts.ts";
-import { names, search } from "./browse.ts";
+import { listChildren, search } from "./browse.ts";
 import type { About, CallName, RequestOf, ResultOf, Top } from "./calls.ts";
 import { hasStatus } from "./cluster/cluster.ts";
 import { follow } from "./cluster/follow.ts";
@@ -15,8 +15,8 @@ import { applyPreview, clusterOf, count, previewUndo, put, remove } from "./edit
 import { changes, keyAt, recent, timesOf, versions } from "./history.ts";
 import { leases } from "./leases.ts";
 import { spanOf, type Task } from "./source.ts";
-import { figures, usageTree } from "./usage-tree.ts";
-import { isSecret, shownValue } from "./values.ts";
+import { childSizes, usageTree } from "./usage-tree.ts";
+import { isSecret, renderValue } from "./values.ts";
 
 export interface Context<Result> extends Task, Pick<About, "allowsWrites" | "hasLogin"> {
   readonly report: (progress: string, partial?: Result) => void;
@@ -51,12 +51,12 @@ export const handlers: { readonly [Name in CallName]: Handler<RequestOf<Name>, R
   names: {
     fields: { prefix: text, separator, start: text, revision },
     run: ({ start, revision, ...parent }, task) =>
-      names({ ...parentOf(parent), start: keyOfText(start), revision }, task),
+      listChildren({ ...parentOf(parent), start: keyOfText(start), revision }, task),
   },
   figures: {
     fields: { prefix: text, separator, start: text, limit: { type: "integer", minimum: 1, maximum: 1000 } },
     run: ({ start, limit, ...parent }, task) =>
-      figures({ ...parentOf(parent), startKey: keyOfText(start), limit }, task, (some) =>
+      childSizes({ ...parentOf(parent), startKey: keyOfText(start), limit }, task, (some) =>
         task.report("", some),
       ),
   },
@@ -69,16 +69,16 @@ export const handlers: { readonly [Name in CallName]: Handler<RequestOf<Name>, R
     fields: { key, revision, format: { enum: ["auto", "text", "json", "yaml", "hex"] }, reveal: flag },
     async run(request, task) {
       const { kv, readableAt } = await keyAt(keyOfText(request.key), request.revision, task);
-      return kv === undefined ? null : { ...shownValue(kv, request), readableAt };
+      return kv === undefined ? null : { ...renderValue(kv, request), readableAt };
     },
   },
   download: {
     fields: { key, revision, reveal: flag },
-    run: async (request, task) => Buffer.from((await unmasked(request, task)).value).toString("base64"),
+    run: async (request, task) => Buffer.from((await readUnmasked(request, task)).value).toString("base64"),
   },
   editable: {
     fields: { key, reveal: flag },
-    run: async (request, task) => editableOf(await unmasked({ ...request, revision: 0 }, task)),
+    run: async (request, task) => editableOf(await readUnmasked({ ...request, revision: 0 }, task)),
   },
   follow: {
     fields: { key: text, isPrefix: flag },
@@ -140,7 +140,7 @@ function parentOf({ prefix, separator = "/" }: RequestOf<"usage">) {
   return { prefix: keyOfText(prefix), separator: keyOfText(separator) };
 }
 
-async function unmasked({ key, revision, reveal }: RequestOf<"download">, task: Task) {
+async function readUnmasked({ key, revision, reveal }: RequestOf<"download">, task: Task) {
   const { kv } = await keyAt(keyOfText(key), revision, task);
   if (kv === undefined) throw new Error("The key does not exist.");
   if (isSecret(kv) && !reveal) throw new Error("The value is a Secret. Reveal it first.");

@@ -4,13 +4,13 @@ import { rangeOf, spanOfPrefix } from "../../common/etcd-client/key-pages.ts";
 import { keyText } from "../../lib/text/key-text.ts";
 import { codecs } from "../../wire/codecs.ts";
 import { services } from "../../wire/services.ts";
-import type { Change, Recent, Version, Versions } from "./calls.ts";
+import type { Change, ChangeList, Version, Versions } from "./calls.ts";
 import { CompactedError, spanOf, type Task } from "./source.ts";
 
-const pageVersions = 25;
+const versionsPerPage = 25;
 const changesMax = 500;
 const recentMax = 50;
-const keysOfChangeMax = 5;
+const keysPerChangeMax = 5;
 
 /** Revision 0 means the current revision. Rejects with a CompactedError if the revision is compacted. */
 export async function keyAt(key: Uint8Array, revision: number, { source, stop }: Task) {
@@ -18,15 +18,15 @@ export async function keyAt(key: Uint8Array, revision: number, { source, stop }:
   return { kv: page.kvs[0], readableAt: revision || page.revision };
 }
 
-function unlessCompacted(error: unknown): undefined {
+function ignoreCompacted(error: unknown): undefined {
   if (!(error instanceof CompactedError)) throw error;
 }
 
 /** Lists the versions from a revision back to the key's creation, with one Range request per version. */
 export async function versions(key: Uint8Array, revision: number, task: Task): Promise<Versions> {
   const items: Version[] = [];
-  for (let at = revision; items.length < pageVersions; ) {
-    const found = await keyAt(key, at, task).catch(unlessCompacted);
+  for (let at = revision; items.length < versionsPerPage; ) {
+    const found = await keyAt(key, at, task).catch(ignoreCompacted);
     if (found === undefined) return { items, end: "compacted" };
     const { kv, readableAt } = found;
     if (kv === undefined) return { items, end: "missing" };
@@ -59,7 +59,7 @@ export async function changes(key: Uint8Array, task: Task): Promise<Versions> {
 }
 
 /** A watch only reads forwards, so this reads growing windows of the latest revisions until it has enough changes. */
-export async function recent(prefix: Uint8Array, task: Task): Promise<Recent> {
+export async function recent(prefix: Uint8Array, task: Task): Promise<ChangeList> {
   const spans = await task.source.readable(spanOfPrefix(prefix));
   if (spans[0] === undefined) return { items: [], end: "created" };
   const { key } = rangeOf(spans[0]);
@@ -76,7 +76,7 @@ export async function recent(prefix: Uint8Array, task: Task): Promise<Recent> {
         const { keys = [], keyCount = 0, deletedCount = 0 } = found.get(revision) ?? {};
         found.set(revision, {
           revision,
-          keys: keyCount < keysOfChangeMax ? [...keys, { key: keyText(key), version }] : keys,
+          keys: keyCount < keysPerChangeMax ? [...keys, { key: keyText(key), version }] : keys,
           keyCount: keyCount + 1,
           deletedCount: deletedCount + (version === 0 ? 1 : 0),
         });
@@ -86,7 +86,7 @@ export async function recent(prefix: Uint8Array, task: Task): Promise<Recent> {
     }
     const items = newestFirst(found).slice(0, recentMax);
     if (found.size > recentMax) return { items, end: "more" };
-    if ((await keyAt(key, start, task).catch(unlessCompacted)) === undefined)
+    if ((await keyAt(key, start, task).catch(ignoreCompacted)) === undefined)
       return { items, end: "compacted" };
     if (start === 1) return { items, end: "created" };
   }
@@ -96,7 +96,7 @@ function newestFirst(found: ReadonlyMap<number, Change>): Change[] {
   return [...found.values()].sort((a, b) => b.revision - a.revision);
 }
 
-/** Omits revisions without a known time: on etcd, in a snapshot, without a quorum, and from before a restart. */
+/** Returns the timestamp of each revision. There is none on etcd, in a snapshot, without a quorum, or before a restart. */
 export async function timesOf(revisions: readonly number[], { source: { cluster }, stop }: Task) {
   const requests = revisions.map((revision) =>
     cluster?.current.call(

@@ -10,13 +10,13 @@ import { scan } from "./browse.ts";
 import type { Lease, Leases, Lock } from "./calls.ts";
 import type { Task } from "./source.ts";
 
-const pageLeases = 100;
+const leasesPerPage = 100;
 const shownKeysMax = 20;
 const locksMax = 100;
-const queueMax = 1_000;
-const ownLeasesMax = 100_000;
+const lockQueueMax = 1_000;
+const scannedLeasesMax = 100_000;
 
-interface Attached {
+interface LeaseKeys {
   keyCount: number;
   readonly keys: string[];
 }
@@ -25,13 +25,13 @@ interface Attached {
 export async function leases(start: string, task: Task, onProgress: (text: string) => void): Promise<Leases> {
   const { source, stop } = task;
   const listed = await source.leaseIds(stop);
-  const own = listed === undefined ? await ownLeases(task, onProgress) : undefined;
+  const own = listed === undefined ? await scanLeases(task, onProgress) : undefined;
   const position = (id: string) => id.padStart(16, "0");
   const all = [...(listed ?? own?.keys() ?? [])].map((id) => ({ id, at: position(hexId(id)) }));
   const rest = all.filter(({ at }) => at >= position(start)).sort((a, b) => (a.at < b.at ? -1 : 1));
   const items: Lease[] = [];
   const lockNames = new Set<string>();
-  for (const { id } of rest.slice(0, pageLeases)) {
+  for (const { id } of rest.slice(0, leasesPerPage)) {
     const state = await source.lease(id, own === undefined, stop);
     if (state === undefined) continue;
     const { keyCount, keys } = own?.get(id) ?? {
@@ -46,15 +46,15 @@ export async function leases(start: string, task: Task, onProgress: (text: strin
   for (const name of [...lockNames].sort().slice(0, locksMax)) locks.push(await lockOf(name, task));
   return {
     items,
-    next: rest[pageLeases]?.at ?? "",
+    next: rest[leasesPerPage]?.at ?? "",
     total: all.length,
     locks: locks.filter(({ queue }) => queue.length > 0),
   };
 }
 
 /** For a user without the root role, finds only the leases that are attached to keys that the user may read. */
-async function ownLeases(task: Task, onProgress: (text: string) => void): Promise<Map<LeaseId, Attached>> {
-  const found = new Map<LeaseId, Attached>();
+async function scanLeases(task: Task, onProgress: (text: string) => void): Promise<Map<LeaseId, LeaseKeys>> {
+  const found = new Map<LeaseId, LeaseKeys>();
   // keysOnly is off because etcd 3.7 omits the lease from keys-only responses.
   for await (const kvs of scan({ start: emptyBytes, end: undefined }, task, {
     keysOnly: false,
@@ -64,7 +64,7 @@ async function ownLeases(task: Task, onProgress: (text: string) => void): Promis
       if (lease === noLease) continue;
       const attached = found.get(leaseId(lease)) ?? { keyCount: 0, keys: [] };
       if (attached.keyCount++ < shownKeysMax) attached.keys.push(keyText(key));
-      if (found.size < ownLeasesMax) found.set(leaseId(lease), attached);
+      if (found.size < scannedLeasesMax) found.set(leaseId(lease), attached);
     }
   }
   return found;
@@ -75,7 +75,7 @@ async function lockOf(name: string, { source, stop }: Task): Promise<Lock> {
   const prefix = keyOfText(`${name}/`);
   const [span] = await source.readable(spanOfPrefix(prefix));
   if (span === undefined) return { name, queue: [] };
-  const oldestFirst = { sortTarget: SortTarget.CREATE, sortOrder: SortOrder.ASCEND, limit: queueMax };
+  const oldestFirst = { sortTarget: SortTarget.CREATE, sortOrder: SortOrder.ASCEND, limit: lockQueueMax };
   const { kvs } = await source.range(codecs.RangeRequest.create({ ...rangeOf(span), ...oldestFirst }), stop);
   const queue = kvs
     .filter(({ key, lease }) => equalBytes(key.subarray(prefix.length), utf8(lease.toString(16))))

@@ -3,16 +3,16 @@
 import { alarmEffects, alerts } from "../../common/alerts.ts";
 import type { MemberRow, Overview, Problem } from "./calls.ts";
 
-/** etcd rejects proposals once a member has this many unapplied entries. */
+/** The apply lag that is reported as a problem. etcd rejects proposals once a member has this many unapplied entries. */
 const lagMax = 5_000;
 
-export interface Findings extends Pick<Overview, "members" | "alarms"> {
+export interface ClusterState extends Pick<Overview, "members" | "alarms"> {
   /** The 99th percentile of each member's WAL syncs, by the member's name. */
   readonly walSyncMs: ReadonlyMap<string, number>;
 }
 
-/** The most severe problems come first. */
-export function problemsOf({ members, alarms, walSyncMs }: Findings): Problem[] {
+/** Returns the cluster's problems, most severe first. */
+export function problemsOf({ members, alarms, walSyncMs }: ClusterState): Problem[] {
   const problems: Problem[] = [];
   const add = (severity: Problem["severity"], runbook: string, text: string) =>
     problems.push({ severity, text, runbook: `Etcdlike${runbook}` });
@@ -59,10 +59,10 @@ export function problemsOf({ members, alarms, walSyncMs }: Findings): Problem[] 
         `${name} is unreachable from ${missedBy.join(", ")}. ${alerts.MembersMissing.explanation}`,
       );
   }
-  const shareOf = ({ status }: MemberRow) => (status?.quotaBytes ? status.sizeBytes / status.quotaBytes : 0);
-  const [fullest] = responding.toSorted((a, b) => shareOf(b) - shareOf(a));
+  const usageOf = ({ status }: MemberRow) => (status?.quotaBytes ? status.sizeBytes / status.quotaBytes : 0);
+  const [fullest] = responding.toSorted((a, b) => usageOf(b) - usageOf(a));
   if (fullest?.status?.isNearQuota) {
-    const text = `The database of ${fullest.name} is at ${Math.round(100 * shareOf(fullest))}% of its quota. ${alerts.DatabaseNearQuota.explanation}`;
+    const text = `The database of ${fullest.name} is at ${Math.round(100 * usageOf(fullest))}% of its quota. ${alerts.DatabaseNearQuota.explanation}`;
     add("warning", "DatabaseNearQuota", text);
   }
   for (const { name, status } of responding) {

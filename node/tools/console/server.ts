@@ -18,11 +18,11 @@ import { type Handler, handlers } from "./handlers.ts";
 import { pageFiles } from "./page-files.ts";
 import { LoginSessions, type Session, type Sessions } from "./sessions.ts";
 
-/** Fits a value of 10 MiB, etcd's recommended maximum, in hexadecimal with spaces. */
+/** The request size limit. It fits a value of 10 MiB, etcd's recommended maximum, in hexadecimal with spaces. */
 const bodyBytesMax = 32 << 20;
 const sessionRequestsMax = 64;
 const connectionsMax = 1_000;
-const progressEveryMs = 200;
+const progressIntervalMs = 200;
 
 const headers = {
   "content-security-policy":
@@ -37,7 +37,7 @@ const headers = {
 
 export interface ConsoleOptions {
   readonly host: string;
-  /** 0 picks a free port. */
+  /** The port to listen on; 0 picks a free port. */
   readonly port: number;
   /** The certificate chain and its key, in PEM. */
   readonly tls: { readonly cert: Buffer; readonly key: Buffer } | undefined;
@@ -94,7 +94,7 @@ export async function startConsole(options: ConsoleOptions): Promise<number> {
   return (server.server.address() as AddressInfo).port;
 }
 
-/** Returns an error for a foreign Host or Origin. The Host check stops DNS rebinding; any port passes, for tunnels. */
+/** Returns an error for an unexpected Host (as in DNS rebinding) or Origin. Any port is allowed, for port forwarding. */
 function crossSiteError(
   { headers, protocol }: FastifyRequest,
   certificate: X509Certificate | undefined,
@@ -144,7 +144,7 @@ function addRoute(
   const unauthorized: Unauthorized = hasLogin
     ? { needs: "login", error: "Log in with your etcd user." }
     : { needs: "token", error: "The token is missing or wrong. Open the URL that the console has printed." };
-  // This runs before the body is read.
+  // Authorize the request before its body is read.
   const onRequest = async (request: FastifyRequest, reply: FastifyReply) => {
     const session = sessions.find(tokenOf(request));
     if (session === undefined) return reply.code(401).send(unauthorized);
@@ -173,7 +173,7 @@ function addRoute(
     const report = (progress: string, partial?: unknown) => {
       if (
         response.writableNeedDrain ||
-        (partial === undefined && performance.now() - reportedMs < progressEveryMs)
+        (partial === undefined && performance.now() - reportedMs < progressIntervalMs)
       )
         return;
       reportedMs = performance.now();

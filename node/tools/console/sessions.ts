@@ -10,14 +10,14 @@ import { ClusterSource } from "./cluster/cluster-source.ts";
 import type { Source } from "./source.ts";
 
 const sessionsMax = 200;
-const sessionsOfUserMax = 10;
-const idleMs = 3_600_000;
+const sessionsPerUserMax = 10;
+const idleTimeoutMs = 3_600_000;
 const concurrentLoginsMax = 8;
-const failedLoginMs = 1_000;
+const failedLoginDelayMs = 1_000;
 
 export interface Session {
   readonly source: Source;
-  /** The number of API requests in progress. */
+  /** The number of this session's API requests that are in progress. */
   requestCount: number;
 }
 
@@ -98,7 +98,7 @@ export class LoginSessions implements Sessions {
       return token;
     } catch (error) {
       if (!(error instanceof RequestError)) throw error;
-      await sleep(failedLoginMs);
+      await sleep(failedLoginDelayMs);
       throw new LoginError(
         403,
         error.details.startsWith("etcdserver:") ? error.details : "The cluster does not respond.",
@@ -109,23 +109,24 @@ export class LoginSessions implements Sessions {
   }
 
   logOut(token: string): void {
-    this.#end(hashOf(token));
+    this.#close(hashOf(token));
   }
 
   /** At the per-user limit, evicts the user's oldest session. Never evicts another user's active session. */
   #evictFor(user: string): void {
     this.#expireIdle();
     const own = [...this.#sessions].filter(([, session]) => session.user === user);
-    if (own.length >= sessionsOfUserMax) this.#end(own[0]?.[0] ?? "");
+    if (own.length >= sessionsPerUserMax) this.#close(own[0]?.[0] ?? "");
     if (this.#sessions.size >= sessionsMax)
       throw new LoginError(429, `The console has ${sessionsMax} sessions, which is its limit.`);
   }
 
   #expireIdle(): void {
-    for (const [hash, { usedMs }] of this.#sessions) if (performance.now() - usedMs > idleMs) this.#end(hash);
+    for (const [hash, { usedMs }] of this.#sessions)
+      if (performance.now() - usedMs > idleTimeoutMs) this.#close(hash);
   }
 
-  #end(hash: string): void {
+  #close(hash: string): void {
     this.#sessions.get(hash)?.source.close();
     this.#sessions.delete(hash);
   }

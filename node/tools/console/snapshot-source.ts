@@ -91,19 +91,19 @@ export class SnapshotSource implements Source {
     ];
     const response = codecs.ChildrenResponse.create();
     if (request.view === ChildrenView.BY_SIZE) {
-      const found = await finished(scanBySize(parent, options), stop);
+      const found = await runScan(scanBySize(parent, options), stop);
       return { ...response, ...found, total: { key: request.prefix, isPrefix: true, ...found.total } };
     }
     if (request.view === ChildrenView.BY_KEY) {
-      const { children, nextKey = emptyBytes } = await finished(scanByKey(parent, options), stop);
+      const { children, nextKey = emptyBytes } = await runScan(scanByKey(parent, options), stop);
       return { ...response, children, nextKey };
     }
-    const { items, nextKey = emptyBytes } = await finished(scanNames(parent, options), stop);
+    const { items, nextKey = emptyBytes } = await runScan(scanNames(parent, options), stop);
     return { ...response, children: items.map((child) => codecs.Footprint.create(child)), nextKey };
   }
 
   async search(request: SearchRequest, stop: AbortSignal) {
-    const found = await finished(searchKeys(patternOf(request), this.#scanOptions(request)), stop);
+    const found = await runScan(searchKeys(patternOf(request), this.#scanOptions(request)), stop);
     return { ...found, header: undefined, nextKey: found.nextKey ?? emptyBytes };
   }
 
@@ -140,7 +140,7 @@ export class SnapshotSource implements Source {
     });
   }
 
-  /** The caller that loaded the store closes it. */
+  /** Does nothing, because the caller that loaded the store also closes it. */
   close(): void {}
 
   #scanOptions({ prefix, startKey, limit }: Pick<ChildrenRequest, "prefix" | "startKey" | "limit">) {
@@ -159,7 +159,7 @@ export class SnapshotSource implements Source {
 }
 
 /** Runs a scan to completion, and yields to the event loop between slices so that other requests are served. */
-async function finished<Result>(scan: Scan<Result>, stop: AbortSignal): Promise<Result> {
+async function runScan<Result>(scan: Scan<Result>, stop: AbortSignal): Promise<Result> {
   for (;;) {
     const slice = scan.next();
     if (slice.done === true) return slice.value;

@@ -16,7 +16,7 @@ import type { Cluster } from "./cluster/cluster.ts";
 
 /** Every method rejects with an Error whose message is meant for the user. `stop` cancels the work. */
 export interface Source {
-  /** Undefined for a snapshot. */
+  /** The connections to the cluster; undefined if the source is a snapshot. */
   readonly cluster: Cluster | undefined;
   about(stop: AbortSignal): Promise<Pick<About, "kind" | "place" | "user">>;
   overview(): Promise<Overview>;
@@ -48,12 +48,12 @@ export interface Task {
   readonly stop: AbortSignal;
 }
 
-export interface Keys {
+export interface KeySelector {
   readonly key: Uint8Array;
   readonly isPrefix: boolean;
 }
 
-export function spanOf({ key, isPrefix }: Keys): Span {
+export function spanOf({ key, isPrefix }: KeySelector): Span {
   return isPrefix ? spanOfPrefix(key) : { start: key, end: successor(key) };
 }
 

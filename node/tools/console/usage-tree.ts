@@ -14,9 +14,9 @@ import type { Task } from "./source.ts";
 const childrenMax = 100;
 const largestKeysMax = 20;
 const requestsMax = 16;
-/** No further prefix is expanded after this time. */
-const expansionMs = 6_000;
-/** A prefix with a smaller share of all bytes is not expanded, because its tile is too small to show children. */
+/** The time limit for expanding prefixes, after which the tree is returned as it is. */
+const expandTimeoutMs = 6_000;
+/** The minimum share of all bytes that a prefix needs to be expanded. A smaller tile has no space for children. */
 const expandShareMin = 0.03;
 const scannedDepthMax = 8;
 
@@ -34,26 +34,26 @@ type Report = (text: string, partial?: Usage) => void;
 const sizeOf = (node: Pick<Node, "liveBytes" | "historyBytes">): number => node.liveBytes + node.historyBytes;
 const largestFirst = (a: Node, b: Node): number => sizeOf(b) - sizeOf(a);
 
-function footprintOf({ key, ...figures }: WireFootprint): Footprint {
-  return { key: keyText(key), ...figures };
+function footprintOf({ key, ...sizes }: WireFootprint): Footprint {
+  return { key: keyText(key), ...sizes };
 }
 
-function nodeOf({ key, ...figures }: WireFootprint): Node {
-  return { bytes: key, ...figures, children: [] };
+function nodeOf({ key, ...sizes }: WireFootprint): Node {
+  return { bytes: key, ...sizes, children: [] };
 }
 
-function shown({ bytes, children, ...figures }: Node): Usage["root"] {
-  return { key: keyText(bytes), ...figures, children: children.map(shown) };
+function usageNodeOf({ bytes, children, ...sizes }: Node): Usage["root"] {
+  return { key: keyText(bytes), ...sizes, children: children.map(usageNodeOf) };
 }
 
-/** Returns the sizes of the first children in key order. If that takes several requests, `onSome` gets partial results. */
-export async function figures(
+/** Returns the sizes of the first children in key order. If that takes several requests, `onPartial` gets partial results. */
+export async function childSizes(
   { startKey, limit, ...parent }: Omit<ChildrenRequest, "view">,
   { source, stop }: Task,
-  onSome: (figures: readonly Footprint[]) => void,
+  onPartial: (sizes: readonly Footprint[]) => void,
 ): Promise<Footprint[]> {
   const all: Footprint[] = [];
-  for (let next = startKey; ; onSome(all)) {
+  for (let next = startKey; ; onPartial(all)) {
     const request = codecs.ChildrenRequest.create({ ...parent, startKey: next, limit: limit - all.length });
     const response = await source.children(request, stop);
     all.push(...(response?.children.map(footprintOf) ?? []));
@@ -63,7 +63,7 @@ export async function figures(
 }
 
 export async function usageTree({ prefix, separator }: Parent, task: Task, report: Report): Promise<Usage> {
-  const deadline = performance.now() + expansionMs;
+  const deadline = performance.now() + expandTimeoutMs;
   const bySize = (at: Uint8Array) =>
     task.source.children(
       codecs.ChildrenRequest.create({
@@ -79,22 +79,22 @@ export async function usageTree({ prefix, separator }: Parent, task: Task, repor
   const root = nodeOf({ ...(first.total ?? codecs.Footprint.create()), key: prefix, isPrefix: true });
   root.children = first.children.map(nodeOf);
   const usage = (): Usage => ({
-    root: shown(root),
+    root: usageNodeOf(root),
     largestKeys: first.largestKeys.map(footprintOf),
     hasHistory: true,
   });
-  const closed = [...root.children];
+  const unexpanded = [...root.children];
   for (let requests = 1; requests < requestsMax && performance.now() < deadline; requests++) {
-    const node = closed.filter(({ isPrefix }) => isPrefix).sort(largestFirst)[0];
+    const node = unexpanded.filter(({ isPrefix }) => isPrefix).sort(largestFirst)[0];
     if (node === undefined || sizeOf(node) < expandShareMin * sizeOf(root)) break;
     report(`Measuring ${keyText(node.bytes)}`, usage());
     node.children = (await bySize(node.bytes))?.children.map(nodeOf) ?? [];
-    closed.splice(closed.indexOf(node), 1, ...node.children);
+    unexpanded.splice(unexpanded.indexOf(node), 1, ...node.children);
   }
   return usage();
 }
 
-/** Keys arrive in order, so only the current key's prefixes are open. A closed prefix keeps only its largest children. */
+/** Builds the tree from a scan of all keys, for etcd. When the scan leaves a prefix, only its largest children are kept. */
 async function scannedTree({ prefix, separator }: Parent, task: Task, report: Report): Promise<Usage> {
   const empty = (bytes: Uint8Array): Node => ({
     bytes,
@@ -116,7 +116,7 @@ async function scannedTree({ prefix, separator }: Parent, task: Task, report: Re
     for (const kv of kvs) {
       const isOpen = ({ bytes }: Node) => equalBytes(kv.key.subarray(0, bytes.length), bytes);
       while (!isOpen(open.at(-1) as Node)) close();
-      // A copy, because the key is a view that would keep its whole page in memory.
+      // Copy the key, because it is a view that would keep the whole Range response in memory.
       const key = Buffer.from(kv.key);
       let at = key.indexOf(separator, (open.at(-1) as Node).bytes.length);
       for (; at >= 0 && open.length <= scannedDepthMax; at = key.indexOf(separator, at + 1))
@@ -127,8 +127,8 @@ async function scannedTree({ prefix, separator }: Parent, task: Task, report: Re
     }
   }
   while (open.length > 0) close();
-  const largestKeys = largest.children.sort(largestFirst).slice(0, largestKeysMax).map(shown);
-  return { root: shown(root), largestKeys, hasHistory: false };
+  const largestKeys = largest.children.sort(largestFirst).slice(0, largestKeysMax).map(usageNodeOf);
+  return { root: usageNodeOf(root), largestKeys, hasHistory: false };
 }
 
 function addChild(parent: Node, child: Node): void {

@@ -6,13 +6,13 @@ import { codecs } from "../../wire/codecs.ts";
 import type { Format, MemberRow } from "./calls.ts";
 import { bytesOfEdited, editableOf } from "./editable.ts";
 import { problemsOf } from "./problems.ts";
-import { shownValue } from "./values.ts";
+import { renderValue } from "./values.ts";
 
 const formats = ["auto", "text", "json", "yaml", "hex"] as const;
 const unsafe = /(?![\n\t])[\p{Cc}\p{Cs}\p{Bidi_Control}]/u;
 
 function shown(value: string | Uint8Array, format: Format | "auto" = "auto", key = "/registry/x") {
-  return shownValue(codecs.KeyValue.create({ key: Buffer.from(key), value: Buffer.from(value) }), {
+  return renderValue(codecs.KeyValue.create({ key: Buffer.from(key), value: Buffer.from(value) }), {
     format,
     reveal: false,
   });

@@ -13,9 +13,9 @@ import { decodeKubernetes } from "./kubernetes/decode.ts";
 
 const shownCharactersMax = 2 << 20;
 const hexBytesMax = 256 << 10;
-/** The YAML library takes up to a second for this many characters. */
+/** The largest value to parse or show as YAML. The YAML library takes up to a second at this size. */
 const yamlCharactersMax = 256 << 10;
-/** Indentation makes deep JSON quadratic in size. */
+/** The maximum nesting depth of JSON to indent, because the indented size grows quadratically with the depth. */
 const depthMax = 100;
 const mask = "(masked)";
 
@@ -29,7 +29,7 @@ interface Content {
 }
 
 /** Renders the value in the requested format or, if that format does not apply, in the most readable format. */
-export function shownValue(
+export function renderValue(
   kv: KeyValue,
   wanted: { readonly format: Format | "auto"; readonly reveal: boolean },
 ): Omit<Value, "readableAt"> {
@@ -83,8 +83,8 @@ export function isSecret(kv: KeyValue): boolean {
 function contentOf({ key, value }: KeyValue): Content {
   const text = stringOfBytes(value);
   const object = decodeKubernetes(value);
-  const asJson = indented(object?.json ?? text);
-  const asYaml = asJson === undefined && looksLikeYaml(text) ? indented(jsonOfYaml(text) ?? "") : undefined;
+  const asJson = indentJson(object?.json ?? text);
+  const asYaml = asJson === undefined && looksLikeYaml(text) ? indentJson(jsonOfYaml(text) ?? "") : undefined;
   const json = asJson ?? asYaml;
   const { apiVersion, kind } = object ?? JSON.parse(json ?? "{}");
   const hasKind = typeof apiVersion === "string" && typeof kind === "string";
@@ -104,7 +104,7 @@ function contentOf({ key, value }: KeyValue): Content {
 }
 
 /** Indents a JSON object or array, and keeps its numbers and the order of its members. Returns undefined for other text. */
-function indented(text: string): string | undefined {
+function indentJson(text: string): string | undefined {
   if (!/^\s*[[{]/.test(text)) return undefined;
   try {
     JSON.parse(text);
@@ -136,12 +136,12 @@ function indented(text: string): string | undefined {
   return result;
 }
 
-/** Only a multi-line mapping counts, because nearly every text is valid YAML. */
+/** Detects only a multi-line YAML mapping, because nearly every text is valid YAML. */
 function looksLikeYaml(text: string): boolean {
   return text.length <= yamlCharactersMax && /^[\w"'.-]+:\s[\s\S]*\n./m.test(text.slice(0, 4096));
 }
 
-/** Annotations are masked too, because `kubectl apply` keeps a copy of the data in an annotation. */
+/** Masks a Secret's data, and also its annotations, where `kubectl apply` keeps a copy of the data. */
 function maskedJson(json: string | undefined): string {
   const { apiVersion, kind, metadata, type, data, stringData } = parseExact(json ?? "{}");
   const masked = (fields: unknown) =>

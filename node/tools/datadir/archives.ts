@@ -16,7 +16,7 @@ export interface ArchivedFile {
 }
 
 const blockBytes = 1 << 20;
-/** An archive of a snapshot has a few files, and an archive of a data directory has dozens. */
+/** The maximum number of files in a tar or zip file. A snapshot backup has a few, and a data directory has dozens. */
 const filesMax = 10_000;
 
 /** Reads `count` bytes at a position within the range, or fewer at the end of the range. */
@@ -25,17 +25,17 @@ export function readAt({ file, start, bytes }: FileRange, position: number, coun
   return target.subarray(0, nodeDisk.pread(file, target, start + position));
 }
 
-function partOf(whole: FileRange, position: number, bytes: number): FileRange {
+function subrange(whole: FileRange, position: number, bytes: number): FileRange {
   const isInside = position >= 0 && bytes >= 0 && position + bytes <= whole.bytes;
   if (!isInside) throw new Error("it is truncated");
   return { file: whole.file, start: whole.start + position, bytes };
 }
 
 function readAll(whole: FileRange, position: number, count: number): Buffer {
-  return readAt(partOf(whole, position, count), 0, count);
+  return readAt(subrange(whole, position, count), 0, count);
 }
 
-/** Passes the decompressed bytes to `write`. Rejects with zlib's error, or with the one that `write` throws. */
+/** Passes the decompressed bytes to `write`. Rejects with zlib's error, or with the error that `write` throws. */
 export async function decompress(
   range: FileRange,
   compression: Compression,
@@ -54,7 +54,7 @@ export function* blocksOf(range: FileRange): Generator<Uint8Array> {
   for (let at = 0; at < range.bytes; at += blockBytes) yield readAt(range, at, blockBytes);
 }
 
-/** Node's decoder stops after one frame, but parallel compressors write many (RFC 8878, section 3.1). */
+/** Splits zstd data into frames (RFC 8878, 3.1). Node's decoder stops after one, but parallel compressors write many. */
 function* zstdFrames(range: FileRange): Generator<FileRange> {
   for (let start = 0; start < range.bytes; ) {
     const header = readAll(range, start, 8);
@@ -75,12 +75,12 @@ function* zstdFrames(range: FileRange): Generator<FileRange> {
       isLast = (block & 1) === 1;
     }
     if ((flags & 4) !== 0) end += 4;
-    yield partOf(range, start, end - start);
+    yield subrange(range, start, end - start);
     start = end;
   }
 }
 
-/** Returns the regular files in a tar archive. Error messages refer to the archive as "it". */
+/** Returns the regular files in a tar archive. Throws an Error that the caller prefixes with the archive's name. */
 export function tarFiles(range: FileRange): readonly ArchivedFile[] {
   const files: ArchivedFile[] = [];
   // A GNU or pax extended header before a file holds the values that do not fit into the file's header.
@@ -90,16 +90,16 @@ export function tarFiles(range: FileRange): readonly ArchivedFile[] {
     if (header[0] === 0) break;
     const type = header.toString("latin1", 156, 157);
     const ownBytes =
-      header[124] === 0x80 ? header.readUIntBE(130, 6) : Number.parseInt(field(header, 124, 12), 8);
-    const data = partOf(range, at + 512, Number(extended.bytes ?? ownBytes));
+      header[124] === 0x80 ? header.readUIntBE(130, 6) : Number.parseInt(tarField(header, 124, 12), 8);
+    const data = subrange(range, at + 512, Number(extended.bytes ?? ownBytes));
     const text = (): string => readAt(data, 0, 8192).toString();
     if (type === "S" || (type === "x" && text().includes(" GNU.sparse."))) {
       throw new Error("it holds a sparse file");
     }
     if (type === "0" || type === "\0") {
-      const prefix = field(header, 257, 6) === "ustar" ? field(header, 345, 155) : "";
-      const name = extended.name ?? [prefix, field(header, 0, 100)].filter(Boolean).join("/");
-      addTo(files, { name, range: data, compression: undefined });
+      const prefix = tarField(header, 257, 6) === "ustar" ? tarField(header, 345, 155) : "";
+      const name = extended.name ?? [prefix, tarField(header, 0, 100)].filter(Boolean).join("/");
+      addFile(files, { name, range: data, compression: undefined });
     }
     if (type === "L") extended = { name: text().replaceAll("\0", "") };
     else if (type !== "x") extended = {};
@@ -110,12 +110,12 @@ export function tarFiles(range: FileRange): readonly ArchivedFile[] {
   return files;
 }
 
-function field(header: Buffer, start: number, bytes: number): string {
+function tarField(header: Buffer, start: number, bytes: number): string {
   return header.toString("utf8", start, start + bytes).split("\0")[0] as string;
 }
 
 /** A 32-bit field has this value when the real value is in a ZIP64 record. */
-const inZip64 = 0xffff_ffff;
+const zip64Marker = 0xffff_ffff;
 
 /** Returns the files of a zip archive, from its central directory. Throws as `tarFiles` does. */
 export function zipFiles(range: FileRange): readonly ArchivedFile[] {
@@ -127,7 +127,7 @@ export function zipFiles(range: FileRange): readonly ArchivedFile[] {
     const wide = zip64Values(readAll(range, at + 46 + nameBytes, extraBytes));
     const [, bytes = 0, offset = 0] = [24, 20, 42].map((position) => {
       const value = header.readUInt32LE(position);
-      return value === inZip64 ? wide.shift() : value;
+      return value === zip64Marker ? wide.shift() : value;
     });
     at += 46 + nameBytes + extraBytes + header.readUInt16LE(32);
     if (name.endsWith("/")) continue;
@@ -135,8 +135,8 @@ export function zipFiles(range: FileRange): readonly ArchivedFile[] {
     const method = header.readUInt16LE(10);
     if (method !== 0 && method !== 8) throw new Error("it uses another compression method than deflate");
     const local = readAll(range, offset, 30);
-    const data = partOf(range, offset + 30 + local.readUInt16LE(26) + local.readUInt16LE(28), bytes);
-    addTo(files, { name, range: data, compression: method === 8 ? "deflate" : undefined });
+    const data = subrange(range, offset + 30 + local.readUInt16LE(26) + local.readUInt16LE(28), bytes);
+    addFile(files, { name, range: data, compression: method === 8 ? "deflate" : undefined });
   }
   return files;
 }
@@ -147,7 +147,7 @@ function centralDirectoryOf(range: FileRange): number {
   const end = tail.lastIndexOf("PK\x05\x06", -22, "latin1");
   if (end < 0) throw new Error("it is truncated");
   const offset = tail.readUInt32LE(end + 16);
-  if (offset !== inZip64 || end < 20) return offset;
+  if (offset !== zip64Marker || end < 20) return offset;
   return Number(readAll(range, Number(tail.readBigUInt64LE(end - 12)), 56).readBigUInt64LE(48));
 }
 
@@ -160,7 +160,7 @@ function zip64Values(extra: Buffer): number[] {
   return [];
 }
 
-function addTo(files: ArchivedFile[], file: ArchivedFile): void {
+function addFile(files: ArchivedFile[], file: ArchivedFile): void {
   if (files.length === filesMax) throw new Error(`it has more than ${filesMax} files`);
   files.push(file);
 }

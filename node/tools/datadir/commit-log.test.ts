@@ -7,7 +7,7 @@ import { nodeDisk } from "../../storage/disk.ts";
 import { createLog, type LogOptions, openLog, walOptions } from "../../storage/wal/open-log.ts";
 import { Wal } from "../../storage/wal/wal.ts";
 import type { Entry } from "../../wire/raft.ts";
-import { commitLog } from "./commit-log.ts";
+import { commitWalEntries } from "./commit-log.ts";
 
 /** Creates a WAL with entries of these types, starting at index 1. */
 function logOf(t: TestContext, commit: number, ...types: readonly Entry["type"][]): LogOptions {
@@ -30,10 +30,10 @@ const commitOf = (options: LogOptions) => openLog(options).contents.hardState;
 test("commits the uncommitted WAL entries up to the first membership change", (t) => {
   const plain = "EntryNormal";
   const whole = logOf(t, 1, plain, plain, plain);
-  assert.equal(commitLog(whole), 2);
+  assert.equal(commitWalEntries(whole), 2);
   assert.deepEqual(commitOf(whole), { term: 5, vote: nodeId(1n), commit: 3 });
-  assert.equal(commitLog(whole), 0);
+  assert.equal(commitWalEntries(whole), 0);
   const changed = logOf(t, 1, plain, plain, "EntryConfChange", plain);
-  assert.equal(commitLog(changed), 1);
+  assert.equal(commitWalEntries(changed), 1);
   assert.equal(commitOf(changed).commit, 2);
 });

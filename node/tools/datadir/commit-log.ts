@@ -6,7 +6,7 @@ import { type LogOptions, openLog, walOptions } from "../../storage/wal/open-log
 import { Wal } from "../../storage/wal/wal.ts";
 
 /** Returns how many entries became committed. No member may run on the data directory. Throws FatalError. */
-export function commitLog(options: LogOptions): number {
+export function commitWalEntries(options: LogOptions): number {
   const {
     contents: { hardState, entries },
     position,

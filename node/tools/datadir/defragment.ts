@@ -31,7 +31,7 @@ async function defragment(memberPath: string, log: Logger): Promise<void> {
   const before = engine.size();
   const running = new Promise<DefragmentOutcome>((resolve) => engine.defragment(resolve));
   const outcome = await Promise.race([running, failure]);
-  if (outcome.ok) await Promise.race([movePostponed(engine), failure]);
+  if (outcome.ok) await Promise.race([mergeIndexUpdates(engine), failure]);
   const after = engine.size();
   await new Promise<void>((done) => engine.close(done));
   if (!outcome.ok) throw new Error(`failed to defragment ${memberPath}: ${JSON.stringify(outcome)}`);
@@ -43,8 +43,8 @@ async function defragment(memberPath: string, log: Logger): Promise<void> {
   });
 }
 
-/** Runs after the defragmentation, which frees the disk space that the merge needs. */
-async function movePostponed(engine: LmdbEngine): Promise<void> {
+/** Merges the postponed key index updates. Runs after the defragmentation, which frees the disk space for the merge. */
+async function mergeIndexUpdates(engine: LmdbEngine): Promise<void> {
   const overlay = new Overlay(engine);
   while (overlay.hasPostponed) await new Promise<void>((done) => overlay.flush(done));
 }

@@ -43,21 +43,21 @@ export async function exportDataDir({ dataDir, walDir, out, log }: ExportOptions
     throw new Error(`"${out}" is not an empty directory`);
   }
   const lock = openDataDir(dataDir, log);
-  const building = `${out}/member.exporting`;
+  const tempDir = `${out}/member.exporting`;
   try {
     const walDirectory = walDir ?? wal;
-    const { reading, generation } = await partsOf(member, walDirectory);
-    for (const dir of ["wal", "snap"]) ensureDir(nodeDisk, `${building}/${dir}`);
-    copyWal(reading, walDirectory, `${building}/wal`);
-    copySnapFiles(reading, snap, `${building}/snap`);
+    const { reading, generation } = await checkSource(member, walDirectory);
+    for (const dir of ["wal", "snap"]) ensureDir(nodeDisk, `${tempDir}/${dir}`);
+    copyWal(reading, walDirectory, `${tempDir}/wal`);
+    copySnapFiles(reading, snap, `${tempDir}/snap`);
     await withStore({ memberPath: member, generation }, (reader) =>
-      writeNew(nodeDisk, `${building}/snap/db`, (file) => writeBuckets(reader, file)),
+      writeNewFile(nodeDisk, `${tempDir}/snap/db`, (file) => writeBuckets(reader, file)),
     );
-    for (const dir of ["wal", "snap"]) nodeDisk.fsyncDir(`${building}/${dir}`);
-    nodeDisk.rename(building, `${out}/member`);
+    for (const dir of ["wal", "snap"]) nodeDisk.fsyncDir(`${tempDir}/${dir}`);
+    nodeDisk.rename(tempDir, `${out}/member`);
     nodeDisk.fsyncDir(out);
   } catch (error) {
-    rmSync(building, { recursive: true, force: true });
+    rmSync(tempDir, { recursive: true, force: true });
     throw error;
   } finally {
     lock.unlock();
@@ -65,8 +65,8 @@ export async function exportDataDir({ dataDir, walDir, out, log }: ExportOptions
   log.info("exported data directory", { "data-dir": dataDir, out });
 }
 
-/** Returns the WAL and the live store's directory. Rejects if an etcdlike member could not start on the directory. */
-async function partsOf(
+/** Returns the WAL contents and the current store's directory. Rejects if a member could not start on the directory. */
+async function checkSource(
   memberDir: string,
   walDir: string,
 ): Promise<{ reading: WalReading; generation: string }> {
@@ -103,7 +103,7 @@ function copySnapFiles({ snapshots }: WalReading, from: string, to: string): voi
 function copyFile(from: string, to: string, bytesMax: number | undefined): void {
   const source = nodeDisk.open(from, "readOnly");
   try {
-    writeNew(nodeDisk, to, (target) => {
+    writeNewFile(nodeDisk, to, (target) => {
       const block = new Uint8Array(blockBytes);
       let position = 0;
       for (;;) {
@@ -156,7 +156,7 @@ function* recordsOf(reader: BackendReader, bucket: Bucket): Generator<readonly [
   if (isVersionDue) yield [versionKey, utf8(storageVersion)];
 }
 
-export function writeNew(disk: Disk, path: string, write: (file: DiskFile) => void): void {
+export function writeNewFile(disk: Disk, path: string, write: (file: DiskFile) => void): void {
   const file = disk.create(path);
   try {
     write(file);

@@ -10,7 +10,7 @@ import { formatRecord, type OutputFormat } from "./snapshot-status.ts";
 export interface FileHash {
   readonly hash: number;
   readonly hashRevision: Revision;
-  /** -1 before the first compaction. */
+  /** The last compacted revision; -1 before the first compaction. */
   readonly compactRevision: Revision;
 }
 
@@ -37,10 +37,10 @@ export function formatHash(file: FileHash, format: OutputFormat): string {
   ]);
 }
 
-/** A member uses its key index to find the records that compaction keeps. Here, an extra pass finds them. */
+/** Computes the KV hash. Without a member's key index, an extra pass must find the records that compaction keeps. */
 function hashAt(reader: BoltReader, hashRevision: Revision, compactRevision: Revision): FileHash {
-  const live = newestAt(reader, hashRevision);
-  const kept = live.size > 0 ? live : newestAt(reader, compactRevision);
+  const live = liveRecordsAt(reader, hashRevision);
+  const kept = live.size > 0 ? live : liveRecordsAt(reader, compactRevision);
   let hash = updateCrc32c(0, utf8("key"));
   for (const { key, value } of reader.records("key")) {
     const main = mainOf(key);
@@ -52,7 +52,7 @@ function hashAt(reader: BoltReader, hashRevision: Revision, compactRevision: Rev
 }
 
 /** Returns the record key of the latest version, as of `revision`, of each key that exists at that revision. */
-function newestAt(reader: BoltReader, revision: Revision): ReadonlySet<string> {
+function liveRecordsAt(reader: BoltReader, revision: Revision): ReadonlySet<string> {
   const newest = new Map<string, string>();
   for (const { key, value } of reader.records("key")) {
     if (key.length < recordKeyBytes) throw new Error(`cannot parse revision key: [${key.join(" ")}]`);
@@ -64,7 +64,7 @@ function newestAt(reader: BoltReader, revision: Revision): ReadonlySet<string> {
   return new Set(newest.values());
 }
 
-/** A compaction counts as soon as it is scheduled. */
+/** Returns the compact revision, including that of a compaction that is scheduled but not finished. */
 function compactRevisionOf(reader: BoltReader): Revision {
   let compacted = -1;
   for (const { key, value } of reader.records("meta")) {

@@ -29,7 +29,7 @@ export interface Inspection {
   readonly log: LogFacts | null;
   readonly snapshot: SnapshotFacts | null;
   readonly store: StoreFacts | null;
-  /** The etcd store that was kept when etcdlike took over the directory. Null if it is the authoritative store. */
+  /** etcd's old store, if it was kept after etcdlike took over the directory and is not the authoritative store. */
   readonly etcdStore: StoreFacts | null;
   /** The damaged parts; empty if everything is intact. */
   readonly problems: readonly Problem[];
@@ -37,7 +37,7 @@ export interface Inspection {
 }
 
 export interface LogFacts {
-  /** IDs are in hexadecimal. */
+  /** The member ID, in hexadecimal like the other IDs. */
   readonly memberId: string | null;
   readonly clusterId: string | null;
   readonly term: number;
@@ -85,7 +85,7 @@ export async function inspectDataDir(dataDir: string, walDir?: string): Promise<
   const survey = walExists(nodeDisk, walDirectory) ? surveyWal(nodeDisk, walDirectory) : undefined;
   if (survey?.damage !== undefined) problems.push(problemOf("log", walDirectory, survey.damage));
   const snapshot = attempt("snapshot", snap, () => newestSnapshot(snap, survey));
-  const own = attempt("store", `${member}/CURRENT`, () => ownStore(member));
+  const own = attempt("store", `${member}/CURRENT`, () => etcdlikeFacts(member));
   const etcdPath = etcdStorePath(member);
   const etcd =
     nodeDisk.stat(etcdPath) === undefined ? null : attempt("etcd store", etcdPath, () => etcdFacts(etcdPath));
@@ -110,19 +110,19 @@ function etcdFacts(path: string): StoreFacts {
 }
 
 /** Runs the consistency checks of a member's startup. `before` holds the etcdlike and etcd stores as just read. */
-async function conflictsIn(place: DataPaths, before: readonly (StoreFacts | null)[]): Promise<Problem[]> {
+async function conflictsIn(paths: DataPaths, before: readonly (StoreFacts | null)[]): Promise<Problem[]> {
   try {
-    await checkDataDir(place, async (_memberDir, dir) => readStoreInChild(dir).summary);
+    await checkDataDir(paths, async (_memberDir, dir) => readStoreInChild(dir).summary);
     return [];
   } catch (error) {
     // Data written by a newer release is not damaged.
     if (error instanceof FatalError && error.reason === "UNKNOWN_ENTRY") return [];
     // A running member changes the files between two reads, which can look like a conflict.
     const [own, etcd] = before;
-    const hasMoved =
-      own?.appliedIndex !== ownStore(place.memberDir)?.appliedIndex ||
-      (etcd != null && etcd.appliedIndex !== etcdFacts(etcdStorePath(place.memberDir)).appliedIndex);
-    return hasMoved ? [] : [problemOf("directory", place.memberDir, error)];
+    const hasChanged =
+      own?.appliedIndex !== etcdlikeFacts(paths.memberDir)?.appliedIndex ||
+      (etcd != null && etcd.appliedIndex !== etcdFacts(etcdStorePath(paths.memberDir)).appliedIndex);
+    return hasChanged ? [] : [problemOf("directory", paths.memberDir, error)];
   }
 }
 
@@ -153,7 +153,7 @@ function newestSnapshot(dir: string, survey: ReturnType<typeof surveyWal> | unde
 }
 
 /** Returns null if there is no etcdlike store. */
-function ownStore(member: string): StoreFacts | null {
+function etcdlikeFacts(member: string): StoreFacts | null {
   const current = readWhole(nodeDisk, `${member}/CURRENT`);
   if (current === undefined) return null;
   const name = /^(store-[1-9][0-9]{0,14})\n$/.exec(Buffer.from(current).toString("latin1"))?.[1];

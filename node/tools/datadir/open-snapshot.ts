@@ -44,7 +44,7 @@ export interface SnapshotInput {
   readonly identities?: readonly string[] | undefined;
 }
 
-/** A tar.gz in a zip has 3 layers. The limit stops the recursion for an archive that contains itself. */
+/** The maximum nesting of packed formats; a tar.gz in a zip has 3. It stops the recursion if an archive contains itself. */
 const layersMax = 4;
 
 /**
@@ -107,13 +107,13 @@ function appliedIndexOf(file: StoredSnapshot): number | undefined {
   try {
     return summaryOf(contentsOfBolt(new BoltReader(file))).index;
   } catch (error) {
-    // The command reports the damage when it reads the file, after the checks that etcdutl makes first.
+    // Ignore damage here. The command reports it later, so that errors come in the same order as in etcdutl.
     if (error instanceof BoltError) return undefined;
     throw error;
   }
 }
 
-/** `label` names the content for errors, as in "backup/s.db in b.zip". */
+/** Removes compression, encryption and archive layers. `label` names the content in errors, as in "s.db in b.zip". */
 async function unpack(range: FileRange, label: string, files: OpenFiles, layers: number): Promise<FileRange> {
   const head = readAt(range, 0, headBytes);
   const kind = fileKindOf(head);
@@ -134,7 +134,7 @@ async function unpack(range: FileRange, label: string, files: OpenFiles, layers:
     try {
       return await read();
     } catch (error) {
-      if (error instanceof Error && "syscall" in error) throw files.failure(label, error);
+      if (error instanceof Error && "syscall" in error) throw files.unpackError(label, error);
       if (error instanceof KeyError) throw new KeyError(`${label} cannot be decrypted: ${error.message}`);
       const why = (error as Error).message;
       throw new Error(`${label} is ${kind.name}, but cannot be unpacked: ${why}; ${kind.advice}`);
@@ -154,7 +154,7 @@ async function unpack(range: FileRange, label: string, files: OpenFiles, layers:
   const listed = await attempt(() =>
     (packing === "tar" ? tarFiles(range) : zipFiles(range)).map((one) => ({ ...one, ...classify(one) })),
   );
-  const { name, range: data, compression } = snapshotAmong(listed, `${label} is ${kind.name}`);
+  const { name, range: data, compression } = pickSnapshot(listed, `${label} is ${kind.name}`);
   const content = compression === undefined ? data : await attempt(() => files.decompress(data, compression));
   return unpack(content, `${name} in ${label}`, files, layers - 1);
 }
@@ -166,12 +166,12 @@ function hasCrlfOnly(range: FileRange): boolean {
   return text.includes("\r\n") && !/[^\r]\n/.test(text);
 }
 
-interface Classified {
+interface FileTraits {
   readonly isBolt: boolean;
   readonly isPacked: boolean;
 }
 
-function classify({ range, compression }: ArchivedFile): Classified {
+function classify({ range, compression }: ArchivedFile): FileTraits {
   const stored = readAt(range, 0, headBytes);
   const head =
     compression === undefined ? stored : inflateRawSync(stored, { finishFlush: constants.Z_SYNC_FLUSH });
@@ -179,7 +179,7 @@ function classify({ range, compression }: ArchivedFile): Classified {
 }
 
 /** Picks the snapshot among the other files that backup jobs add. Throws if there are several snapshots. */
-function snapshotAmong(all: readonly (ArchivedFile & Classified)[], what: string): ArchivedFile {
+function pickSnapshot(all: readonly (ArchivedFile & FileTraits)[], what: string): ArchivedFile {
   const baseNames = all.map(({ name }) => name.slice(name.lastIndexOf("/") + 1));
   if (baseNames.includes("CURRENT") && baseNames.includes("data.mdb")) {
     throw new Error(
@@ -204,7 +204,7 @@ function snapshotAmong(all: readonly (ArchivedFile & Classified)[], what: string
   throw new Error(`${what} with several possible snapshots (${names}): extract the one that you want`);
 }
 
-/** Converts the live store to bbolt. No WAL is needed, so this is a last resort, like copying etcd's member/snap/db. */
+/** Converts a stopped member's store to bbolt. Like a copy of etcd's member/snap/db, this last resort ignores the WAL. */
 async function storeOfDataDir(dataDir: string, files: OpenFiles): Promise<FileRange> {
   const { member } = dataDirPaths(dataDir);
   const etcdPath = etcdStorePath(member);
@@ -263,16 +263,16 @@ class OpenFiles {
   }
 
   decompress(range: FileRange, compression: Compression): Promise<FileRange> {
-    return this.#filled((write) => decompress(range, compression, write));
+    return this.#writeTemp((write) => decompress(range, compression, write));
   }
 
   decrypt(range: FileRange): Promise<FileRange> {
-    return this.#filled(async (write) => {
+    return this.#writeTemp(async (write) => {
       for await (const block of decrypted(blocksOf(range), this.#identities)) write(block);
     });
   }
 
-  async #filled(fill: (write: (block: Uint8Array) => void) => Promise<void>): Promise<FileRange> {
+  async #writeTemp(fill: (write: (block: Uint8Array) => void) => Promise<void>): Promise<FileRange> {
     const file = this.create();
     let bytes = 0;
     await fill((block) => {
@@ -282,7 +282,7 @@ class OpenFiles {
     return { file, start: 0, bytes };
   }
 
-  failure(label: string, cause: Error): Error {
+  unpackError(label: string, cause: Error): Error {
     return new Error(`cannot unpack ${label} in ${this.#scratchDir}: ${describeSystemError(cause)}`, {
       cause,
     });

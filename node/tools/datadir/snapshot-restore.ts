@@ -44,13 +44,13 @@ export interface RestoreOptions {
   readonly initialCluster: readonly InitialMember[];
   readonly initialClusterToken: string;
   readonly initialAdvertisePeerUrls: readonly string[];
-  /** A file that was copied from a data directory does not end with a checksum, so it fails with "required". */
+  /** How to check the snapshot's trailing SHA-256. A file copied from a data directory has none, and fails "required". */
   readonly hashCheck: "required" | "ifPresent" | "skipped";
   /** The amount to add to the revision. If nonzero, everything up to the new revision is marked as compacted. */
   readonly bumpRevision: number;
   /** The new root password. If undefined, the snapshot's password is kept. */
   readonly rootPassword?: string | undefined;
-  /** The ID of the archive's range that the snapshot was replayed from. */
+  /** When restoring from a continuous archive, the ID of the range that the snapshot was built from. */
   readonly range?: string | undefined;
   /** The age private keys for an encrypted snapshot. */
   readonly identities?: readonly string[] | undefined;
@@ -133,7 +133,7 @@ function checkTarget({ dataDir, walDir }: Omit<RestoreOptions, "path">): void {
     throw new Error(`wal-dir "${walDir}" exists`);
 }
 
-/** Returns `path` or its closest existing ancestor, to unpack in: a container may have no other writable volume. */
+/** Returns `path` or its closest existing ancestor, for temporary files: a container may have no other writable volume. */
 export function nearestDirectory(path: string): string {
   return nodeDisk.stat(path) === undefined ? nearestDirectory(dirname(path)) : path;
 }
@@ -168,23 +168,23 @@ function textAt(reader: BoltReader, bucket: Bucket, name: string): string | unde
 
 async function build(reader: BoltReader, cluster: NewCluster, options: RestoreOptions): Promise<void> {
   const { dataDir, walDir } = options;
-  const building = restoringPath(dataDir);
-  ensureDir(nodeDisk, building);
+  const tempDir = restoringPath(dataDir);
+  ensureDir(nodeDisk, tempDir);
   try {
-    const revision = await buildStore(reader, building, cluster, options);
+    const revision = await buildStore(reader, tempDir, cluster, options);
     const { index, memberIds: members } = summaryOf(contentsOfBolt(reader));
-    await writeOrigin(building, { members, index, revision, range: options.range ?? "" });
-    buildWal({ disk: nodeDisk, memberDir: building, walDir }, cluster);
-    nodeDisk.rename(building, `${dataDir}/member`);
+    await writeOrigin(tempDir, { members, index, revision, range: options.range ?? "" });
+    buildWal({ disk: nodeDisk, memberDir: tempDir, walDir }, cluster);
+    nodeDisk.rename(tempDir, `${dataDir}/member`);
     nodeDisk.fsyncDir(dataDir);
   } catch (error) {
-    rmSync(building, { recursive: true, force: true });
+    rmSync(tempDir, { recursive: true, force: true });
     if (walDir !== undefined) rmSync(walDir, { recursive: true, force: true });
     throw error;
   }
 }
 
-/** Returns the revision of the snapshot. */
+/** Builds the new member's store from the snapshot, and returns the snapshot's revision. */
 async function buildStore(
   reader: BoltReader,
   memberPath: string,
@@ -236,7 +236,7 @@ function buildWal(options: Parameters<typeof createLog>[0], cluster: NewCluster)
   const { members, confState, self, id } = cluster;
   const { position } = createLog(options, { nodeId: self, clusterId: id });
   const wal = new Wal(walOptions(options), position);
-  const entries = members.map((member, i) => additionOf(member, i + 1));
+  const entries = members.map((member, i) => addMemberEntry(member, i + 1));
   for (const entry of entries) wal.appendEntry(entry);
   const commit = entries.length;
   wal.appendHardState({ term: firstTerm, vote: (members[0] as Member).id, commit });
@@ -245,7 +245,7 @@ function buildWal(options: Parameters<typeof createLog>[0], cluster: NewCluster)
   wal.close();
 }
 
-function additionOf(member: Member, index: number): Entry {
+function addMemberEntry(member: Member, index: number): Entry {
   const data = raftCodecs.ConfChange.encode({
     id: 0n,
     type: "ConfChangeAddNode",

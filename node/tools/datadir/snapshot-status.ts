@@ -22,7 +22,7 @@ export interface SnapshotStatus {
 const outputFormats = ["fields", "json", "simple", "table"] as const;
 export type OutputFormat = (typeof outputFormats)[number];
 
-/** Throws an Error for an unknown format. */
+/** Parses the value of --write-out. Throws an Error for an unknown format. */
 export function outputFormat(word: string): OutputFormat {
   const format = outputFormats.find((one) => one === word);
   if (format === undefined) throw new Error(`${word} not supported as output format`);
@@ -64,7 +64,7 @@ export function formatStatus(status: SnapshotStatus, format: OutputFormat): stri
   ]);
 }
 
-/** The "fields" format prints `name` and `value`. The others print `cell`, which defaults to the value, under `heading`. */
+/** One output column. The "fields" format prints `name` and `value`; tables print `heading` and `cell` or `value`. */
 type Column = readonly [name: string, value: string | number, heading: string, cell?: string];
 
 export function formatRecord(format: OutputFormat, json: object, columns: readonly Column[]): string {

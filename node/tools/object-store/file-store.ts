@@ -8,13 +8,13 @@ import { nodeDisk, syncParent } from "../../storage/disk.ts";
 import { rejectStaleFile } from "../datadir/open-snapshot.ts";
 import {
   type ArtifactStore,
+  abandonedAfterMs,
   type Chunks,
   isUnlistable,
   MissingArtifact,
-  type Probe,
+  type ProbeResult,
   type StoredFile,
   StoreError,
-  unfinishedMsMax,
 } from "./store.ts";
 
 const partSuffix = ".part";
@@ -40,18 +40,18 @@ export class FileStore implements ArtifactStore {
   }
 
   write(chunks: Chunks): Promise<boolean> {
-    return this.#writePart(chunks, (part) => this.#publish(part)).catch(failed);
+    return this.#writePart(chunks, (part) => this.#publish(part)).catch(throwStoreError);
   }
 
   replace(bytes: Uint8Array): Promise<void> {
     return this.#writePart([bytes], async (part) => {
       await rename(part, this.#path);
       syncParent(nodeDisk, this.#path);
-    }).catch(failed);
+    }).catch(throwStoreError);
   }
 
   async modifiedMs(): Promise<number> {
-    return (await stat(this.#path).catch(failed)).mtimeMs;
+    return (await stat(this.#path).catch(throwStoreError)).mtimeMs;
   }
 
   list(): AsyncGenerator<StoredFile> {
@@ -85,21 +85,21 @@ export class FileStore implements ArtifactStore {
   async *read(): AsyncGenerator<Uint8Array> {
     if (!(await this.exists())) throw new MissingArtifact(this.#path);
     try {
-      // Check now, because a copy of a stale etcd store could no longer be recognized as stale.
+      // Reject an outdated etcd member/snap/db here, because a copy of it can no longer be recognized as outdated.
       rejectStaleFile(this.#path);
       yield* createReadStream(this.#path, { highWaterMark: blockBytes });
     } catch (cause) {
       // Retention may have deleted the file meanwhile.
       if ((await statIfExists(this.#path)) === undefined) throw new MissingArtifact(this.#path, { cause });
-      failed(cause);
+      throwStoreError(cause);
     }
   }
 
   async remove({ isPermanent } = { isPermanent: false }): Promise<void> {
     // A directory that is not empty is kept.
     if (this.#path.endsWith("/")) return rmdir(this.#path).catch(() => {});
-    await unlink(this.#path).catch(ignoreMissing).catch(failed);
-    if (isPermanent) await this.#removeParts().catch(failed);
+    await unlink(this.#path).catch(ignoreMissing).catch(throwStoreError);
+    if (isPermanent) await this.#removeParts().catch(throwStoreError);
   }
 
   async removeUnfinished(): Promise<void> {
@@ -109,20 +109,20 @@ export class FileStore implements ArtifactStore {
         // A network file server's clock may differ from this host's, so read it from a new file's mtime.
         nowMs ??= await this.extendedBy("clock")
           .#writePart([], async (part) => (await stat(part)).mtimeMs)
-          .catch(failed);
-        if (nowMs - modifiedMs > unfinishedMsMax) await unlink(join(this.#path, name)).catch(() => {});
+          .catch(throwStoreError);
+        if (nowMs - modifiedMs > abandonedAfterMs) await unlink(join(this.#path, name)).catch(() => {});
       }
     } catch (error) {
       if (!isUnlistable(error as Error)) throw error;
     }
   }
 
-  probe(): Promise<Probe> {
+  probe(): Promise<ProbeResult> {
     return this.#writePart([], async (part) => {
       const isExclusive = (await this.#link(part)) === "linked" && (await this.#link(part)) === "exists";
       await unlink(this.#path).catch(() => {});
       return { isExclusive, modifiedMs: (await stat(part)).mtimeMs };
-    }).catch(failed);
+    }).catch(throwStoreError);
   }
 
   async #publish(part: string): Promise<boolean> {
@@ -163,13 +163,13 @@ export class FileStore implements ArtifactStore {
     // Also remove old partial files with other names, because a scheduled upload uses a new name every time.
     for (const name of names.filter((one) => partPattern.test(one))) {
       const found = await stat(join(dir, name)).catch(ignoreMissing);
-      if (found !== undefined && Date.now() - found.mtimeMs > unfinishedMsMax)
+      if (found !== undefined && Date.now() - found.mtimeMs > abandonedAfterMs)
         await unlink(join(dir, name)).catch(() => {});
     }
   }
 }
 
-/** Does not follow symbolic links, which could form a cycle. */
+/** Lists the files under `dir` recursively. Does not follow symbolic links, which could form a cycle. */
 async function* filesBelow(
   dir: string,
   prefix: string,
@@ -177,7 +177,7 @@ async function* filesBelow(
 ): AsyncGenerator<StoredFile> {
   const entries = await readdir(join(dir, prefix), { withFileTypes: true }).catch((error: unknown) => {
     // Retention may delete a subdirectory concurrently.
-    if (prefix === "" || !isCode(error, "ENOENT")) failed(error);
+    if (prefix === "" || !isCode(error, "ENOENT")) throwStoreError(error);
     return [];
   });
   for (const entry of entries) {
@@ -192,11 +192,11 @@ async function* filesBelow(
 }
 
 function statIfExists(path: string): Promise<Stats | undefined> {
-  return stat(path).catch(ignoreMissing).catch(failed);
+  return stat(path).catch(ignoreMissing).catch(throwStoreError);
 }
 
 /** Rethrows a file system error as a StoreError. Other errors, such as those of the data source, pass through. */
-function failed(cause: unknown): never {
+function throwStoreError(cause: unknown): never {
   const { code = "", syscall, message } = cause as NodeJS.ErrnoException;
   if (syscall === undefined) throw cause;
   const reason = code === "ENOENT" ? "missing" : ["EACCES", "EROFS"].includes(code) ? "denied" : "failed";

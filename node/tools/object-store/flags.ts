@@ -23,7 +23,7 @@ export const storageFlags: Flags = {
   },
 };
 
-/** Throws UsageError. */
+/** Reads the S3 server settings from the flags. Throws UsageError for an invalid value. */
 export function serverOf(given: Arguments): S3Server {
   const [sse, sseKmsKeyId] = [
     given.choice("s3-sse", ["AES256", "aws:kms"]),

@@ -23,28 +23,28 @@ import {
 import { concatBytes } from "../../lib/bytes.ts";
 import { Agent } from "../../lib/net/node-http.ts";
 import {
-  ArchivedArtifact,
   type ArtifactLocation,
   type ArtifactStore,
+  abandonedAfterMs,
   type Chunks,
+  ColdStorageError,
   MissingArtifact,
-  type Probe,
+  type ProbeResult,
   type S3Server,
   type StoredFile,
   StoreError,
-  unfinishedMsMax,
   uriOf,
 } from "./store.ts";
 
 const https = process.getBuiltinModule("node:https");
 
-/** S3 accepts 10,000 parts, which allows 160 GB at this size. One part at a time is in memory. */
+/** The part size of a multipart upload. S3's limit of 10,000 parts then allows 160 GB. One part is in memory at a time. */
 const partBytes = 16 << 20;
 const attemptsMax = 5;
 /** Without these timeouts, a connection whose packets are dropped hangs for 15 minutes. */
 const timeoutsMs = { connectionTimeout: 20_000, socketTimeout: 120_000 };
 
-/** The state that a store shares with all stores that are derived from it. */
+/** The S3 client and its state, shared by all S3Store objects that `extendedBy` derives from one another. */
 interface Connection {
   readonly server: S3Server;
   readonly client: S3Client;
@@ -55,7 +55,7 @@ interface Connection {
 type Condition = { readonly IfNoneMatch?: "*" };
 
 export class S3Store implements ArtifactStore {
-  readonly #at: { readonly Bucket: string; readonly Key: string };
+  readonly #object: { readonly Bucket: string; readonly Key: string };
   readonly #uri: string;
   readonly #stop: AbortSignal;
   readonly #connection: Connection;
@@ -66,30 +66,30 @@ export class S3Store implements ArtifactStore {
     const { server, bucket: Bucket, key: Key } = location;
     this.#connection = shared ?? { server, client: clientOf(server), hasConditionalPut: false };
     this.#client = this.#connection.client;
-    this.#at = { Bucket, Key };
+    this.#object = { Bucket, Key };
     this.#uri = uriOf(location);
     this.#stop = stop;
   }
 
   async exists(): Promise<boolean> {
     try {
-      await this.#client.send(new HeadObjectCommand(this.#at));
+      await this.#client.send(new HeadObjectCommand(this.#object));
       return true;
     } catch (error) {
       // Without the list permission, a missing object returns 403. The conditional write then detects a conflict.
       if (statusOf(error) === 404 || statusOf(error) === 403) return false;
-      throw this.#failed("looking for", error);
+      throw this.#storeError("looking for", error);
     }
   }
 
   async write(chunks: Chunks): Promise<boolean> {
-    const parts = untilStopped(partsOf(chunks), this.#stop);
+    const parts = abortable(partsOf(chunks), this.#stop);
     try {
       return await this.#writeParts(parts);
     } catch (error) {
-      // A bucket lock rejects an overwrite with 403, even on a server that ignores the condition.
+      // With Object Lock, an overwrite fails with 403, even on a server that ignores If-None-Match.
       if (statusOf(error) === 412 || (statusOf(error) === 403 && (await this.exists()))) return false;
-      throw this.#failed("writing", error);
+      throw this.#storeError("writing", error);
     } finally {
       // An unfinished generator keeps its listener on the signal, and with it the last part in memory.
       await parts.return(undefined);
@@ -101,29 +101,29 @@ export class S3Store implements ArtifactStore {
     try {
       for await (const chunk of body) yield chunk as Uint8Array;
     } catch (error) {
-      throw this.#failed("reading", error);
+      throw this.#storeError("reading", error);
     }
   }
 
   async remove({ isPermanent } = { isPermanent: false }): Promise<void> {
     // Object storage has no directories.
-    if (this.#at.Key === "" || (this.#at.Key.endsWith("/") && !isPermanent)) return;
+    if (this.#object.Key === "" || (this.#object.Key.endsWith("/") && !isPermanent)) return;
     try {
-      await this.#client.send(new DeleteObjectCommand(this.#at));
+      await this.#client.send(new DeleteObjectCommand(this.#object));
     } catch (error) {
-      if (statusOf(error) !== 404) throw this.#failed("removing", error);
+      if (statusOf(error) !== 404) throw this.#storeError("removing", error);
     }
     if (!isPermanent) return;
     await this.#removeVersions();
-    await this.#abortUploads((key) => key === this.#at.Key);
+    await this.#abortUploads((key) => key === this.#object.Key);
   }
 
   removeUnfinished(): Promise<void> {
     // MinIO lists uploads only for an exact key, not a prefix, but it expires them itself after a day.
-    return this.#abortUploads((key, ageMs) => key.startsWith(this.#at.Key) && ageMs > unfinishedMsMax);
+    return this.#abortUploads((key, ageMs) => key.startsWith(this.#object.Key) && ageMs > abandonedAfterMs);
   }
 
-  async probe(): Promise<Probe> {
+  async probe(): Promise<ProbeResult> {
     const body = Uint8Array.of(0);
     await this.write([body]);
     try {
@@ -131,28 +131,31 @@ export class S3Store implements ArtifactStore {
         () => 200,
         (error: unknown) => {
           if ([403, 409, 412, 501].includes(statusOf(error) ?? 0)) return statusOf(error);
-          throw this.#failed("writing", error);
+          throw this.#storeError("writing", error);
         },
       );
       this.#connection.hasConditionalPut = status === 412;
       return { isExclusive: status !== 200 && status !== 501, modifiedMs: await this.modifiedMs() };
     } finally {
-      await this.#ifAllowed(this.#client.send(new DeleteObjectCommand(this.#at)));
+      await this.#ifAllowed(this.#client.send(new DeleteObjectCommand(this.#object)));
     }
   }
 
   async replace(Body: Uint8Array): Promise<void> {
-    const put = { ...this.#newObject, Body, ContentMD5: md5Of(Body) };
+    const put = { ...this.#putParams, Body, ContentMD5: md5Of(Body) };
     await this.#withContext("writing", this.#client.send(new PutObjectCommand(put)));
   }
 
   async modifiedMs(): Promise<number> {
-    const head = await this.#withContext("looking for", this.#client.send(new HeadObjectCommand(this.#at)));
+    const head = await this.#withContext(
+      "looking for",
+      this.#client.send(new HeadObjectCommand(this.#object)),
+    );
     return head.LastModified?.getTime() ?? 0;
   }
 
   async *list(): AsyncGenerator<StoredFile> {
-    const { Bucket, Key: Prefix } = this.#at;
+    const { Bucket, Key: Prefix } = this.#object;
     let ContinuationToken: string | undefined;
     do {
       const request = { Bucket, Prefix, ContinuationToken };
@@ -167,19 +170,19 @@ export class S3Store implements ArtifactStore {
   }
 
   extendedBy(suffix: string): S3Store {
-    const { Bucket: bucket, Key } = this.#at;
+    const { Bucket: bucket, Key } = this.#object;
     const { server } = this.#connection;
     return new S3Store({ scheme: "s3", bucket, key: Key + suffix, server }, this.#stop, this.#connection);
   }
 
-  get #newObject() {
+  get #putParams() {
     const { sse, sseKmsKeyId } = this.#connection.server;
-    return { ...this.#at, ServerSideEncryption: sse, SSEKMSKeyId: sseKmsKeyId };
+    return { ...this.#object, ServerSideEncryption: sse, SSEKMSKeyId: sseKmsKeyId };
   }
 
   /** Removes old versions of the object. In a versioned bucket the deletion has only hidden them. */
   async #removeVersions(): Promise<void> {
-    const { Bucket, Key } = this.#at;
+    const { Bucket, Key } = this.#object;
     const found = await this.#ifAllowed(
       this.#client.send(new ListObjectVersionsCommand({ Bucket, Prefix: Key })),
     );
@@ -195,9 +198,9 @@ export class S3Store implements ArtifactStore {
     if ((await removeAll(found?.Versions)) && !found?.IsTruncated) await removeAll(found?.DeleteMarkers);
   }
 
-  /** Aborts multipart uploads among the first 1,000 whose key begins with this location. Ages are by the server's clock. */
+  /** Aborts the abandoned multipart uploads under this location, among the first 1,000. Ages use the server's clock. */
   async #abortUploads(isAbandoned: (key: string, ageMs: number) => boolean): Promise<void> {
-    const { Bucket, Key: Prefix } = this.#at;
+    const { Bucket, Key: Prefix } = this.#object;
     const listing = new ListMultipartUploadsCommand({ Bucket, Prefix });
     let nowMs = Date.now();
     listing.middlewareStack.add(
@@ -217,14 +220,14 @@ export class S3Store implements ArtifactStore {
 
   async #get(): Promise<Readable> {
     try {
-      const { Body } = await this.#client.send(new GetObjectCommand(this.#at));
+      const { Body } = await this.#client.send(new GetObjectCommand(this.#object));
       return Body as Readable;
     } catch (error) {
       const { name } = error as Error;
-      if (name === "InvalidObjectState") throw new ArchivedArtifact(this.#uri, { cause: error });
+      if (name === "InvalidObjectState") throw new ColdStorageError(this.#uri, { cause: error });
       if (statusOf(error) === 404 && name !== "NoSuchBucket")
         throw new MissingArtifact(this.#uri, { cause: error });
-      throw this.#failed("reading", error);
+      throw this.#storeError("reading", error);
     }
   }
 
@@ -239,12 +242,12 @@ export class S3Store implements ArtifactStore {
       await this.#createOnly((condition) => this.#put(firstPart, condition));
       return true;
     }
-    const { UploadId } = await this.#client.send(new CreateMultipartUploadCommand(this.#newObject));
+    const { UploadId } = await this.#client.send(new CreateMultipartUploadCommand(this.#putParams));
     if (UploadId === undefined) throw new Error("the server did not return an upload id");
     try {
       const done = [await this.#uploadPart(UploadId, 1, firstPart)];
       for await (const part of parts) done.push(await this.#uploadPart(UploadId, done.length + 1, part));
-      const upload = { ...this.#at, UploadId, MultipartUpload: { Parts: done } };
+      const upload = { ...this.#object, UploadId, MultipartUpload: { Parts: done } };
       await this.#createOnly((condition) =>
         this.#client.send(new CompleteMultipartUploadCommand({ ...upload, ...condition }), {
           abortSignal,
@@ -258,12 +261,12 @@ export class S3Store implements ArtifactStore {
   }
 
   #put(Body: Uint8Array, condition: Condition): Promise<unknown> {
-    const put = { ...this.#newObject, ...condition, Body, ContentMD5: md5Of(Body) };
+    const put = { ...this.#putParams, ...condition, Body, ContentMD5: md5Of(Body) };
     return this.#client.send(new PutObjectCommand(put), { abortSignal: this.#stop });
   }
 
   async #uploadPart(UploadId: string, PartNumber: number, Body: Uint8Array) {
-    const part = { ...this.#at, UploadId, PartNumber, Body, ContentMD5: md5Of(Body) };
+    const part = { ...this.#object, UploadId, PartNumber, Body, ContentMD5: md5Of(Body) };
     const abortSignal = this.#stop;
     const { ETag } = await this.#client.send(new UploadPartCommand(part), { abortSignal });
     return { PartNumber, ETag };
@@ -272,17 +275,17 @@ export class S3Store implements ArtifactStore {
   /** Aborts a multipart upload. Otherwise its parts would take space until a lifecycle rule removes them. */
   async #abort(UploadId: string, reason: unknown): Promise<void> {
     try {
-      await this.#client.send(new AbortMultipartUploadCommand({ ...this.#at, UploadId }));
+      await this.#client.send(new AbortMultipartUploadCommand({ ...this.#object, UploadId }));
     } catch (cause) {
       const text = `${messageOf(reason)}; the parts already uploaded could not be removed: ${messageOf(cause)}`;
       throw new Error(text, { cause: reason });
     }
   }
 
-  /** Adds the object and the action to the error of a request. */
+  /** Rethrows a request's error as a StoreError that names the action and the object. */
   #withContext<T>(action: string, request: Promise<T>): Promise<T> {
     return request.catch((error: unknown) => {
-      throw this.#failed(action, error);
+      throw this.#storeError(action, error);
     });
   }
 
@@ -304,11 +307,11 @@ export class S3Store implements ArtifactStore {
     return request.catch((error: unknown) => {
       const status = statusOf(error) ?? 0;
       if (status >= 400 && (status < 500 || status === 501)) return undefined;
-      throw this.#failed("cleaning up", error);
+      throw this.#storeError("cleaning up", error);
     });
   }
 
-  #failed(action: string, cause: unknown): StoreError {
+  #storeError(action: string, cause: unknown): StoreError {
     const [status, { name }] = [statusOf(cause) ?? 0, Object(cause)];
     const isMissing = status === 404 && name !== "NoSuchBucket";
     const reason = isMissing ? "missing" : [403, 404, 501].includes(status) ? "denied" : "failed";
@@ -317,7 +320,7 @@ export class S3Store implements ArtifactStore {
   }
 }
 
-/** If the bucket turns out to be in another region, the request is retried there, and later requests go there. */
+/** Creates an S3 client. If the bucket is in another region, the client retries there and keeps using that region. */
 function clientOf({ endpoint, region, isPathStyle }: S3Server): S3Client {
   const client = new S3Client({
     region: async () => region,
@@ -344,14 +347,14 @@ function clientOf({ endpoint, region, isPathStyle }: S3Server): S3Client {
   return client;
 }
 
-/** Creates the agents. Given only agent options, the SDK would ignore them for large bodies, and bypass the proxy. */
+/** Creates the HTTP agents. Given only agent options, the SDK would ignore them for large bodies, and bypass the proxy. */
 function agents() {
   // NODE_EXTRA_CA_CERTS may hold an intermediate CA without its root.
   const options = { keepAlive: true, maxSockets: 50, proxyEnv: process.env, allowPartialTrustChain: true };
   try {
     return { httpAgent: new Agent(options), httpsAgent: new https.Agent(options) };
   } catch {
-    // Node's message contains the proxy's password.
+    // Do not pass on Node's error, because its message contains the proxy's password.
     throw new Error("HTTPS_PROXY or HTTP_PROXY is not a valid URL");
   }
 }
@@ -361,10 +364,7 @@ function md5Of(bytes: Uint8Array): string {
 }
 
 /** Yields the parts, and rejects as soon as `stop` is aborted, even while it waits for the next part. */
-async function* untilStopped(
-  parts: AsyncGenerator<Uint8Array>,
-  stop: AbortSignal,
-): AsyncGenerator<Uint8Array> {
+async function* abortable(parts: AsyncGenerator<Uint8Array>, stop: AbortSignal): AsyncGenerator<Uint8Array> {
   stop.throwIfAborted();
   const { promise: stopped, reject } = Promise.withResolvers<never>();
   const onAbort = () => reject(stop.reason);
@@ -378,28 +378,28 @@ async function* untilStopped(
     }
   } finally {
     stop.removeEventListener("abort", onAbort);
-    // Closes the source. That is not awaited, because the source may be stuck in producing the next part.
+    // Close the source without awaiting it, because it may be blocked while producing the next part.
     parts.return(undefined).catch(() => {});
   }
 }
 
 /** Regroups chunks into parts of `partBytes`; the last part may be shorter. */
 async function* partsOf(chunks: Chunks): AsyncGenerator<Uint8Array> {
-  let held: Uint8Array[] = [];
+  let buffered: Uint8Array[] = [];
   let bytes = 0;
   for await (const chunk of chunks) {
     let rest = chunk;
     while (bytes + rest.length >= partBytes) {
       const fitting = partBytes - bytes;
-      yield concatBytes([...held, rest.subarray(0, fitting)]);
+      yield concatBytes([...buffered, rest.subarray(0, fitting)]);
       rest = rest.subarray(fitting);
-      held = [];
+      buffered = [];
       bytes = 0;
     }
-    if (rest.length > 0) held.push(rest);
+    if (rest.length > 0) buffered.push(rest);
     bytes += rest.length;
   }
-  if (bytes > 0) yield concatBytes(held);
+  if (bytes > 0) yield concatBytes(buffered);
 }
 
 interface HttpResponse {
@@ -419,7 +419,7 @@ function regionOf(error: unknown): string | undefined {
   return isElsewhere ? ($response?.headers?.["x-amz-bucket-region"] ?? Region) : undefined;
 }
 
-/** Status 403 is not enough, because servers also use it for quotas, locks, clock skew and archived objects. */
+/** The S3 error codes for bad credentials. Status 403 alone may also mean a quota, a lock, clock skew or Glacier. */
 const credentialErrorCodes = [
   ...["AccessDenied", "InvalidAccessKeyId", "InvalidSecurity", "SignatureDoesNotMatch"],
   ...["ExpiredToken", "InvalidToken", "InvalidTokenId", "TokenRefreshRequired"],
@@ -432,7 +432,7 @@ function isAboutCredentials(error: unknown): boolean {
   return status === 401 || credentialErrorCodes.includes(error.name) || isUnexplainedRejection(error);
 }
 
-/** The response to a HEAD has no body to name the error. An expired session token then shows only as status 400. */
+/** Whether this is a 400 or 403 without an error code, as for a HEAD request with an expired session token. */
 function isUnexplainedRejection(error: Error): boolean {
   return error.message === "UnknownError" && [400, 403].includes(statusOf(error) ?? 0);
 }

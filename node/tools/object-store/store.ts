@@ -59,22 +59,22 @@ export class MissingArtifact extends StoreError {
 }
 
 /** The object exists, but cannot be read until it is restored from a storage class such as Glacier. */
-export class ArchivedArtifact extends MissingArtifact {
+export class ColdStorageError extends MissingArtifact {
   constructor(uri: string, options?: ErrorOptions) {
     super(uri, options);
     this.message = `${uri} is archived in a storage class such as Glacier: restore the object first`;
   }
 }
 
-export interface Probe {
-  /** Whether the storage rejected a second create of the same file. If not, two writers can overwrite each other. */
+export interface ProbeResult {
+  /** Whether the storage supports conditional (create-only) writes. If not, two writers can overwrite each other. */
   readonly isExclusive: boolean;
-  /** When the file was written, in Unix time by the storage's clock. */
+  /** When the probe file was written, in Unix time by the storage's clock. */
   readonly modifiedMs: number;
 }
 
-/** A write that is still unfinished after this time is assumed to belong to a killed process. */
-export const unfinishedMsMax = 24 * 3_600_000;
+/** The age at which an unfinished write is assumed to belong to a killed process, and may be removed. */
+export const abandonedAfterMs = 24 * 3_600_000;
 
 export interface ArtifactStore {
   /** Returns whether the artifact exists. Rejects if that cannot be determined. */
@@ -88,10 +88,10 @@ export interface ArtifactStore {
    * also removes old versions and unfinished writes where permitted, which takes more requests.
    */
   remove(options?: { readonly isPermanent: boolean }): Promise<void>;
-  /** Removes partial writes under this directory that are older than `unfinishedMsMax`, where permitted. */
+  /** Removes partial writes under this directory that are older than `abandonedAfterMs`, where permitted. */
   removeUnfinished(): Promise<void>;
   /** Tests conditional writes: creates a small file at this unused location twice, then removes it if permitted. */
-  probe(): Promise<Probe>;
+  probe(): Promise<ProbeResult>;
   /** Atomically creates or overwrites a small file. */
   replace(bytes: Uint8Array): Promise<void>;
   /** Returns the artifact's modification time, in Unix time. Rejects with the reason "missing" if it does not exist. */
@@ -102,22 +102,22 @@ export interface ArtifactStore {
   extendedBy(suffix: string): ArtifactStore;
 }
 
-/** Reads a whole file, or returns undefined if it is missing. Rejects with `Damaged` if it is in Glacier or too large. */
+/** Reads a whole file, or returns undefined if it is missing. Throws `ErrorClass` if it is in Glacier or too large. */
 export async function readSmall(
   store: ArtifactStore,
   { bytesMax, tooLarge }: { readonly bytesMax: number; readonly tooLarge: string },
-  Damaged: new (message: string) => Error,
+  ErrorClass: new (message: string) => Error,
 ): Promise<Uint8Array | undefined> {
   const chunks: Uint8Array[] = [];
   let bytes = 0;
   try {
     for await (const chunk of store.read()) {
       bytes += chunk.length;
-      if (bytes > bytesMax) throw new Damaged(tooLarge);
+      if (bytes > bytesMax) throw new ErrorClass(tooLarge);
       chunks.push(chunk);
     }
   } catch (error) {
-    if (error instanceof ArchivedArtifact) throw new Damaged(error.message);
+    if (error instanceof ColdStorageError) throw new ErrorClass(error.message);
     if (error instanceof MissingArtifact) return undefined;
     throw error;
   }

@@ -4,12 +4,12 @@ import { isArchiveFile } from "../archive/format.ts";
 import type { ArtifactStore, StoredFile } from "../object-store/store.ts";
 import { type Manifest, ManifestError, manifestSuffix, readManifest } from "./manifest.ts";
 
-/** Bounds memory use, because the list is sorted in memory. */
+/** The maximum number of files to list, because the list is sorted in memory. */
 const filesMax = 200_000;
 const parallelReads = 16;
 
 export interface ListedSnapshot extends StoredFile {
-  /** Absent for snapshots from etcd or from earlier releases, and when there is a `problem`. */
+  /** The snapshot's manifest. Absent for snapshots from etcd or from earlier releases, and when `problem` is set. */
   readonly manifest?: Manifest;
   /** The reason why the file's manifest was ignored. */
   readonly problem?: string;
@@ -57,10 +57,10 @@ export function takenMsOf({ manifest, modifiedMs }: ListedSnapshot): number {
   return manifest === undefined ? modifiedMs : Date.parse(manifest.takenAt);
 }
 
-export interface Choice {
-  /** NAME or NAMESPACE/NAME; undefined accepts any cluster. */
+export interface SnapshotFilter {
+  /** The cluster to select, as NAME or NAMESPACE/NAME; undefined accepts any cluster. */
   readonly cluster: string | undefined;
-  /** Unix time; only snapshots taken before it count. */
+  /** If set, only snapshots taken before this Unix time are selected. */
   readonly beforeMs: number | undefined;
 }
 
@@ -70,11 +70,11 @@ export interface Choice {
  */
 export function latestVerified(
   listed: readonly ListedSnapshot[],
-  { cluster, beforeMs }: Choice,
+  { cluster, beforeMs }: SnapshotFilter,
 ): ListedSnapshot & { readonly manifest: Manifest } {
   const candidates = listed.flatMap(({ manifest, ...file }) => {
-    const isEarly = manifest !== undefined && Date.parse(manifest.takenAt) < (beforeMs ?? Infinity);
-    return isEarly && manifest.verified && isOfCluster(manifest, cluster) ? [{ ...file, manifest }] : [];
+    const isInRange = manifest !== undefined && Date.parse(manifest.takenAt) < (beforeMs ?? Infinity);
+    return isInRange && manifest.verified && isOfCluster(manifest, cluster) ? [{ ...file, manifest }] : [];
   });
   const clusters = [...new Set(candidates.flatMap(({ manifest }) => manifest.cluster ?? []))].sort();
   if (clusters.length > 1) {
@@ -89,7 +89,7 @@ export function latestVerified(
   throw new Error(`there is no verified snapshot${of}${before} among ${listed.length} files${hint}`);
 }
 
-/** A manifest that names no cluster matches any. */
+/** Whether a manifest belongs to the wanted cluster. A manifest without a cluster name matches every cluster. */
 function isOfCluster({ cluster: own }: Manifest, wanted: string | undefined): boolean {
   return wanted === undefined || own === undefined || own === wanted || own.endsWith(`/${wanted}`);
 }
@@ -103,7 +103,7 @@ const uuidSuffix = /-[0-9a-f]{8}(-[0-9a-f]{4}){3}-[0-9a-f]{12}\.db$/;
 export async function findEarlierUpload(
   dir: ArtifactStore,
   name: string,
-  { cluster, beforeMs }: Choice & { readonly beforeMs: number },
+  { cluster, beforeMs }: SnapshotFilter & { readonly beforeMs: number },
 ): Promise<ListedSnapshot | undefined> {
   const stem = name.replace(uuidSuffix, "");
   const files = (await filesOf(dir)).filter(

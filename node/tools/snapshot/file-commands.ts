@@ -20,28 +20,28 @@ import { restoreSnapshot } from "../datadir/snapshot-restore.ts";
 import { formatStatus, type OutputFormat, outputFormat, snapshotStatus } from "../datadir/snapshot-status.ts";
 import { identitiesOf, identityFlag, ignoredByRestore, restoreFlags, restoreOptionsOf } from "./flags.ts";
 
-const onFile = {
+const fileCommand = {
   details:
     "FILE is a snapshot file (plain, gzip, zstd, tar, zip or age) or the data directory of a stopped etcdlike member.",
   wordCount: [1, 1],
   exitCodes: { flags: 1, words: 128 },
 } as const;
 
-const describingFlags: Flags = {
+const summaryFlags: Flags = {
   "write-out": { value: "simple|table|json|fields", short: "w", default: "simple", help: "output format" },
   ...identityFlag,
 };
 
 export const status: Command = {
-  ...onFile,
+  ...fileCommand,
   synopsis: "FILE [flags]",
   summary: "Prints the hash, revision, key count and size of a snapshot.",
-  flags: describingFlags,
-  run: (context) => describe(context, (file, format) => formatStatus(snapshotStatus(file), format)),
+  flags: summaryFlags,
+  run: (context) => summarize(context, (file, format) => formatStatus(snapshotStatus(file), format)),
 };
 
 export const restore: Command = {
-  ...onFile,
+  ...fileCommand,
   synopsis: "FILE --data-dir DIR [flags]",
   summary: "Creates a data directory from a snapshot.",
   flags: { ...restoreFlags, ...identityFlag },
@@ -62,20 +62,20 @@ export const hashKv: Command = {
   exitCodes: etcdutlExitCodes,
   flags: {
     rev: { value: "N", help: "last revision to hash (default: the latest revision in the file)" },
-    ...describingFlags,
+    ...summaryFlags,
   },
   run: (context) =>
-    describe(context, (file, format) => formatHash(hashOfFile(file, uintOf(context.given, "rev")), format)),
+    summarize(context, (file, format) => formatHash(hashOfFile(file, uintOf(context.given, "rev")), format)),
 };
 
 /** Opens the snapshot and prints the result of `textOf`. A stale file is accepted, with a warning. */
-function describe(
+function summarize(
   context: Context,
   textOf: (file: OpenedSnapshot["file"], format: OutputFormat) => string,
 ): Promise<CommandResult> {
   const format = outputFormat(context.given.text("write-out") ?? "");
-  const place = { path: pathOf(context), scratchDir: tmpdir(), identities: identitiesOf(context) };
-  return withSnapshot(place, ({ file, warning }) => ({
+  const input = { path: pathOf(context), scratchDir: tmpdir(), identities: identitiesOf(context) };
+  return withSnapshot(input, ({ file, warning }) => ({
     ...printed(`${textOf(file, format)}\n`),
     stderr: warning === undefined ? "" : `Warning: ${plainLine(warning)}\n`,
   }));

@@ -28,22 +28,21 @@ export interface SnapshotFile {
   readonly path: string;
   readonly digest: Digest;
   readonly hashCheck: RestoreOptions["hashCheck"];
-  /** Values that override the restore's options. */
   readonly overrides?: Pick<RestoreOptions, "range" | "bumpRevision">;
 }
 
-export type Bootstrapped =
+export type BootstrapResult =
   | { readonly restored: true; readonly sizeBytes: number; readonly sha256: string }
   | { readonly restored: false; readonly reason: "ClusterExists" | "DataExists" };
 
 /**
- * Calls `obtain` to write a snapshot file into a temporary directory, restores that file, and removes the directory.
+ * Calls `fetchSnapshot` to write a snapshot file into a temporary directory, restores that file, and removes the directory.
  * Rejects with an Error if the restore fails; the data directory is then empty.
  */
 export async function bootstrapMember(
   options: FirstMemberOptions,
-  obtain: (dir: string) => Promise<SnapshotFile>,
-): Promise<Bootstrapped> {
+  fetchSnapshot: (dir: string) => Promise<SnapshotFile>,
+): Promise<BootstrapResult> {
   const { dataDir, name, peerUrl, clusterToken, bumpRevision, rootPassword, identities, log } = options;
   // If an existing cluster lost the disk of its first member, restoring old data here would start a second cluster.
   if (options.clusterState !== "new") return { restored: false, reason: "ClusterExists" };
@@ -55,7 +54,7 @@ export async function bootstrapMember(
   if ((await readdir(dataDir)).length > 0) return { restored: false, reason: "DataExists" };
   try {
     await mkdir(dir, { mode: 0o700 });
-    const { path, digest, hashCheck, overrides } = await obtain(dir);
+    const { path, digest, hashCheck, overrides } = await fetchSnapshot(dir);
     await restoreSnapshot({
       path,
       name,

@@ -54,7 +54,7 @@ const memberFlags = {
   "bump-revision": { value: "N", help: "increase the revision by N" },
 } satisfies Flags;
 
-/** The same defaults as in etcdutl. */
+/** The flags for the member's name and peer URLs, with etcdutl's defaults. */
 export const defaultMemberFlags: Flags = {
   name: { ...memberFlags.name, default: "default" },
   "initial-advertise-peer-urls": {
@@ -85,15 +85,15 @@ export const restoreFlags: Flags = {
 /** etcdutl accepts these flags for a restore. etcdlike has no bbolt memory map for --initial-memory-map-size. */
 export const ignoredByRestore: Flags = { ...formatFlag, ...ignoredFlags("initial-memory-map-size") };
 
-/** `Mismatch` is thrown if only one of --bump-revision and --mark-compacted is set. */
+/** Parses the restore flags. Throws `ErrorClass` if only one of --bump-revision and --mark-compacted is set. */
 export function restoreOptionsOf(
   { given, log }: Context,
-  Mismatch: new (text: string) => Error = Error,
+  ErrorClass: new (text: string) => Error = Error,
 ): Omit<RestoreOptions, "path"> {
   const text = (name: string) => given.text(name) ?? "";
   const bumpRevision = uintOf(given, "bump-revision");
   if (bumpRevision > 0 !== given.isSet("mark-compacted"))
-    throw new Mismatch("--mark-compacted required if --revision-bump > 0");
+    throw new ErrorClass("--mark-compacted required if --revision-bump > 0");
   const advertised = parseUrls(text("initial-advertise-peer-urls"));
   if (!advertised.ok) throw new Error(advertised.error);
   return {

@@ -6,13 +6,13 @@ import { type ArtifactStore, readSmall } from "../object-store/store.ts";
 
 export const manifestSuffix = ".manifest.json";
 const format = 1;
-/** A manifest has about 400 bytes. A much larger file of this name is something else. */
+/** The size limit for reading a manifest. A real manifest has about 400 bytes. */
 const manifestBytesMax = 64 << 10;
 
 export interface Manifest {
   /** The name that the uploader gave to the cluster; NAMESPACE/NAME on Kubernetes. */
   readonly cluster?: string;
-  /** In hexadecimal. */
+  /** The etcd cluster ID, in hexadecimal. */
   readonly clusterId?: string;
   /** When the snapshot was requested, in RFC 3339. */
   readonly takenAt: string;

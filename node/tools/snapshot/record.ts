@@ -6,21 +6,21 @@ import type { Digest } from "./digest.ts";
 import { type Manifest, readManifest, writeManifest } from "./manifest.ts";
 import type { Verdict } from "./verify.ts";
 
-export interface Findings {
-  /** Absent when a verification failed and nothing else is known about the file. */
+export interface ManifestInput {
+  /** The file's size and SHA-256; undefined if a verification failed and nothing else is known about the file. */
   readonly digest: Digest | undefined;
   readonly cluster: string | undefined;
   readonly clusterId: string | undefined;
-  /** Unix time; undefined if the file already existed. */
+  /** The Unix time at which the snapshot was taken; undefined if the file already existed. */
   readonly takenMs: number | undefined;
-  /** Undefined when the file was not verified. */
+  /** The result of the verification; undefined if the file was not verified. */
   readonly verdict: Verdict | undefined;
 }
 
-/** An existing manifest keeps its recorded origin and checksum. Rejects with an Error. */
-export async function recordFindings(store: ArtifactStore, findings: Findings): Promise<void> {
+/** Creates or updates the manifest. An existing manifest keeps its cluster, time and checksum. Rejects with an Error. */
+export async function updateManifest(store: ArtifactStore, findings: ManifestInput): Promise<void> {
   const { verdict } = findings;
-  const known = (await readManifest(store)) ?? (await firstManifest(store, findings));
+  const known = (await readManifest(store)) ?? (await newManifest(store, findings));
   if (known === undefined) return;
   if (verdict === undefined) return writeManifest(store, known);
   const isSound = verdict.isSound && verdict.digest.sha256 === known.sha256;
@@ -33,9 +33,9 @@ export async function recordFindings(store: ArtifactStore, findings: Findings): 
   });
 }
 
-async function firstManifest(
+async function newManifest(
   store: ArtifactStore,
-  { digest, cluster, clusterId, takenMs }: Findings,
+  { digest, cluster, clusterId, takenMs }: ManifestInput,
 ): Promise<Manifest | undefined> {
   if (digest === undefined) return undefined;
   return {

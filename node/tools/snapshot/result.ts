@@ -6,7 +6,7 @@ import { plainText } from "../../lib/text/plain-text.ts";
 import type { CommandResult, Context } from "../command.ts";
 
 const defaultResultFile = "/dev/termination-log";
-/** Stays below Kubernetes' size limit for a container's termination message. */
+/** The maximum length of an error message, which keeps the result within Kubernetes' limit for termination messages. */
 const messageCharsMax = 3_000;
 
 export type Result = Readonly<Record<string, unknown>>;
@@ -18,8 +18,8 @@ export const resultFlag: Flags = {
   },
 };
 
-/** Wraps a command's `run`. Without --check, a failed verification exits with 0 and is reported in `verification`. */
-export function reporting<C extends Context>(work: (context: C) => Promise<Result>) {
+/** Wraps a command so that it prints its result as JSON. Without --check, a failed verification still exits with 0. */
+export function withJsonResult<C extends Context>(work: (context: C) => Promise<Result>) {
   return async (context: C): Promise<CommandResult> => {
     const { given } = context;
     const result: Result = await work(context).catch((error: unknown) => {

@@ -15,10 +15,10 @@ import type { Logger } from "../../lib/log.ts";
 import { dataDirPaths } from "../../storage/data-dir.ts";
 import { nodeDisk, withoutSyncs } from "../../storage/disk.ts";
 import { logExists } from "../../storage/wal/open-log.ts";
-import { commitLog } from "../datadir/commit-log.ts";
-import { writeBuckets, writeNew } from "../datadir/export-data-dir.ts";
+import { commitWalEntries } from "../datadir/commit-log.ts";
+import { writeBuckets, writeNewFile } from "../datadir/export-data-dir.ts";
 import { digestOf } from "./digest.ts";
-import { type Bootstrapped, bootstrapMember, type FirstMemberOptions } from "./first-member.ts";
+import { type BootstrapResult, bootstrapMember, type FirstMemberOptions } from "./first-member.ts";
 
 export interface SalvageOptions extends FirstMemberOptions {
   /** The data directory of the surviving member. */
@@ -27,29 +27,29 @@ export interface SalvageOptions extends FirstMemberOptions {
   readonly command: readonly [string, ...string[]];
 }
 
-/** Replaying a large WAL can take minutes. */
+/** The startup timeout of the temporary member. Replaying a large WAL can take minutes. */
 const startTimeoutMs = 600_000;
 const pollMs = 200;
 const probeTimeoutMs = 10_000;
 
 /** Rejects with an Error when the restore fails; the data directory is then empty. */
-export function salvage(options: SalvageOptions): Promise<Bootstrapped> {
+export function salvage(options: SalvageOptions): Promise<BootstrapResult> {
   return bootstrapMember(options, async (dir) => {
     const data = join(dir, "data");
     await copyDirectory(options.from, data);
     const location = { disk: nodeDisk, memberDir: dataDirPaths(data).member };
-    const count = logExists(location) ? commitLog(location) : 0;
+    const count = logExists(location) ? commitWalEntries(location) : 0;
     options.log.info("treating every entry of the survivor's log as committed", { "added-entries": count });
     await applyWal(data, options);
     const path = join(dir, "snapshot.db");
     await withStore({ memberPath: location.memberDir }, (store) =>
-      writeNew(withoutSyncs(nodeDisk), path, (file) => writeBuckets(store, file)),
+      writeNewFile(withoutSyncs(nodeDisk), path, (file) => writeBuckets(store, file)),
     );
     return { path, digest: await digestOf(createReadStream(path)), hashCheck: "ifPresent" };
   });
 }
 
-/** Copies contents only. Node's own copy also sets modes, which some volumes do not permit. */
+/** Copies a directory without its file modes. Node's `cp` also sets modes, which some volumes do not permit. */
 async function copyDirectory(from: string, to: string): Promise<void> {
   await mkdir(to, { mode: 0o700 });
   // At the root of a volume, lost+found is readable for root only.

@@ -6,16 +6,16 @@ import { Store } from "../../core/mvcc/store.ts";
 import { withStore } from "../../datadir/stored-state.ts";
 import { must } from "../../lib/assert.ts";
 
-const slice = { recordsMax: 1_000, bytesMax: 4 << 20 };
+const sliceLimits = { recordsMax: 1_000, bytesMax: 4 << 20 };
 
-/** No member may run on the store. Rejects with a FatalError when the store is damaged. */
+/** Hashes a store that no running member has open. Rejects with a FatalError if the store is damaged. */
 export function hashOfStore(memberPath: string): Promise<HashKv & { readonly keyCount: number }> {
   return withStore({ memberPath }, (engine) => {
     const store = new Store(new Overlay(engine));
     const { currentRevision: revision, compactRevision } = store;
     const span = { revision, compactRevision, isForCompaction: false };
     const job = new HashKvJob(new Overlay(engine), span);
-    while (!job.step(slice));
+    while (!job.step(sliceLimits));
     while (store.keyCount === undefined && store.stepCounts());
     return { ...job.result(), keyCount: must(store.keyCount, "a restored store ends with a whole revision") };
   });

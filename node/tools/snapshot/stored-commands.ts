@@ -26,13 +26,13 @@ import {
 } from "./flags.ts";
 import { snapshotJson, snapshotTable } from "./list-output.ts";
 import { removeManifest } from "./manifest.ts";
-import { reporting, resultFlag } from "./result.ts";
+import { resultFlag, withJsonResult } from "./result.ts";
 import { salvage } from "./salvage.ts";
 import { digestFault, fetchTo, hashCheckOf } from "./verify.ts";
 
 export const locationHelp = `LOCATION is the snapshot file: s3://BUCKET/KEY or a local path. The result is one line of JSON.\n${storageHelp}`;
 
-/** Release 0.2.0 accepted all of these flags for each of the 7 commands on stored snapshots. */
+/** Flags that each of the 7 commands for stored snapshots still accepts, for compatibility with release 0.2.0. */
 export const legacyFlags: Flags = {
   ...{ ...storageFlags, ...packingFlags, ...identityFlag, ...firstMemberFlags, ...formatFlag, ...resultFlag },
   ...ignoredFlags(
@@ -42,7 +42,7 @@ export const legacyFlags: Flags = {
   ...{ ...loginCheckFlag, record: { help: "" } },
 };
 
-export const choiceFlags: Flags = {
+export const selectionFlags: Flags = {
   sha256: { value: "HEX", help: "expected SHA-256 checksum of the snapshot file" },
   latest: { help: "treat LOCATION as a folder, and use its newest verified snapshot" },
   before: {
@@ -62,7 +62,7 @@ export const list: Command = {
   details: `FOLDER is s3://BUCKET[/PREFIX] or a local directory.\n${storageHelp}`,
   wordCount: [1, 1],
   flags: { ...formatFlag, ...storageFlags },
-  ignores: { ...legacyFlags, ...choiceFlags },
+  ignores: { ...legacyFlags, ...selectionFlags },
   async run({ given, words: [dir = ""] }) {
     const format = wantsJson(given) ? snapshotJson : snapshotTable;
     return printed(format(await listSnapshots(await openStore(parseDir(dir, serverOf(given))))));
@@ -76,13 +76,13 @@ export const fetchCommand: Command = {
   wordCount: [1, 1],
   flags: {
     out: { value: "FILE", help: "path to write the snapshot to" },
-    ...choiceFlags,
+    ...selectionFlags,
     ...resultFlag,
     ...storageFlags,
   },
   ignores: legacyFlags,
-  run: reporting(async (context) => {
-    const { store, sha256, artifact } = await choose(context);
+  run: withJsonResult(async (context) => {
+    const { store, sha256, artifact } = await selectSnapshot(context);
     const digest = await fetchTo(store, context.given.required("out"));
     const fault = digestFault(digest, sha256);
     return { artifact: { ...artifact, ...digest }, ...(fault && { error: fault.message }) };
@@ -94,16 +94,16 @@ export const bootstrapCommand: Command = {
   summary: "Restores a stored snapshot for a single member, unless its data directory already contains data.",
   details: locationHelp,
   wordCount: [1, 1],
-  flags: { ...firstMemberFlags, ...choiceFlags, ...identityFlag, ...resultFlag, ...storageFlags },
+  flags: { ...firstMemberFlags, ...selectionFlags, ...identityFlag, ...resultFlag, ...storageFlags },
   ignores: legacyFlags,
-  run: reporting(async (context) => {
-    checkChoice(context);
-    let chosen: Chosen | undefined;
+  run: withJsonResult(async (context) => {
+    checkSelection(context);
+    let chosen: ChosenSnapshot | undefined;
     const member = { ...firstMemberOf(context), identities: identitiesOf(context) };
     // The storage is accessed only if a restore is needed, so a member can restart while the storage is unreachable.
     const result = await bootstrapMember(member, async (dir) => {
       const path = join(dir, "artifact.db");
-      chosen = await choose(context);
+      chosen = await selectSnapshot(context);
       const digest = await fetchTo(chosen.store, path);
       const fault = digestFault(digest, chosen.sha256);
       if (fault !== undefined) throw new Error(`the artifact is rejected: ${fault.message}`);
@@ -121,7 +121,7 @@ export const salvageCommand: Command = {
   wordCount: [1, 1],
   flags: { ...firstMemberFlags, ...resultFlag },
   ignores: legacyFlags,
-  run: reporting(async (context) => {
+  run: withJsonResult(async (context) => {
     const [program = process.execPath, script = ""] = process.argv;
     return salvage({ ...firstMemberOf(context), from: context.words[0] ?? "", command: [program, script] });
   }),
@@ -134,28 +134,28 @@ export const deleteCommand: Command = {
   wordCount: [1, 1],
   flags: { ...resultFlag, ...storageFlags },
   ignores: legacyFlags,
-  run: reporting(async (context) => {
-    const { store, artifact } = await choose(context);
+  run: withJsonResult(async (context) => {
+    const { store, artifact } = await selectSnapshot(context);
     await store.remove({ isPermanent: true });
     await removeManifest(store);
     return { artifact };
   }),
 };
 
-interface Chosen {
+interface ChosenSnapshot {
   readonly store: ArtifactStore;
   readonly sha256: string | undefined;
   /** With --latest, `name` is the chosen file's path relative to the directory. */
   readonly artifact: { readonly uri: string; readonly name?: string };
 }
 
-function checkChoice({ given }: Context): void {
+function checkSelection({ given }: Context): void {
   if (!given.isSet("latest") && given.value("before") !== undefined) fail("--before needs --latest");
 }
 
 /** Returns the snapshot that the arguments name, directly or with --latest. */
-export async function choose(context: Context): Promise<Chosen> {
-  checkChoice(context);
+export async function selectSnapshot(context: Context): Promise<ChosenSnapshot> {
+  checkSelection(context);
   const { given } = context;
   const [text, sha256] = [context.words[0] ?? "", given.value("sha256")];
   if (!given.isSet("latest")) {

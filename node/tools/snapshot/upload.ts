@@ -7,7 +7,7 @@ import { chooseMember } from "./choose-member.ts";
 import { type Digest, Digester, digestOf } from "./digest.ts";
 import { type Packing, pack } from "./packing.ts";
 
-export interface Uploaded extends Digest {
+export interface UploadResult extends Digest {
   /** The member that sent the snapshot. Undefined if an earlier attempt had already written the file. */
   readonly member: MemberStatus | undefined;
   /** When the snapshot was requested from that member, in Unix time. */
@@ -20,10 +20,10 @@ export interface UploadOptions extends ClusterAccess {
   readonly log: Logger;
 }
 
-/** Rejects with an Error. In that case no artifact was written. */
-export async function upload(options: UploadOptions): Promise<Uploaded> {
+/** Takes and stores a snapshot. On failure, rejects with an Error and writes no file. */
+export async function upload(options: UploadOptions): Promise<UploadResult> {
   const { store, access, packing, log } = options;
-  // Each snapshot has a unique location, so an existing file comes from an attempt that could not report its result.
+  // Each snapshot has a unique location, so an existing file is from an earlier attempt that did not report its result.
   if (await store.exists()) return { ...(await digestOf(store.read())), member: undefined };
   const member = await sourceMember(options);
   log.info("taking a snapshot", { endpoint: member.endpoint, "is-leader": member.isLeader });

@@ -10,15 +10,15 @@ import { locationIn, openStore, parseLocation, splitLocation } from "../object-s
 import { type ArtifactLocation, type ArtifactStore, isUnlistable, uriOf } from "../object-store/store.ts";
 import { findEarlierUpload, takenMsOf } from "./catalog.ts";
 import { identitiesOf, identityFlag, loginCheckFlag, packingFlags, packingOf } from "./flags.ts";
-import { type Findings, recordFindings } from "./record.ts";
-import { type Result, reporting, resultFlag } from "./result.ts";
-import { choiceFlags, choose, legacyFlags, locationHelp } from "./stored-commands.ts";
+import { type ManifestInput, updateManifest } from "./record.ts";
+import { type Result, resultFlag, withJsonResult } from "./result.ts";
+import { legacyFlags, locationHelp, selectionFlags, selectSnapshot } from "./stored-commands.ts";
 import { upload } from "./upload.ts";
 import { type Verdict, verify } from "./verify.ts";
 
 const warningCharsMax = 500;
 
-const verifyingFlags: Flags = {
+const verifyFlags: Flags = {
   "scratch-dir": {
     value: "DIR",
     help: "directory for temporary files: the snapshot and the store restored from it",
@@ -42,10 +42,10 @@ export const uploadCommand: Command = {
       variable: "ETCDLIKE_REUSE_BEFORE",
       help: "for NAME-UUID.db: report a file with the same NAME from before TIME instead of taking a snapshot",
     },
-    ...verifyingFlags,
+    ...verifyFlags,
   },
   ignores: legacyFlags,
-  run: reporting(runUpload),
+  run: withJsonResult(runUpload),
 };
 
 export const verifyCommand: Command = {
@@ -56,16 +56,16 @@ export const verifyCommand: Command = {
   flags: {
     check: { help: "exit with 1 if the snapshot is not sound" },
     record: { variable: "ETCDLIKE_RECORD", help: "write the result to the manifest" },
-    ...verifyingFlags,
-    ...choiceFlags,
+    ...verifyFlags,
+    ...selectionFlags,
   },
   ignores: legacyFlags,
-  run: reporting(async (context) => {
+  run: withJsonResult(async (context) => {
     const { given } = context;
-    const { store, sha256, artifact } = await choose(context);
-    // ETCDCTL_ENDPOINTS alone is not enough, because it may name another cluster than the snapshot's.
+    const { store, sha256, artifact } = await selectSnapshot(context);
+    // Compare only if --endpoints is passed: ETCDCTL_ENDPOINTS may point to a different cluster than the snapshot's.
     const cluster = given.list("endpoints").some(Boolean) ? connectionOf(given) : undefined;
-    const verdict = await verified(context, { store, sha256, cluster, identities: identitiesOf(context) });
+    const verdict = await runVerify(context, { store, sha256, cluster, identities: identitiesOf(context) });
     const digest = verdict.isSound ? verdict.digest : undefined;
     const findings = { digest, verdict, clusterId: undefined, takenMs: undefined };
     const warning = given.isSet("record") ? await record(context, store, findings) : {};
@@ -96,7 +96,7 @@ async function runUpload(context: Context): Promise<Result> {
   const cluster = earlier === undefined ? connection : undefined;
   const sha256 = earlier?.manifest?.sha256 ?? digest.sha256;
   const identities = [...known, ...own.map(({ identity }) => identity)];
-  const verdict = isVerified ? await verified(context, { store, sha256, cluster, identities }) : undefined;
+  const verdict = isVerified ? await runVerify(context, { store, sha256, cluster, identities }) : undefined;
   return {
     artifact: { uri: uriOf(location), ...digest },
     ...(earlier && { reused: { name: earlier.name, takenAt: new Date(takenMsOf(earlier)).toISOString() } }),
@@ -122,16 +122,16 @@ async function earlierFile({ given, log }: Context, location: ArtifactLocation) 
 }
 
 /** A snapshot without a manifest can still be restored, so a failure here is only a warning in the result. */
-async function record({ given }: Context, store: ArtifactStore, findings: Omit<Findings, "cluster">) {
+async function record({ given }: Context, store: ArtifactStore, findings: Omit<ManifestInput, "cluster">) {
   try {
-    await recordFindings(store, { ...findings, cluster: given.value("cluster") });
+    await updateManifest(store, { ...findings, cluster: given.value("cluster") });
     return {};
   } catch (error) {
     return { warning: `the manifest was not written: ${(error as Error).message}`.slice(0, warningCharsMax) };
   }
 }
 
-interface Subject {
+interface VerifyTarget {
   readonly store: ArtifactStore;
   readonly sha256: string | undefined;
   readonly identities: readonly string[];
@@ -139,7 +139,7 @@ interface Subject {
   readonly cluster: ClusterAccess | undefined;
 }
 
-function verified(context: Context, { store, sha256, identities, cluster }: Subject): Promise<Verdict> {
+function runVerify(context: Context, { store, sha256, identities, cluster }: VerifyTarget): Promise<Verdict> {
   const { given, log } = context;
   return verify({
     store,

@@ -22,19 +22,19 @@ import { loginProblemOf } from "./login-check.ts";
 import { hashOfStore } from "./scratch-store.ts";
 
 /** The values that were recorded when the snapshot was written. Undefined values are not compared. */
-export interface Expected {
+export interface ExpectedValues {
   /** The SHA-256 in lower-case hexadecimal. */
   readonly sha256: string | undefined;
   readonly revision: number | undefined;
-  /** The result of HashKV at that revision. */
+  /** The KV hash (as from HashKV) at `revision`. */
   readonly hash: number | undefined;
 }
 
-export interface Content {
+export interface StoreSummary {
   readonly revision: number;
   /** The last compacted revision; -1 before the first compaction. */
   readonly compactRevision: number;
-  /** The result of HashKV at the revision. */
+  /** The KV hash (as from HashKV) at `revision`. */
   readonly hash: number;
   readonly totalKeys: number;
   readonly storageVersion: string;
@@ -44,23 +44,23 @@ export type Verdict =
   | {
       readonly isSound: true;
       readonly digest: Digest;
-      readonly content: Content;
+      readonly content: StoreSummary;
       readonly loginProblem?: string;
     }
-  | { readonly isSound: false; readonly reason: Fault; readonly message: string };
+  | { readonly isSound: false; readonly reason: FailureReason; readonly message: string };
 
 /**
  * `DigestDiffers`: the SHA-256 does not match. `NotRestorable`: restoring the file failed. `ContentDiffers`: the
  * restored store has a different revision or KV hash than expected.
  */
-export type Fault = "DigestDiffers" | "NotRestorable" | "ContentDiffers";
+export type FailureReason = "DigestDiffers" | "NotRestorable" | "ContentDiffers";
 
 export interface VerifyOptions {
   readonly store: ArtifactStore;
-  readonly expected: Expected;
+  readonly expected: ExpectedValues;
   /** The private keys for a snapshot that is encrypted with age. */
   readonly identities: readonly string[];
-  /** The directory for temporary files. Its subdirectory `verify` is removed before and after. */
+  /** The directory for temporary files. Its subdirectory `verify` is removed before and after the verification. */
   readonly scratchDir: string;
   /**
    * Returns a cluster member's HashKV result at a revision. Returns undefined if no member is available, or if all
@@ -121,15 +121,15 @@ export function digestFault({ sha256 }: Digest, expected: string | undefined) {
 }
 
 /** Files copied from a data directory have no checksum, and are accepted only when their SHA-256 is known from elsewhere. */
-export function hashCheckOf(isSumKnown: boolean): RestoreOptions["hashCheck"] {
-  return isSumKnown ? "ifPresent" : "required";
+export function hashCheckOf(hasKnownSha256: boolean): RestoreOptions["hashCheck"] {
+  return hasKnownSha256 ? "ifPresent" : "required";
 }
 
 async function restoredContent(
   file: string,
   dataDir: string,
   { expected, identities, log }: VerifyOptions,
-): Promise<Content | (Verdict & { readonly isSound: false })> {
+): Promise<StoreSummary | (Verdict & { readonly isSound: false })> {
   const name = "verify";
   const url = "http://localhost:2380";
   try {
@@ -153,7 +153,7 @@ async function restoredContent(
     const storageVersion = textOf(version ?? emptyBytes);
     return { revision: hashRevision, compactRevision, hash, totalKeys: keyCount, storageVersion };
   } catch (error) {
-    // A disk error, such as a full disk, says nothing about the snapshot. Nor does a missing or wrong key.
+    // A disk error or a missing or wrong private key does not mean that the snapshot is bad, so rethrow it.
     if (!(error instanceof Error) || isSystemError(error) || error instanceof KeyError) throw error;
     return { isSound: false, reason: "NotRestorable", message: error.message };
   }
@@ -166,7 +166,7 @@ function isSystemError(error: Error): boolean {
   );
 }
 
-function contentFault(content: Content, expected: Expected, cluster: KvHash | undefined) {
+function contentFault(content: StoreSummary, expected: ExpectedValues, cluster: KvHash | undefined) {
   const fault = (message: string) => ({ isSound: false, reason: "ContentDiffers", message }) as const;
   const { revision, hash, compactRevision } = content;
   if (expected.revision !== undefined && revision !== expected.revision) {

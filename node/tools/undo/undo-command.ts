@@ -11,13 +11,13 @@ import { Archive } from "../archive/archive.ts";
 import { targetFlags, targetOf } from "../archive/flags.ts";
 import { timeText } from "../archive/overview.ts";
 import type { Target } from "../archive/points.ts";
-import { inWorkspace, workspaceFlags } from "../archive/workspace.ts";
+import { withWorkspace, workspaceFlags } from "../archive/workspace.ts";
 import { type Command, type CommandResult, type Context, fail, type Terminal } from "../command.ts";
 import { connectionFlags, connectionOf, withMembers } from "../connection.ts";
 import { serverOf, storageFlags } from "../object-store/flags.ts";
 import { openStore, parseDir } from "../object-store/location.ts";
 import { applyUndo, keysInCluster, type Outcome, planUndo, tryReadAt } from "./undo.ts";
-import { type Past, type PastOptions, withPast } from "./undo-past.ts";
+import { type OldState, type OldStateOptions, withOldState } from "./undo-past.ts";
 import { UndoPlan } from "./undo-plan.ts";
 
 const exitCodes = { done: 0, notConfirmed: 1, keysSkipped: 3 } as const;
@@ -25,7 +25,7 @@ const keyFlagText =
   "beside --prefix, --key is the private key for --cert; without --prefix, it is the key to put back, and the private key is --key-file";
 const leaseGoneText = "its lease no longer exists";
 
-interface Undo extends PastOptions {
+interface Undo extends OldStateOptions {
   readonly given: Arguments;
   readonly terminal: Terminal;
 }
@@ -75,7 +75,7 @@ async function run(context: Context): Promise<CommandResult> {
   };
   const cluster = await withMembers(given, connection);
   const { client } = await firstResponding(cluster, (one) => tryReadAt(one, span, 0));
-  return inWorkspace(context, (workspace) =>
+  return withWorkspace(context, (workspace) =>
     undo({ given, terminal: context, cluster, client, span, target, workspace, ...sources }),
   ).finally(() => client.close());
 }
@@ -95,7 +95,7 @@ async function undo(context: Undo): Promise<CommandResult> {
   const { given, terminal, client, workspace } = context;
   const plan = new UndoPlan(workspace.directory);
   try {
-    await withPast(context, (past) => fillPlan(plan, past, context));
+    await withOldState(context, (past) => fillPlan(plan, past, context));
     const { create, change, delete: deletions, leaseGone } = plan.counts;
     const total = create + change + deletions;
     for (const { action, kv } of plan.steps()) {
@@ -140,7 +140,7 @@ function reasonOf(outcome: Exclude<Outcome, "done">): string {
 
 async function fillPlan(
   plan: UndoPlan,
-  past: Past,
+  past: OldState,
   { client, span, terminal, workspace }: Undo,
 ): Promise<void> {
   const revision = (await tryReadAt(client, span, 0)) ?? 0;
@@ -151,7 +151,7 @@ async function fillPlan(
       `Revision ${past.revision} was written at ${time}.\n`,
   );
   const present = keysInCluster(client, span, revision);
-  for await (const step of planUndo({ past: past.keys, present }, client, past.checkPair)) {
+  for await (const step of planUndo({ past: past.keys, present }, client, past.checkHistory)) {
     plan.add(step);
     workspace.onProgress(`compared the keys up to ${keyText(step.kv.key)}`);
   }

@@ -12,11 +12,11 @@ import type { Archive } from "../archive/archive.ts";
 import { timeOfRevision } from "../archive/marks.ts";
 import { overviewOf, parentTimelineOf, timeText } from "../archive/overview.ts";
 import { findPoint, type Target } from "../archive/points.ts";
-import { type Workspace, withReplay, withStoreOf } from "../archive/replay.ts";
+import { type Workspace, withReplay, withSnapshotStore } from "../archive/replay.ts";
 import { mismatchOf } from "../archive/source.ts";
-import { type Keys, keysInCluster, keysInStore, queryTimes, revisionAt, tryReadAt } from "./undo.ts";
+import { type KeyValues, keysInCluster, keysInStore, queryTimes, revisionAt, tryReadAt } from "./undo.ts";
 
-export interface PastOptions {
+export interface OldStateOptions {
   readonly cluster: ClusterAccess;
   readonly client: MemberClient;
   readonly span: Span;
@@ -27,20 +27,20 @@ export interface PastOptions {
   readonly workspace: Workspace;
 }
 
-export interface Past {
-  readonly keys: Keys;
+export interface OldState {
+  readonly keys: KeyValues;
   readonly revision: number;
   /** An upper bound on the time when the revision was written, if known. */
   readonly timeMs: number | undefined;
   readonly source: string;
-  /** For `planUndo`. Throws an Error if a key's versions show that the source has a different history. */
-  readonly checkPair?: ((now: KeyValue, was: KeyValue | undefined) => void) | undefined;
+  /** Compares a key's current and old versions. Throws an Error if they show that the backup has a different history. */
+  readonly checkHistory?: ((now: KeyValue, old: KeyValue | undefined) => void) | undefined;
 }
 
-type Use = (past: Past) => Promise<void>;
+type OnOldState = (past: OldState) => Promise<void>;
 
-/** Prefers the cluster's MVCC history, unless the target names a timeline, which may differ from the cluster's. */
-export async function withPast(options: PastOptions, use: Use): Promise<void> {
+/** Calls `use` with the old keys. Reads them from the cluster's MVCC history if possible, unless a timeline is named. */
+export async function withOldState(options: OldStateOptions, use: OnOldState): Promise<void> {
   const { cluster, client, span, target, archive, snapshotPath } = options;
   const revision =
     target.kind === "time"
@@ -74,12 +74,12 @@ export async function withPast(options: PastOptions, use: Use): Promise<void> {
   );
 }
 
-async function timeInCluster({ cluster }: PastOptions, revision: number): Promise<number | undefined> {
+async function timeInCluster({ cluster }: OldStateOptions, revision: number): Promise<number | undefined> {
   return (await queryTimes(cluster, { revision })).find(({ revisionMs }) => revisionMs > 0)?.revisionMs;
 }
 
 /** The target must be on the cluster's timeline, or on a timeline that the cluster was restored from. */
-async function fromArchive(archive: Archive, options: PastOptions, use: Use): Promise<void> {
+async function fromArchive(archive: Archive, options: OldStateOptions, use: OnOldState): Promise<void> {
   const { cluster, client, span, target, workspace } = options;
   const overview = await overviewOf(archive);
   const { ranges } = overview;
@@ -99,24 +99,24 @@ async function fromArchive(archive: Archive, options: PastOptions, use: Use): Pr
   const source = `timeline ${timeline} of the archive`;
   if (ancestor !== timeline) {
     const what = `cluster ${clusterId}, and this cluster (${members[0]?.clusterId}) is not known to descend from it`;
-    failForeign(options, `${source} is the history of ${what}`);
+    rejectForeign(options, `${source} is the history of ${what}`);
   }
   return withReplay({ archive, point, workspace }, async ({ backend, store }) => {
     const revision = store.currentRevision;
     const timeMs = await timeOfRevision(archive, point, revision);
-    const checkPair = own?.timeline === timeline ? pairCheckOf(options, source, revision) : undefined;
-    return use({ keys: keysInStore(backend, span, revision), revision, timeMs, source, checkPair });
+    const checkHistory = own?.timeline === timeline ? checkerOf(options, source, revision) : undefined;
+    return use({ keys: keysInStore(backend, span, revision), revision, timeMs, source, checkHistory });
   });
 }
 
-/** A snapshot does not contain its cluster ID, so it must share a member ID with this cluster. */
+/** Reads the old keys from a snapshot. A snapshot has no cluster ID, so it must share a member ID with this cluster. */
 function fromSnapshot(
   { path, revision: wanted }: { readonly path: string; readonly revision: number | undefined },
-  options: PastOptions,
-  use: Use,
+  options: OldStateOptions,
+  use: OnOldState,
 ): Promise<void> {
   const { client, span, workspace } = options;
-  return withStoreOf(
+  return withSnapshotStore(
     { path, workspace },
     async ({ backend, store: { currentRevision, compactRevision } }) => {
       const revision = wanted ?? currentRevision;
@@ -127,36 +127,36 @@ function fromSnapshot(
       const sourceIds = new Members(backend).list().map(({ id }) => id);
       const { members } = await client.call(services.cluster.memberList, { linearizable: false });
       if (!members.some(({ ID }) => sourceIds.some((id) => hexId(id) === hexId(ID))))
-        failForeign(
+        rejectForeign(
           options,
           `the snapshot comes from another cluster: none of its members (${sourceIds.map(hexId).join(", ")}) is in this one`,
         );
       const source = "the snapshot";
-      const [timeMs, checkPair] = [
+      const [timeMs, checkHistory] = [
         await timeInCluster(options, revision),
-        pairCheckOf(options, source, revision),
+        checkerOf(options, source, revision),
       ];
-      return use({ keys: keysInStore(backend, span, revision), revision, timeMs, source, checkPair });
+      return use({ keys: keysInStore(backend, span, revision), revision, timeMs, source, checkHistory });
     },
   );
 }
 
 /** Clusters created with the same flags have the same IDs, so also check each key's create and mod revisions. */
-function pairCheckOf(options: PastOptions, source: string, revision: number): Past["checkPair"] {
-  return (now, was) => {
-    const isSameKey = now.createRevision > revision || was?.createRevision === now.createRevision;
+function checkerOf(options: OldStateOptions, source: string, revision: number): OldState["checkHistory"] {
+  return (now, old) => {
+    const isSameKey = now.createRevision > revision || old?.createRevision === now.createRevision;
     const isSameValue =
       now.modRevision > revision ||
-      (was !== undefined && was.modRevision === now.modRevision && equalBytes(was.value, now.value));
+      (old !== undefined && old.modRevision === now.modRevision && equalBytes(old.value, now.value));
     if (!isSameKey || !isSameValue)
-      failForeign(
+      rejectForeign(
         options,
         `${source} comes from another cluster or history: at revision ${revision}, it disagrees about ${keyText(now.key)}`,
       );
   };
 }
 
-function failForeign({ allowsOtherCluster }: PastOptions, text: string): void {
+function rejectForeign({ allowsOtherCluster }: OldStateOptions, text: string): void {
   if (!allowsOtherCluster)
     throw new Error(`${text}. Nothing was changed; to use it anyway, pass --allow-other-cluster`);
 }

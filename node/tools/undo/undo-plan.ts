@@ -7,8 +7,8 @@ import { decodeKeyValue, encodeKeyValue } from "../../wire/hot-kv.ts";
 import type { Step } from "./undo.ts";
 
 const actions = ["create", "change", "delete", "leaseGone"] as const;
-/** The action, and the length of the KeyValue that follows. */
-const headBytes = 5;
+/** The size of a step's header: 1 byte for the action, and 4 for the length of the KeyValue that follows. */
+const headerBytes = 5;
 
 export class UndoPlan {
   readonly counts: Record<Step["action"], number> = { create: 0, change: 0, delete: 0, leaseGone: 0 };
@@ -22,16 +22,16 @@ export class UndoPlan {
   }
 
   add({ action, kv }: Step): void {
-    const record = Buffer.concat([Buffer.alloc(headBytes), encodeKeyValue(kv)]);
+    const record = Buffer.concat([Buffer.alloc(headerBytes), encodeKeyValue(kv)]);
     record.writeUInt8(actions.indexOf(action), 0);
-    record.writeUInt32LE(record.length - headBytes, 1);
+    record.writeUInt32LE(record.length - headerBytes, 1);
     nodeDisk.pwrite(this.#file, record, this.#bytes);
     this.#bytes += record.length;
     this.counts[action]++;
   }
 
   *steps(): Generator<Step> {
-    const head = Buffer.alloc(headBytes);
+    const head = Buffer.alloc(headerBytes);
     for (let at = 0; at < this.#bytes; ) {
       at += nodeDisk.pread(this.#file, head, at);
       const record = new Uint8Array(head.readUInt32LE(1));

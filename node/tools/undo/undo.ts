@@ -26,9 +26,9 @@ import { clockToleranceMs } from "../archive/time.ts";
 const requestTimeoutMs = 60_000;
 const pageBytes = 4 << 20;
 const pageKeysMax = 2_000;
-const leasesKnownMax = 100_000;
-/** Stays within etcd's default limits of 128 operations per transaction, including nested operations, and 1.5 MiB. */
-const batch = { stepsMax: 32, bytesMax: 512 * 1024 };
+const leaseCacheMax = 100_000;
+/** The size limits of one transaction, within etcd's defaults of 128 operations (including nested ones) and 1.5 MiB. */
+const batchLimits = { stepsMax: 32, bytesMax: 512 * 1024 };
 
 export interface Step {
   /** "leaseGone": the key's lease no longer exists. Without the lease the key would never expire, so it is skipped. */
@@ -37,8 +37,8 @@ export interface Step {
   readonly kv: KeyValue;
 }
 
-/** In key order. */
-export type Keys = AsyncIterable<KeyValue> | Iterable<KeyValue>;
+/** A stream of key-value pairs, in key order. */
+export type KeyValues = AsyncIterable<KeyValue> | Iterable<KeyValue>;
 
 /** A RequestError holds the reason why the cluster rejected the write of this key. */
 export type Outcome = "done" | "changedMeanwhile" | "leaseGone" | RequestError;
@@ -114,7 +114,7 @@ export function* keysInStore(reader: BackendReader, span: Span, revision: number
       page.push(record);
       bytes += record.length;
     }
-    // No cursor may be open while the caller waits.
+    // Close the cursor before yielding, because it must not stay open while the caller awaits.
     walk.pause();
     for (const record of page) yield decodeKeyValue(record);
   }
@@ -125,14 +125,14 @@ export function* keysInStore(reader: BackendReader, span: Span, revision: number
  * `onPair` gets each present key with its past version, if the key existed.
  */
 export async function* planUndo(
-  { past, present }: { readonly past: Keys; readonly present: AsyncIterator<KeyValue> },
+  { past, present }: { readonly past: KeyValues; readonly present: AsyncIterator<KeyValue> },
   client: MemberClient,
-  onPair: (now: KeyValue, was: KeyValue | undefined) => void = () => {},
+  onPair: (now: KeyValue, old: KeyValue | undefined) => void = () => {},
 ): AsyncGenerator<Step> {
   const leases = new Map<LeaseId, boolean>();
   const isAlive = async (ID: LeaseId): Promise<boolean> => {
     if (ID === noLease) return true;
-    if (leases.size >= leasesKnownMax) leases.clear();
+    if (leases.size >= leaseCacheMax) leases.clear();
     const known =
       leases.get(ID) ?? (await client.call(services.lease.leaseTimeToLive, { ID, keys: false })).TTL >= 0;
     leases.set(ID, known);
@@ -144,17 +144,17 @@ export async function* planUndo(
     return { action: "delete", kv: codecs.KeyValue.create({ key: kv.key, modRevision: kv.modRevision }) };
   };
   let now = await advance();
-  for await (const was of past) {
-    for (; now !== undefined && compareBytes(now.key, was.key) < 0; now = await advance())
+  for await (const old of past) {
+    for (; now !== undefined && compareBytes(now.key, old.key) < 0; now = await advance())
       yield deletion(now);
-    const same = now !== undefined && equalBytes(now.key, was.key) ? now : undefined;
+    const same = now !== undefined && equalBytes(now.key, old.key) ? now : undefined;
     if (same !== undefined) {
-      onPair(same, was);
+      onPair(same, old);
       now = await advance();
     }
-    if (same?.lease === was.lease && compareBytes(same.value, was.value) === 0) continue;
-    const action = !(await isAlive(was.lease)) ? "leaseGone" : same === undefined ? "create" : "change";
-    yield { action, kv: { ...was, modRevision: same?.modRevision ?? 0 } };
+    if (same?.lease === old.lease && compareBytes(same.value, old.value) === 0) continue;
+    const action = !(await isAlive(old.lease)) ? "leaseGone" : same === undefined ? "create" : "change";
+    yield { action, kv: { ...old, modRevision: same?.modRevision ?? 0 } };
   }
   for (; now !== undefined; now = await advance()) yield deletion(now);
 }
@@ -165,20 +165,20 @@ export async function applyUndo(
   client: MemberClient,
   onOutcome: (step: Step, outcome: Outcome) => void,
 ): Promise<void> {
-  let waiting: Step[] = [];
-  let waitingBytes = 0;
+  let pending: Step[] = [];
+  let pendingBytes = 0;
   for await (const step of steps) {
     if (step.action === "leaseGone") continue;
     const bytes = 2 * step.kv.key.length + step.kv.value.length;
-    if (waiting.length === batch.stepsMax || waitingBytes + bytes > batch.bytesMax) {
-      await applyBatch(waiting, client, onOutcome);
-      waiting = [];
-      waitingBytes = 0;
+    if (pending.length === batchLimits.stepsMax || pendingBytes + bytes > batchLimits.bytesMax) {
+      await applyBatch(pending, client, onOutcome);
+      pending = [];
+      pendingBytes = 0;
     }
-    waiting.push(step);
-    waitingBytes += bytes;
+    pending.push(step);
+    pendingBytes += bytes;
   }
-  await applyBatch(waiting, client, onOutcome);
+  await applyBatch(pending, client, onOutcome);
 }
 
 /** These errors reject a whole transaction without any effect, although its steps may succeed individually. */

@@ -23,7 +23,7 @@ import {
   topOutput,
 } from "./usage-output.ts";
 
-const someMembersMissing = 3;
+const partialExitCode = 3;
 const pageRowsMax = 1000;
 const rowLimits = { usual: 20, max: 100_000 };
 /** Limits the descent through prefixes with a single child, because each level costs another scan. */
@@ -65,7 +65,7 @@ Keys are printed with backslashes, control characters and invalid UTF-8 escaped.
     // Find a responsive member with a short request first, because the scan itself has a long deadline.
     const probe = { prefix: emptyBytes, pattern: emptyBytes, isGlob: false, limit: 1, startKey: emptyBytes };
     const { client } = await firstResponding(connection, (one) =>
-      one.call(services.usage.search, probe, shortTimeoutMs(connection)).catch(throwExplained),
+      one.call(services.usage.search, probe, shortTimeoutMs(connection)).catch(throwWithHint),
     );
     const { output, more } = await query(client).finally(() => client.close());
     const stderr = more ? "The list was cut off. Raise --limit, or use a longer prefix.\n" : "";
@@ -92,12 +92,12 @@ A user without the root role sees only the keys that it may read, and its own re
     const connection = await withMembers(given);
     const clients = connection.endpoints.map((endpoint) => new MemberClient(endpoint, connection.access));
     const found = await clusterTop(clients, limit, shortTimeoutMs(connection))
-      .catch(throwExplained)
+      .catch(throwWithHint)
       .finally(() => clients.map((client) => client.close()));
     const warnings = found.failures.map(
-      ({ error }) => `Warning: a member's requests are missing: ${plainLine(explained(error).message)}\n`,
+      ({ error }) => `Warning: a member's requests are missing: ${plainLine(withHint(error).message)}\n`,
     );
-    const exitCode = warnings.length === 0 ? 0 : someMembersMissing;
+    const exitCode = warnings.length === 0 ? 0 : partialExitCode;
     return { exitCode, stdout: print(topOutput(found)), stderr: warnings.join("") };
   },
 };
@@ -157,15 +157,15 @@ async function collect<Page extends { readonly nextKey: Uint8Array }, Row>(
   return { rows: rows.slice(0, limit), more: rows.length > limit };
 }
 
-function explained(error: Error): Error {
+function withHint(error: Error): Error {
   if (error instanceof RequestError && error.status === "UNIMPLEMENTED") {
     error.message = `${error.message}. The member is etcd or an older etcdlike, and this command needs etcdlike's Usage service`;
   }
   return error;
 }
 
-function throwExplained(error: Error): never {
-  throw explained(error);
+function throwWithHint(error: Error): never {
+  throw withHint(error);
 }
 
 function printerOf(given: Arguments): (output: Output) => string {

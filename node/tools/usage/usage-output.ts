@@ -130,7 +130,7 @@ type Sizes = Pick<Footprint, "keyCount" | "liveBytes" | "historyBytes">;
 const noKeys = "No keys were found that the user may read.\n";
 const largestKeysShown = 5;
 
-/** The first row has the headings. */
+/** Formats a titled table, whose first row holds the column headings. */
 function section(title: string, rows: readonly (readonly (string | number)[])[]): string {
   return rows.length === 1 ? `\n${title}: none\n` : `\n${title}:\n${tableText(rows)}`;
 }

@@ -20,9 +20,9 @@ import { Cluster, type ClusterOptions, hasStatus } from "./cluster.ts";
 import { Identity } from "./identity.ts";
 import { Monitor } from "./monitor.ts";
 
-/** A scan takes time proportional to the prefix's size. The user can cancel it by leaving the page. */
+/** The timeout for scanning a prefix, which takes longer the larger it is. Leaving the page cancels the scan. */
 const scanTimeoutMs = 10 * 60_000;
-const progressEveryMs = 200;
+const progressIntervalMs = 200;
 
 export class ClusterSource implements Source {
   readonly cluster: Cluster;
@@ -50,7 +50,7 @@ export class ClusterSource implements Source {
       throw new Error(`The console cannot read from ${place}: ${error.details}.${hint}`);
     });
     const hasUsage =
-      response !== undefined || (await this.cluster.moveToAnyWith(services.usage.children, probe, stop));
+      response !== undefined || (await this.cluster.switchIfSupported(services.usage.children, probe, stop));
     const { user } = await this.#identity.permissions();
     return { kind: hasUsage ? "etcdlike" : "etcd", place, user: nameText(user) } as const;
   }
@@ -87,7 +87,7 @@ export class ClusterSource implements Source {
     return this.#ifImplemented(services.usage.search, request, stop);
   }
 
-  /** The watch has caught up when the member responds to a progress request. */
+  /** Reads past changes with a watch. The watch has caught up when the member responds to a progress request. */
   async *changesOf(span: Span, startRevision: number, stop: AbortSignal): AsyncGenerator<KeyValue> {
     const range = rangeOf(span);
     const { revision: last } = await this.range(
@@ -157,7 +157,7 @@ export class ClusterSource implements Source {
 
 async function* progressRequests(): AsyncGenerator<WatchRequest> {
   for (;;) {
-    await sleep(progressEveryMs);
+    await sleep(progressIntervalMs);
     yield { requestUnion: { case: "progressRequest", value: {} } };
   }
 }

@@ -31,13 +31,13 @@ export class Cluster {
     return this.#current;
   }
 
-  /** Switches to one of these members, unless the current member is among them. */
+  /** Switches to the first healthy member, unless the current member is healthy. */
   prefer(healthy: readonly MemberClient[]): void {
     if (!healthy.includes(this.#current)) this.#current = healthy[0] ?? this.#current;
   }
 
   /** Switches to the first member on which this request succeeds. Resolves with false if it fails on all members. */
-  async moveToAnyWith<Request, Response>(
+  async switchIfSupported<Request, Response>(
     method: MethodOf<Request, Response>,
     request: Request,
     stop: AbortSignal,
@@ -68,7 +68,7 @@ export class Cluster {
         if (attempt > 1) this.#current = client;
         return response;
       } catch (error) {
-        if (attempt === this.clients.length || !isMemberFault(error)) throw error;
+        if (attempt === this.clients.length || !shouldFailOver(error)) throw error;
       }
     }
   }
@@ -82,7 +82,7 @@ export function hasStatus(error: unknown, status: string): error is RequestError
   return error instanceof RequestError && error.status === status;
 }
 
-function isMemberFault(error: unknown): boolean {
+function shouldFailOver(error: unknown): boolean {
   if (!(error instanceof RequestError)) return false;
   return ["UNAVAILABLE", "DEADLINE_EXCEEDED"].includes(error.status) || error.details.includes("learner");
 }

@@ -8,12 +8,12 @@ import type { WatchRequest } from "../../../wire/rpc.ts";
 import { services } from "../../../wire/services.ts";
 import type { Task } from "../source.ts";
 
-const pauseMs = 1_000;
+const notifyIntervalMs = 1_000;
 /** The watch is recreated this often, so that it does not stay on a member that has fallen behind. */
-const watchMs = 30_000;
+const watchLifetimeMs = 30_000;
 const watchesMax = 100;
 
-/** Calls `report` with the current revision, initially and after changes. Returns only if there is nothing to watch. */
+/** Calls `report` with the current revision, initially and after changes. Returns only if no key can be watched. */
 export async function follow(
   span: Span,
   { source, stop }: Task,
@@ -28,12 +28,12 @@ export async function follow(
       stop,
     );
     report(revision);
-    await sleep(pauseMs, undefined, { signal: stop });
+    await sleep(notifyIntervalMs, undefined, { signal: stop });
     const [first, ...more] = ranges.map((one): WatchRequest => {
       const value = codecs.WatchCreateRequest.create({ ...one, startRevision: revision + 1, fragment: true });
       return { requestUnion: { case: "createRequest", value } };
     });
-    const renew = AbortSignal.timeout(watchMs);
+    const renew = AbortSignal.timeout(watchLifetimeMs);
     const responses = source.cluster.current.stream(
       services.watch.watch,
       first as WatchRequest,

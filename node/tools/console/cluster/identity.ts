@@ -13,8 +13,8 @@ import { accountsMax, accountsOf } from "../accounts.ts";
 import type { Accounts } from "../calls.ts";
 import { type Cluster, hasStatus } from "./cluster.ts";
 
-/** Requests for users and roles go through the Raft log, so their results are cached this long. */
-const cacheMs = 60_000;
+/** How long a user's permissions are cached. Requests for users and roles are costly: they go through the Raft log. */
+const cacheTtlMs = 60_000;
 const retryMs = 5_000;
 
 interface Permissions {
@@ -29,7 +29,7 @@ export class Identity {
   readonly #cluster: Cluster;
   /** The user name from the credentials, or the common name of the client certificate. */
   readonly #name: string | undefined;
-  #known: Promise<Permissions> | undefined;
+  #cached: Promise<Permissions> | undefined;
   #expiresMs = Number.POSITIVE_INFINITY;
 
   constructor(cluster: Cluster) {
@@ -43,14 +43,14 @@ export class Identity {
 
   /** Returns the cached permissions, and refreshes them in the background, so this works without a quorum. */
   permissions(): Promise<Permissions> {
-    this.#known ??= this.#renew({ user: this.#name ?? "", isUnlimited: false, ranges: undefined });
+    this.#cached ??= this.#refresh({ user: this.#name ?? "", isUnlimited: false, ranges: undefined });
     if (performance.now() > this.#expiresMs) {
       this.#expiresMs = Number.POSITIVE_INFINITY;
-      void this.#known.then(async (last) => {
-        this.#known = Promise.resolve(await this.#renew(last));
+      void this.#cached.then(async (last) => {
+        this.#cached = Promise.resolve(await this.#refresh(last));
       });
     }
-    return this.#known;
+    return this.#cached;
   }
 
   async readable(span: Span): Promise<readonly Span[]> {
@@ -76,10 +76,10 @@ export class Identity {
     });
   }
 
-  async #renew(last: Permissions): Promise<Permissions> {
+  async #refresh(last: Permissions): Promise<Permissions> {
     try {
-      const permissions = await this.#find();
-      this.#expiresMs = performance.now() + cacheMs;
+      const permissions = await this.#fetchPermissions();
+      this.#expiresMs = performance.now() + cacheTtlMs;
       return permissions;
     } catch (error) {
       if (!(error instanceof RequestError)) throw error;
@@ -88,7 +88,7 @@ export class Identity {
     }
   }
 
-  async #find(): Promise<Permissions> {
+  async #fetchPermissions(): Promise<Permissions> {
     const user = this.#name;
     if (user === undefined || !(await this.#isAuthEnabled()))
       return { user: "", isUnlimited: true, ranges: undefined };

@@ -67,11 +67,11 @@ export async function fetchMetrics(
 export interface Rates {
   readonly readsPerSecond: number;
   readonly writesPerSecond: number;
-  /** The 99th percentile; undefined if the WAL was not synced. */
+  /** The p99 WAL fsync latency; undefined if the WAL was not synced. */
   readonly walSyncMs: number | undefined;
 }
 
-/** Returns undefined if the member restarted between the two scrapes. */
+/** Computes the rates between two scrapes. Returns undefined if the member restarted in between. */
 export function ratesBetween(before: MemberMetrics, after: MemberMetrics): Rates | undefined {
   const seconds = (after.timeMs - before.timeMs) / 1000;
   const syncs = after.walSyncs.map(
@@ -86,7 +86,7 @@ export function ratesBetween(before: MemberMetrics, after: MemberMetrics): Rates
   };
 }
 
-/** Interpolates within the bucket, as Prometheus does. */
+/** Returns a histogram's 99th percentile, interpolated within the bucket as Prometheus does. */
 function percentile99Ms(buckets: MemberMetrics["walSyncs"]): number | undefined {
   const rank = 0.99 * (buckets.at(-1)?.[1] ?? 0);
   if (rank === 0) return undefined;

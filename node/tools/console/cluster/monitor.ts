@@ -15,17 +15,17 @@ import type { Cluster } from "./cluster.ts";
 import type { Identity } from "./identity.ts";
 import { fetchMetrics, type MemberMetrics, type Rates, ratesBetween } from "./member-metrics.ts";
 
-/** Requests within this time share one cached result. */
-const cacheMs = 1_500;
-const chartMs = 5 * 60_000;
+/** How long the cluster overview is cached, so that requests in quick succession share one result. */
+const cacheTtlMs = 1_500;
+const chartWindowMs = 5 * 60_000;
 
 interface Probe {
   readonly client: MemberClient;
   readonly status?: StatusResponse;
-  /** Absent if the member responded, even with "permission denied". */
+  /** The reason why the member did not respond. A "permission denied" error counts as a response. */
   readonly error?: string;
   readonly rates?: Rates | undefined;
-  /** Undefined if the member's metrics were not read, or do not name its peers. */
+  /** The member's peer connections; undefined if its metrics were not read, or do not name its peers. */
   readonly peers?: MemberMetrics["peers"] | undefined;
   readonly note?: string;
 }
@@ -39,7 +39,7 @@ export class Monitor {
   readonly #metrics = new Map<string, MemberMetrics>();
   #samples: Sample[] = [];
   #latest: Promise<Overview> | undefined;
-  #staleMs = 0;
+  #expiresMs = 0;
 
   constructor(cluster: Cluster, identity: Identity) {
     this.#cluster = cluster;
@@ -47,10 +47,10 @@ export class Monitor {
   }
 
   overview(): Promise<Overview> {
-    if (this.#latest === undefined || performance.now() > this.#staleMs) {
-      this.#staleMs = Number.POSITIVE_INFINITY;
+    if (this.#latest === undefined || performance.now() > this.#expiresMs) {
+      this.#expiresMs = Number.POSITIVE_INFINITY;
       this.#latest = this.#observe().finally(() => {
-        this.#staleMs = performance.now() + cacheMs;
+        this.#expiresMs = performance.now() + cacheTtlMs;
       });
     }
     return this.#latest;
@@ -64,7 +64,7 @@ export class Monitor {
       .map(({ client }) => client);
     this.#cluster.prefer(healthy);
     const [read] = await Promise.all([
-      healthy.length > 0 ? this.#timeRead() : undefined,
+      healthy.length > 0 ? this.#measureRead() : undefined,
       this.#listMembers(probes),
     ]);
     const members = this.#rows(probes);
@@ -76,7 +76,7 @@ export class Monitor {
     );
     this.#addSample(probes, typeof read === "number" ? read : null);
     const notes = [
-      ...members.flatMap(uncheckedOf),
+      ...members.flatMap(uncheckedNotesOf),
       ...(members.length > probes.length
         ? ["To check all members, add them to --endpoints or pass --cluster."]
         : []),
@@ -156,7 +156,7 @@ export class Monitor {
   }
 
   /** Returns the duration of a linearizable read in milliseconds, or a message if the read could not be done. */
-  async #timeRead(): Promise<number | string> {
+  async #measureRead(): Promise<number | string> {
     const [span] = await this.#identity.readable({ start: emptyBytes, end: undefined });
     if (span === undefined) return "Reads were not checked, because the user may read no key.";
     const request = codecs.RangeRequest.create({ key: rangeOf(span).key, countOnly: true });
@@ -240,7 +240,7 @@ export class Monitor {
     const syncs = rates.flatMap(({ walSyncMs }) => walSyncMs ?? []);
     const timeMs = Date.now();
     this.#samples = [
-      ...this.#samples.filter((sample) => sample.timeMs > timeMs - chartMs && sample.timeMs < timeMs),
+      ...this.#samples.filter((sample) => sample.timeMs > timeMs - chartWindowMs && sample.timeMs < timeMs),
       {
         timeMs,
         readsPerSecond: sum("readsPerSecond"),
@@ -252,7 +252,7 @@ export class Monitor {
   }
 }
 
-function uncheckedOf({ id, name, status, error, reachedBy }: MemberRow): string[] {
+function uncheckedNotesOf({ id, name, status, error, reachedBy }: MemberRow): string[] {
   if (id === "" && status !== undefined)
     return [
       `${name} is not in the member list, or the list cannot be read, so other members may be missing here.`,

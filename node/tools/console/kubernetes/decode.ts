@@ -15,7 +15,7 @@ type Fields = Record<string, unknown>;
 const kinds = new Map<string, string>(Object.entries(schema.kinds));
 const messages = new Map<string, Readonly<Record<number, string>>>(Object.entries(schema.messages));
 const magic = Buffer.from("k8s\0");
-/** Far deeper than any Kubernetes API object is nested. */
+/** The maximum nesting depth to decode, which is far more than any Kubernetes API object has. */
 const depthMax = 50;
 
 export interface KubernetesObject {
@@ -40,7 +40,7 @@ export function decodeKubernetes(value: Uint8Array): KubernetesObject | undefine
       json: JSON.stringify({ apiVersion, kind, ...fieldsOf(envelope(2), fields, 0) }),
     };
   } catch (error) {
-    // Any client can store any bytes after the magic number.
+    // Treat the value as not a Kubernetes object: any client can store arbitrary bytes after the magic number.
     if (error instanceof Error) return undefined;
     throw error;
   }

@@ -2,8 +2,8 @@
 
 import type { CallName, Line, RequestOf, ResultOf, Unauthorized } from "../calls.ts";
 
-const tokenItem = "etcdlike-token";
-let token = new URLSearchParams(location.search).get("token") ?? localStorage.getItem(tokenItem) ?? "";
+const tokenStorageKey = "etcdlike-token";
+let token = new URLSearchParams(location.search).get("token") ?? localStorage.getItem(tokenStorageKey) ?? "";
 let onUnauthorized: (reason: Unauthorized) => void = () => {};
 
 export interface CallOptions<Result> {
@@ -11,7 +11,7 @@ export interface CallOptions<Result> {
   readonly onProgress?: (text: string, partial: Result | undefined) => void;
 }
 
-export function whenUnauthorized(listener: typeof onUnauthorized): void {
+export function setUnauthorizedHandler(listener: typeof onUnauthorized): void {
   onUnauthorized = listener;
 }
 
@@ -29,13 +29,13 @@ export async function logIn(name: string, password: string): Promise<void> {
 }
 
 export async function logOut(): Promise<void> {
-  localStorage.removeItem(tokenItem);
+  localStorage.removeItem(tokenStorageKey);
   await post("logout", {}, {});
 }
 
 /** Stores the token once the server has accepted it, so that links without a token open in this browser. */
 export function rememberToken(): void {
-  localStorage.setItem(tokenItem, token);
+  localStorage.setItem(tokenStorageKey, token);
 }
 
 async function post<Result>(
@@ -43,7 +43,7 @@ async function post<Result>(
   request: object,
   { stop, onProgress }: CallOptions<Result>,
 ): Promise<Result> {
-  const lost = (): never => {
+  const throwOffline = (): never => {
     throw new Error("The console's server does not respond. Check that it is still running.");
   };
   const response = await fetch(`api/${name}`, {
@@ -51,15 +51,15 @@ async function post<Result>(
     headers: { "content-type": "application/json", authorization: `Bearer ${encodeURIComponent(token)}` },
     body: JSON.stringify(request),
     signal: stop ?? null,
-  }).catch(lost);
+  }).catch(throwOffline);
   if (!response.ok || response.body === null) {
-    const body: Unauthorized = await response.json().catch(lost);
+    const body: Unauthorized = await response.json().catch(throwOffline);
     if (response.status === 401) onUnauthorized(body);
     throw new Error(body.error);
   }
   const reader = response.body.pipeThrough(new TextDecoderStream()).getReader();
   for (let rest = ""; ; ) {
-    const { done, value = "\n" } = await reader.read().catch(lost);
+    const { done, value = "\n" } = await reader.read().catch(throwOffline);
     const texts = value.split("\n");
     texts[0] = rest + texts[0];
     rest = texts.pop() ?? "";
@@ -69,6 +69,6 @@ async function post<Result>(
       if ("result" in line) return line.result;
       onProgress?.(line.progress, line.partial);
     }
-    if (done) return lost();
+    if (done) return throwOffline();
   }
 }

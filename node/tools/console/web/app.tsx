@@ -3,7 +3,7 @@
 import type { ComponentType } from "preact";
 import { useEffect, useLayoutEffect, useState } from "preact/hooks";
 import type { Unauthorized } from "../calls.ts";
-import { logOut, rememberToken, whenUnauthorized } from "./api.ts";
+import { logOut, rememberToken, setUnauthorizedHandler } from "./api.ts";
 import { AboutContext, useAbout, useAction, useCall } from "./hooks.ts";
 import { HistoryPage } from "./pages/history.tsx";
 import { KeysPage } from "./pages/keys.tsx";
@@ -14,9 +14,9 @@ import { UsagePage } from "./pages/usage.tsx";
 import { UsersPage } from "./pages/users.tsx";
 import { Dialog } from "./parts/dialog.tsx";
 import { Icon } from "./parts/icon.tsx";
-import { Badge, CopyButton, Empty, Notice, Shown } from "./parts/layout.tsx";
+import { Badge, CopyButton, Empty, Loader, Notice } from "./parts/layout.tsx";
 import {
-  leaveQuestion,
+  leavePrompt,
   linkTo,
   type PageName,
   type RouteParams,
@@ -28,7 +28,7 @@ import {
 const pages: readonly {
   name: PageName;
   title: string;
-  Page: ComponentType<{ place: RouteParams }>;
+  Page: ComponentType<{ params: RouteParams }>;
   hasTree?: true;
 }[] = [
   { name: "overview", title: "Overview", Page: OverviewPage },
@@ -50,7 +50,7 @@ const shortcuts = [
 ] as const;
 
 const retryMs = 3_000;
-const themeItem = "etcdlike-theme";
+const themeStorageKey = "etcdlike-theme";
 
 function toggleTheme(): void {
   const { dataset } = document.documentElement;
@@ -58,15 +58,15 @@ function toggleTheme(): void {
     ? dataset["theme"] === "dark"
     : matchMedia("(prefers-color-scheme: dark)").matches;
   dataset["theme"] = isDark ? "light" : "dark";
-  localStorage.setItem(themeItem, dataset["theme"]);
+  localStorage.setItem(themeStorageKey, dataset["theme"]);
 }
 
 export function App() {
   const [denied, setDenied] = useState<Unauthorized | undefined>(undefined);
   useLayoutEffect(() => {
     // Do not show the login form while an editor has unsaved text, because the form would replace the editor.
-    whenUnauthorized((reason) => leaveQuestion === undefined && setDenied(reason));
-    document.documentElement.dataset["theme"] = localStorage.getItem(themeItem) ?? "";
+    setUnauthorizedHandler((reason) => leavePrompt === undefined && setDenied(reason));
+    document.documentElement.dataset["theme"] = localStorage.getItem(themeStorageKey) ?? "";
   }, []);
   return denied === undefined ? <Session /> : <Login denied={denied} onDone={() => setDenied(undefined)} />;
 }
@@ -82,19 +82,19 @@ function Session() {
   if (about.data === undefined)
     return (
       <main class="alone">
-        <Shown of={about}>{() => null}</Shown>
+        <Loader of={about}>{() => null}</Loader>
       </main>
     );
   return (
     <AboutContext.Provider value={about.data}>
-      <Frame />
+      <Layout />
     </AboutContext.Provider>
   );
 }
 
-function Frame() {
+function Layout() {
   const about = useAbout();
-  const { page, place } = useRoute();
+  const { page, params } = useRoute();
   const current = pages.find(({ name }) => name === page);
   const [showsHelp, setShowsHelp] = useState(false);
   const action = useAction();
@@ -158,7 +158,7 @@ function Frame() {
                 maxLength={1}
                 title="The punctuation mark at which keys are split into prefixes"
                 onFocus={({ currentTarget }) => currentTarget.select()}
-                onInput={({ currentTarget }) => setSeparator(currentTarget.value, current.name, place)}
+                onInput={({ currentTarget }) => setSeparator(currentTarget.value, current.name, params)}
                 onBlur={({ currentTarget }) => Object.assign(currentTarget, { value: separator })}
               />
             </label>
@@ -166,7 +166,7 @@ function Frame() {
           <CopyButton
             noun="Link"
             title="The link does not contain your token"
-            textOf={() => location.origin + location.pathname + linkTo(current?.name ?? "overview", place)}
+            textOf={() => location.origin + location.pathname + linkTo(current?.name ?? "overview", params)}
           />
           {about.hasLogin && (
             <button type="button" onClick={() => action.run(() => logOut().then(() => location.reload()))}>
@@ -178,7 +178,7 @@ function Frame() {
         {current === undefined ? (
           <Empty title="There is no such page" />
         ) : (
-          <current.Page key={separator} place={place} />
+          <current.Page key={separator} params={params} />
         )}
       </main>
       {showsHelp && (

@@ -8,13 +8,13 @@ export const numberText = (value: number): string =>
 export const countText = (count: number, noun: string): string =>
   `${numberText(count)} ${noun}${count === 1 ? "" : "s"}`;
 
-/** Uses powers of 1,000, as etcdctl does. */
+/** Formats a size in powers of 1,000, as etcdctl does. */
 export function bytesText(bytes: number): string {
   const power = Math.min(4, Math.floor(Math.log10(Math.max(1, bytes)) / 3));
   return `${numberText(bytes / 1000 ** power)} ${["B", "kB", "MB", "GB", "TB"][power]}`;
 }
 
-/** Exact to the second, as in "1 h 30 s". */
+/** Formats a duration to the second, as in "1 h 30 s". */
 export function secondsText(seconds: number): string {
   const whole = Math.round(seconds);
   const parts = { d: whole / 86_400, h: (whole / 3_600) % 24, min: (whole / 60) % 60, s: whole % 60 };
@@ -25,12 +25,12 @@ export function secondsText(seconds: number): string {
   );
 }
 
-/** Local time, as in "2030-01-31 23:59:00". */
+/** Formats a timestamp in local time, as in "2030-01-31 23:59:00". */
 export const timeText = (timeMs: number | undefined): string =>
   timeMs === undefined ? "" : new Date(timeMs).toLocaleString("sv");
 
 /** Returns the part of a key after its parent prefix. */
-export function nameBelow(prefix: string, key: string): string {
+export function relativeName(prefix: string, key: string): string {
   return (key.startsWith(prefix) && key.slice(prefix.length)) || key;
 }
 

@@ -10,11 +10,11 @@ const followRetryMs = 3_000;
 export const AboutContext = createContext<About | undefined>(undefined);
 export const useAbout = (): About => useContext(AboutContext) as About;
 
-export interface Loaded<T> {
+export interface LoadState<T> {
   /** The last result, which is kept while the next result is loading. */
   readonly data: T | undefined;
   readonly error: string | undefined;
-  /** Undefined unless a load that the user asked for is in progress. */
+  /** The progress message of a load in progress; undefined when idle and during a background refresh. */
   readonly progress: string | undefined;
   readonly reload: () => void;
 }
@@ -28,8 +28,8 @@ export function useLoad<T>(
   load: (options: Required<CallOptions<unknown>>) => Promise<T>,
   tick = 0,
   backoffFactor = 10,
-): Loaded<T> {
-  const [state, setState] = useState<Omit<Loaded<T>, "reload">>({
+): LoadState<T> {
+  const [state, setState] = useState<Omit<LoadState<T>, "reload">>({
     data: undefined,
     error: undefined,
     progress: "",
@@ -38,9 +38,10 @@ export function useLoad<T>(
   const latest = useRef({ load, tick, wake() {} });
   latest.current = { ...latest.current, load, tick };
   useEffect(() => {
-    const ended = new AbortController();
-    const stop = ended.signal;
-    const update = (change: Partial<Loaded<T>>) => stop.aborted || setState((old) => ({ ...old, ...change }));
+    const aborter = new AbortController();
+    const stop = aborter.signal;
+    const update = (change: Partial<LoadState<T>>) =>
+      stop.aborted || setState((old) => ({ ...old, ...change }));
     void (async () => {
       update({ error: undefined, progress: "" });
       for (let isFirst = true; !stop.aborted; isFirst = false) {
@@ -59,7 +60,7 @@ export function useLoad<T>(
           await new Promise<void>((resolve) => Object.assign(latest.current, { wake: resolve }));
       }
     })();
-    return () => ended.abort();
+    return () => aborter.abort();
   }, [id, reloads]);
   useEffect(() => latest.current.wake(), [tick]);
   return { ...state, reload: () => setReloads((count) => count + 1) };
@@ -69,12 +70,12 @@ export function useCall<Name extends CallName>(
   name: Name,
   request: RequestOf<Name>,
   tick = 0,
-): Loaded<ResultOf<Name>> {
+): LoadState<ResultOf<Name>> {
   return useLoad(JSON.stringify([name, request]), (options) => call(name, request, options), tick);
 }
 
 /** Repeats a cheap request every 2 seconds, without backing off when a failed member makes it slow. */
-export function usePoll<Name extends "overview" | "top">(name: Name): Loaded<ResultOf<Name>> {
+export function usePoll<Name extends "overview" | "top">(name: Name): LoadState<ResultOf<Name>> {
   return useLoad(name, (options) => call(name, {}, options), useInterval(2_000), 0);
 }
 
@@ -88,9 +89,9 @@ export function useTimes(revisions: readonly number[]): ResultOf<"times"> {
 function useIsVisible(): boolean {
   const [isVisible, setIsVisible] = useState(!document.hidden);
   useEffect(() => {
-    const note = () => setIsVisible(!document.hidden);
-    document.addEventListener("visibilitychange", note);
-    return () => document.removeEventListener("visibilitychange", note);
+    const onChange = () => setIsVisible(!document.hidden);
+    document.addEventListener("visibilitychange", onChange);
+    return () => document.removeEventListener("visibilitychange", onChange);
   }, []);
   return isVisible;
 }
@@ -111,18 +112,18 @@ export function useFollow(key: string, isPrefix: boolean, isWanted = true): numb
   const [revision, setRevision] = useState(0);
   const isOn = [useIsVisible(), useAbout().kind !== "snapshot", isWanted].every(Boolean);
   useEffect(() => {
-    const ended = new AbortController();
+    const aborter = new AbortController();
     void (async () => {
-      while (isOn && !ended.signal.aborted) {
+      while (isOn && !aborter.signal.aborted) {
         const onProgress = (_: string, now = 0) => setRevision(now);
         // After a failure, trigger a refresh, whose requests then report the error.
-        await call("follow", { key, isPrefix }, { stop: ended.signal, onProgress }).catch(
-          () => ended.signal.aborted || setRevision(-performance.now()),
+        await call("follow", { key, isPrefix }, { stop: aborter.signal, onProgress }).catch(
+          () => aborter.signal.aborted || setRevision(-performance.now()),
         );
         await new Promise((resolve) => setTimeout(resolve, followRetryMs));
       }
     })();
-    return () => ended.abort();
+    return () => aborter.abort();
   }, [key, isPrefix, isOn]);
   return revision;
 }
@@ -130,7 +131,7 @@ export function useFollow(key: string, isPrefix: boolean, isWanted = true): numb
 export interface Action {
   readonly isBusy: boolean;
   readonly error: string | undefined;
-  /** Does nothing while an earlier action is in progress. */
+  /** Starts `work`, unless an earlier action is still in progress. */
   readonly run: (work: () => Promise<unknown>) => void;
 }
 

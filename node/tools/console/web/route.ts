@@ -12,71 +12,71 @@ export interface RouteParams {
   readonly start?: string | undefined;
 }
 
-const separatorItem = "etcdlike-separator";
-/** One ASCII character that does not occur in key escape sequences. */
+const separatorStorageKey = "etcdlike-separator";
+/** Matches a valid separator: one ASCII character that does not occur in key escape sequences. */
 const separatorPattern = /^(?![A-Za-z0-9\\])[ -~]$/;
 
 /** The character that ends a prefix. It comes from the link, or else from this browser's setting. */
 export let separator = "/";
-/** The confirmation prompt to show while leaving the page would lose the user's work. */
-export let leaveQuestion: string | undefined;
+/** The confirmation prompt for leaving the page; set only while leaving would lose the user's work. */
+export let leavePrompt: string | undefined;
 
-/** Ignores a text that cannot be a separator. */
-export function setSeparator(text: string, page: PageName, place: RouteParams): void {
+/** Changes the key separator and saves it in the browser. Ignores an invalid separator. */
+export function setSeparator(text: string, page: PageName, params: RouteParams): void {
   if (!separatorPattern.test(text)) return;
   separator = text;
-  localStorage.setItem(separatorItem, text);
-  history.replaceState(null, "", linkTo(page, place));
+  localStorage.setItem(separatorStorageKey, text);
+  history.replaceState(null, "", linkTo(page, params));
   dispatchEvent(new HashChangeEvent("hashchange"));
 }
 
-export const mayLeave = (): boolean => leaveQuestion === undefined || confirm(leaveQuestion);
+export const mayLeave = (): boolean => leavePrompt === undefined || confirm(leavePrompt);
 
 /** Asks the user to confirm `question` before a navigation or a reload. */
-export function useLeaveQuestion(question: string | undefined): void {
+export function useLeavePrompt(question: string | undefined): void {
   useLayoutEffect(() => {
     if (question === undefined) return undefined;
     const ask = (event: Event) => event.preventDefault();
-    leaveQuestion = question;
+    leavePrompt = question;
     addEventListener("beforeunload", ask);
     return () => {
-      leaveQuestion = undefined;
+      leavePrompt = undefined;
       removeEventListener("beforeunload", ask);
     };
   }, [question]);
 }
 
-export function linkTo(page: PageName, place: RouteParams = {}): string {
-  const fields = Object.entries({ ...place, separator: separator === "/" ? undefined : separator }).flatMap(
+export function linkTo(page: PageName, params: RouteParams = {}): string {
+  const fields = Object.entries({ ...params, separator: separator === "/" ? undefined : separator }).flatMap(
     ([name, value]) =>
       value === undefined ? [] : `${name}=${encodeURIComponent(value).replaceAll("%2F", "/")}`,
   );
   return `#/${page}${fields.length === 0 ? "" : "?"}${fields.join("&")}`;
 }
 
-export function goTo(page: PageName, place: RouteParams): void {
-  location.hash = linkTo(page, place);
+export function goTo(page: PageName, params: RouteParams): void {
+  location.hash = linkTo(page, params);
 }
 
-export function useRoute(): { readonly page: string; readonly place: RouteParams } {
+export function useRoute(): { readonly page: string; readonly params: RouteParams } {
   const [{ hash }, setRoute] = useState({ hash: location.hash });
   useEffect(() => {
-    const note = ({ oldURL }: HashChangeEvent) =>
+    const onChange = ({ oldURL }: HashChangeEvent) =>
       mayLeave() ? setRoute({ hash: location.hash }) : history.pushState(null, "", oldURL);
-    addEventListener("hashchange", note);
+    addEventListener("hashchange", onChange);
     setRoute({ hash: location.hash });
-    return () => removeEventListener("hashchange", note);
+    return () => removeEventListener("hashchange", onChange);
   }, []);
   const [, page = "", query = ""] = /^#\/([^?]*)\??(.*)$/.exec(hash) ?? [];
   const fields = new URLSearchParams(query);
   const text = (name: string) => fields.get(name) ?? undefined;
   separator =
-    [text("separator"), localStorage.getItem(separatorItem)].find((one) =>
+    [text("separator"), localStorage.getItem(separatorStorageKey)].find((one) =>
       separatorPattern.test(one ?? ""),
     ) ?? "/";
   return {
     page: page || "overview",
-    place: {
+    params: {
       key: text("key") || undefined,
       prefix: text("prefix"),
       search: text("search") || undefined,

@@ -7,7 +7,7 @@ import { bytesText, prefixesOf, timeText } from "../format.ts";
 import { useAbout, useAction, useFollow, useLoad, useTimes } from "../hooks.ts";
 import { Diff } from "../parts/diff.tsx";
 import { KeyTree } from "../parts/key-tree.tsx";
-import { Card, Empty, Notice, Shown, scrollTo, submitted } from "../parts/layout.tsx";
+import { Card, Empty, Loader, Notice, scrollTo, submitHandler } from "../parts/layout.tsx";
 import { RecentChanges } from "../parts/recent-changes.tsx";
 import { type Undo, UndoDialog } from "../parts/undo.tsx";
 import { ValuePane } from "../parts/value.tsx";
@@ -15,19 +15,19 @@ import { goTo, linkTo, type RouteParams } from "../route.ts";
 
 type OnUndo = (undo: Undo) => void;
 
-export function HistoryPage({ place }: { readonly place: RouteParams }) {
-  // The dialog's target is separate state, so that neither a live update nor a navigation changes it.
+export function HistoryPage({ params }: { readonly params: RouteParams }) {
+  // The undo dialog's target is kept in separate state, so that neither a live update nor a navigation changes it.
   const [undo, setUndo] = useState<Undo | undefined>(undefined);
   return (
     <>
-      <History place={place} onUndo={setUndo} />
+      <History params={params} onUndo={setUndo} />
       {undo && <UndoDialog undo={undo} onClose={() => setUndo(undefined)} />}
     </>
   );
 }
 
-function History({ place, onUndo }: { readonly place: RouteParams; readonly onUndo: OnUndo }) {
-  const { key, prefix, revision } = place;
+function History({ params, onUndo }: { readonly params: RouteParams; readonly onUndo: OnUndo }) {
+  const { key, prefix, revision } = params;
   const tabs = (
     <div class="segments">
       <a href={linkTo("history", { key })} aria-current={prefix === undefined}>
@@ -42,10 +42,10 @@ function History({ place, onUndo }: { readonly place: RouteParams; readonly onUn
     </div>
   );
   if (prefix !== undefined)
-    return <PrefixHistory tabs={tabs} place={place} prefix={prefix} onUndo={onUndo} />;
+    return <PrefixHistory tabs={tabs} params={params} prefix={prefix} onUndo={onUndo} />;
   return (
     <>
-      <form class="toolbar" onSubmit={submitted((field) => goTo("history", { key: field("key") }))}>
+      <form class="toolbar" onSubmit={submitHandler((field) => goTo("history", { key: field("key") }))}>
         {tabs}
         <input
           name="key"
@@ -73,7 +73,7 @@ function History({ place, onUndo }: { readonly place: RouteParams; readonly onUn
   );
 }
 
-const endings: Readonly<Record<Versions["end"], string>> = {
+const endMessages: Readonly<Record<Versions["end"], string>> = {
   more: "Older versions exist.",
   created: "The key was created here.",
   compacted: "Older versions have been compacted.",
@@ -89,7 +89,7 @@ function KeyHistory({
   readonly name: string;
   readonly revision: number | undefined;
 }) {
-  // The list goes back from this revision. "all" also includes deletions and the versions before them.
+  // The newest revision to list, or 0 for the latest. "all" also lists deletions and the versions before them.
   const [from, setFrom] = useState<number | "all">(0);
   const listed = useLoad(
     String(from),
@@ -119,14 +119,14 @@ function KeyHistory({
       ...(version === 0 ? { revision: revision - 1 } : { revision: readableAt, shownRevision: revision }),
     });
   return (
-    <Shown of={listed}>
+    <Loader of={listed}>
       {({ items, end }) => {
         const selected =
           revision === undefined ? items[0] : (items.find((one) => one.revision === revision) ?? linked.data);
         if (items.length === 0)
           return (
             <div class="card">
-              <Empty title="No history">{endings[end]}</Empty>
+              <Empty title="No history">{endMessages[end]}</Empty>
             </div>
           );
         return (
@@ -154,7 +154,7 @@ function KeyHistory({
                     </small>
                   </a>
                 ))}
-                <small>{endings[end]}</small>
+                <small>{endMessages[end]}</small>
                 {end === "more" && (
                   <button
                     type="button"
@@ -173,7 +173,7 @@ function KeyHistory({
             </Card>
             {selected === undefined ? (
               <div class="card">
-                <Shown of={linked}>{() => null}</Shown>
+                <Loader of={linked}>{() => null}</Loader>
               </div>
             ) : (
               <Diff key={selected.revision} name={key} version={selected}>
@@ -187,24 +187,24 @@ function KeyHistory({
           </div>
         );
       }}
-    </Shown>
+    </Loader>
   );
 }
 
 function PrefixHistory({
   tabs,
-  place: { key, revision },
+  params: { key, revision },
   prefix,
   onUndo,
 }: {
   readonly onUndo: OnUndo;
   readonly tabs: preact.JSX.Element;
-  readonly place: RouteParams;
+  readonly params: RouteParams;
   readonly prefix: string;
 }) {
   const { kind, allowsWrites } = useAbout();
   const action = useAction();
-  const show = submitted((field) =>
+  const show = submitHandler((field) =>
     action.run(async () => {
       const time = field("time");
       const at =
@@ -219,7 +219,7 @@ function PrefixHistory({
     }),
   );
   // Typing a revision clears the time field, and vice versa.
-  const clearing = (name: string) => (event: Event) => {
+  const clearField = (name: string) => (event: Event) => {
     const other = (event.currentTarget as HTMLInputElement).form?.elements.namedItem(name);
     if (other instanceof HTMLInputElement) other.value = "";
   };
@@ -242,12 +242,12 @@ function PrefixHistory({
           defaultValue={revision?.toString()}
           aria-label="Revision"
           placeholder="Revision"
-          onInput={clearing("time")}
+          onInput={clearField("time")}
         />
         {kind === "etcdlike" && (
           <label class="check">
             or time
-            <input name="time" type="datetime-local" step={1} onInput={clearing("revision")} />
+            <input name="time" type="datetime-local" step={1} onInput={clearField("revision")} />
           </label>
         )}
         <button type="submit" class="primary" disabled={action.isBusy}>

@@ -5,11 +5,11 @@ import { countText } from "../format.ts";
 import { useAbout, useCall, useFollow } from "../hooks.ts";
 import { DeleteDialog, EditDialog } from "../parts/edit.tsx";
 import { KeyTree } from "../parts/key-tree.tsx";
-import { Empty, Path, Shown, scrollTo, submitted } from "../parts/layout.tsx";
+import { Empty, Loader, Path, scrollTo, submitHandler } from "../parts/layout.tsx";
 import { ValuePane } from "../parts/value.tsx";
 import { goTo, linkTo, type RouteParams } from "../route.ts";
 
-export function KeysPage({ place: { key, prefix, search } }: { readonly place: RouteParams }) {
+export function KeysPage({ params: { key, prefix, search } }: { readonly params: RouteParams }) {
   const { kind, allowsWrites } = useAbout();
   const [isLive, setIsLive] = useState(true);
   const [writeCount, setWriteCount] = useState(0);
@@ -26,7 +26,7 @@ export function KeysPage({ place: { key, prefix, search } }: { readonly place: R
       <section class="card pane" aria-label="Browse">
         <form
           class="card-head"
-          onSubmit={submitted((field) => goTo("keys", { key, search: field("search") || undefined }))}
+          onSubmit={submitHandler((field) => goTo("keys", { key, search: field("search") || undefined }))}
         >
           <input
             id="search"
@@ -95,7 +95,7 @@ function Matches({ search, start, selected, tick, hasEarlier }: MatchesProps) {
   const found = useCall("search", { pattern: search, start }, tick);
   const [showsMore, setShowsMore] = useState(false);
   return (
-    <Shown of={found}>
+    <Loader of={found}>
       {({ items, next }) => (
         <>
           {items.map((key) => (
@@ -130,7 +130,7 @@ function Matches({ search, start, selected, tick, hasEarlier }: MatchesProps) {
           )}
         </>
       )}
-    </Shown>
+    </Loader>
   );
 }
 
@@ -165,13 +165,13 @@ function PrefixPane({
           </button>
         )}
       </div>
-      <Shown of={counted}>
+      <Loader of={counted}>
         {({ count }) => (
           <Empty title={countText(count, "key")}>
             Select one in the tree to see its value. History lists the recent changes.
           </Empty>
         )}
-      </Shown>
+      </Loader>
       {isDeleting && <DeleteDialog name={prefix} onClose={() => setIsDeleting(false)} onDone={onDone} />}
     </section>
   );

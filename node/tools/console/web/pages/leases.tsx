@@ -3,15 +3,15 @@
 import type { Lease, Lock } from "../../calls.ts";
 import { countText, numberText, secondsText } from "../format.ts";
 import { useCall, useInterval } from "../hooks.ts";
-import { Badge, Bar, Card, Empty, KeyLink, keyCell, Shown, Table } from "../parts/layout.tsx";
+import { Badge, Bar, Card, Empty, KeyLink, keyCell, Loader, Table } from "../parts/layout.tsx";
 import { linkTo, type RouteParams } from "../route.ts";
 
 const waitersMax = 10;
 
-export function LeasesPage({ place: { start = "" } }: { readonly place: RouteParams }) {
+export function LeasesPage({ params: { start = "" } }: { readonly params: RouteParams }) {
   const leases = useCall("leases", { start }, useInterval(2_000));
   return (
-    <Shown of={leases}>
+    <Loader of={leases}>
       {({ items, next, total, locks }) => (
         <>
           {locks.length > 0 && (
@@ -45,7 +45,7 @@ export function LeasesPage({ place: { start = "" } }: { readonly place: RoutePar
           </Card>
         </>
       )}
-    </Shown>
+    </Loader>
   );
 }
 
@@ -69,7 +69,7 @@ function lockCells({ name, queue }: Lock) {
 
 function leaseCells({ id, ttlSeconds, remainingSeconds, keyCount, keys }: Lease) {
   return [
-    keyCell(id, { isWhole: true }),
+    keyCell(id, { noWrap: true }),
     secondsText(ttlSeconds),
     remainingSeconds === null ? (
       "–"

@@ -3,7 +3,7 @@
 import type { Unauthorized } from "../../calls.ts";
 import { logIn } from "../api.ts";
 import { useAction } from "../hooks.ts";
-import { Notice, submitted } from "../parts/layout.tsx";
+import { Notice, submitHandler } from "../parts/layout.tsx";
 
 export function Login({ denied, onDone }: { readonly denied: Unauthorized; readonly onDone: () => void }) {
   const action = useAction();
@@ -11,7 +11,7 @@ export function Login({ denied, onDone }: { readonly denied: Unauthorized; reado
     <main class="alone">
       <form
         class="card stack"
-        onSubmit={submitted((field) =>
+        onSubmit={submitHandler((field) =>
           action.run(() => logIn(field("name"), field("password")).then(onDone)),
         )}
       >

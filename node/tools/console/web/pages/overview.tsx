@@ -5,7 +5,7 @@ import type { MemberRow, Overview } from "../../calls.ts";
 import { bytesText, numberText, timeText } from "../format.ts";
 import { useAbout, usePoll } from "../hooks.ts";
 import { Chart } from "../parts/chart.tsx";
-import { Badge, Bar, Card, keyCell, Notice, Shown, Table } from "../parts/layout.tsx";
+import { Badge, Bar, Card, keyCell, Loader, Notice, Table } from "../parts/layout.tsx";
 import { Runbook } from "../parts/runbook.tsx";
 
 const throughput = [
@@ -22,7 +22,7 @@ export function OverviewPage() {
   const isLive = useAbout().kind !== "snapshot";
   const [runbook, setRunbook] = useState<string | undefined>(undefined);
   return (
-    <Shown of={overview}>
+    <Loader of={overview}>
       {(data) => (
         <>
           {data.problems.map(({ severity, text, runbook }) => (
@@ -49,7 +49,7 @@ export function OverviewPage() {
               </div>
             </Notice>
           )}
-          <Figures overview={data} isLive={isLive} />
+          <SummaryCards overview={data} isLive={isLive} />
           <Card title="Members">
             {isLive ? (
               <Table
@@ -86,11 +86,11 @@ export function OverviewPage() {
           {runbook !== undefined && <Runbook name={runbook} onClose={() => setRunbook(undefined)} />}
         </>
       )}
-    </Shown>
+    </Loader>
   );
 }
 
-function Figures({
+function SummaryCards({
   overview: { members, alarms, revision },
   isLive,
 }: {
@@ -144,11 +144,11 @@ function cellsOf(
   const fault = error !== "" ? "not responding" : isUnchecked && missedBy.length > 0 && "unreachable";
   const first = [
     <b key="name">{name}</b>,
-    keyCell(id, { isWhole: true }),
+    keyCell(id, { noWrap: true }),
     <Badge key="role" tone={fault ? "critical" : role === "leader" ? "accent" : "neutral"}>
       {fault || (isUnchecked && role === "follower" && reachedBy.length === 0 ? "not checked" : role)}
     </Badge>,
-    keyCell(url, { isWhole: true }),
+    keyCell(url, { noWrap: true }),
   ];
   if (status === undefined) return [...first, "–", "–", "–", "–", "–"];
   const { sizeBytes, sizeInUseBytes, quotaBytes } = status;

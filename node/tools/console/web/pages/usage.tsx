@@ -4,19 +4,19 @@ import type { ComponentChildren } from "preact";
 import type { Footprint, Top, Traffic } from "../../calls.ts";
 import { bytesText, countText, numberText, secondsText } from "../format.ts";
 import { useAbout, useCall, usePoll } from "../hooks.ts";
-import { Bar, Card, Empty, KeyLink, keyCell, Notice, Path, Shown, Table } from "../parts/layout.tsx";
-import { branching, sizeOf, Treemap } from "../parts/treemap.tsx";
+import { Bar, Card, Empty, KeyLink, keyCell, Loader, Notice, Path, Table } from "../parts/layout.tsx";
+import { collapseChain, sizeOf, Treemap } from "../parts/treemap.tsx";
 import { linkTo, type RouteParams, separator } from "../route.ts";
 
 const rowsMax = 10;
 
-export function UsagePage({ place: { prefix = "" } }: { readonly place: RouteParams }) {
+export function UsagePage({ params: { prefix = "" } }: { readonly params: RouteParams }) {
   const { kind } = useAbout();
   return (
     <>
       <div class="columns usage">
-        <Sizes key={prefix} prefix={prefix} />
-        {kind === "etcdlike" && <Load />}
+        <SizesPanel key={prefix} prefix={prefix} />
+        {kind === "etcdlike" && <TrafficPanel />}
       </div>
       {kind === "etcd" && (
         <Notice>
@@ -28,7 +28,7 @@ export function UsagePage({ place: { prefix = "" } }: { readonly place: RoutePar
   );
 }
 
-function Sizes({ prefix }: { readonly prefix: string }) {
+function SizesPanel({ prefix }: { readonly prefix: string }) {
   const usage = useCall("usage", { prefix, separator });
   const { data } = usage;
   return (
@@ -55,7 +55,7 @@ function Sizes({ prefix }: { readonly prefix: string }) {
             Refresh
           </button>
         </div>
-        <Shown of={usage}>
+        <Loader of={usage}>
           {({ root }) =>
             sizeOf(root) === 0 ? (
               <Empty title="No keys">Nothing that you may read is stored here.</Empty>
@@ -63,13 +63,13 @@ function Sizes({ prefix }: { readonly prefix: string }) {
               <Treemap root={root} />
             )
           }
-        </Shown>
+        </Loader>
       </section>
       {data && sizeOf(data.root) > 0 && (
         <>
           <Footprints
             title="Largest prefixes"
-            items={branching(data.root).children.filter(({ isPrefix }) => isPrefix)}
+            items={collapseChain(data.root).children.filter(({ isPrefix }) => isPrefix)}
             hasHistory={data.hasHistory}
           />
           <Footprints title="Largest keys" items={data.largestKeys} hasHistory={data.hasHistory} />
@@ -111,9 +111,9 @@ function Footprints({
   );
 }
 
-function Load() {
+function TrafficPanel() {
   const top = usePoll("top");
-  return <Shown of={top}>{(data) => data && <TopLists top={data} />}</Shown>;
+  return <Loader of={top}>{(data) => data && <TopLists top={data} />}</Loader>;
 }
 
 function TopLists({ top }: { readonly top: Top }) {

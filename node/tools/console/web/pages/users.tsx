@@ -2,11 +2,11 @@
 
 import type { Role } from "../../calls.ts";
 import { useCall, useInterval } from "../hooks.ts";
-import { Badge, Card, Empty, Notice, Shown, Table } from "../parts/layout.tsx";
+import { Badge, Card, Empty, Loader, Notice, Table } from "../parts/layout.tsx";
 
 export function UsersPage() {
   return (
-    <Shown of={useCall("accounts", {}, useInterval(5_000))}>
+    <Loader of={useCall("accounts", {}, useInterval(5_000))}>
       {({ isEnabled, isOwnOnly, isTruncated, users, roles }) => (
         <>
           {!isEnabled && (
@@ -46,7 +46,7 @@ export function UsersPage() {
           </div>
         </>
       )}
-    </Shown>
+    </Loader>
   );
 }
 

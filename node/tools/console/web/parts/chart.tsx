@@ -6,8 +6,8 @@ import type { Sample } from "../../calls.ts";
 import { numberText } from "../format.ts";
 
 const height = 190;
-const secondsMin = 60;
-/** These are readable on both the light and the dark background. */
+const windowSecondsMin = 60;
+/** The line colors, which are readable in both the light and the dark theme. */
 const colors = ["#4f80f0", "#d9822b"] as const;
 const axis = {
   stroke: "#838b9b",
@@ -18,7 +18,7 @@ const axis = {
 
 interface Props {
   readonly samples: readonly Sample[];
-  /** The fields to draw, with their labels. They must not change. */
+  /** The sample fields to draw, with their labels. This prop must not change between renders. */
   readonly lines: readonly (readonly [Exclude<keyof Sample, "timeMs">, string])[];
   readonly unit: string;
 }
@@ -26,7 +26,7 @@ interface Props {
 export function Chart({ samples, lines, unit }: Props) {
   const box = useRef<HTMLDivElement>(null);
   const plot = useRef<Plot | undefined>(undefined);
-  const [pointed, setPointed] = useState<number | undefined>(undefined);
+  const [hovered, setHovered] = useState<number | undefined>(undefined);
   useEffect(() => {
     const element = box.current as HTMLDivElement;
     const time = (seconds: number) => new Date(1000 * seconds).toLocaleTimeString("en-GB");
@@ -35,7 +35,7 @@ export function Chart({ samples, lines, unit }: Props) {
       height,
       legend: { show: false },
       cursor: { y: false, drag: { x: false } },
-      hooks: { setCursor: [({ cursor }) => setPointed(cursor.idx ?? undefined)] },
+      hooks: { setCursor: [({ cursor }) => setHovered(cursor.idx ?? undefined)] },
       scales: {
         x: { range: ({ data: [times] }) => timeRange(times[0], times[times.length - 1]) },
         y: { range: (_, __, highest) => [0, 1.15 * (highest || 1)] },
@@ -67,7 +67,7 @@ export function Chart({ samples, lines, unit }: Props) {
     const columns = lines.map(([field]) => samples.map((sample) => sample[field]));
     plot.current?.setData([samples.map(({ timeMs }) => timeMs / 1000), ...columns]);
   }, [samples]);
-  const sample = samples.at(pointed ?? -1);
+  const sample = samples.at(hovered ?? -1);
   return (
     <div class="chart">
       <div class="legend">
@@ -87,5 +87,5 @@ export function Chart({ samples, lines, unit }: Props) {
 }
 
 function timeRange(first = Number.POSITIVE_INFINITY, last = Date.now() / 1000): [number, number] {
-  return [Math.min(first, last - secondsMin), last];
+  return [Math.min(first, last - windowSecondsMin), last];
 }

@@ -2,7 +2,7 @@
 
 import type { ComponentChildren } from "preact";
 import { useLayoutEffect, useRef } from "preact/hooks";
-import { mayLeave, useLeaveQuestion } from "../route.ts";
+import { mayLeave, useLeavePrompt } from "../route.ts";
 
 interface Props {
   readonly title: string;
@@ -15,21 +15,21 @@ interface Props {
 export function Dialog({ title, question, onClose, children }: Props) {
   const dialog = useRef<HTMLDialogElement>(null);
   useLayoutEffect(() => dialog.current?.showModal(), []);
-  useLeaveQuestion(question);
+  useLeavePrompt(question);
   // A page cannot always prevent Escape from closing a dialog, so it is opened again instead.
-  const closed = () => (mayLeave() ? onClose() : dialog.current?.showModal());
-  const cancelled = (event: Event) => {
+  const handleClose = () => (mayLeave() ? onClose() : dialog.current?.showModal());
+  const handleCancel = (event: Event) => {
     if (question === undefined || !event.cancelable) return;
     event.preventDefault();
     if (mayLeave()) onClose();
   };
   return (
-    <dialog ref={dialog} aria-label={title} onClose={closed} onCancel={cancelled}>
+    <dialog ref={dialog} aria-label={title} onClose={handleClose} onCancel={handleCancel}>
       <div class="card-head">
         <h2>{title}</h2>
         <button
           type="button"
-          onClick={(event) => (question === undefined ? dialog.current?.close() : cancelled(event))}
+          onClick={(event) => (question === undefined ? dialog.current?.close() : handleCancel(event))}
         >
           Close
         </button>

@@ -7,11 +7,11 @@ import type { Format, Value, Version } from "../../calls.ts";
 import { call } from "../api.ts";
 import { countText } from "../format.ts";
 import { useLoad } from "../hooks.ts";
-import { Card, Empty, marked, Notice, Shown } from "./layout.tsx";
+import { Card, Empty, Loader, markSpaces, Notice } from "./layout.tsx";
 import { Formats, RevealButton } from "./value.tsx";
 
 const contextLines = 4;
-const diffMs = 1_000;
+const diffTimeoutMs = 1_000;
 
 interface Part {
   readonly kind: "added" | "removed" | "same" | "folded";
@@ -25,14 +25,13 @@ interface Comparison {
   readonly shown: Value | null;
   readonly hasSecret: boolean;
   readonly isTruncated: boolean;
-  /** True if an empty diff means that the bytes are equal. */
+  /** True if the whole values were compared as hex, so that an empty diff proves that their bytes are equal. */
   readonly isIdentical: boolean;
 }
 
 interface Props {
   readonly name: string;
   readonly version: Version;
-  /** Additional buttons. */
   readonly children: ComponentChildren;
 }
 
@@ -40,7 +39,7 @@ export function Diff({ name: key, version, children }: Props) {
   const [reveal, setReveal] = useState(false);
   const [format, setFormat] = useState<Format | "auto">("auto");
   const loaded = useLoad(JSON.stringify([reveal, format]), ({ stop }) =>
-    compared(version, format, (revision, format) =>
+    loadDiff(version, format, (revision, format) =>
       call("value", { key, revision, format, reveal }, { stop }),
     ),
   );
@@ -57,7 +56,7 @@ export function Diff({ name: key, version, children }: Props) {
         </>
       }
     >
-      <Shown of={loaded}>
+      <Loader of={loaded}>
         {({ parts, note, isTruncated, isIdentical }) => (
           <>
             {note && <Notice>There is nothing to compare with. {note}</Notice>}
@@ -78,20 +77,20 @@ export function Diff({ name: key, version, children }: Props) {
               <pre class="diff">
                 {parts.map(({ kind, text }, i) => (
                   <span key={i} class={kind}>
-                    {kind === "same" ? text : marked(text)}
+                    {kind === "same" ? text : markSpaces(text)}
                   </span>
                 ))}
               </pre>
             )}
           </>
         )}
-      </Shown>
+      </Loader>
     </Card>
   );
 }
 
-/** With "auto", falls back to JSON, text and hex until a difference shows, such as a change in JSON whitespace. */
-async function compared(
+/** Diffs a version against its predecessor. With "auto", tries JSON, text and hex in turn until a difference shows. */
+async function loadDiff(
   version: Version,
   wanted: Format | "auto",
   read: (revision: number, format: Format | "auto") => Promise<Value | null>,
@@ -114,7 +113,7 @@ async function compared(
   const [next, ...rest] = fallbacks;
   const hidesChange =
     older === newer || before?.format !== after?.format || (endingsDiffer && wanted !== "text");
-  if (values.length === 2 && hidesChange && next !== undefined) return compared(version, next, read, rest);
+  if (values.length === 2 && hidesChange && next !== undefined) return loadDiff(version, next, read, rest);
   const isTruncated = values.some((value) => value.isTruncated);
   return {
     parts: note === undefined ? partsOf(older, newer) : [{ kind: "same", text: newer }],
@@ -126,12 +125,12 @@ async function compared(
   };
 }
 
-/** Each line starts with "+", "-" or a space. Values that take too long to compare count as replaced. */
+/** Returns a line diff with "+", "-" and space prefixes. On a timeout, the whole value is shown as replaced. */
 function partsOf(before: string, after: string): Part[] {
   // The final newline is shown if only one of the values has it.
   const end = before !== "" && after !== "" && before.endsWith("\n") !== after.endsWith("\n") ? "↵\n" : "\n";
   const ended = (text: string) => (text.endsWith("\n") ? text.slice(0, -1) + end : text && `${text}\n`);
-  const changes = diffLines(ended(before), ended(after), { timeout: diffMs }) ?? [
+  const changes = diffLines(ended(before), ended(after), { timeout: diffTimeoutMs }) ?? [
     { value: ended(before), added: false, removed: true },
     { value: ended(after), added: true, removed: false },
   ];

@@ -1,13 +1,13 @@
 // The dialogs that create, edit and delete keys. The server makes each write conditional on what the dialog showed.
 
 import { useState } from "preact/hooks";
-import type { Editable, EditFormat } from "../../calls.ts";
+import type { EditableValue, EditFormat } from "../../calls.ts";
 import { call } from "../api.ts";
 import { countText } from "../format.ts";
 import { useAction, useCall, useLoad } from "../hooks.ts";
 import { goTo } from "../route.ts";
 import { Dialog } from "./dialog.tsx";
-import { Notice, Scope, Shown, submitted } from "./layout.tsx";
+import { Loader, Notice, Scope, submitHandler } from "./layout.tsx";
 
 interface Props {
   /** The key. For a new key, this is the initial text of the key field. */
@@ -22,26 +22,26 @@ const valueLabels: Readonly<Record<EditFormat, string>> = {
   escaped: "Value, with \\u000d for a control character and \\\\ for a backslash",
   hex: "Value in hexadecimal",
 };
-const absent: Editable = { revision: 0, text: "", format: "text" };
+const emptyValue: EditableValue = { revision: 0, text: "", format: "text" };
 
-/** Without `reveal`, the dialog creates a key. */
+/** Edits the value of a key, or creates a new key if `reveal` is undefined. */
 export function EditDialog({ name, reveal, onClose, onDone }: Props & { readonly reveal?: boolean }) {
   const isNew = reveal === undefined;
   const loaded = useLoad("", async (options) =>
-    isNew ? absent : call("editable", { key: name, reveal }, options),
+    isNew ? emptyValue : call("editable", { key: name, reveal }, options),
   );
-  const [typed, setTyped] = useState<Partial<Editable & { key: string }>>({});
-  const original = loaded.data ?? absent;
+  const [typed, setTyped] = useState<Partial<EditableValue & { key: string }>>({});
+  const original = loaded.data ?? emptyValue;
   const edited = { key: name, ...original, ...typed };
   const { key, text, format, revision } = edited;
   const type = (fields: typeof typed) => setTyped((old) => ({ ...old, ...fields }));
-  // A new value counts as JSON if it starts like JSON, which "[section]" does not.
+  // Validate a new value as JSON only if it starts like JSON. An INI file's "[section]" does not.
   const isJson = isNew
     ? /^\s*(\{|\[\s*["[{])/.test(text)
     : /^\s*[[{]/.test(original.text) && jsonErrorOf(original.text) === undefined;
   const jsonError = isJson && (format === "text" || format === "crlf") ? jsonErrorOf(text) : undefined;
   const action = useAction();
-  const save = submitted(() => {
+  const save = submitHandler(() => {
     if (jsonError !== undefined && !confirm("The value is not valid JSON. Save it anyway?")) return;
     action.run(async () => {
       await call("put", edited);
@@ -55,7 +55,7 @@ export function EditDialog({ name, reveal, onClose, onDone }: Props & { readonly
       question={key === name && text === original.text ? undefined : "Discard the text that you have typed?"}
       onClose={onClose}
     >
-      <Shown of={loaded}>
+      <Loader of={loaded}>
         {() => (
           <form class="stack" onSubmit={save}>
             <label>
@@ -100,7 +100,7 @@ export function EditDialog({ name, reveal, onClose, onDone }: Props & { readonly
             </div>
           </form>
         )}
-      </Shown>
+      </Loader>
     </Dialog>
   );
 }
@@ -133,7 +133,7 @@ export function DeleteDialog({
     );
   return (
     <Dialog title={isPrefix ? "Delete prefix" : "Delete key"} onClose={onClose}>
-      <Shown of={counted}>
+      <Loader of={counted}>
         {({ count, revision }) => (
           <div class="stack">
             <p>
@@ -155,7 +155,7 @@ export function DeleteDialog({
             </button>
           </div>
         )}
-      </Shown>
+      </Loader>
     </Dialog>
   );
 }

@@ -1,46 +1,46 @@
 // The key tree. Each expanded prefix loads one page of names, so the store's size does not matter. Sizes load later.
 
 import { useEffect, useState } from "preact/hooks";
-import type { Name } from "../../calls.ts";
+import type { Child } from "../../calls.ts";
 import { call } from "../api.ts";
-import { bytesText, countText, isBefore, nameBelow, prefixesOf } from "../format.ts";
+import { bytesText, countText, isBefore, prefixesOf, relativeName } from "../format.ts";
 import { useAbout, useCall, useLoad } from "../hooks.ts";
 import { separator } from "../route.ts";
 import { Icon } from "./icon.tsx";
-import { Empty, marked, Shown, scrollTo } from "./layout.tsx";
+import { Empty, Loader, markSpaces, scrollTo } from "./layout.tsx";
 
 interface Props {
   readonly root: string;
-  /** 0 is the current revision. */
+  /** The revision to show; 0 means the current revision. */
   readonly revision: number;
-  readonly selected: Name | undefined;
+  readonly selected: Child | undefined;
   readonly tick: number;
-  readonly linkOf: (name: Name) => string;
+  readonly linkOf: (name: Child) => string;
 }
 
 interface Tree extends Props {
   /** The prefixes that were opened (true) or closed (false). */
-  readonly choices: ReadonlyMap<string, boolean>;
-  readonly choose: (prefix: string, isOpen: boolean) => void;
+  readonly opened: ReadonlyMap<string, boolean>;
+  readonly toggle: (prefix: string, isOpen: boolean) => void;
 }
 
 export function KeyTree(props: Props) {
-  const [choices, setChoices] = useState<Tree["choices"]>(new Map());
+  const [opened, setOpened] = useState<Tree["opened"]>(new Map());
   const { selected } = props;
   useEffect(() => {
     const above = prefixesOf(selected?.key ?? "");
-    // A click on a prefix has already opened or closed it.
-    const isChosen = (prefix: string, old: Tree["choices"]) =>
+    // Do not expand the selected prefix itself if a click has already expanded or collapsed it.
+    const isChosen = (prefix: string, old: Tree["opened"]) =>
       selected?.isPrefix && prefix === selected.key && old.has(prefix);
-    setChoices(
+    setOpened(
       (old) =>
         new Map([...old, ...above.filter((one) => !isChosen(one, old)).map((one) => [one, true] as const)]),
     );
   }, [selected?.key, selected?.isPrefix]);
-  const choose: Tree["choose"] = (prefix, isOpen) => setChoices((old) => new Map(old).set(prefix, isOpen));
+  const toggle: Tree["toggle"] = (prefix, isOpen) => setOpened((old) => new Map(old).set(prefix, isOpen));
   return (
-    <div class="tree" role="tree" aria-label="Keys" onKeyDown={(event) => move(event, choose)}>
-      <Children tree={{ ...props, choices, choose }} prefix={props.root} start="" level={1} />
+    <div class="tree" role="tree" aria-label="Keys" onKeyDown={(event) => handleTreeKey(event, toggle)}>
+      <Children tree={{ ...props, opened, toggle }} prefix={props.root} start="" level={1} />
     </div>
   );
 }
@@ -63,7 +63,7 @@ function Children({
   const limit = useAbout().kind === "etcd" || revision > 0 ? 0 : (names.data?.items.length ?? 0);
   const figures = useLoad(
     JSON.stringify([prefix, start, limit > 0]),
-    // The response also includes deleted children, so request more than the number of names.
+    // The sizes also include deleted children, so request more of them than there are listed children.
     async (options) =>
       limit === 0 ? [] : call("figures", { prefix, separator, start, limit: limit + 50 }, options),
     tick,
@@ -77,11 +77,11 @@ function Children({
     const child = prefixesOf(selected.key).find(({ length }) => length > prefix.length) ?? selected.key;
     if (isLater(child) && (!isLater(skipTo) || isBefore(child, skipTo))) setSkipTo(child);
   }, [selected?.key, last]);
-  const idOf = ({ key, isPrefix }: Name) => `${isPrefix} ${key}`;
+  const idOf = ({ key, isPrefix }: Child) => `${isPrefix} ${key}`;
   const sizes = new Map(figures.data?.map((one) => [idOf(one), one]));
   const indent = { paddingLeft: `${Math.min(level, 16) * 14 - 6}px` };
   return (
-    <Shown of={names}>
+    <Loader of={names}>
       {({ items, next }) => (
         <>
           {items.length === 0 && level === 1 && start === "" && (
@@ -93,7 +93,7 @@ function Children({
           )}
           {items.map((name, i) => {
             const { key, isPrefix } = name;
-            const isOpen = isPrefix && (tree.choices.get(key) ?? (items.length === 1 && level < 8));
+            const isOpen = isPrefix && (tree.opened.get(key) ?? (items.length === 1 && level < 8));
             const size = sizes.get(idOf(name));
             const isSelected = selected !== undefined && idOf(selected) === idOf(name);
             return (
@@ -109,10 +109,10 @@ function Children({
                   aria-selected={isSelected}
                   aria-expanded={isPrefix ? isOpen : undefined}
                   data-prefix={isPrefix ? key : undefined}
-                  onClick={() => isPrefix && tree.choose(key, !isOpen)}
+                  onClick={() => isPrefix && tree.toggle(key, !isOpen)}
                 >
                   <Icon name={isPrefix ? (isOpen ? "open" : "closed") : "key"} />
-                  <span class="key">{marked(nameBelow(prefix, key).slice(0, 500))}</span>
+                  <span class="key">{markSpaces(relativeName(prefix, key).slice(0, 500))}</span>
                   {size && (
                     <small>
                       {isPrefix && `${countText(size.keyCount, "key")} · `}
@@ -143,12 +143,12 @@ function Children({
           )}
         </>
       )}
-    </Shown>
+    </Loader>
   );
 }
 
 /** Handles the keyboard navigation of the ARIA tree pattern. */
-function move(event: KeyboardEvent, choose: Tree["choose"]): void {
+function handleTreeKey(event: KeyboardEvent, toggle: Tree["toggle"]): void {
   const items = [...(event.currentTarget as Element).querySelectorAll<HTMLElement>("[role=treeitem]")];
   const item = event.target as HTMLElement;
   const at = items.indexOf(item);
@@ -161,8 +161,8 @@ function move(event: KeyboardEvent, choose: Tree["choose"]): void {
     ArrowUp: () => items[at - 1]?.focus(),
     Home: () => items[0]?.focus(),
     End: () => items.at(-1)?.focus(),
-    ArrowRight: () => prefix !== undefined && (isOpen ? items[at + 1]?.focus() : choose(prefix, true)),
-    ArrowLeft: () => (prefix !== undefined && isOpen ? choose(prefix, false) : parent()?.focus()),
+    ArrowRight: () => prefix !== undefined && (isOpen ? items[at + 1]?.focus() : toggle(prefix, true)),
+    ArrowLeft: () => (prefix !== undefined && isOpen ? toggle(prefix, false) : parent()?.focus()),
   };
   const effect = event.altKey ? undefined : effects[event.key];
   if (effect === undefined || at < 0) return;

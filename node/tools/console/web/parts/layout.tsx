@@ -2,13 +2,13 @@
 
 import type { ComponentChildren } from "preact";
 import { useEffect, useState } from "preact/hooks";
-import { nameBelow, prefixesOf } from "../format.ts";
-import { type Loaded, useAction } from "../hooks.ts";
+import { prefixesOf, relativeName } from "../format.ts";
+import { type LoadState, useAction } from "../hooks.ts";
 import { linkTo, type PageName } from "../route.ts";
 
 type Tone = "neutral" | "good" | "warning" | "critical" | "accent";
 
-interface Parent {
+interface WithChildren {
   readonly children?: ComponentChildren;
 }
 
@@ -16,7 +16,7 @@ export function Card({
   title,
   aside,
   children,
-}: Parent & { readonly title: string; readonly aside?: ComponentChildren }) {
+}: WithChildren & { readonly title: string; readonly aside?: ComponentChildren }) {
   return (
     <section class="card" aria-label={title}>
       <div class="card-head">
@@ -28,11 +28,11 @@ export function Card({
   );
 }
 
-export function Badge({ tone = "neutral", children }: Parent & { readonly tone?: Tone }) {
+export function Badge({ tone = "neutral", children }: WithChildren & { readonly tone?: Tone }) {
   return <span class={`badge ${tone}`}>{children}</span>;
 }
 
-export function Notice({ tone = "neutral", children }: Parent & { readonly tone?: Tone }) {
+export function Notice({ tone = "neutral", children }: WithChildren & { readonly tone?: Tone }) {
   return (
     <div class={`notice ${tone}`} role={tone === "critical" ? "alert" : "note"}>
       {children}
@@ -40,7 +40,7 @@ export function Notice({ tone = "neutral", children }: Parent & { readonly tone?
   );
 }
 
-export function Empty({ title, children }: Parent & { readonly title: string }) {
+export function Empty({ title, children }: WithChildren & { readonly title: string }) {
   return (
     <div class="empty">
       <strong>{title}</strong>
@@ -59,11 +59,11 @@ export function Progress({ text }: { readonly text: string }) {
 }
 
 /** Renders the data once it has loaded, and otherwise the progress or the error. */
-export function Shown<T>({
+export function Loader<T>({
   of,
   children,
 }: {
-  readonly of: Loaded<T>;
+  readonly of: LoadState<T>;
   readonly children: (data: T) => ComponentChildren;
 }) {
   const { data, error, progress, reload } = of;
@@ -83,7 +83,7 @@ export function Shown<T>({
   );
 }
 
-/** A heading that starts with ">" belongs to a column of numbers. */
+/** Renders a table. A heading that starts with ">" marks a right-aligned column of numbers. */
 export function Table({
   headings,
   rows,
@@ -120,7 +120,7 @@ export function Table({
   );
 }
 
-/** `shares` are the fractions of the solid part and of the hatched part. */
+/** Draws a horizontal bar. `shares` are the widths of its solid and hatched parts, as fractions. */
 export function Bar({
   shares,
   tone = "accent",
@@ -137,9 +137,9 @@ export function Bar({
   );
 }
 
-/** Returns a table cell in the font of keys. With `isWhole`, the text never wraps. */
-export function keyCell(text: string, { isWhole = false } = {}) {
-  return <span class={isWhole ? "key whole" : "key"}>{text}</span>;
+/** Returns a table cell in the monospace font for keys. With `noWrap`, the text stays on one line. */
+export function keyCell(text: string, { noWrap = false } = {}) {
+  return <span class={noWrap ? "key whole" : "key"}>{text}</span>;
 }
 
 export function KeyLink({ name }: { readonly name: string }) {
@@ -171,10 +171,10 @@ export function Path({
       <span class="key">
         {prefixes.map((prefix, i) => (
           <a key={prefix} href={linkTo(page, { prefix })}>
-            {nameBelow(prefixes[i - 1] ?? "", prefix)}
+            {relativeName(prefixes[i - 1] ?? "", prefix)}
           </a>
         ))}
-        {marked(path.slice(prefixes.at(-1)?.length ?? 0))}
+        {markSpaces(path.slice(prefixes.at(-1)?.length ?? 0))}
       </span>
     </div>
   );
@@ -186,7 +186,7 @@ export function Scope({ name, isPrefix }: { readonly name: string; readonly isPr
   return (
     <>
       {isPrefix ? "all keys that start with " : "the key "}
-      <b class="key">{marked(name)}</b>
+      <b class="key">{markSpaces(name)}</b>
     </>
   );
 }
@@ -194,7 +194,7 @@ export function Scope({ name, isPrefix }: { readonly name: string; readonly isPr
 const markedCharactersMax = 100_000;
 
 /** Highlights invisible characters: trailing spaces, tabs, and unusual or zero-width spaces. */
-export function marked(text: string): ComponentChildren {
+export function markSpaces(text: string): ComponentChildren {
   if (text.length > markedCharactersMax) return text;
   return text
     .split(/((?<! ) +$|(?:[^\S\n ]|[\u00ad\u200b\u2060])+)/m)
@@ -233,7 +233,7 @@ export function CopyButton({
 }
 
 /** Returns a submit handler that calls `use` with the form's fields, including the pressed button's value. */
-export function submitted(use: (field: (name: string) => string) => void): (event: SubmitEvent) => void {
+export function submitHandler(use: (field: (name: string) => string) => void): (event: SubmitEvent) => void {
   return (event) => {
     event.preventDefault();
     const fields = new FormData(event.currentTarget as HTMLFormElement, event.submitter);

@@ -4,9 +4,9 @@ import type { Change } from "../../calls.ts";
 import { countText, numberText, timeText } from "../format.ts";
 import { useAbout, useCall, useFollow, useTimes } from "../hooks.ts";
 import { linkTo } from "../route.ts";
-import { Badge, Card, Empty, Shown, Table } from "./layout.tsx";
+import { Badge, Card, Empty, Loader, Table } from "./layout.tsx";
 
-const endings = {
+const endMessages = {
   more: "Older changes exist. Enter a revision to see the keys as they were then.",
   compacted: "Older changes have been compacted.",
   created: "There are no older changes.",
@@ -25,7 +25,7 @@ export function RecentChanges({ prefix }: { readonly prefix: string }) {
         )
       }
     >
-      <Shown of={recent}>
+      <Loader of={recent}>
         {({ items, end }) => (
           <>
             {items.length > 0 && (
@@ -41,10 +41,10 @@ export function RecentChanges({ prefix }: { readonly prefix: string }) {
                 ])}
               />
             )}
-            <Empty title={endings[end]} />
+            <Empty title={endMessages[end]} />
           </>
         )}
-      </Shown>
+      </Loader>
     </Card>
   );
 }

@@ -7,7 +7,7 @@ declare const RUNBOOKS: Readonly<Record<string, string>>;
 
 export function Runbook({ name, onClose }: { readonly name: string; readonly onClose: () => void }) {
   const text = RUNBOOKS[name] ?? "";
-  // The part before the first section describes the Prometheus alert.
+  // Skip the runbook's introduction, which describes the Prometheus alert.
   const lines = text.slice(text.indexOf("\n## ")).split("\n").filter(Boolean);
   return (
     <Dialog title={`Runbook: ${name}`} onClose={onClose}>
@@ -17,7 +17,7 @@ export function Runbook({ name, onClose }: { readonly name: string; readonly onC
           if (mark === "##") return <h3 key={line}>{rest}</h3>;
           return (
             <p key={line} data-mark={mark === "-" ? "•" : mark}>
-              {inline(rest)}
+              {renderInline(rest)}
             </p>
           );
         })}
@@ -26,7 +26,7 @@ export function Runbook({ name, onClose }: { readonly name: string; readonly onC
   );
 }
 
-function inline(text: string) {
+function renderInline(text: string) {
   const unlinked = text.replace(/\[([^\]]*)\]\((?:\.\.\/)*([^)#]*)[^)]*\)/g, "$1 (see $2)");
   return unlinked.split(/(`[^`]*`|\*\*[^*]*\*\*)/).map((part) => {
     if (part.startsWith("`")) return <code key={part}>{part.slice(1, -1)}</code>;

@@ -1,20 +1,20 @@
-// Draws prefixes as nested tiles whose areas are their sizes. The hatched part of a tile is history.
+// Draws prefixes as nested tiles whose areas show their sizes. A tile's hatched part is the size of old versions.
 
 import { type HierarchyRectangularNode, hierarchy, treemap } from "d3-hierarchy";
 import { useLayoutEffect, useRef, useState } from "preact/hooks";
 import type { UsageNode } from "../../calls.ts";
-import { bytesText, countText, nameBelow } from "../format.ts";
+import { bytesText, countText, relativeName } from "../format.ts";
 import { linkTo } from "../route.ts";
 
 const height = 380;
 const titlePixels = 22;
-/** Smaller children are summed into one tile. */
+/** The minimum share of the total size for a separate tile. Smaller children are merged into one "others" tile. */
 const tileShareMin = 0.002;
 const hues = [222, 168, 28, 280, 340, 196, 96, 48];
 
 interface Tile extends Omit<UsageNode, "children"> {
   /** This tile represents all children of `key` that are too small for a separate tile. */
-  readonly isRest: boolean;
+  readonly isOthers: boolean;
   readonly children: readonly Tile[];
 }
 
@@ -22,15 +22,15 @@ export const sizeOf = (node: Pick<UsageNode, "liveBytes" | "historyBytes">): num
   node.liveBytes + node.historyBytes;
 
 /** Skips the prefixes that have a single child, such as "/" above "/registry/". */
-export function branching(node: UsageNode): UsageNode {
+export function collapseChain(node: UsageNode): UsageNode {
   const [only] = node.children;
   return only !== undefined && only.children.length > 0 && sizeOf(only) === sizeOf(node)
-    ? branching(only)
+    ? collapseChain(only)
     : node;
 }
 
 function tileOf(whole: UsageNode, bytesMin: number): Tile {
-  const node = branching(whole);
+  const node = collapseChain(whole);
   const children = node.children
     .filter((child) => sizeOf(child) >= bytesMin)
     .map((child) => tileOf(child, bytesMin));
@@ -45,8 +45,8 @@ function tileOf(whole: UsageNode, bytesMin: number): Tile {
     historyBytes: rest("historyBytes"),
   };
   if (children.length > 0 && sizeOf(figures) > 0)
-    children.push({ ...node, ...figures, isRest: true, children: [] });
-  return { ...node, isRest: false, children };
+    children.push({ ...node, ...figures, isOthers: true, children: [] });
+  return { ...node, isOthers: false, children };
 }
 
 export function Treemap({ root }: { readonly root: UsageNode }) {
@@ -69,21 +69,21 @@ export function Treemap({ root }: { readonly root: UsageNode }) {
     .round(true)(tree);
   const tiles = (node: HierarchyRectangularNode<Tile>, hue: number): preact.JSX.Element[] => {
     const { x0, x1, y0, y1, data, parent } = node;
-    const { key, isPrefix, isRest, keyCount, liveBytes, historyBytes } = data;
+    const { key, isPrefix, isOthers, keyCount, liveBytes, historyBytes } = data;
     if (x1 - x0 < 2 || y1 - y0 < 2) return [];
     const inner = x1 - x0 > 70 && y1 - y0 > 3 * titlePixels ? (node.children ?? []) : [];
-    const label = isRest ? "others" : nameBelow(parent?.data.key ?? "", key).slice(0, 200) || "All keys";
+    const label = isOthers ? "others" : relativeName(parent?.data.key ?? "", key).slice(0, 200) || "All keys";
     const figures = `${countText(keyCount, "key")}, ${bytesText(liveBytes)} live${historyBytes > 0 ? `, ${bytesText(historyBytes)} of history` : ""}`;
     return [
       <a
-        key={`${isRest} ${isPrefix} ${key}`}
-        class={inner.length > 0 ? "tile group" : isRest && node.depth === 1 ? "tile rest" : "tile"}
+        key={`${isOthers} ${isPrefix} ${key}`}
+        class={inner.length > 0 ? "tile group" : isOthers && node.depth === 1 ? "tile rest" : "tile"}
         href={
           isPrefix
-            ? linkTo(isRest ? "keys" : "usage", { prefix: key })
+            ? linkTo(isOthers ? "keys" : "usage", { prefix: key })
             : linkTo(keyCount > 0 ? "keys" : "history", { key })
         }
-        title={`${isRest ? "Others in " : ""}${key.slice(0, 500)}\n${figures}`}
+        title={`${isOthers ? "Others in " : ""}${key.slice(0, 500)}\n${figures}`}
         style={{
           left: `${x0}px`,
           top: `${y0}px`,

@@ -6,7 +6,7 @@ import { call } from "../api.ts";
 import { countText, numberText, timeText } from "../format.ts";
 import { useAbout, useAction, useCall, useTimes } from "../hooks.ts";
 import { Dialog } from "./dialog.tsx";
-import { Badge, Empty, keyCell, Notice, Progress, Scope, Shown, Table } from "./layout.tsx";
+import { Badge, Empty, keyCell, Loader, Notice, Progress, Scope, Table } from "./layout.tsx";
 
 const actions = {
   create: ["good", "create"],
@@ -16,7 +16,7 @@ const actions = {
 } as const satisfies Record<UndoAction, unknown>;
 
 export interface Undo extends UndoTarget {
-  /** The revision to display: the version's mod revision, which is earlier than `revision` and may be compacted. */
+  /** The revision to display when restoring one version of a key: its mod revision, which may precede `revision`. */
   readonly shownRevision?: number;
 }
 
@@ -42,7 +42,7 @@ export function UndoDialog({ undo, onClose }: { readonly undo: Undo; readonly on
         This returns <Scope name={undo.prefix} isPrefix={!undo.isKey} /> to revision {revision}
         {time && ` (${time})`}.
       </p>
-      <Shown of={preview}>
+      <Loader of={preview}>
         {({ previewRevision, counts, steps }) => {
           const total = counts.create + counts.change + counts.delete;
           if (result !== undefined) {
@@ -95,7 +95,7 @@ export function UndoDialog({ undo, onClose }: { readonly undo: Undo; readonly on
             </div>
           );
         }}
-      </Shown>
+      </Loader>
     </Dialog>
   );
 }

@@ -8,7 +8,7 @@ import { countText, numberText, timeText } from "../format.ts";
 import { useAbout, useAction, useCall, useTimes } from "../hooks.ts";
 import { linkTo } from "../route.ts";
 import { DeleteDialog, EditDialog } from "./edit.tsx";
-import { Badge, CopyButton, Empty, marked, Notice, Path, Shown } from "./layout.tsx";
+import { Badge, CopyButton, Empty, Loader, markSpaces, Notice, Path } from "./layout.tsx";
 
 const highlightedCharactersMax = 100_000;
 const formatNames: Readonly<Record<Format, string>> = {
@@ -24,7 +24,6 @@ interface Props {
   readonly revision: number;
   readonly tick: number;
   readonly onWritten?: () => void;
-  /** Additional buttons. */
   readonly children?: ComponentChildren;
 }
 
@@ -72,7 +71,7 @@ export function ValuePane({ name: key, revision, tick, onWritten, children }: Pr
         )}
       </div>
       {action.error && <Notice tone="critical">{action.error}</Notice>}
-      <Shown of={loaded}>
+      <Loader of={loaded}>
         {(shown) =>
           shown === null ? (
             <Empty
@@ -129,7 +128,7 @@ export function ValuePane({ name: key, revision, tick, onWritten, children }: Pr
               {shown.bytes === 0 ? (
                 <Empty title="The value is empty" />
               ) : (
-                <pre class="value">{highlighted(shown)}</pre>
+                <pre class="value">{highlight(shown)}</pre>
               )}
               {shown.isTruncated && (
                 <Notice>Only the start of the value is shown. Download it for the rest.</Notice>
@@ -137,7 +136,7 @@ export function ValuePane({ name: key, revision, tick, onWritten, children }: Pr
             </>
           )
         }
-      </Shown>
+      </Loader>
       {typeof dialog === "object" && (
         <DeleteDialog name={key} shownRevision={dialog.deleted.revision} onClose={onClose} onDone={onDone} />
       )}
@@ -147,19 +146,19 @@ export function ValuePane({ name: key, revision, tick, onWritten, children }: Pr
 }
 
 /** Highlights the field names of JSON and YAML, and the final newline of plain text. */
-function highlighted({ text, format }: Value) {
+function highlight({ text, format }: Value) {
   if (format === "text" && text.endsWith("\n"))
     return [
-      marked(text.slice(0, -1)),
+      markSpaces(text.slice(0, -1)),
       <mark key="end" class="newline">
         {"\n"}
       </mark>,
     ];
-  if (format === "text") return marked(text);
+  if (format === "text") return markSpaces(text);
   if (format === "hex" || text.length > highlightedCharactersMax) return text;
   return text.split("\n").flatMap((line, i) => {
     const [, indent, name, rest = line] = /^([ -]*)("[^"]*"|\w[^\s]*)(:(?: .*)?)$/.exec(line) ?? [];
-    return [i > 0 && "\n", indent, name && <b key={i}>{name}</b>, marked(rest)];
+    return [i > 0 && "\n", indent, name && <b key={i}>{name}</b>, markSpaces(rest)];
   });
 }
 
@@ -199,7 +198,7 @@ async function bytesOf(key: string, { readableAt, secret }: Value) {
   return Uint8Array.from(atob(base64), (character) => character.charCodeAt(0));
 }
 
-/** Text is copied as it is stored. A binary value is copied as it is shown. */
+/** Returns the text for the clipboard: the stored text, or the displayed form of a binary value. */
 async function copiedText(key: string, value: Value): Promise<string> {
   if (value.editFormat !== "hex")
     return new TextDecoder("utf-8", { ignoreBOM: true }).decode(await bytesOf(key, value));
@@ -207,7 +206,7 @@ async function copiedText(key: string, value: Value): Promise<string> {
   return value.text;
 }
 
-/** The file's extension never comes from the key, so that no program opens it as a page or a script. */
+/** Downloads the value as .bin or .txt. An extension from the key could make a program run it as a page or script. */
 async function download(key: string, value: Value): Promise<void> {
   const bytes = await bytesOf(key, value);
   const link = document.createElement("a");
