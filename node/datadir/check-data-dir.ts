@@ -9,12 +9,12 @@ import { FatalError } from "../lib/fatal.ts";
 import { hexId } from "../lib/ids.ts";
 import { nodeDisk } from "../storage/disk.ts";
 import { findLiveStore } from "../storage/lmdb/store-dir.ts";
-import { snapDirectory, startOfLog, walDirectory } from "../storage/wal/open-log.ts";
+import { baseSnapshot, snapDirectory, walDirectory } from "../storage/wal/open-log.ts";
 import { readWal, walExists } from "../storage/wal/read.ts";
 import { hex16 } from "../storage/wal/segments.ts";
 import { readSnapFile, snapName } from "../storage/wal/snap-file.ts";
-import { checkTakeover, type EtcdStore, etcdStorePath, readEtcdStore, unreadable } from "./etcd-store.ts";
-import { findMismatch, hasWholeHistory, idsOf, type ReadLog } from "./store-match.ts";
+import { checkTakeover, type EtcdStore, etcdStoreError, etcdStorePath, readEtcdStore } from "./etcd-store.ts";
+import { findMismatch, hasWholeHistory, idsOf, type LoadedWal } from "./store-match.ts";
 import { isEmptyStore, type StoreSummary } from "./store-summary.ts";
 import { summaryOfGeneration } from "./stored-state.ts";
 
@@ -25,8 +25,8 @@ export interface DataPaths {
   readonly walDir?: string | undefined;
 }
 
-export interface CheckedDataDir extends ReadLog {
-  /** The live generation of our store, if there is one. */
+export interface CheckedDataDir extends LoadedWal {
+  /** The live generation (`store-N` directory) of etcdlike's LMDB store, if there is one. */
   readonly own: StoreAtPath | undefined;
   /** etcd's `snap/db`. A FatalError if the file is unreadable but not needed; undefined if it does not exist. */
   readonly etcdStore: EtcdStore | FatalError | undefined;
@@ -34,14 +34,14 @@ export interface CheckedDataDir extends ReadLog {
   readonly takeover: EtcdStore | undefined;
 }
 
-/** Reads a generation of our store. The default does it in this process, which must have locked the directory. */
+/** Summarizes one `store-N` directory. The default reads it in this process, which must hold the data directory lock. */
 export type ReadGeneration = (memberDir: string, dir: string) => Promise<StoreSummary>;
 
 export type StoreAtPath = StoreSummary & { readonly path: string };
 
-const startOver =
+const lastResortAdvice =
   "replace the member (remove it from the cluster and add it again with an empty data directory), or restore a snapshot";
-const putBack = `Put back the files that belong together. If they are lost, ${startOver}`;
+const mismatchAdvice = `Put back the files that belong together. If they are lost, ${lastResortAdvice}`;
 
 /**
  * Returns undefined for the directory of a member that has never started. Rejects with a FatalError: DATA_LOST for data
@@ -53,18 +53,18 @@ export async function checkDataDir(
 ): Promise<CheckedDataDir | undefined> {
   const { memberDir } = paths;
   const etcdStore = etcdStoreAt(etcdStorePath(memberDir));
-  const readOwn = async (snapshotIndex: number): Promise<StoreAtPath | undefined> => {
+  const readLmdbStore = async (snapshotIndex: number): Promise<StoreAtPath | undefined> => {
     const path = withAdvice(() => findLiveStore(memberDir, snapshotIndex));
     if (path === undefined) return undefined;
     return { ...(await readGeneration(memberDir, path).catch(throwWithAdvice)), path };
   };
   if (!walExists(nodeDisk, walDirectory(paths))) {
-    await checkNoData(paths, etcdStore, readOwn);
+    await checkNoData(paths, etcdStore, readLmdbStore);
     return undefined;
   }
   if (isReadable(etcdStore)) checkTakeover(etcdStore);
   const log = withAdvice(() => readLog(paths));
-  const own = await readOwn(log.snapshot.index);
+  const own = await readLmdbStore(log.snapshot.index);
   const ownIndex = own?.index ?? 0;
   const etcd = withAdvice(() => receivedStore(memberDir, log, [own, etcdStore])) ?? etcdStore;
   if (etcd instanceof FatalError && ownIndex === 0) throwWithAdvice(etcd);
@@ -80,13 +80,13 @@ function isReadable<T>(store: T | FatalError | undefined): store is T {
   return store !== undefined && !(store instanceof FatalError);
 }
 
-/** etcd creates its file before it writes to it, so an empty file is treated as missing. */
+/** Reads etcd's bbolt store. etcd creates the file before it writes to it, so an empty file is treated as missing. */
 function etcdStoreAt(path: string): EtcdStore | FatalError | undefined {
   if ((nodeDisk.stat(path)?.bytes ?? 0) === 0) return undefined;
   try {
     return readEtcdStore(nodeDisk, path);
   } catch (error) {
-    return unreadable(path, error);
+    return etcdStoreError(path, error);
   }
 }
 
@@ -94,12 +94,12 @@ function etcdStoreAt(path: string): EtcdStore | FatalError | undefined {
 async function checkNoData(
   paths: DataPaths,
   etcdStore: EtcdStore | FatalError | undefined,
-  readOwn: (snapshotIndex: number) => Promise<StoreAtPath | undefined>,
+  readLmdbStore: (snapshotIndex: number) => Promise<StoreAtPath | undefined>,
 ): Promise<void> {
   const { memberDir } = paths;
   const snapDir = snapDirectory(memberDir);
   const ownFiles = pathsIn(memberDir, /^(CURRENT|store-\d+)$/);
-  const own = await readOwn(0).catch((error: unknown) => {
+  const own = await readLmdbStore(0).catch((error: unknown) => {
     if (error instanceof FatalError) return undefined;
     throw error;
   });
@@ -124,7 +124,7 @@ async function checkNoData(
   throw new FatalError(
     "DATA_LOST",
     `there is no write-ahead log in ${directory}, but the data directory has ${files.join(", ")}. ` +
-      `${search}. If it is lost, ${startOver}${lastResort}`,
+      `${search}. If it is lost, ${lastResortAdvice}${lastResort}`,
     { file: directory },
   );
 }
@@ -135,12 +135,12 @@ function pathsIn(directory: string, pattern: RegExp): readonly string[] {
   return names.map((name) => `${directory}/${name}`);
 }
 
-/** Reads the WAL, and compares the `.snap` files with it. */
-function readLog(paths: DataPaths): ReadLog {
+/** Reads the WAL, and throws if a `.snap` file contradicts it. */
+function readLog(paths: DataPaths): LoadedWal {
   const directory = walDirectory(paths);
   const snapDir = snapDirectory(paths.memberDir);
   const reading = readWal(nodeDisk, directory);
-  const snapshot = startOfLog(nodeDisk, paths.memberDir, reading);
+  const snapshot = baseSnapshot(nodeDisk, paths.memberDir, reading);
   const conflict = (file: string, what: string): FatalError =>
     new FatalError("WAL_DAMAGED", `${file} does not fit the WAL in ${directory}: ${what}`, { file });
 
@@ -157,7 +157,7 @@ function readLog(paths: DataPaths): ReadLog {
   // A crash can leave a received snapshot's file without its WAL record. But a single-member cluster never receives
   // snapshots, so there such a file means that the end of the WAL is lost, and no other member would notice.
   for (const file of pathsIn(snapDir, /^[0-9a-f]{16}-[0-9a-f]{16}\.snap$/)) {
-    const [term = 0, index = 0] = file.slice(-38, -5).split("-").map(numberOfHex);
+    const [term = 0, index = 0] = file.slice(-38, -5).split("-").map(parseHex);
     if (index <= reading.lastIndex) continue;
     const snap = readSnapFile(nodeDisk, snapDir, { term, index });
     if (!snap.ok || idsOf(snap.snapshot.confState).join() !== String(reading.metadata.nodeId)) continue;
@@ -169,7 +169,7 @@ function readLog(paths: DataPaths): ReadLog {
   return { reading, snapshot };
 }
 
-function numberOfHex(text: string): number {
+function parseHex(text: string): number {
   return Number.parseInt(text, 16);
 }
 
@@ -179,7 +179,7 @@ function numberOfHex(text: string): number {
  */
 function receivedStore(
   memberDir: string,
-  { snapshot }: ReadLog,
+  { snapshot }: LoadedWal,
   others: readonly (StoreSummary | FatalError | undefined)[],
 ): EtcdStore | undefined {
   if (others.some((store) => isReadable(store) && store.index >= snapshot.index)) return undefined;
@@ -189,8 +189,8 @@ function receivedStore(
   return received;
 }
 
-/** Without a store, the member applies the WAL from its first entry. */
-function checkReplayable(paths: DataPaths, log: ReadLog): void {
+/** Throws unless the state can be rebuilt without a store, by applying the WAL from its first entry. */
+function checkReplayable(paths: DataPaths, log: LoadedWal): void {
   const { memberDir } = paths;
   const { index } = log.snapshot;
   if (index === 0 && hasWholeHistory(log)) return;
@@ -201,7 +201,7 @@ function checkReplayable(paths: DataPaths, log: ReadLog): void {
   throw new FatalError(
     "STORE_DAMAGED",
     `the store is missing or empty (neither ${memberDir}/CURRENT nor ${etcdStorePath(memberDir)} leads to any data), ` +
-      `but the WAL in ${walDirectory(paths)} ${why}. ${putBack}`,
+      `but the WAL in ${walDirectory(paths)} ${why}. ${mismatchAdvice}`,
     { file: `${memberDir}/CURRENT`, index },
   );
 }
@@ -209,7 +209,7 @@ function checkReplayable(paths: DataPaths, log: ReadLog): void {
 /** Throws unless `store` matches the WAL. The error suggests `other`, the older store, if that store matches. */
 function checkMatch(
   paths: DataPaths,
-  log: ReadLog,
+  log: LoadedWal,
   store: StoreAtPath,
   other: StoreAtPath | undefined,
 ): void {
@@ -219,7 +219,7 @@ function checkMatch(
   const current = store.path.endsWith("db") ? "" : ` and ${paths.memberDir}/CURRENT`;
   const advice = isOtherUsable
     ? `${other.path} does fit: to continue from it, move ${store.path}${current} out of the data directory`
-    : putBack;
+    : mismatchAdvice;
   throw new FatalError(
     "STORE_DAMAGED",
     `${store.path} does not fit the WAL in ${walDirectory(paths)}: the store ${mismatch}. ${advice}`,
@@ -238,6 +238,6 @@ function withAdvice<T>(read: () => T): T {
 /** Appends the remedy to a file reader's error, which only says what is wrong with the file. */
 function throwWithAdvice(error: unknown): never {
   if (!(error instanceof FatalError) || !error.reason.endsWith("_DAMAGED")) throw error;
-  const advice = `Put back the original file if it was moved or replaced; otherwise ${startOver}`;
+  const advice = `Put back the original file if it was moved or replaced; otherwise ${lastResortAdvice}`;
   throw new FatalError(error.reason, `${error.message}. ${advice}`, error.details, error.cause);
 }

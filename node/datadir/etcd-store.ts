@@ -15,7 +15,7 @@ import { contentsOfBolt, type StoreSummary, summaryOf } from "./store-summary.ts
 
 export interface EtcdStore extends StoreSummary {
   readonly path: string;
-  /** Undefined when etcd 3.4 or older was the last to write the store. */
+  /** The stored Raft configuration. Undefined when etcd 3.4 or older was the last to write the store. */
   readonly confState: ConfState | undefined;
   /** For example "3.6.0"; undefined for etcd 3.5 and older. */
   readonly storageVersion: string | undefined;
@@ -57,7 +57,7 @@ export function withBolt<T>(disk: Disk, path: string, read: (reader: BoltReader)
 }
 
 /** Returns the FatalError for an etcd store that cannot be read or copied. */
-export function unreadable(path: string, error: unknown): FatalError {
+export function etcdStoreError(path: string, error: unknown): FatalError {
   if (error instanceof FatalError) return error;
   // A system error, such as a denied permission, does not mean that the file is damaged.
   if (error instanceof Error && "syscall" in error) return fatalOfDisk(error, path);

@@ -29,12 +29,12 @@ export function forceNewCluster(
   const roles = rolesAt(contents, stored, commit);
   const last = contents.snapshot.index + contents.entries.length;
   const term = termOf(contents, commit);
-  const entries = changesFor(contents.nodeId, roles).map((change, at): Entry => {
+  const entries = soleVoterChanges(contents.nodeId, roles).map((change, at): Entry => {
     const data = raftCodecs.ConfChange.encode(confChangeOf(change, 0n));
     return { type: "EntryConfChange", term, index: commit + 1 + at, data };
   });
   if (entries.length === 0 && last > commit) {
-    // This entry overwrites the first uncommitted entry, which also discards all entries after it.
+    // An empty entry overwrites the first uncommitted entry, which also discards all later entries.
     entries.push({ type: "EntryNormal", term, index: commit + 1, data: emptyBytes });
   }
   log.warn("starting a new cluster that has only this member", {
@@ -76,7 +76,7 @@ function rolesAt(
   return roles;
 }
 
-function changesFor(self: NodeId, roles: ReadonlyMap<NodeId, Role>): MembershipChange[] {
+function soleVoterChanges(self: NodeId, roles: ReadonlyMap<NodeId, Role>): MembershipChange[] {
   const own = roles.get(self);
   if (own === undefined) {
     throw new Error(

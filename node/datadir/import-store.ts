@@ -17,9 +17,9 @@ import { StoredSnapshot } from "../storage/bbolt/snapshot-file.ts";
 import { nodeDisk } from "../storage/disk.ts";
 import { buildGeneration } from "../storage/lmdb/build-generation.ts";
 import type { ConfState } from "../wire/raft.ts";
-import { type EtcdStore, unreadable } from "./etcd-store.ts";
+import { type EtcdStore, etcdStoreError } from "./etcd-store.ts";
 import { loadStore } from "./load/load-store.ts";
-import { idsOf, proposedChanges, type ReadLog, termInLog } from "./store-match.ts";
+import { idsOf, type LoadedWal, proposedMemberChanges, termInLog } from "./store-match.ts";
 
 export interface Takeover {
   readonly store: EtcdStore;
@@ -30,7 +30,7 @@ export interface Takeover {
 }
 
 /** Reads the term and configuration for the takeover from the WAL. The store must match the WAL. */
-export function planTakeover(store: EtcdStore, log: ReadLog): Takeover {
+export function planTakeover(store: EtcdStore, log: LoadedWal): Takeover {
   const term = must(termInLog(log, store.index), "a store is taken over that does not fit the log");
   return { store, term, confState: configurationOf(store, log) };
 }
@@ -39,9 +39,9 @@ export function planTakeover(store: EtcdStore, log: ReadLog): Takeover {
  * `etcdutl snapshot restore` leaves the configuration of the old cluster in the store, and etcd replaces it only at the
  * next membership change. So the stored configuration is used only if the entries after the snapshot can produce it.
  */
-function configurationOf({ index, confState }: EtcdStore, log: ReadLog): ConfState | undefined {
+function configurationOf({ index, confState }: EtcdStore, log: LoadedWal): ConfState | undefined {
   if (confState === undefined || log.snapshot.index === 0) return confState;
-  const { added, removed } = proposedChanges(log, index);
+  const { added, removed } = proposedMemberChanges(log, index);
   const [before, stored] = [idsOf(log.snapshot.confState), idsOf(confState)];
   const isReachable =
     stored.every((id) => before.includes(id) || added.includes(id)) &&
@@ -66,14 +66,14 @@ export async function takeOver(memberPath: string, takeover: Takeover, log: Logg
           const members = new Members(backend);
           const confState = takeover.confState ?? confStateOf(members);
           alignMembers(members, confState, log);
-          // A stored configuration that is correct is not rewritten, because the whole-store hash covers its bytes.
+          // A correct stored ConfState is not rewritten, because that could change the hash of the whole store.
           if (store.term === undefined || confState !== store.confState)
             writeDurableState(backend, { index: store.index, term, confState });
         },
       }),
     );
   } catch (error) {
-    throw unreadable(store.path, error);
+    throw etcdStoreError(store.path, error);
   } finally {
     file.close();
   }

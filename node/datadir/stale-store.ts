@@ -6,7 +6,7 @@ import { realpathSync } from "node:fs";
 import { basename, dirname } from "node:path";
 import { textOf, utf8 } from "../lib/bytes.ts";
 import type { Logger } from "../lib/log.ts";
-import { nodeDisk, readWhole, writeWhole } from "../storage/disk.ts";
+import { nodeDisk, readWhole, writeAtomically } from "../storage/disk.ts";
 import { findLiveStore } from "../storage/lmdb/store-dir.ts";
 import { etcdStorePath } from "./etcd-store.ts";
 import { readStoreInChild } from "./store-facts.ts";
@@ -32,21 +32,21 @@ export function noteStaleStore({ memberDir, index, snapshotIndex }: StaleStore, 
       if (nodeDisk.stat(note) !== undefined) nodeDisk.unlink(note);
       return;
     }
-    const isNew = notedIndex(dirname(path)) !== index;
+    const isNew = staleNoteIndex(dirname(path)) !== index;
     const fields = { path, "consistent-index": index, "etcd-can-start-on-it": index >= snapshotIndex, note };
     if (!isNew) {
       log.info(staleStoreMessage, fields);
       return;
     }
     log.warn(staleStoreMessage, fields);
-    writeWhole(nodeDisk, dirname(path), staleNoteName, utf8(noteOf(index)));
+    writeAtomically(nodeDisk, dirname(path), staleNoteName, utf8(staleNoteText(index)));
   } catch (error) {
     if (!(error instanceof Error && "code" in error)) throw error;
     log.warn("failed to update the note about the stale member/snap/db", { note, error });
   }
 }
 
-function noteOf(index: number): string {
+function staleNoteText(index: number): string {
   return `The file "db" in this directory is STALE. Do not back it up or restore it.
 
 It is the store of etcd as it was at consistent index ${index}, when etcdlike took over
@@ -63,7 +63,7 @@ run on the directory again.
 `;
 }
 
-function notedIndex(directory: string): number | undefined {
+function staleNoteIndex(directory: string): number | undefined {
   const note = readWhole(nodeDisk, `${directory}/${staleNoteName}`);
   const digits = note === undefined ? undefined : /consistent index (\d+)/.exec(textOf(note))?.[1];
   return digits === undefined ? undefined : Number(digits);
@@ -76,18 +76,18 @@ function notedIndex(directory: string): number | undefined {
 export function stalenessOf(path: string, index: number): "stale" | "current" | "unknown" {
   const directory = dirname(realpathSync(path));
   const memberDir = dirname(directory);
-  const isNoted = notedIndex(directory) === index;
-  if (basename(directory) !== "snap") return isNoted ? "stale" : "unknown";
+  const hasStaleNote = staleNoteIndex(directory) === index;
+  if (basename(directory) !== "snap") return hasStaleNote ? "stale" : "unknown";
   const names = nodeDisk.readdir(memberDir);
   if (names.some((name) => /^(CURRENT|store-\d+)$/.test(name))) {
-    // Earlier versions wrote no note.
-    return isNoted || ownIndexIn(memberDir) > index ? "stale" : "current";
+    // Earlier etcdlike releases wrote no db.STALE.txt, so the applied indexes of the two stores are also compared.
+    return hasStaleNote || lmdbAppliedIndex(memberDir) > index ? "stale" : "current";
   }
-  return isNoted ? "stale" : basename(memberDir) === "member" ? "current" : "unknown";
+  return hasStaleNote ? "stale" : basename(memberDir) === "member" ? "current" : "unknown";
 }
 
-/** Returns our store's applied index, or infinity if unreadable: damage is the usual reason to use etcd's file. */
-function ownIndexIn(memberDir: string): number {
+/** Returns the LMDB store's applied index. An unreadable store counts as newer, so etcd's file is reported as stale. */
+function lmdbAppliedIndex(memberDir: string): number {
   try {
     const dir = findLiveStore(memberDir, 0);
     return dir === undefined ? Number.POSITIVE_INFINITY : readStoreInChild(dir).summary.index;

@@ -1,5 +1,5 @@
-// Collects facts about an LMDB store or etcd's bbolt store, for users and scripts. A damaged file can make LMDB crash
-// the process that reads it, so an LMDB store is read in a child process.
+// Reads the metadata (applied index, revisions, versions, members) of an LMDB or bbolt store, for users and scripts. A
+// damaged file can make LMDB crash the process that reads it, so an LMDB store is read in a child process.
 
 import { spawnSync } from "node:child_process";
 import { fileURLToPath } from "node:url";
@@ -13,7 +13,7 @@ import type { ConfState } from "../wire/raft.ts";
 import type { StoreContents, StoreSummary } from "./store-summary.ts";
 
 export interface StoreFacts {
-  /** Null means that the store does not have the value. */
+  /** In this field and the following ones, null means that the store does not have the value. */
   readonly appliedIndex: number | null;
   readonly appliedTerm: number | null;
   readonly revision: number | null;
@@ -58,16 +58,16 @@ export function readStoreInChild(dir: string): StoreReport {
 export function factsOf({ small, lastRecord }: StoreContents): StoreFacts {
   const meta = small("meta");
   const cluster = small("cluster");
-  const confState = textIn(meta, "confState");
+  const confState = readText(meta, "confState");
   // A compaction makes older revisions unreadable as soon as it is scheduled.
   const compacted = meta.get("scheduledCompactRev");
   return {
-    appliedIndex: counterIn(meta, "consistent_index"),
-    appliedTerm: counterIn(meta, "term"),
+    appliedIndex: readCounter(meta, "consistent_index"),
+    appliedTerm: readCounter(meta, "term"),
     revision: lastRecord === undefined ? null : mainOf(lastRecord.key),
     compactRevision: compacted === undefined ? null : mainOf(compacted),
-    storageVersion: textIn(meta, "storageVersion"),
-    clusterVersion: textIn(cluster, "clusterVersion"),
+    storageVersion: readText(meta, "storageVersion"),
+    clusterVersion: readText(cluster, "clusterVersion"),
     authEnabled: small("auth").get("authEnabled")?.[0] === 1,
     confState: confState === null ? null : confStateFacts(decodeConfState(confState)),
     members: [...small("members").values()].map((value) => {
@@ -82,12 +82,12 @@ export function confStateFacts({ voters, learners }: ConfState): ConfStateFacts 
   return { voters: voters.map(hexId), learners: learners.map(hexId) };
 }
 
-function textIn(records: ReadonlyMap<string, Uint8Array>, name: string): string | null {
+function readText(records: ReadonlyMap<string, Uint8Array>, name: string): string | null {
   const value = records.get(name);
   return value === undefined ? null : textOf(value);
 }
 
-function counterIn(records: ReadonlyMap<string, Uint8Array>, name: string): number | null {
+function readCounter(records: ReadonlyMap<string, Uint8Array>, name: string): number | null {
   const value = records.get(name);
   return value === undefined ? null : counterOf(value);
 }

@@ -13,37 +13,37 @@ import { raftCodecs } from "../wire/raft-codec.ts";
 import { AlarmAction, type PutRequest, type TxnRequest } from "../wire/rpc.ts";
 import type { StoreSummary } from "./store-summary.ts";
 
-export interface ReadLog {
+export interface LoadedWal {
   readonly reading: WalReading;
   /** The snapshot that the WAL starts from. */
   readonly snapshot: LogSnapshot;
 }
 
-/** The search for the store's last change covers at most this many entries, to bound the startup time. */
+/** How many WAL entries are searched for the one that made the store's last change. This bounds the startup time. */
 const searchedEntriesMax = 1000;
 
-/** Describes how the store contradicts the WAL, as text that follows "the store"; undefined if they match. */
-export function findMismatch(store: StoreSummary, log: ReadLog): string | undefined {
+/** Returns how the store contradicts the WAL, as a phrase such as "is from another cluster"; undefined if they match. */
+export function findMismatch(store: StoreSummary, log: LoadedWal): string | undefined {
   return positionMismatch(store, log) ?? membersMismatch(store, log) ?? lastChangeMismatch(store, log);
 }
 
 /** True if replaying the entries rebuilds the whole state. False after a restore, whose keys came from a snapshot. */
-export function hasWholeHistory({ reading }: ReadLog): boolean {
-  // A restore ends with a snapshot of term 1. No client writes in that term, since the first leader has term 2.
+export function hasWholeHistory({ reading }: LoadedWal): boolean {
+  // A restore writes a Raft snapshot with term 1. No client writes in that term, since the first leader has term 2.
   const isRestored = reading.snapshots.some(
     ({ index, term }) => index > 0 && term === 1 && index <= reading.hardState.commit,
   );
   return reading.firstIndex === 1 && !isRestored;
 }
 
-export function termInLog({ reading, snapshot }: ReadLog, index: number): number | undefined {
+export function termInLog({ reading, snapshot }: LoadedWal, index: number): number | undefined {
   if (index < snapshot.index) return undefined;
   return index === snapshot.index ? snapshot.term : reading.termOf(index);
 }
 
 /** Returns the members that entries after the snapshot, up to `index`, propose to add and to remove. */
-export function proposedChanges(
-  { reading, snapshot }: ReadLog,
+export function proposedMemberChanges(
+  { reading, snapshot }: LoadedWal,
   index: number,
 ): { readonly added: readonly NodeId[]; readonly removed: readonly NodeId[] } {
   const added: NodeId[] = [];
@@ -61,7 +61,7 @@ export function idsOf({ voters, learners }: ConfState): readonly NodeId[] {
   return [...voters, ...learners];
 }
 
-function positionMismatch({ index, term, lastChange }: StoreSummary, log: ReadLog): string | undefined {
+function positionMismatch({ index, term, lastChange }: StoreSummary, log: LoadedWal): string | undefined {
   if (index === 0) return lastChange === "none" ? undefined : "has keys but no applied index";
   const logged = termInLog(log, index);
   if (logged !== undefined && (term ?? logged) === logged) return undefined;
@@ -73,28 +73,28 @@ function positionMismatch({ index, term, lastChange }: StoreSummary, log: ReadLo
   return `${applied} no such entry: it ends at index ${log.reading.lastIndex}, so the WAL is older than the store or from another history`;
 }
 
-function membersMismatch({ index, memberIds }: StoreSummary, log: ReadLog): string | undefined {
+function membersMismatch({ index, memberIds }: StoreSummary, log: LoadedWal): string | undefined {
   const own = hexId(log.reading.metadata.nodeId);
   if (index === 0 || memberIds.length === 0 || memberIds.includes(own)) return undefined;
   // A joining member first applies the entries that precede its own addition.
-  const logged = [...idsOf(log.snapshot.confState), ...proposedChanges(log, index).added].map(hexId);
+  const logged = [...idsOf(log.snapshot.confState), ...proposedMemberChanges(log, index).added].map(hexId);
   if (memberIds.some((id) => logged.includes(id))) return undefined;
   return `is from another cluster: its members are ${memberIds.join(", ")}, but the WAL is that of member ${own}`;
 }
 
 /**
- * An applied entry made the store's last change, and no later entry changed a key. So the store contradicts the WAL in
- * two cases: a put that must have succeeded comes after every entry that could have made the last change, or the WAL
- * has the whole history but no entry that could have made it.
+ * Compares the store's most recent key change with the applied WAL entries. They contradict each other in two cases: a
+ * put that must have succeeded comes after every entry that could have made that change, or the WAL has the whole
+ * history but no entry that could have made the change.
  */
-function lastChangeMismatch(store: StoreSummary, log: ReadLog): string | undefined {
+function lastChangeMismatch(store: StoreSummary, log: LoadedWal): string | undefined {
   const { index, lastChange } = store;
   if (index === 0 || lastChange === "unknown") return undefined;
   const start = Math.max(1, index - searchedEntriesMax + 1);
   let isExplained = lastChange === "none" || start > 1 || !hasWholeHistory(log);
   let lostPutIndex: number | undefined;
   for (const entry of log.reading.scan(start, index + 1)) {
-    const effect = effectOf(entry, store);
+    const effect = classifyEntry(entry, store);
     if (effect === "put") lostPutIndex = entry.index;
     else if (effect !== "other") lostPutIndex = undefined;
     if (effect === "mayBeLastChange") isExplained = true;
@@ -107,12 +107,12 @@ function lastChangeMismatch(store: StoreSummary, log: ReadLog): string | undefin
 }
 
 /**
- * A `put` entry succeeds unless authentication is enabled or an alarm is active. A `gate` entry changes either of these
- * conditions, so the store no longer shows whether earlier puts succeeded.
+ * Classifies a WAL entry. A "put" succeeds unless authentication is enabled or an alarm is active. A "gate" entry
+ * toggles authentication or an alarm, after which the store no longer shows whether earlier puts succeeded.
  */
-type Effect = "mayBeLastChange" | "put" | "gate" | "other";
+type EntryEffect = "mayBeLastChange" | "put" | "gate" | "other";
 
-function effectOf(entry: Entry, store: StoreSummary): Effect {
+function classifyEntry(entry: Entry, store: StoreSummary): EntryEffect {
   if (entry.type !== "EntryNormal") {
     // etcd's --force-new-cluster may write member removals over entries that its store has already applied.
     return entry.term === 1 ? "other" : "mayBeLastChange";
@@ -139,18 +139,18 @@ function mayMakeLastChange(request: ReadEntry, { lastChange, memberIds }: StoreS
   if (typeof lastChange === "string") return false;
   const { put, txn, deleteRange, leaseRevoke } = request;
   if (lastChange.isDeletion) return (txn ?? deleteRange ?? leaseRevoke) !== undefined;
-  // With peers, a differing value is left to the KV hash check, which raises the CORRUPT alarm as etcd does.
+  // In a multi-member cluster only keys are compared: the KV hash check raises CORRUPT for a wrong value, as in etcd.
   const comparesValue = memberIds.length === 1;
   const matches = ({ key, value, ignoreValue }: PutRequest): boolean =>
     updateCrc32c(0, key) === lastChange.keyCrc &&
     (!comparesValue || ignoreValue || updateCrc32c(0, value) === lastChange.valueCrc);
-  return put === undefined ? txn !== undefined && somePut(txn, matches) : matches(put);
+  return put === undefined ? txn !== undefined && hasMatchingPut(txn, matches) : matches(put);
 }
 
-function somePut({ success, failure }: TxnRequest, matches: (put: PutRequest) => boolean): boolean {
+function hasMatchingPut({ success, failure }: TxnRequest, matches: (put: PutRequest) => boolean): boolean {
   return [...success, ...failure].some(
     ({ request: op }) =>
       (op?.case === "requestPut" && matches(op.value)) ||
-      (op?.case === "requestTxn" && somePut(op.value, matches)),
+      (op?.case === "requestTxn" && hasMatchingPut(op.value, matches)),
   );
 }

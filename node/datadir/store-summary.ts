@@ -9,15 +9,15 @@ import { updateCrc32c } from "../lib/crc32c.ts";
 import type { BoltReader, BoltRecord } from "../storage/bbolt/reader.ts";
 import { decodeKeyValue } from "../wire/hot-kv.ts";
 
-/** A summary is plain JSON, so that a child process can return it. */
+/** The facts about a store that are compared with the WAL. They are plain JSON, so a child process can return them. */
 export interface StoreSummary {
   /** The index of the last applied entry, or 0 when none was applied. */
   readonly index: number;
-  /** Undefined when nothing was applied, or when etcd 3.4 or older was the last to write the store. */
+  /** The last applied entry's term. Undefined when nothing was applied, or when etcd 3.4 or older wrote the store last. */
   readonly term: number | undefined;
-  /** Hexadecimal. */
+  /** The IDs of the stored members, in hexadecimal. */
   readonly memberIds: readonly string[];
-  /** "none" for a store that never had a key; "unknown" when a compaction may have removed the last change. */
+  /** The newest key change; "none" if the store never had a key, "unknown" if a compaction may have removed it. */
   readonly lastChange: LastChange | "none" | "unknown";
   /** True when authentication is enabled or an alarm is active, so a put in the WAL may have been rejected. */
   readonly mayRejectPuts: boolean;
@@ -37,7 +37,7 @@ export interface StoreContents {
   readonly lastRecord: BoltRecord | undefined;
 }
 
-/** Throws BoltError. */
+/** Reads the contents that a summary needs from a bbolt file. Throws BoltError. */
 export function contentsOfBolt(reader: BoltReader): StoreContents {
   return {
     small: (bucket) => new Map([...reader.records(bucket)].map(({ key, value }) => [textOf(key), value])),

@@ -7,10 +7,10 @@ import type { Logger } from "../lib/log.ts";
 import { codecs } from "../wire/codecs.ts";
 import { WireError } from "../wire/error.ts";
 import type { Request } from "../wire/rpc.ts";
-import type { ReadLog } from "./store-match.ts";
+import type { LoadedWal } from "./store-match.ts";
 
 export interface V2Policy {
-  /** `--v2-deprecation=write-only-skip-check`. */
+  /** True if `--v2-deprecation=write-only-skip-check` is set, which allows v2 data to be dropped. */
   readonly skipsV2Check: boolean;
   readonly log: Logger;
 }
@@ -22,17 +22,17 @@ interface V2Node {
 
 /** etcd 3.5 members publish their attributes and the cluster version with v2 requests, which are supported. */
 const membershipPath = /^\/0\/(members\/[0-9a-fA-F]{1,16}\/attributes|version)$/;
-const namedPathsMax = 3;
+const listedPathsMax = 3;
 
 /**
  * Checks the data of a Raft snapshot, which came from `source`. Throws FatalError UNKNOWN_ENTRY for v2 keys, users or
  * roles, unless the policy accepts their loss.
  */
 export function checkV2Snapshot(data: Uint8Array, source: string, { skipsV2Check, log }: V2Policy): void {
-  const paths = customPaths(data);
+  const paths = v2DataPaths(data);
   if (paths.length === 0) return;
-  const more = paths.length > namedPathsMax ? ` and ${paths.length - namedPathsMax} more` : "";
-  const named = `${paths.slice(0, namedPathsMax).join(", ")}${more}`;
+  const more = paths.length > listedPathsMax ? ` and ${paths.length - listedPathsMax} more` : "";
+  const named = `${paths.slice(0, listedPathsMax).join(", ")}${more}`;
   // etcd's check does not see hidden keys, whose names begin with an underscore.
   if (skipsV2Check || paths.every((path) => path.startsWith("/_"))) {
     log.warn("dropping v2store content, which etcdlike cannot serve", { source, "v2-paths": named });
@@ -52,7 +52,7 @@ export function checkV2Snapshot(data: Uint8Array, source: string, { skipsV2Check
  * Throws FatalError UNKNOWN_ENTRY for a v2 request after the snapshot. As in etcd, no flag turns this off: the entry may
  * still be sent to a follower, which could not apply it.
  */
-export function checkV2Entries({ reading, snapshot }: ReadLog, walDirectory: string): void {
+export function checkV2Entries({ reading, snapshot }: LoadedWal, walDirectory: string): void {
   for (const { type, index, data } of reading.scan(snapshot.index + 1, reading.lastIndex + 1)) {
     const request = type === "EntryNormal" ? v2RequestOf(data) : undefined;
     if (request === undefined || (request.Method === "PUT" && membershipPath.test(request.Path))) continue;
@@ -67,7 +67,7 @@ export function checkV2Entries({ reading, snapshot }: ReadLog, walDirectory: str
 }
 
 /** Returns the top-level keys, users and roles. The tree has membership below /0, keys below /1, and auth below /2. */
-function customPaths(data: Uint8Array): readonly string[] {
+function v2DataPaths(data: Uint8Array): readonly string[] {
   const childrenOf = (node: V2Node | undefined): readonly V2Node[] => Object.values(node?.Children ?? {});
   return childrenOf(rootOf(data))
     .filter(({ Path }) => Path !== "/0")
@@ -75,7 +75,7 @@ function customPaths(data: Uint8Array): readonly string[] {
     .map(({ Path = "" }) => clientPath(Path));
 }
 
-/** Data that is not a JSON tree, such as an empty snapshot, holds no keys. */
+/** Returns the root of the v2 store's JSON tree, or undefined for other data, such as an empty snapshot. */
 function rootOf(data: Uint8Array): V2Node | undefined {
   try {
     return (JSON.parse(textOf(data)) as { readonly Root?: V2Node } | null)?.Root;

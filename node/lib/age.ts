@@ -2,7 +2,7 @@
 
 import { Readable } from "node:stream";
 
-type Pieces = AsyncIterable<Uint8Array> | Iterable<Uint8Array>;
+type Chunks = AsyncIterable<Uint8Array> | Iterable<Uint8Array>;
 
 const identityPrefix = "AGE-SECRET-KEY-";
 
@@ -10,20 +10,20 @@ const identityPrefix = "AGE-SECRET-KEY-";
 export class KeyError extends Error {}
 
 const isPostQuantum = (recipient: string) => /^age1(tag)?pq1/.test(recipient);
-/** The private key is in a device such as a YubiKey or a TPM, which only a plugin of age can use. */
-const isHardware = (recipient: string) => /^age1tag(pq)?1/.test(recipient);
+/** True if the recipient's private key is in a device such as a YubiKey or a TPM, which only an age plugin can use. */
+const isHardwareKey = (recipient: string) => /^age1tag(pq)?1/.test(recipient);
 
 /** Rejects with an Error that names the first unusable recipient. If all are usable, returns any warnings. */
 export async function checkRecipients(recipients: readonly string[]): Promise<readonly string[]> {
-  // Only an encryption shows whether a well-formed key is a valid point on its curve.
+  // A trial encryption is the only way to check that a well-formed public key is a valid point on its curve.
   for (const recipient of recipients) {
     await encrypted([], [recipient])
       .next()
       .catch(() => {
-        throw new Error(`invalid age recipient: ${faultOf(recipient)}`);
+        throw new Error(`invalid age recipient: ${recipientProblem(recipient)}`);
       });
   }
-  if (recipients.length > 0 && recipients.every(isHardware))
+  if (recipients.length > 0 && recipients.every(isHardwareKey))
     return [
       "etcdlike cannot decrypt these files, because all age recipients are hardware keys: add a key from age-keygen",
     ];
@@ -34,7 +34,7 @@ export async function checkRecipients(recipients: readonly string[]): Promise<re
   return [];
 }
 
-function faultOf(recipient: string): string {
+function recipientProblem(recipient: string): string {
   const isPrivate = /AGE-(SECRET-KEY|PLUGIN)-/i.test(recipient);
   if (isPrivate || !recipient.startsWith("age1"))
     return `got ${isPrivate ? "a private key" : `"${recipient}"`}, expected a public key that begins with age1`;
@@ -56,7 +56,7 @@ export function parseIdentities(text: string, source: string): readonly string[]
   throw new Error(`${source} is not an age identity file: expected lines that begin with ${identityPrefix}`);
 }
 
-/** The new key is post-quantum if any of the other recipients is, because a classic key would weaken the file. */
+/** Generates an age key pair. It is post-quantum if any of `others` is, because a classic key would weaken the file. */
 export async function newIdentity(others: readonly string[] = []) {
   const { generateHybridIdentity, generateX25519Identity, identityToRecipient } = await import(
     "age-encryption"
@@ -65,16 +65,16 @@ export async function newIdentity(others: readonly string[] = []) {
   return { identity, recipient: await identityToRecipient(identity) };
 }
 
-/** The recipients must have passed `checkRecipients`. */
-export async function* encrypted(pieces: Pieces, recipients: readonly string[]): AsyncGenerator<Uint8Array> {
+/** Encrypts a stream to the recipients, which must have passed `checkRecipients`. */
+export async function* encrypted(chunks: Chunks, recipients: readonly string[]): AsyncGenerator<Uint8Array> {
   const { Encrypter } = await import("age-encryption");
   const encrypter = new Encrypter();
   for (const recipient of recipients) encrypter.addRecipient(recipient);
-  yield* await encrypter.encrypt(webStreamOf(pieces));
+  yield* await encrypter.encrypt(webStreamOf(chunks));
 }
 
 /** Rejects with a KeyError if no identity matches, and with an Error if the data is corrupt or truncated. */
-export async function* decrypted(pieces: Pieces, identities: readonly string[]): AsyncGenerator<Uint8Array> {
+export async function* decrypted(chunks: Chunks, identities: readonly string[]): AsyncGenerator<Uint8Array> {
   const { Decrypter } = await import("age-encryption");
   const decrypter = new Decrypter();
   try {
@@ -83,12 +83,12 @@ export async function* decrypted(pieces: Pieces, identities: readonly string[]):
     // The library's error message is not passed on, because it contains the private key.
     throw new KeyError("the age identity is malformed");
   }
-  yield* await decrypter.decrypt(webStreamOf(pieces)).catch((error: Error) => {
+  yield* await decrypter.decrypt(webStreamOf(chunks)).catch((error: Error) => {
     const isWrongKey = error.message.startsWith("no identity matched");
     throw isWrongKey ? new KeyError("wrong key: it is not encrypted to the given age identity") : error;
   });
 }
 
-function webStreamOf(pieces: Pieces): ReadableStream<Uint8Array> {
-  return ReadableStream.from(Readable.from(pieces, { highWaterMark: 1 }));
+function webStreamOf(chunks: Chunks): ReadableStream<Uint8Array> {
+  return ReadableStream.from(Readable.from(chunks, { highWaterMark: 1 }));
 }

@@ -2,7 +2,7 @@
 // auth and membership read and write a `Backend`, and always see its latest state. A storage adapter (LMDB, memory)
 // provides an `Engine`. The write buffer (core/mvcc/overlay/overlay.ts) implements `Backend` on top of an `Engine`.
 
-/** etcd's buckets, in etcd's spelling. Our own indexes are in `ownBuckets`; hashes and snapshots leave them out. */
+/** The buckets that etcd has, with etcd's names. etcdlike adds index buckets, which hashes and snapshots leave out. */
 const etcdBuckets = [
   "key",
   "meta",
@@ -19,8 +19,8 @@ const etcdBuckets = [
 export const etcdBucketsByName = [...etcdBuckets].sort();
 /** The small buckets: all of etcd's buckets except `key`, in byte order of their names. */
 export const smallBucketsByName = etcdBucketsByName.filter((bucket) => bucket !== "key");
-const ownBuckets = ["index", "index_chunks", "index_history", "lease_keys"] as const;
-export const buckets = [...etcdBuckets, ...ownBuckets] as const;
+const indexBuckets = ["index", "index_chunks", "index_history", "lease_keys"] as const;
+export const buckets = [...etcdBuckets, ...indexBuckets] as const;
 
 export type Bucket = (typeof buckets)[number];
 
@@ -29,7 +29,7 @@ export interface KeyRange {
   readonly start: Uint8Array;
   readonly end?: Uint8Array;
   readonly reverse?: boolean;
-  /** Promises that each record is used only until the cursor moves. A long scan is then faster and allocates less. */
+  /** Set by a caller that uses each record only until the cursor moves. A long scan is then faster and allocates less. */
   readonly isTransient?: boolean;
 }
 
@@ -40,7 +40,7 @@ export interface KeyRange {
 export interface Cursor {
   /** Moves to the next record of the range, or returns false at its end. */
   next(): boolean;
-  /** The current record. The caller must not change the arrays, and may keep them unless the range is transient. */
+  /** The current record. The caller must not modify the arrays, and may keep them unless the range has `isTransient`. */
   readonly key: Uint8Array;
   readonly value: Uint8Array;
   close(): void;
@@ -57,7 +57,7 @@ export interface BackendReader {
   recordBytes?(key: Uint8Array): number | undefined;
 }
 
-/** A point-in-time view of the small buckets, valid until it is closed. */
+/** A point-in-time view of all of etcd's buckets except `key`, valid until it is closed. */
 export interface FrozenReader extends Pick<BackendReader, "cursor"> {
   close(): void;
 }
@@ -85,8 +85,8 @@ export interface EngineOperation {
 /** The operations of one flush: grouped by bucket, in key order within a bucket, and each key at most once. */
 export interface FlushBatch extends Iterable<EngineOperation> {
   /**
-   * Returns all operations in the form of `arena.ts`; only a batch that holds them in that form has this method. The
-   * bytes are in `spare` if they fit, else in a new buffer, which belongs to the caller.
+   * Serializes all operations in the format of `arena.ts`. Only a batch that already holds them in that format has this
+   * method. It writes into `spare` if that is large enough, or else into a new buffer that the caller owns.
    */
   pack?(spare?: ArrayBuffer): Uint8Array<ArrayBuffer>;
   /**
@@ -107,9 +107,9 @@ export interface EngineSize {
  * A complete and durable store that was built next to the live one, from a snapshot of another member. It works only
  * with the kind of engine that it was built for. The owner must call either `Engine.install` or `discard`.
  *
- * It is "announced": the disk records that this store becomes the live one if the WAL's newest snapshot has its index.
+ * A marker file on disk "announces" the store: it becomes the live one if the WAL's newest snapshot has its index.
  * After a crash the member then starts with either the old or the new store, and never with one that is older than its
- * WAL. Only one store is announced at a time, so none may be announced while another is being installed.
+ * WAL. There is only one marker, so no store may be announced while another is being installed.
  */
 export interface StoreGeneration {
   discard(): void;
@@ -140,7 +140,7 @@ export interface Engine extends BackendReader {
   size(): EngineSize;
   /** Returns true if both keys are on the same page, so that a flush that changes both writes it once. */
   sharePage(bucket: Bucket, one: Uint8Array, other: Uint8Array): boolean;
-  /** Makes the generation live, durably, for all later reads and flushes. Must not be called during a flush. */
+  /** Durably switches to the given store for all later reads and flushes. Must not be called during a flush. */
   install(generation: StoreGeneration): void;
   /**
    * Rewrites the store without the free space in its file. Reads and flushes continue meanwhile, and the new file

@@ -3,16 +3,16 @@
 
 import { FatalError } from "./fatal.ts";
 
-const marked = new WeakSet<object>();
+const fatalExceptions = new WeakSet<object>();
 
 /** Marks an exception that interrupted a state change, and returns it to be rethrown. */
 export function markFatal(thrown: unknown): object {
   const error = thrown instanceof Object ? thrown : new Error(String(thrown));
-  marked.add(error);
+  fatalExceptions.add(error);
   return error;
 }
 
 /** Says whether the member must exit after this exception, wherever it is caught. */
 export function isFatalToMember(thrown: unknown): boolean {
-  return thrown instanceof FatalError || (thrown instanceof Object && marked.has(thrown));
+  return thrown instanceof FatalError || (thrown instanceof Object && fatalExceptions.has(thrown));
 }

@@ -2,19 +2,19 @@
 
 export const emptyBytes: Uint8Array = new Uint8Array(0);
 
-/** From this length on, a call into native code is faster than a loop. */
-const longBytes = 64;
+/** The length above which `Buffer.compare`, a native call, is faster than a JavaScript loop. */
+const compareLoopBytesMax = 64;
 
 /** Compares two byte strings as memcmp does, with the shorter one first: the result is negative, zero or positive. */
 export function compareBytes(a: Uint8Array, b: Uint8Array): number {
   const length = Math.min(a.length, b.length);
-  // Most keys differ early, however long they are.
-  const looped = Math.min(length, longBytes);
-  for (let i = 0; i < looped; i++) {
+  // Most keys differ in their first bytes, so a loop compares these bytes even for long keys.
+  const loopBytes = Math.min(length, compareLoopBytesMax);
+  for (let i = 0; i < loopBytes; i++) {
     const difference = (a[i] as number) - (b[i] as number);
     if (difference !== 0) return difference;
   }
-  return length > longBytes ? Buffer.compare(a, b) : a.length - b.length;
+  return length > compareLoopBytesMax ? Buffer.compare(a, b) : a.length - b.length;
 }
 
 export function equalBytes(a: Uint8Array, b: Uint8Array): boolean {

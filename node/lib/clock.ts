@@ -10,6 +10,6 @@ export interface Clock {
   nowMs(): number;
   /** Runs `fn` once, `delayMs` from now at the earliest. */
   after(delayMs: number, fn: () => void): Timer;
-  /** Runs `fn` once, after everything that is ready now. Long work calls this between slices, to let other work run. */
+  /** Runs `fn` once, after the callbacks that are already due. A long task calls this to yield to the event loop. */
   defer(fn: () => void): void;
 }

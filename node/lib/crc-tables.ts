@@ -1,4 +1,4 @@
-// 32-bit CRCs with reflected polynomials. Eight tables make it possible to take eight bytes in one step.
+// Computes 32-bit CRCs with reflected polynomials by slicing-by-8: eight lookup tables process eight bytes per step.
 
 export type CrcTables = Int32Array;
 
@@ -17,8 +17,8 @@ export function crcTables(polynomial: number): CrcTables {
   return table;
 }
 
-/** Returns the running CRC after eight more bytes, without the final inversion. `low` already includes the old CRC. */
-function advanced(table: CrcTables, low: number, high: number): number {
+/** Returns the running CRC after eight more bytes, without the final inversion. `low` is already XORed with the CRC. */
+function crcStep(table: CrcTables, low: number, high: number): number {
   return (
     (table[0x700 | (low & 0xff)] as number) ^
     (table[0x600 | ((low >>> 8) & 0xff)] as number) ^
@@ -31,8 +31,8 @@ function advanced(table: CrcTables, low: number, high: number): number {
   );
 }
 
-/** From this length on, reading whole words through a DataView is worth the cost of creating the DataView. */
-const viewBytesMin = 768;
+/** The input length from which reading whole words through a DataView is worth the cost of creating the DataView. */
+const dataViewThresholdBytes = 768;
 
 function wordAt(bytes: Uint8Array, i: number): number {
   return (
@@ -53,14 +53,14 @@ export function updateCrc(
 ): number {
   let c = ~crc;
   let i = start;
-  if (end - start >= viewBytesMin) {
+  if (end - start >= dataViewThresholdBytes) {
     const view = new DataView(bytes.buffer, bytes.byteOffset, end);
     for (const wordsEnd = end - 7; i < wordsEnd; i += 8) {
-      c = advanced(table, c ^ view.getInt32(i, true), view.getInt32(i + 4, true));
+      c = crcStep(table, c ^ view.getInt32(i, true), view.getInt32(i + 4, true));
     }
   }
   for (const wordsEnd = end - 7; i < wordsEnd; i += 8) {
-    c = advanced(table, c ^ wordAt(bytes, i), wordAt(bytes, i + 4));
+    c = crcStep(table, c ^ wordAt(bytes, i), wordAt(bytes, i + 4));
   }
   for (; i < end; i++) c = (table[(c ^ (bytes[i] as number)) & 0xff] as number) ^ (c >>> 8);
   return ~c >>> 0;
@@ -84,7 +84,7 @@ export function copyWithCrc(
     const high = source.getInt32(i + 4, true);
     target.setInt32(i + shift, low, true);
     target.setInt32(i + shift + 4, high, true);
-    c = advanced(table, c ^ low, high);
+    c = crcStep(table, c ^ low, high);
   }
   for (; i < end; i++) {
     const byte = source.getUint8(i);

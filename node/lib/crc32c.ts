@@ -3,35 +3,35 @@
 // behaves like the update function of Go's hash/crc32.
 
 import { copyWithCrc, crcTables, updateCrc } from "./crc-tables.ts";
-import { nativeBytesMin, nativeCrc } from "./native-crc.ts";
+import { nativeCrc, nativeCrcBytesMin } from "./native-crc.ts";
 
 const tables = crcTables(0x82f63b78);
 
 /** Returns the running CRC-32C, unsigned, after `bytes`. `crc` is the value so far, 0 at first. */
 export function updateCrc32c(crc: number, bytes: Uint8Array, start = 0, end: number = bytes.length): number {
-  const native = end - start < nativeBytesMin ? undefined : nativeCrc();
+  const native = end - start < nativeCrcBytesMin ? undefined : nativeCrc();
   if (native === undefined) return updateCrc(tables, crc, bytes, start, end);
   return native.crc32c(end - start === bytes.length ? bytes : bytes.subarray(start, end), crc >>> 0);
 }
 
-const gatheredBytesMax = 64 * 1024;
-let gathered: Uint8Array | undefined;
+const batchBufferBytes = 64 * 1024;
+let batchBuffer: Uint8Array | undefined;
 
 /**
- * Returns the running CRC-32C after all the bytes that `produce` adds. Short parts are gathered, because a call of native
- * code costs as much as copying some KiB. `produce` must not call this function.
+ * Returns the running CRC-32C after all the bytes that `produce` adds. Short parts are buffered and checksummed
+ * together, because a native call costs as much as copying a few KiB. `produce` must not call this function.
  */
 export function updateCrc32cWith(crc: number, produce: (add: (bytes: Uint8Array) => void) => void): number {
-  gathered ??= new Uint8Array(gatheredBytesMax);
-  const block = gathered;
+  batchBuffer ??= new Uint8Array(batchBufferBytes);
+  const block = batchBuffer;
   let value = crc;
   let used = 0;
   produce((bytes) => {
-    if (used + bytes.length > gatheredBytesMax) {
+    if (used + bytes.length > batchBufferBytes) {
       value = updateCrc32c(value, block.subarray(0, used));
       used = 0;
     }
-    if (bytes.length > gatheredBytesMax) value = updateCrc32c(value, bytes);
+    if (bytes.length > batchBufferBytes) value = updateCrc32c(value, bytes);
     else {
       block.set(bytes, used);
       used += bytes.length;
@@ -40,7 +40,7 @@ export function updateCrc32cWith(crc: number, produce: (add: (bytes: Uint8Array)
   return updateCrc32c(value, block.subarray(0, used));
 }
 
-/** Copies the source's bytes from `start` to `end` to `offset` of the target. Returns the running CRC-32C after it. */
+/** Copies bytes [start, end) of `source` to `offset` in `target`, and returns the running CRC-32C after these bytes. */
 export function copyWithCrc32c(
   crc: number,
   source: DataView,
@@ -55,21 +55,21 @@ export function copyWithCrc32c(
 /** Returns the CRC-32C of two concatenated byte strings, from the CRC-32C of each and the second string's length. */
 export function joinCrc32c(first: number, second: number, secondBytes: number): number {
   // Appending a zero byte multiplies the checksum's polynomial by x^8, so `first` is multiplied by x^(8 * secondBytes).
-  let factor = reflectedOne;
-  let square = reflectedByte;
+  let factor = polynomialOne;
+  let square = polynomialX8;
   for (let rest = secondBytes; rest > 0; rest = Math.floor(rest / 2)) {
-    if (rest % 2 === 1) factor = multiplied(factor, square);
-    square = multiplied(square, square);
+    if (rest % 2 === 1) factor = multiplyPolynomials(factor, square);
+    square = multiplyPolynomials(square, square);
   }
-  return (multiplied(first, factor) ^ second) >>> 0;
+  return (multiplyPolynomials(first, factor) ^ second) >>> 0;
 }
 
 /** The polynomials 1 and x^8. In reflected form the top bit is the constant term. */
-const reflectedOne = 0x8000_0000;
-const reflectedByte = 0x0080_0000;
+const polynomialOne = 0x8000_0000;
+const polynomialX8 = 0x0080_0000;
 
 /** Returns the product of two reflected polynomials modulo the polynomial of the CRC. */
-function multiplied(a: number, b: number): number {
+function multiplyPolynomials(a: number, b: number): number {
   let product = 0;
   let shifted = b;
   for (let bit = 31; bit >= 0; bit--) {

@@ -8,7 +8,7 @@
 
 import { getEnvironmentData, setEnvironmentData } from "node:worker_threads";
 
-/** Sorted, as the HTTP API lists them. The spelling is etcd's, including its typos. */
+/** The failpoint names, sorted as the HTTP API lists them. The spelling is etcd's, including its typos. */
 export const failpointNames = [
   "afterCommit",
   "afterStartDBTxn",
@@ -55,20 +55,20 @@ export type FailpointName = (typeof failpointNames)[number];
 /** The action for a thread that has reached a failpoint. For a panic, the thread gets no response. */
 export interface FailpointEffect {
   readonly sleepMs: number;
-  /** The value of a "return" term; undefined for other terms. */
+  /** The value of a gofail `return(value)` action; undefined for other actions. */
   readonly value?: string | number | boolean | undefined;
 }
 
 const noEffect: FailpointEffect = { sleepMs: 0 };
-const numbers: ReadonlyMap<string, number> = new Map(failpointNames.map((name, i) => [name, i]));
+const failpointIndexes: ReadonlyMap<string, number> = new Map(failpointNames.map((name, i) => [name, i]));
 
-/** Indexes into the shared integer array. One flag per failpoint is stored from index `flags` on. */
-const lock = 0;
-const request = 1;
-const responded = 2;
-const responseLength = 3;
-const flags = 4;
-const integersCount = flags + failpointNames.length;
+/** Indexes into the shared integer array. One flag per failpoint is stored from index `firstFlagSlot` on. */
+const lockSlot = 0;
+const requestSlot = 1;
+const respondedSlot = 2;
+const responseLengthSlot = 3;
+const firstFlagSlot = 4;
+const slotCount = firstFlagSlot + failpointNames.length;
 const responseBytesMax = 4096;
 
 /** The memory that all threads of the process share. */
@@ -77,55 +77,55 @@ export class FailpointMemory {
   readonly #integers: Int32Array;
   readonly #response: Uint8Array;
 
-  constructor(buffer = new SharedArrayBuffer(integersCount * 4 + responseBytesMax)) {
+  constructor(buffer = new SharedArrayBuffer(slotCount * 4 + responseBytesMax)) {
     this.buffer = buffer;
-    this.#integers = new Int32Array(buffer, 0, integersCount);
-    this.#response = new Uint8Array(buffer, integersCount * 4);
+    this.#integers = new Int32Array(buffer, 0, slotCount);
+    this.#response = new Uint8Array(buffer, slotCount * 4);
   }
 
   flag(name: FailpointName, isSet: boolean): void {
-    Atomics.store(this.#integers, flags + numberOf(name), isSet ? 1 : 0);
+    Atomics.store(this.#integers, firstFlagSlot + failpointIndex(name), isSet ? 1 : 0);
   }
 
   isFlagged(name: FailpointName): boolean {
-    return Atomics.load(this.#integers, flags + numberOf(name)) === 1;
+    return Atomics.load(this.#integers, firstFlagSlot + failpointIndex(name)) === 1;
   }
 
   /** Requests the action for a failpoint, and blocks until the response. A lock allows one request at a time. */
   query(name: FailpointName): FailpointEffect {
     const integers = this.#integers;
-    while (Atomics.compareExchange(integers, lock, 0, 1) !== 0) Atomics.wait(integers, lock, 1);
-    Atomics.store(integers, responded, 0);
-    Atomics.store(integers, request, numberOf(name) + 1);
-    Atomics.notify(integers, request);
-    Atomics.wait(integers, responded, 0);
-    const length = Atomics.load(integers, responseLength);
+    while (Atomics.compareExchange(integers, lockSlot, 0, 1) !== 0) Atomics.wait(integers, lockSlot, 1);
+    Atomics.store(integers, respondedSlot, 0);
+    Atomics.store(integers, requestSlot, failpointIndex(name) + 1);
+    Atomics.notify(integers, requestSlot);
+    Atomics.wait(integers, respondedSlot, 0);
+    const length = Atomics.load(integers, responseLengthSlot);
     const effect = JSON.parse(Buffer.from(this.#response.slice(0, length)).toString()) as FailpointEffect;
-    Atomics.store(integers, lock, 0);
-    Atomics.notify(integers, lock);
+    Atomics.store(integers, lockSlot, 0);
+    Atomics.notify(integers, lockSlot);
     return effect;
   }
 
   /** Resolves when a thread has reached a failpoint and waits for `respond`. */
   async nextRequest(): Promise<FailpointName> {
     for (;;) {
-      const number = Atomics.exchange(this.#integers, request, 0);
+      const number = Atomics.exchange(this.#integers, requestSlot, 0);
       const name = failpointNames[number - 1];
       if (name !== undefined) return name;
-      await Atomics.waitAsync(this.#integers, request, 0).value;
+      await Atomics.waitAsync(this.#integers, requestSlot, 0).value;
     }
   }
 
   respond(effect: FailpointEffect): void {
     const bytes = Buffer.from(JSON.stringify(effect));
     this.#response.set(bytes);
-    Atomics.store(this.#integers, responseLength, bytes.length);
-    Atomics.store(this.#integers, responded, 1);
-    Atomics.notify(this.#integers, responded);
+    Atomics.store(this.#integers, responseLengthSlot, bytes.length);
+    Atomics.store(this.#integers, respondedSlot, 1);
+    Atomics.notify(this.#integers, respondedSlot);
   }
 }
 
-/** The longest string that a "return" term may hold, so that every response fits the mailbox. */
+/** The longest string allowed in a gofail `return(value)` action, so that every response fits in the shared buffer. */
 export const returnedCharactersMax = 500;
 
 export class Failpoints {
@@ -135,7 +135,7 @@ export class Failpoints {
     this.#memory = memory;
   }
 
-  /** Executes the failpoint; a sleep blocks this thread. Returns the value of a "return" term. */
+  /** Executes the failpoint; a sleep action blocks this thread. Returns the value of a gofail `return(value)` action. */
   reach(name: FailpointName): string | number | boolean | undefined {
     const { sleepMs, value } = this.check(name);
     if (sleepMs > 0) Atomics.wait(new Int32Array(new SharedArrayBuffer(4)), 0, 0, sleepMs);
@@ -148,22 +148,22 @@ export class Failpoints {
   }
 }
 
-const dataKey = "etcdlike-failpoints";
+const environmentDataKey = "etcdlike-failpoints";
 
 /** The failpoints of this thread; undefined unless the process was started with them. */
-export const failpoints: { active: Failpoints | undefined } = { active: inherited() };
+export const failpoints: { active: Failpoints | undefined } = { active: inheritedFailpoints() };
 
 /** Activates the failpoints in this thread, and in every thread that it starts from now on. */
 export function activateFailpoints(memory: FailpointMemory): void {
-  setEnvironmentData(dataKey, memory.buffer);
-  failpoints.active = inherited();
+  setEnvironmentData(environmentDataKey, memory.buffer);
+  failpoints.active = inheritedFailpoints();
 }
 
-function inherited(): Failpoints | undefined {
-  const buffer = getEnvironmentData(dataKey);
+function inheritedFailpoints(): Failpoints | undefined {
+  const buffer = getEnvironmentData(environmentDataKey);
   return buffer instanceof SharedArrayBuffer ? new Failpoints(new FailpointMemory(buffer)) : undefined;
 }
 
-function numberOf(name: FailpointName): number {
-  return numbers.get(name) as number;
+function failpointIndex(name: FailpointName): number {
+  return failpointIndexes.get(name) as number;
 }

@@ -25,7 +25,7 @@ export interface FatalDetails {
   readonly index?: number;
 }
 
-/** Causes the member to exit. The code that throws it has changed nothing since it detected the fault. */
+/** An error that makes the member exit. Code that detects such a fault must throw before it changes any more state. */
 export class FatalError extends Error {
   override readonly name = "FatalError";
   readonly reason: FatalReason;

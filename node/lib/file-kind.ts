@@ -1,7 +1,7 @@
 // Recognises files by their first bytes, so that an error can say what a file is instead of calling it damaged.
 
 export interface FileKind {
-  /** A noun phrase that can follow "the file is". */
+  /** The name of the format for error messages, such as "a zip archive". It completes the sentence "the file is ...". */
   readonly name: string;
   /** How to unpack the content; undefined if unpacking would not help. */
   readonly advice?: string;
@@ -9,7 +9,7 @@ export interface FileKind {
   readonly packing?: "gzip" | "zstd" | "tar" | "zip" | "age";
 }
 
-/** This many bytes of a file are enough to recognise it. */
+/** The number of leading bytes that are needed to recognise a file's format. */
 export const headBytes = 4096;
 
 const compressed = (format: string, command: string): FileKind => ({

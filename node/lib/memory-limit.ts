@@ -1,15 +1,15 @@
-// Fits the sizes of buffers and batches to the memory that the process may use, so that a member in a small container
-// works in smaller steps instead of being killed.
+// Scales the sizes of buffers and batches to the process's memory limit, so that a member in a small container uses
+// smaller batches instead of being OOM-killed.
 
 import { totalmem } from "node:os";
 import { cgroupMemoryLimit } from "./memory/cgroup.ts";
 
 export const mebibyte = 1024 * 1024;
 
-/** From this memory limit on, buffers and batches have their full size. */
-const highBytes = 2048 * mebibyte;
-/** Below this memory limit, sizes shrink no further, since Node itself uses most of the memory. */
-const lowBytes = 128 * mebibyte;
+/** The memory limit at which buffers and batches reach their full size. */
+const fullScaleBytes = 2048 * mebibyte;
+/** The memory limit below which buffers and batches shrink no further, since Node itself uses most of the memory. */
+const minScaleBytes = 128 * mebibyte;
 
 export interface MemoryLimit {
   readonly bytes: number;
@@ -39,5 +39,7 @@ export function exceedsMemory(fileBytes: number): boolean {
 
 /** Scales `fullBytes` linearly with the memory limit: from all of it at 2 GiB or more, down to 1/16 at 128 MiB. */
 export function fitToMemory(fullBytes: number, limitBytes = memoryLimitBytes()): number {
-  return Math.floor((fullBytes * Math.min(highBytes, Math.max(lowBytes, limitBytes))) / highBytes);
+  return Math.floor(
+    (fullBytes * Math.min(fullScaleBytes, Math.max(minScaleBytes, limitBytes))) / fullScaleBytes,
+  );
 }

@@ -3,7 +3,7 @@
 // are not here, because they are read at each scrape.
 
 export interface Counter {
-  /** Adds `by`, or one. */
+  /** Increments the counter by `by`, which defaults to 1. */
   increment(by?: number): void;
 }
 
@@ -11,9 +11,9 @@ export interface Histogram {
   observe(value: number): void;
 }
 
-/** These are reported only at cluster version 3.7. */
+/** The metrics that are reported only at cluster version 3.7. */
 export interface MetricsOf37 {
-  /** `type` is "Range", "ReadonlyTxn", or the name of the request's field in its entry, such as "Put". */
+  /** Records a request's duration. `type` is "Range", "ReadonlyTxn", or an InternalRaftRequest field such as "Put". */
   observeRequest(type: string, isSuccess: boolean, seconds: number): void;
   /** The time until the transport has accepted a watch response. */
   readonly watchSendSeconds: Readonly<Record<"events" | "perEvent" | "control" | "progress", Histogram>>;
@@ -24,7 +24,7 @@ export interface Metrics extends MetricsOf37 {
   readonly walWriteSeconds: Histogram;
   readonly walFsyncSeconds: Histogram;
   readonly walWriteBytes: Counter;
-  /** The time of one flush of the store. */
+  /** The duration of one backend commit (a flush of the write buffer to LMDB). */
   readonly backendCommitSeconds: Histogram;
   /** The phases of a flush: sorting the changes, filling pages, and writing and syncing the pages. */
   readonly backendCommitPhases: {
@@ -55,7 +55,7 @@ export interface Metrics extends MetricsOf37 {
   readonly compactedKeys: Counter;
   readonly compactionPauseMs: Histogram;
   readonly compactionTotalMs: Histogram;
-  /** The longest batch of a compaction, during which it blocked all other work. */
+  /** The duration of a compaction's longest batch, during which all other work was blocked. */
   readonly indexCompactionPauseMs: Histogram;
   /** Records that a compaction has just finished. */
   compactionEnded(): void;
@@ -75,6 +75,6 @@ export interface Metrics extends MetricsOf37 {
   readonly readIndexesFailed: Counter;
   readonly rangeSeconds: Histogram;
   readonly failedRangeSeconds: Histogram;
-  /** Reports an applied entry. `operation` is the name of the request's field in the entry, such as "Put". */
+  /** Records the time to apply an entry. `operation` is the InternalRaftRequest field that is set, such as "Put". */
   observeApply(operation: string, isSuccess: boolean, seconds: number): void;
 }

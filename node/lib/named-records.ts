@@ -8,9 +8,9 @@ import { packArena, packedRecords } from "./collections/arena.ts";
 
 /** bbolt's maximum key length. A longer name crashes etcd. */
 export const nameBytesMax = 32_768;
-/** This is part of the stored format, so it must not change even if the engine supports longer keys. */
+/** The length at which names are truncated to LMDB keys. It is part of the stored format, so it must never change. */
 const storedKeyBytesMax = 4_026;
-const groupMark = 0;
+const groupMarkerByte = 0;
 
 export type NamedBucket = Extract<Bucket, "authUsers" | "authRoles">;
 type Records = readonly (readonly [key: Uint8Array, value: Uint8Array])[];
@@ -19,9 +19,9 @@ export function isNamedBucket(bucket: Bucket): bucket is NamedBucket {
   return bucket === "authUsers" || bucket === "authRoles";
 }
 
-/** Expands a stored record of any bucket into etcd's records, in key order. Only a group of long names expands. */
+/** Converts a stored record into etcd's records, in key order: several for a group of long names, otherwise one. */
 export function etcdRecordsOf(bucket: Bucket, key: Uint8Array, value: Uint8Array): Records {
-  const isGroup = isNamedBucket(bucket) && key.length === storedKeyBytesMax && value[0] === groupMark;
+  const isGroup = isNamedBucket(bucket) && key.length === storedKeyBytesMax && value[0] === groupMarkerByte;
   return isGroup ? [...packedRecords(value.subarray(1))] : [[key, value]];
 }
 
@@ -50,11 +50,11 @@ export function setNamed(
   else if (last[0].length <= storedKeyBytesMax) backend.put(bucket, storedKey, last[1]);
   else {
     const packed = packArena(group.map(([key, one]) => ({ bucket, key, value: one })));
-    backend.put(bucket, storedKey, concatBytes([Uint8Array.of(groupMark), packed]));
+    backend.put(bucket, storedKey, concatBytes([Uint8Array.of(groupMarkerByte), packed]));
   }
 }
 
-/** Returns the records that share the stored key of this name. */
+/** Returns the records whose names are truncated to the same LMDB key as `name`. */
 function groupOf(reader: BackendReader, bucket: NamedBucket, name: Uint8Array): Records {
   const storedKey = name.subarray(0, storedKeyBytesMax);
   const stored = reader.get(bucket, storedKey);

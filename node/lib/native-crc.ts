@@ -1,23 +1,23 @@
-// CRC-32 and CRC-32C with the CPU's instructions, from an optional package. Node's zlib does not use them. A call has an
-// overhead of about 0.3 us, so it is no faster than zlib for 300 bytes, and takes 0.6 of its time for 1 kB.
+// Hardware-accelerated CRC-32 and CRC-32C from an optional package; Node's zlib lacks the acceleration. A native call
+// costs about 0.3 us, so the package is no faster than zlib for 300 bytes, and 40% faster for 1 kB.
 
 import { createRequire } from "node:module";
 import { crc32 } from "node:zlib";
 
 /** Continues the running checksum `crc`, and returns it unsigned. */
-type Update = (bytes: Uint8Array, crc: number) => number;
+type CrcFunction = (bytes: Uint8Array, crc: number) => number;
 
 interface NativeCrc {
-  readonly crc32: Update;
-  readonly crc32c: Update;
+  readonly crc32: CrcFunction;
+  readonly crc32c: CrcFunction;
 }
 
-/** Shorter inputs are not worth a call, so a member with small values never loads the package. */
-export const nativeBytesMin = 512;
+/** The shortest input that is worth a native call. A member with only smaller values never loads the native package. */
+export const nativeCrcBytesMin = 512;
 
 let loaded: { readonly native: NativeCrc | undefined } | undefined;
 
-/** Returns undefined where the package is not installed. */
+/** Loads the native CRC functions on first use. Returns undefined if their optional package is not installed. */
 export function nativeCrc(): NativeCrc | undefined {
   loaded ??= { native: load() };
   return loaded.native;
@@ -25,7 +25,7 @@ export function nativeCrc(): NativeCrc | undefined {
 
 /** Returns the running CRC-32, unsigned, after `bytes`. For long inputs it is twice as fast as CRC-32C. */
 export function updateCrc32(crc: number, bytes: Uint8Array): number {
-  const native = bytes.length < nativeBytesMin ? undefined : nativeCrc();
+  const native = bytes.length < nativeCrcBytesMin ? undefined : nativeCrc();
   return native === undefined ? crc32(bytes, crc) : native.crc32(bytes, crc);
 }
 

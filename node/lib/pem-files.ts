@@ -23,14 +23,14 @@ export interface PairFiles {
 export interface PemSource {
   readonly name: string;
   readonly bytes: Uint8Array;
-  /** The flag for the other file of the pair, which errors suggest if the two files seem to be swapped. */
+  /** The flag of the matching key or certificate file. Errors mention it if the two files seem to be swapped. */
   readonly other?: string;
 }
 
 /** Returns the chain and its key in plain PEM. Throws an Error that names the flag, the file and what is wrong with it. */
 export function readPair({ certificate, key }: PairFiles): { readonly cert: Buffer; readonly key: Buffer } {
   const [certSource, keySource] = [readNamed(certificate), readNamed(key)];
-  const chainBlocks = blocksOf(
+  const chainBlocks = pemBlocks(
     { ...certSource, other: `--${key.flag}` },
     "certificate",
     /^(TRUSTED |X509 )?CERTIFICATE$/,
@@ -74,7 +74,7 @@ export function secureContextOf(pair: PairFiles | undefined, options: SecureCont
 export function readCertificates(file: NamedFile): Buffer {
   const source = readNamed(file);
   // A TRUSTED CERTIFICATE block may mark its certificate as distrusted, so such blocks are not accepted here.
-  const blocks = blocksOf(source, "certificate", /^CERTIFICATE$/);
+  const blocks = pemBlocks(source, "certificate", /^CERTIFICATE$/);
   // As in etcd, a certificate without an END line is skipped.
   const whole = blocks.filter(({ isTruncated }) => !isTruncated);
   return pemOf(certificatesOf(source, whole.length > 0 ? whole : blocks));
@@ -85,40 +85,40 @@ export function readNamed({ flag, path }: NamedFile): PemSource {
   return { name, bytes: readBytes(path, name) };
 }
 
-/** `name` is how the error names the file. */
+/** Reads a whole file. If that fails, the error message begins with `name`. */
 export function readBytes(path: string, name: string): Buffer {
   try {
     return readFileSync(path);
   } catch (error) {
-    const reason = reasons.get((error as NodeJS.ErrnoException).code ?? "");
+    const reason = readErrorTexts.get((error as NodeJS.ErrnoException).code ?? "");
     throw new Error(`${name} ${reason ?? `cannot be read: ${describeSystemError(error)}`}`, { cause: error });
   }
 }
 
-const reasons = new Map([
+const readErrorTexts = new Map([
   ["ENOENT", "does not exist"],
   ["EISDIR", "is a directory"],
   ["EACCES", "may not be read by this user"],
 ]);
 
-function certificatesOf(source: PemSource, blocks: readonly Block[]): readonly X509Certificate[] {
+function certificatesOf(source: PemSource, blocks: readonly PemBlock[]): readonly X509Certificate[] {
   return blocks.map((block, at) => {
     const certificate = orUndefined(() => new X509Certificate(block.pem));
     if (certificate !== undefined) return certificate;
-    throw unreadable(source, block, `a certificate${at === 0 ? "" : ` in position ${at + 1}`}`);
+    throw blockError(source, block, `a certificate${at === 0 ? "" : ` in position ${at + 1}`}`);
   });
 }
 
 const privateKeyLabel = /^((RSA|EC|DSA|ED25519|ENCRYPTED) )?PRIVATE KEY$/;
 
 export function privateKeyOf(source: PemSource): KeyObject {
-  const [block] = blocksOf(source, "private key", privateKeyLabel);
+  const [block] = pemBlocks(source, "private key", privateKeyLabel);
   return keyOf(source, block, createPrivateKey);
 }
 
-/** Also extracts the public key from a certificate or a private key. */
+/** Reads a public key from PEM. It can also extract the public key from a certificate or a private key. */
 export function publicKeyOf(source: PemSource): KeyObject {
-  const [block] = blocksOf(
+  const [block] = pemBlocks(
     source,
     "public key",
     new RegExp(`^((RSA |EC )?PUBLIC KEY|CERTIFICATE)$|${privateKeyLabel.source}`),
@@ -129,19 +129,19 @@ export function publicKeyOf(source: PemSource): KeyObject {
 /** Returns a revocation list in DER. The file may have it in PEM or in DER. */
 export function revocationListOf(source: PemSource): Uint8Array {
   if (source.bytes[0] === 0x30) return source.bytes;
-  return blocksOf(source, "certificate revocation list", /^(X509 )?CRL$/)[0].der;
+  return pemBlocks(source, "certificate revocation list", /^(X509 )?CRL$/)[0].der;
 }
 
-interface Block {
+interface PemBlock {
   readonly label: string;
   readonly der: Buffer;
-  /** The block as OpenSSL would have written it. */
+  /** The block in canonical PEM, as OpenSSL would write it. */
   readonly pem: string;
   readonly isEncrypted: boolean;
   readonly isTruncated: boolean;
 }
 
-function keyOf(source: PemSource, block: Block, create: (pem: string) => KeyObject): KeyObject {
+function keyOf(source: PemSource, block: PemBlock, create: (pem: string) => KeyObject): KeyObject {
   if (block.isEncrypted) {
     throw new Error(
       `${source.name} is encrypted; only a key without a password can be used (openssl pkey -in FILE -out key.pem)`,
@@ -154,24 +154,24 @@ function keyOf(source: PemSource, block: Block, create: (pem: string) => KeyObje
     const key = orUndefined(() => create(block.pem.replaceAll(`${block.label}-----`, `${label}-----`)));
     if (key !== undefined) return key;
   }
-  throw unreadable(source, block, `a ${kind?.toLowerCase() ?? "certificate"}`);
+  throw blockError(source, block, `a ${kind?.toLowerCase() ?? "certificate"}`);
 }
 
-function unreadable({ name }: PemSource, { label, isTruncated }: Block, what: string): Error {
+function blockError({ name }: PemSource, { label, isTruncated }: PemBlock, what: string): Error {
   if (isTruncated)
     return new Error(`${name} holds ${what} that is truncated: the line "-----END ${label}-----" is missing`);
   return new Error(`${name} holds ${what} that cannot be read`);
 }
 
 /** Returns the blocks with a wanted label. Throws an Error that says what the file holds when there is none. */
-function blocksOf(source: PemSource, kind: string, wanted: RegExp): readonly [Block, ...Block[]] {
+function pemBlocks(source: PemSource, kind: string, wanted: RegExp): readonly [PemBlock, ...PemBlock[]] {
   const text = decodeText(source.bytes);
   // Line breaks may be LF, CRLF, spaces (after `echo $KEY`), or escaped as in JSON. Lines may be indented.
   const found = text
     .replace(/^[ \t]*#.*/gm, "")
     .replace(/\\[rn]/g, "\n")
     .matchAll(/-----BEGIN ([A-Z0-9 #]+)-----((?:(?!-----)[\s\S])*)(-----END \1-----)?/g);
-  const all = [...found].map(([, label = "", body = "", end]): Block => {
+  const all = [...found].map(([, label = "", body = "", end]): PemBlock => {
     const der = Buffer.from(body.replace(/^\s*[\w-]+:.*$/gm, ""), "base64");
     const lines = der.toString("base64").replace(/.{1,64}/g, "$&\n");
     return {
@@ -186,7 +186,7 @@ function blocksOf(source: PemSource, kind: string, wanted: RegExp): readonly [Bl
   if (first !== undefined) return [first, ...more];
   const label = (all.find((block) => !block.label.endsWith("PARAMETERS")) ?? all[0])?.label;
   throw new Error(
-    `${source.name} ${label === undefined ? otherFormat(source, text, kind) : otherBlock(source, label, kind)}`,
+    `${source.name} ${label === undefined ? notPemText(source, text, kind) : wrongBlockText(source, label, kind)}`,
   );
 }
 
@@ -198,7 +198,7 @@ function decodeText(bytes: Uint8Array): string {
   return new TextDecoder().decode(bytes);
 }
 
-function otherBlock({ other }: PemSource, label: string, kind: string): string {
+function wrongBlockText({ other }: PemSource, label: string, kind: string): string {
   if (label === "OPENSSH PRIVATE KEY") {
     return (
       `holds a private key in OpenSSH format, not a ${kind} in PEM: convert an RSA or ECDSA key in place with ` +
@@ -212,10 +212,11 @@ function otherBlock({ other }: PemSource, label: string, kind: string): string {
     return `holds a certificate signing request (CSR), not a ${kind}: a CA has to sign it first`;
   }
   const plain = label.replace(/^(RSA|EC|DSA|ENCRYPTED) (?=P.* KEY$)/, "");
-  const isHalf = /^(PRIVATE KEY|CERTIFICATE)$/.test(plain) || (plain === "PUBLIC KEY" && other === "pub-key");
+  const isPairPart =
+    /^(PRIVATE KEY|CERTIFICATE)$/.test(plain) || (plain === "PUBLIC KEY" && other === "pub-key");
   const found =
-    isHalf || plain === "PUBLIC KEY" ? `a ${plain.toLowerCase()}` : `a PEM block of type "${label}"`;
-  return `holds ${found}, not a ${kind}${isHalf && other !== undefined ? `: is it swapped with ${other}?` : ""}`;
+    isPairPart || plain === "PUBLIC KEY" ? `a ${plain.toLowerCase()}` : `a PEM block of type "${label}"`;
+  return `holds ${found}, not a ${kind}${isPairPart && other !== undefined ? `: is it swapped with ${other}?` : ""}`;
 }
 
 const textFormats: readonly (readonly [pattern: RegExp, what: string, advice: string])[] = [
@@ -239,7 +240,7 @@ const textFormats: readonly (readonly [pattern: RegExp, what: string, advice: st
   [/^M[A-I][A-Za-z0-9+/=\s]{40,}$/, "base64 without the BEGIN and END lines of PEM", "add these lines"],
 ];
 
-function otherFormat({ bytes }: PemSource, text: string, kind: string): string {
+function notPemText({ bytes }: PemSource, text: string, kind: string): string {
   if (text.trim() === "") return "is empty";
   const [, name, advice] =
     derFormat(bytes) ?? textFormats.find(([pattern]) => pattern.test(text.trim())) ?? [];

@@ -12,7 +12,7 @@ export const noTraffic: Traffic = { readCount: 0, writeCount: 0, receivedBytes: 
 /** Receiving or sending this many bytes costs a member about as much as a small request. */
 const bytesPerRequest = 4096;
 
-/** Returns the number of requests, plus one for every 4 KiB. */
+/** Returns a load score for ranking: the number of requests, plus one for every 4 KiB received or sent. */
 export function loadOf({ readCount, writeCount, receivedBytes, sentBytes }: Traffic = noTraffic): number {
   return readCount + writeCount + (receivedBytes + sentBytes) / bytesPerRequest;
 }

@@ -1,7 +1,7 @@
 // The compatible version is the etcd version that a member reports to clients and tools. The build version is
 // etcdlike's own, and changes independently.
 
-/** The etcd release that a member emulates, by the version of its data (core/membership/cluster-version.ts). */
+/** Maps each cluster version to the etcd release that a member then reports (core/membership/cluster-version.ts). */
 export const compatibleVersions = { "3.6.0": "3.6.17", "3.7.0": "3.7.4" } as const;
 
 /** The cluster version, which also determines the layout of the members' stores. */
@@ -10,7 +10,7 @@ export type DataVersion = keyof typeof compatibleVersions;
 /** The version of a new cluster. etcd 3.6 and etcdlike 0.1.0 can read its data. */
 export const defaultDataVersion: DataVersion = "3.6.0";
 
-/** Data of a higher version are rejected. */
+/** The highest supported cluster version. A store with a higher version is rejected. */
 export const highestDataVersion: DataVersion = "3.7.0";
 
 /** The etcd release that the program reports when no data version is known. */

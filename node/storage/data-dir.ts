@@ -25,7 +25,7 @@ export interface DataDirPaths {
 }
 
 export interface DataDir extends DataDirPaths {
-  /** Releases the lock, so that another process can use the directory. Everything in it must be closed before. */
+  /** Releases the lock, so that another process can use the directory. The WAL and the store must be closed first. */
   unlock(): void;
 }
 
@@ -40,7 +40,7 @@ export function dataDirPaths(dataDir: string): DataDirPaths {
 }
 
 /** All locks of this process. Without this reference, the garbage collector could close a lock that is still needed. */
-const held = new Set<DatabaseSync>();
+const heldLocks = new Set<DatabaseSync>();
 
 /** Creates missing directories and takes the lock. Throws FatalError LOCKED when another process holds it. */
 export function openDataDir(dataDir: string, log: Logger): DataDir {
@@ -56,9 +56,9 @@ export function openDataDir(dataDir: string, log: Logger): DataDir {
     throw fatalOfSystemError(error as NodeJS.ErrnoException, dataDir);
   }
   const lock = takeLock(lockFile);
-  held.add(lock);
+  heldLocks.add(lock);
   const unlock = (): void => {
-    held.delete(lock);
+    heldLocks.delete(lock);
     lock.close();
   };
   return { ...paths, unlock };
@@ -72,10 +72,7 @@ function rejectPartialRestore(dataDir: string): void {
   }
 }
 
-/**
- * Warns when users other than the owner can access the directory. This is not an error, because orchestrators mount
- * volumes with group access.
- */
+/** Warns when other users can access the directory. It is no error: orchestrators mount volumes with group access. */
 function warnIfPermissive(dataDir: string, log: Logger): void {
   const mode = statSync(dataDir).mode & 0o777;
   if ((mode & 0o077) === 0) return;

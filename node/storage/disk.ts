@@ -20,7 +20,7 @@ import {
 import { dirname } from "node:path";
 import { type FatalError, fatalOfSystemError } from "../lib/fatal.ts";
 
-/** An open file. The number is only valid for the disk that returned it. */
+/** A file descriptor. It is valid only for the Disk that returned it. */
 export type DiskFile = number;
 
 export interface DiskStat {
@@ -170,7 +170,7 @@ export function readWhole(disk: Disk, path: string): Uint8Array | undefined {
  * Writes a file so that after a crash it is either complete or missing. It writes and syncs a temporary file, renames
  * it, and syncs the directory.
  */
-export function writeWhole(disk: Disk, directory: string, name: string, bytes: Uint8Array): void {
+export function writeAtomically(disk: Disk, directory: string, name: string, bytes: Uint8Array): void {
   const temporary = `${directory}/${name}.tmp`;
   const file = disk.create(temporary);
   try {

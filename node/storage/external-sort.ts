@@ -6,21 +6,21 @@ import { crc32 } from "node:zlib";
 import { assert, must } from "../lib/assert.ts";
 import type { Disk, DiskFile } from "./disk.ts";
 
-const headBytes = 4;
+const headerBytes = 4;
 /** Runs are written and read in blocks: a CRC-32 (4 bytes), the end of the last entry (4 bytes), and whole entries. */
 const blockBytes = 16 * 1024;
-const blockHeadBytes = 8;
+const blockHeaderBytes = 8;
 
-/** Sorted entries. The position is before the first entry until `next` is called. */
+/** A cursor over sorted entries. It is positioned before the first entry until `next` is called. */
 export interface SortedEntries {
   /** Moves to the next entry, or returns false after the last one. */
   next(): boolean;
-  /** The next call of `next` may overwrite the key and the value. */
+  /** The current entry's key and value. The next call of `next` may overwrite them. */
   readonly key: Uint8Array;
   readonly value: Uint8Array;
 }
 
-/** All methods throw the disk's errors. */
+/** Sorts key-value entries by key, spilling to a temporary file. All methods propagate disk errors. */
 export class ExternalSort {
   readonly #disk: Disk;
   readonly #path: string;
@@ -42,8 +42,8 @@ export class ExternalSort {
 
   /** Copies an entry. Key and value together must have at most 16,000 bytes. */
   add(key: Uint8Array, value: Uint8Array): void {
-    const bytes = headBytes + key.length + value.length;
-    assert(bytes <= blockBytes - blockHeadBytes, "an entry is too large to be sorted", { bytes });
+    const bytes = headerBytes + key.length + value.length;
+    assert(bytes <= blockBytes - blockHeaderBytes, "an entry is too large to be sorted", { bytes });
     if (this.#used + bytes > this.#buffer.bytes.length) this.#growOrSpill();
     this.#offsets.push(this.#used);
     this.#used = this.#buffer.write(this.#used, key, value);
@@ -51,13 +51,13 @@ export class ExternalSort {
 
   /** Returns all entries in the byte order of their keys. Call it once, after the last `add`. */
   sorted(): SortedEntries {
-    if (this.#runs.length === 0) return this.#takeBuffered();
-    this.#writeRun(this.#takeBuffered());
+    if (this.#runs.length === 0) return this.#sortBuffer();
+    this.#writeRun(this.#sortBuffer());
     this.#buffer = new Block(0);
     const fanIn = Math.floor(this.#memoryBytes / blockBytes);
     while (this.#runs.length > fanIn)
-      this.#writeRun(this.#takeMerged(Math.min(fanIn, this.#runs.length - fanIn + 1)));
-    return this.#takeMerged(fanIn);
+      this.#writeRun(this.#mergeRuns(Math.min(fanIn, this.#runs.length - fanIn + 1)));
+    return this.#mergeRuns(fanIn);
   }
 
   /** Removes the temporary file. */
@@ -70,10 +70,10 @@ export class ExternalSort {
 
   #growOrSpill(): void {
     if (this.#used === 0) this.#buffer = new Block(this.#memoryBytes);
-    else this.#writeRun(this.#takeBuffered());
+    else this.#writeRun(this.#sortBuffer());
   }
 
-  #takeBuffered(): SortedEntries {
+  #sortBuffer(): SortedEntries {
     const block = this.#buffer;
     const offsets = this.#offsets.sort((one, other) => block.compare(one, block, other));
     this.#offsets = [];
@@ -93,7 +93,7 @@ export class ExternalSort {
     return entries;
   }
 
-  #takeMerged(count: number): SortedEntries {
+  #mergeRuns(count: number): SortedEntries {
     const file = must(this.#file, "runs were merged without their file");
     const read = (block: Block, position: number): void => {
       const isComplete = this.#disk.pread(file, block.bytes, position) === blockBytes;
@@ -106,12 +106,12 @@ export class ExternalSort {
   #writeRun(entries: SortedEntries): void {
     const start = this.#fileBytes;
     const block = new Block(blockBytes);
-    let used = blockHeadBytes;
+    let used = blockHeaderBytes;
     while (entries.next()) {
       const { key, value } = entries;
-      if (used + headBytes + key.length + value.length > blockBytes) {
+      if (used + headerBytes + key.length + value.length > blockBytes) {
         this.#writeBlock(block, used);
-        used = blockHeadBytes;
+        used = blockHeaderBytes;
       }
       used = block.write(used, key, value);
     }
@@ -144,25 +144,25 @@ class Block {
   write(at: number, key: Uint8Array, value: Uint8Array): number {
     this.view.setUint16(at, key.length);
     this.view.setUint16(at + 2, value.length);
-    this.bytes.set(key, at + headBytes);
-    this.bytes.set(value, at + headBytes + key.length);
-    return at + headBytes + key.length + value.length;
+    this.bytes.set(key, at + headerBytes);
+    this.bytes.set(value, at + headerBytes + key.length);
+    return at + headerBytes + key.length + value.length;
   }
 
   keyAt(at: number): Uint8Array {
-    return new Uint8Array(this.#buffer, at + headBytes, this.view.getUint16(at));
+    return new Uint8Array(this.#buffer, at + headerBytes, this.view.getUint16(at));
   }
 
   valueAt(at: number): Uint8Array {
     return new Uint8Array(
       this.#buffer,
-      at + headBytes + this.view.getUint16(at),
+      at + headerBytes + this.view.getUint16(at),
       this.view.getUint16(at + 2),
     );
   }
 
   endOf(at: number): number {
-    return at + headBytes + this.view.getUint16(at) + this.view.getUint16(at + 2);
+    return at + headerBytes + this.view.getUint16(at) + this.view.getUint16(at + 2);
   }
 
   /** Compares the keys of two entries, four bytes at a time, because keys usually have a long common prefix. */
@@ -170,8 +170,8 @@ class Block {
     const { view } = this;
     const length = view.getUint16(at);
     const otherLength = otherView.getUint16(otherAt);
-    const end = headBytes + Math.min(length, otherLength);
-    let i = headBytes;
+    const end = headerBytes + Math.min(length, otherLength);
+    let i = headerBytes;
     while (i + 4 <= end && view.getInt32(at + i) === otherView.getInt32(otherAt + i)) i += 4;
     for (; i < end; i++) {
       const difference = view.getUint8(at + i) - otherView.getUint8(otherAt + i);
@@ -181,10 +181,10 @@ class Block {
   }
 }
 
-/** A position in a run. It starts at the first entry; no run is empty. */
+/** A cursor in one sorted run of the temporary file. It starts at the first entry; no run is empty. */
 class RunReader {
   readonly block = new Block(blockBytes);
-  at = blockHeadBytes;
+  at = blockHeaderBytes;
   readonly #read: (block: Block, position: number) => void;
   readonly #end: number;
   #position: number;
@@ -199,14 +199,14 @@ class RunReader {
     read(this.block, run.start);
   }
 
-  /** Returns false after the last entry. */
+  /** Moves to the next entry of the run, or returns false after the last one. */
   advance(): boolean {
     this.at = this.block.endOf(this.at);
     if (this.at < this.block.view.getUint32(4)) return true;
     this.#position += blockBytes;
     if (this.#position === this.#end) return false;
     this.#read(this.block, this.#position);
-    this.at = blockHeadBytes;
+    this.at = blockHeaderBytes;
     return true;
   }
 }

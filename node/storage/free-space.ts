@@ -2,26 +2,26 @@
 
 import { statfs } from "node:fs/promises";
 
-/** The reserve covers a store file's page overhead, and the WAL's growth while the file is written. */
-export const spareBytes = 64 * 1024 * 1024;
+/** The disk space that must stay free. It covers a store file's page overhead, and WAL growth during the write. */
+export const diskReserveBytes = 64 * 1024 * 1024;
 
-export type FreeBytesOf = (dir: string) => Promise<number>;
+export type GetFreeBytes = (dir: string) => Promise<number>;
 
-export async function freeBytesOf(dir: string): Promise<number> {
+export async function freeDiskBytes(dir: string): Promise<number> {
   const { bavail, bsize } = await statfs(dir);
   return bavail * bsize;
 }
 
-/** Rejects with ENOSPC unless `wantedBytes` plus the reserve are free. `what` names their purpose in the error. */
+/** Rejects with ENOSPC unless `wantedBytes` plus a reserve are free. `what` names the file in the error message. */
 export async function checkFreeSpace(
   dir: string,
   { what, wantedBytes }: { readonly what: string; readonly wantedBytes: number },
-  freeOf: FreeBytesOf = freeBytesOf,
+  getFreeBytes: GetFreeBytes = freeDiskBytes,
 ): Promise<void> {
-  const freeBytes = await freeOf(dir);
-  if (freeBytes >= wantedBytes + spareBytes) return;
+  const freeBytes = await getFreeBytes(dir);
+  if (freeBytes >= wantedBytes + diskReserveBytes) return;
   const text =
-    `${what} needs ${wantedBytes} bytes and a reserve of ${spareBytes}, ` +
+    `${what} needs ${wantedBytes} bytes and a reserve of ${diskReserveBytes}, ` +
     `but only ${freeBytes} bytes are free in ${dir}`;
   throw Object.assign(new Error(text), { code: "ENOSPC", syscall: "statfs" });
 }

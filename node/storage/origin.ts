@@ -7,14 +7,14 @@ import type { Logger } from "../lib/log.ts";
 import { codecs } from "../wire/codecs.ts";
 import type { Backup, Origin } from "../wire/rpc.ts";
 
-/** The file holds an etcdlikepb.Origin message. Rejects with the disk's error. */
+/** Writes member/origin, an etcdlikepb.Origin message with a new random directory ID. Rejects with the disk's error. */
 export async function writeOrigin(memberDir: string, restoredFrom?: Backup): Promise<Origin> {
   const origin = { directory: randomBytes(16).toString("hex"), restoredFrom };
   await writeFile(`${memberDir}/origin`, codecs.Origin.encode(origin), { mode: 0o600, flush: true });
   return origin;
 }
 
-/** Returns a function that never rejects. It resolves with undefined while the file cannot be read or created. */
+/** Returns a function that reads member/origin, or creates it if missing. On failure it resolves with undefined. */
 export function originReader(memberDir: string, log: Logger): () => Promise<Origin | undefined> {
   const read = async (): Promise<Origin> => {
     const bytes = await readFile(`${memberDir}/origin`).catch((error: NodeJS.ErrnoException) => {

@@ -17,8 +17,8 @@ import type { BoltRecord } from "../../storage/bbolt/reader.ts";
 import { withGeneration } from "../../storage/lmdb/build-generation.ts";
 import { RevisionLoad } from "./revision-load.ts";
 
-/** The overlay is flushed to disk when it has this size. */
-const flushBytes = fitToMemory(16 * mebibyte);
+/** The size at which the write buffer (overlay) is flushed to disk. */
+const flushThresholdBytes = fitToMemory(16 * mebibyte);
 
 export interface StoreSource {
   /** Returns the records of one of etcd's buckets, in ascending order. */
@@ -30,7 +30,7 @@ export interface LoadOptions {
   readonly isCopied?: (bucket: Bucket, name: string) => boolean;
   /** Called after every few MiB. If this callback rejects, the load fails. */
   readonly onProgress?: () => Promise<void>;
-  /** Adds the records that are specific to the new store, after everything else was copied. */
+  /** Called after the copy, to add the records that are specific to the new store. */
   readonly complete: (backend: Backend, records: RecordImport) => void;
 }
 
@@ -50,13 +50,13 @@ export async function loadStore(
       if (revisions.needsPause) await revisions.pause();
     }
     await revisions.finish();
-    await withGeneration(generation, (engine) => writeRest(engine, source, revisions, options));
+    await withGeneration(generation, (engine) => writeRemainingData(engine, source, revisions, options));
   } finally {
     await revisions.close();
   }
 }
 
-async function writeRest(
+async function writeRemainingData(
   engine: Engine,
   source: StoreSource,
   revisions: RevisionLoad,
@@ -66,7 +66,7 @@ async function writeRest(
   const garbage = new GarbageLimit();
   const flush = (): Promise<void> => new Promise((done) => overlay.flush(done));
   const flushIfLarge = async (): Promise<void> => {
-    if (overlay.activeBytes < flushBytes) return;
+    if (overlay.activeBytes < flushThresholdBytes) return;
     await flush();
     garbage.check();
     await onProgress?.();

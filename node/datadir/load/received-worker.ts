@@ -19,7 +19,7 @@ export interface ReceivedWorkerData {
   readonly file: string;
   /** The directory of the new generation, which is empty. */
   readonly generation: string;
-  /** The leader's description of the snapshot. */
+  /** The snapshot's index, term and Raft configuration, as sent by the leader. */
   readonly state: DurableState;
 }
 
@@ -30,7 +30,7 @@ export type FromReceivedWorker =
 
 const port = must(parentPort ?? undefined, "this file must run as a worker thread");
 const { file, generation, state } = workerData as ReceivedWorkerData;
-const what = "the store of a snapshot from another member";
+const fileDescription = "the store of a snapshot from another member";
 
 build().then(
   () => respond({ kind: "built" }),
@@ -46,7 +46,7 @@ async function build(): Promise<void> {
   const source = new StoredSnapshot(nodeDisk, file);
   try {
     await loadStore(generation, new BoltReader(source), {
-      onProgress: () => checkFreeSpace(generation, { what, wantedBytes: 0 }),
+      onProgress: () => checkFreeSpace(generation, { what: fileDescription, wantedBytes: 0 }),
       complete(backend) {
         writeDurableState(backend, state);
         if (store.storageVersion === undefined && hasStorageVersion(store.clusterVersion))

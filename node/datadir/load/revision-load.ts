@@ -31,20 +31,20 @@ import { dataFileName, Environment } from "../../storage/lmdb/environment.ts";
 import { fatalOfStoreError } from "../../storage/lmdb/errors.ts";
 import { KeyValueScan } from "../../wire/hot-kv.ts";
 
-/** The file is synced at this interval, so that a WAL sync never waits behind a large amount of unsynced data. */
-const syncBytes = fitToMemory(16 * mebibyte);
-const sortBytes = fitToMemory(8 * mebibyte);
-const seeds = { key: seedOf("key"), index: seedOf("index"), history: seedOf("index_history") };
+/** The number of bytes between syncs of the store file, so that a WAL fsync never waits behind much unsynced data. */
+const syncIntervalBytes = fitToMemory(16 * mebibyte);
+const sortBufferBytes = fitToMemory(8 * mebibyte);
+const crcSeeds = { key: seedOf("key"), index: seedOf("index"), history: seedOf("index_history") };
 const sync = promisify(fdatasync);
 
-/** A record whose lease attachment or index entry the caller still has to write. */
+/** A bulk-loaded record for which the caller still has to attach a lease or write an index entry. */
 export interface RemainingRecord {
   readonly recordKey: Uint8Array;
   /** The lease to attach the key to. If absent, the key is very long and has no index entry yet. */
   readonly attachment?: { readonly lease: LeaseId; readonly key: Uint8Array };
 }
 
-/** All methods throw a FatalError when the disk fails. */
+/** Bulk loads the revisions and the key index of a new store. All methods throw a FatalError when the disk fails. */
 export class RevisionLoad {
   readonly #path: string;
   readonly #onProgress: (() => Promise<void>) | undefined;
@@ -55,7 +55,7 @@ export class RevisionLoad {
   readonly #longKeys: ExternalSort;
   readonly #attachments: ExternalSort;
   readonly #garbage = new GarbageLimit();
-  #last = { main: 0, sub: -1 };
+  #lastRevision = { main: 0, sub: -1 };
   #syncedBytes = 0;
   /** The sync that runs while more pages are written. It resolves with its error, if any. */
   #syncing: Promise<unknown> | undefined;
@@ -65,9 +65,9 @@ export class RevisionLoad {
     this.#onProgress = onProgress;
     this.#file = new BulkFile(nodeDisk, this.#path);
     this.#records = this.#file.tree("key");
-    this.#versions = new ExternalSort(nodeDisk, `${dir}/versions.tmp`, sortBytes);
-    this.#longKeys = new ExternalSort(nodeDisk, `${dir}/long-keys.tmp`, sortBytes / 8);
-    this.#attachments = new ExternalSort(nodeDisk, `${dir}/attachments.tmp`, sortBytes / 2);
+    this.#versions = new ExternalSort(nodeDisk, `${dir}/versions.tmp`, sortBufferBytes);
+    this.#longKeys = new ExternalSort(nodeDisk, `${dir}/long-keys.tmp`, sortBufferBytes / 8);
+    this.#attachments = new ExternalSort(nodeDisk, `${dir}/attachments.tmp`, sortBufferBytes / 2);
   }
 
   /** Creates an empty store in the empty directory. */
@@ -83,24 +83,24 @@ export class RevisionLoad {
 
   /** The main revision of the last record. */
   get revision(): Revision {
-    return this.#last.main;
+    return this.#lastRevision.main;
   }
 
-  /** True when the caller must await `pause` before it adds more. */
+  /** True when enough bytes are unsynced that the caller must await `pause` before it adds more records. */
   get needsPause(): boolean {
-    return this.#file.bytes - this.#syncedBytes >= syncBytes;
+    return this.#file.bytes - this.#syncedBytes >= syncIntervalBytes;
   }
 
   /** Copies the next record. Throws an Error when it is malformed or out of order. */
   add(key: Uint8Array, value: Uint8Array): void {
-    const kv = this.#scan(key, value);
+    const kv = this.#parseRecord(key, value);
     const version = versionOfRecord(key, kv);
-    const { main, sub } = this.#last;
+    const { main, sub } = this.#lastRevision;
     if (version.main < main || (version.main === main && version.sub <= sub))
-      throw this.#unreadable(`its revision ${version.main}.${version.sub} is not above ${main}.${sub}`);
-    this.#last = version;
+      throw this.#recordError(`its revision ${version.main}.${version.sub} is not above ${main}.${sub}`);
+    this.#lastRevision = version;
     try {
-      this.#records.addRecord(key, value, seeds.key);
+      this.#records.addRecord(key, value, crcSeeds.key);
       if (kv.keyEnd - kv.keyStart > chunkBytesMax) {
         this.#longKeys.add(key, emptyBytes);
         return;
@@ -114,7 +114,7 @@ export class RevisionLoad {
 
   /** Waits for the previous sync, and starts the next one. */
   async pause(): Promise<void> {
-    await this.#synced();
+    await this.#waitForSync();
     this.#syncedBytes = this.#file.bytes;
     this.#syncing = sync(this.#file.descriptor).catch((error: unknown) => error);
     this.#garbage.check();
@@ -124,16 +124,16 @@ export class RevisionLoad {
   /** Writes the key index after the last record. LMDB can open the store afterwards. */
   async finish(): Promise<void> {
     const steps = this.#writeIndex();
-    while (!this.#onDisk(() => steps.next().done)) await this.pause();
-    await this.#synced();
-    this.#onDisk(() => this.#file.finish());
+    while (!this.#guardIo(() => steps.next().done)) await this.pause();
+    await this.#waitForSync();
+    this.#guardIo(() => this.#file.finish());
   }
 
   /** After `finish`, yields the very long keys in revision order, then the lease attachments in bucket order. */
   *remaining(): Generator<RemainingRecord> {
-    const longKeys = this.#onDisk(() => this.#longKeys.sorted());
+    const longKeys = this.#guardIo(() => this.#longKeys.sorted());
     while (longKeys.next()) yield { recordKey: longKeys.key.slice() };
-    const attachments = this.#onDisk(() => this.#attachments.sorted());
+    const attachments = this.#guardIo(() => this.#attachments.sorted());
     while (attachments.next()) {
       const { id, revision } = partsOfAttachmentKey(attachments.key);
       yield { recordKey: revision, attachment: { lease: id, key: attachments.value } };
@@ -147,7 +147,7 @@ export class RevisionLoad {
     for (const sort of [this.#versions, this.#longKeys, this.#attachments]) sort.close();
   }
 
-  /** Yields whenever a pause is due. */
+  /** Writes the two index trees. Yields whenever the caller has to await `pause`. */
   *#writeIndex(): Generator<void> {
     const heads = this.#file.tree("index");
     const history = this.#file.tree("index_history");
@@ -157,10 +157,10 @@ export class RevisionLoad {
     while (versions.next()) {
       const headKey = headKeyOf(versions.key);
       if (headKey.length === lastBytes && equalBytes(headKey, lastKey.subarray(0, lastBytes))) {
-        history.addRecord(versions.key, versions.value, seeds.history);
+        history.addRecord(versions.key, versions.value, crcSeeds.history);
       } else {
-        heads.addRecord(headKey, versions.value, seeds.index);
-        this.#noteAttachment(headKey, versions.value);
+        heads.addRecord(headKey, versions.value, crcSeeds.index);
+        this.#addLeaseAttachment(headKey, versions.value);
         lastKey.set(headKey);
         lastBytes = headKey.length;
       }
@@ -169,19 +169,19 @@ export class RevisionLoad {
     this.#versions.close();
   }
 
-  #noteAttachment(headKey: Uint8Array, head: Uint8Array): void {
+  #addLeaseAttachment(headKey: Uint8Array, head: Uint8Array): void {
     const { lease, main, sub } = decodeVersion(head);
     if (lease === noLease) return;
     const key = textOf(rootTable, headKey, textEnd(rootTable, headKey));
     this.#attachments.add(attachmentKey(lease, recordKey(main, sub, false)), key);
   }
 
-  async #synced(): Promise<void> {
+  async #waitForSync(): Promise<void> {
     const error = await this.#syncing;
     if (error !== undefined) throw fatalOfStoreError(error, this.#path);
   }
 
-  #onDisk<T>(work: () => T): T {
+  #guardIo<T>(work: () => T): T {
     try {
       return work();
     } catch (error) {
@@ -189,16 +189,16 @@ export class RevisionLoad {
     }
   }
 
-  #scan(key: Uint8Array, value: Uint8Array): KeyValueScan {
+  #parseRecord(key: Uint8Array, value: Uint8Array): KeyValueScan {
     try {
       checkRecordKey(key);
       return new KeyValueScan(value);
     } catch (cause) {
-      throw this.#unreadable(cause instanceof Error ? cause.message : String(cause), cause);
+      throw this.#recordError(cause instanceof Error ? cause.message : String(cause), cause);
     }
   }
 
-  #unreadable(reason: string, cause?: unknown): Error {
+  #recordError(reason: string, cause?: unknown): Error {
     const text = `cannot read the record after revision ${this.revision} in the bucket "key": ${reason}`;
     return new Error(text, { cause });
   }

@@ -8,19 +8,19 @@
 import { assert } from "../assert.ts";
 import { type Bucket, buckets, type EngineOperation } from "../backend.ts";
 
-/** The padding after every value. */
+/** The space reserved after every value for the storage adapter's checksum trailer. */
 export const paddingBytes = 6;
 const headerBytes = 8;
 const kindDelete = 0;
 const kindPut = 1;
 const keyBytesMax = 0xffff;
 
-/** A chunk is large enough to make allocation cheap, and small enough that a retained value keeps little alive. */
+/** The size of one allocation: large enough to be cheap, and small enough that a retained value keeps little alive. */
 const chunkBytes = 64 * 1024;
 /** The first chunk is small, because most buckets get at most a few records between flushes. */
 const firstChunkBytes = 1024;
-/** Up to this length a loop copies faster than a call of `set`. */
-const shortBytesMax = 64;
+/** The length up to which a loop copies bytes faster than `Uint8Array.set`. */
+const copyLoopBytesMax = 64;
 
 const bucketNumbers: ReadonlyMap<Bucket, number> = new Map(buckets.map((bucket, i) => [bucket, i]));
 
@@ -33,7 +33,7 @@ export class Arena {
   readonly #chunks: Uint8Array[] = [];
   /** The chunks' buffers, cached because reading `array.buffer` exits JIT code and is slower than creating a view. */
   readonly #buffers: ArrayBuffer[] = [];
-  /** How many bytes of each chunk are used, without the last chunk. */
+  /** The number of used bytes in each chunk except the last. */
   readonly #usedBytes: number[] = [];
   #chunk: Uint8Array = noBytes;
   /** How many bytes of the last chunk are used. */
@@ -123,7 +123,7 @@ export class Arena {
     const chunk = this.#chunkOf(position);
     const offset = offsetOf(position);
     const length = changeBytes(chunk, offset);
-    if (length > 2 * shortBytesMax) target.set(chunk.subarray(offset, offset + length), at);
+    if (length > 2 * copyLoopBytesMax) target.set(chunk.subarray(offset, offset + length), at);
     else for (let i = 0; i < length; i++) target[at + i] = chunk[offset + i] as number;
     return at + length;
   }
@@ -187,7 +187,7 @@ export class Arena {
   }
 }
 
-/** Packs operations that are not in an arena into the same form. */
+/** Serializes a list of operations into the byte format that an Arena uses. */
 export function packArena(operations: Iterable<EngineOperation>): Uint8Array<ArrayBuffer> {
   const all = [...operations];
   let length = 0;
@@ -221,7 +221,7 @@ export class ArenaReader {
   isDelete = false;
   keyStart = 0;
   keyEnd = 0;
-  /** The value starts at `keyEnd`; the padding follows. */
+  /** The end offset of the current value, which starts at `keyEnd` and is followed by padding. */
   valueEnd = 0;
 
   constructor(bytes: Uint8Array) {
@@ -278,6 +278,6 @@ function changeBytes(chunk: Uint8Array, offset: number): number {
 
 function copyBytes(target: Uint8Array, at: number, bytes: Uint8Array): void {
   const { length } = bytes;
-  if (length > shortBytesMax) target.set(bytes, at);
+  if (length > copyLoopBytesMax) target.set(bytes, at);
   else for (let i = 0; i < length; i++) target[at + i] = bytes[i] as number;
 }

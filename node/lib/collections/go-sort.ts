@@ -3,25 +3,25 @@
 // equal, their order in etcd's response depends on this algorithm, so the same steps are taken here, but interruptibly.
 
 /** Insertion sort is used up to this many items. */
-const insertionMax = 12;
+const insertionSortMax = 12;
 /** From this length on, the pivot is a median of medians, and nearly sorted ranges get a partial insertion sort. */
-const longLength = 50;
+const nintherLengthMin = 50;
 /** The partial insertion sort gives up after fixing this many out-of-order pairs. */
-const repairsMax = 5;
+const partialSortStepsMax = 5;
 /** The number of swaps in `#choosePivot` when all items are in descending order. */
-const swapsMax = 12;
+const pivotSwapsMax = 12;
 
-type Trend = "ascending" | "descending" | "unknown";
+type OrderHint = "ascending" | "descending" | "unknown";
 
 interface Pivot {
   readonly at: number;
-  readonly trend: Trend;
+  readonly hint: OrderHint;
 }
 
 export class GoSort<T> {
   readonly #items: T[];
   readonly #compare: (a: T, b: T) => number;
-  readonly #run: Generator<void, void>;
+  readonly #sortSteps: Generator<void, void>;
   #comparisonsLeft = 0;
   #isDone = false;
 
@@ -30,13 +30,13 @@ export class GoSort<T> {
     this.#items = items;
     this.#compare = compare;
     const { length } = items;
-    this.#run = this.#sort(0, length, bitLength(length));
+    this.#sortSteps = this.#sort(0, length, bitLength(length));
   }
 
   /** Works for about this many comparisons, and returns true when everything is in order. */
   step(comparisons: number): boolean {
     this.#comparisonsLeft = comparisons;
-    if (!this.#isDone) this.#isDone = this.#run.next().done === true;
+    if (!this.#isDone) this.#isDone = this.#sortSteps.next().done === true;
     return this.#isDone;
   }
 
@@ -58,23 +58,23 @@ export class GoSort<T> {
     let badChoicesLeft = badChoicesMax;
     let wasBalanced = true;
     let wasInOrder = true;
-    while (to - from > insertionMax) {
+    while (to - from > insertionSortMax) {
       if (this.#comparisonsLeft <= 0) yield;
       if (badChoicesLeft === 0) {
         yield* this.#heapSort(from, to);
         return;
       }
       if (!wasBalanced) {
-        this.#scatter(from, to);
+        this.#breakPatterns(from, to);
         badChoicesLeft--;
       }
       let pivot = this.#choosePivot(from, to);
-      if (pivot.trend === "descending") {
+      if (pivot.hint === "descending") {
         this.#reverse(from, to);
-        pivot = { at: to - 1 - (pivot.at - from), trend: "ascending" };
+        pivot = { at: to - 1 - (pivot.at - from), hint: "ascending" };
       }
-      if (wasBalanced && wasInOrder && pivot.trend === "ascending" && this.#repair(from, to)) return;
-      // No item in the range is below the item before `from`. If the pivot equals that item, equal items go first.
+      if (wasBalanced && wasInOrder && pivot.hint === "ascending" && this.#partialInsertion(from, to)) return;
+      // The item before `from` is a lower bound of the range. If the pivot equals it, the pivot is the minimum.
       if (from > 0 && !this.#less(from - 1, pivot.at)) {
         from = yield* this.#partitionEqual(from, to, pivot.at);
         continue;
@@ -105,18 +105,18 @@ export class GoSort<T> {
   *#heapSort(from: number, to: number): Generator<void, void> {
     const length = to - from;
     for (let i = Math.floor((length - 1) / 2); i >= 0; i--) {
-      this.#sink(from, i, length);
+      this.#siftDown(from, i, length);
       if (this.#comparisonsLeft <= 0) yield;
     }
     for (let i = length - 1; i >= 0; i--) {
       this.#swap(from, from + i);
-      this.#sink(from, 0, i);
+      this.#siftDown(from, 0, i);
       if (this.#comparisonsLeft <= 0) yield;
     }
   }
 
   /** Sifts node `at` down to restore the heap of `length` items that starts at `from`. */
-  #sink(from: number, at: number, length: number): void {
+  #siftDown(from: number, at: number, length: number): void {
     let node = at;
     for (let child = 2 * node + 1; child < length; child = 2 * node + 1) {
       if (child + 1 < length && this.#less(from + child, from + child + 1)) child++;
@@ -153,7 +153,7 @@ export class GoSort<T> {
     return { middle: j, isInOrder: swaps === 0 };
   }
 
-  /** Moves the items equal to the pivot to the front. Returns where the others begin. None may be below the pivot. */
+  /** Moves the items equal to the pivot, which must be the minimum, to the front. Returns the index of the next item. */
   *#partitionEqual(from: number, to: number, pivot: number): Generator<void, number> {
     this.#swap(from, pivot);
     let i = from + 1;
@@ -173,14 +173,14 @@ export class GoSort<T> {
   }
 
   /** Sorts a range in which only a few neighbours are out of order, or returns false when there are too many. */
-  #repair(from: number, to: number): boolean {
+  #partialInsertion(from: number, to: number): boolean {
     let i = from + 1;
-    for (let repairs = 0; repairs < repairsMax; repairs++) {
+    for (let steps = 0; steps < partialSortStepsMax; steps++) {
       while (i < to && !this.#less(i, i - 1)) i++;
       if (i === to) return true;
-      if (to - from < longLength) return false;
+      if (to - from < nintherLengthMin) return false;
       this.#swap(i, i - 1);
-      // The lower item of the pair moves down to its place, even past `from`, and the higher one moves up to its place.
+      // Shift the smaller item of the pair left to its place, even past `from`, and shift the greater item right.
       if (i - from >= 2) {
         for (let j = i - 1; j >= 1 && this.#less(j, j - 1); j--) this.#swap(j, j - 1);
       }
@@ -192,7 +192,7 @@ export class GoSort<T> {
   }
 
   /** Swaps three items with others, chosen by the length alone. This breaks patterns that lead to bad pivots. */
-  #scatter(from: number, to: number): void {
+  #breakPatterns(from: number, to: number): void {
     const length = to - from;
     if (length < 8) return;
     let state = BigInt(length);
@@ -235,13 +235,13 @@ export class GoSort<T> {
     let i = from + quarter;
     let j = from + quarter * 2;
     let k = from + quarter * 3;
-    if (length >= longLength) {
+    if (length >= nintherLengthMin) {
       i = median(i - 1, i, i + 1);
       j = median(j - 1, j, j + 1);
       k = median(k - 1, k, k + 1);
     }
     const at = median(i, j, k);
-    return { at, trend: swaps === 0 ? "ascending" : swaps === swapsMax ? "descending" : "unknown" };
+    return { at, hint: swaps === 0 ? "ascending" : swaps === pivotSwapsMax ? "descending" : "unknown" };
   }
 
   #reverse(from: number, to: number): void {

@@ -5,17 +5,17 @@ import type { SortKey } from "./sort-key.ts";
 
 interface Range {
   readonly start: SortKey;
-  /** Undefined means that every key from the start on belongs to the range. */
+  /** The exclusive end of the range; undefined if the range has no upper bound. */
   readonly end: SortKey | undefined;
 }
 
-/** Ranges in key order, of which no two touch. */
+/** A sorted list of ranges that neither overlap nor are adjacent. */
 type Run = readonly Range[];
 
 export class KeyRangeSet {
-  /** Single keys are looked up faster, and there may be tens of thousands of them. */
+  /** Single keys, of which there may be tens of thousands. A Set finds them faster than a search of the ranges. */
   #keys = new Set<SortKey>();
-  /** Invariant: each run is more than twice as long as the next one, so there are few. */
+  /** Sorted lists of ranges. Invariant: each list is more than twice as long as the next, so there are O(log n) lists. */
   #runs: Run[] = [];
 
   get isEmpty(): boolean {

@@ -1,11 +1,11 @@
 // Allocates small byte arrays in shared blocks. A separate ArrayBuffer would cost as much as all other work on a record
 // of a few hundred bytes (measured: 0.94 us against 0.11 us).
 
-/** A block is large enough to make allocation cheap, and small enough that a retained value keeps little alive. */
+/** The size of one allocation: large enough to be cheap, and small enough that a retained value keeps little alive. */
 const blockBytesDefault = 16 * 1024;
-/** An array takes at most this fraction of a block, so that little of a block is wasted. */
-const blockPartMax = 1 / 8;
-/** Most keys are shorter than this limit. One scratch array for each length up to it takes 128 KiB in total. */
+/** Arrays larger than this fraction of a block are allocated separately, so that little of a block is wasted. */
+const blockFractionMax = 1 / 8;
+/** The longest reused scratch array. Most keys are shorter, and one array of each length takes 128 KiB in total. */
 const scratchBytesMax = 512;
 
 export class Slab {
@@ -20,7 +20,7 @@ export class Slab {
 
   /** Returns new zeroed bytes. Their buffer is shared, so it must never be transferred to another thread. */
   take(length: number): Uint8Array {
-    if (length > this.#blockBytes * blockPartMax) return new Uint8Array(length);
+    if (length > this.#blockBytes * blockFractionMax) return new Uint8Array(length);
     if (this.#used + length > this.#blockBytes) {
       this.#block = new ArrayBuffer(this.#blockBytes);
       this.#used = 0;

@@ -2,7 +2,7 @@
 
 import { readKernelFile } from "./kernel-file.ts";
 
-/** Undefined if there is no limit, or if the OS does not report it. */
+/** Returns the process's virtual memory limit; undefined if there is no limit, or if the OS does not report it. */
 export function addressSpaceLimitBytes(): number | undefined {
   const digits = /^Max address space\s+(\d+)/m.exec(readKernelFile("/proc/self/limits"))?.[1];
   return digits === undefined ? undefined : Number(digits);

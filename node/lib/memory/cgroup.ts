@@ -10,28 +10,28 @@ export interface CgroupLimit {
   readonly source: string;
 }
 
-interface Version {
+interface CgroupVersion {
   /** Matches the process's line in /proc/self/cgroup, and captures its path. */
   readonly membership: RegExp;
   /** Matches the end of a line of /proc/self/mountinfo. */
   readonly mount: RegExp;
-  readonly usualMountPoint: string;
+  readonly defaultMountPoint: string;
   /** The files of a cgroup that hold a limit, with patterns that capture it. */
   readonly limits: Readonly<Record<string, RegExp>>;
 }
 
-const versions: readonly Version[] = [
+const versions: readonly CgroupVersion[] = [
   {
     membership: /^\d+:(?:[^:]*,)?memory(?:,[^:]*)?:(.*)$/m,
     mount: / - cgroup \S+ (?:\S+,)?memory(?:,|$)/,
-    usualMountPoint: "/sys/fs/cgroup/memory",
+    defaultMountPoint: "/sys/fs/cgroup/memory",
     // memory.stat includes the limits of ancestors that a container cannot see.
     limits: { "memory.limit_in_bytes": /^(\d+)/, "memory.stat": /^hierarchical_memory_limit (\d+)/m },
   },
   {
     membership: /^0::(.*)$/m,
     mount: / - cgroup2 /,
-    usualMountPoint: "/sys/fs/cgroup",
+    defaultMountPoint: "/sys/fs/cgroup",
     // Above memory.high the kernel throttles a process until it hardly runs.
     limits: { "memory.max": /^(\d+)/, "memory.high": /^(\d+)/ },
   },
@@ -39,11 +39,11 @@ const versions: readonly Version[] = [
 
 type Read = (path: string) => string;
 
-/** Returns the lowest limit of the process's cgroup and its ancestors. Unlimited is undefined in v2, huge in v1. */
+/** Returns the lowest memory limit of the process's cgroup and its ancestors. With none set, v1 reports a huge value. */
 export function cgroupMemoryLimit(read: Read = readKernelFile): CgroupLimit | undefined {
   let lowest: CgroupLimit | undefined;
   for (const version of versions) {
-    const dirs = dirsOf(version, read);
+    const dirs = cgroupDirs(version, read);
     for (const [name, pattern] of Object.entries(version.limits)) {
       for (const source of dirs.map((dir) => join(dir, name))) {
         const bytes = Number(pattern.exec(read(source))?.[1] ?? Number.POSITIVE_INFINITY);
@@ -55,7 +55,7 @@ export function cgroupMemoryLimit(read: Read = readKernelFile): CgroupLimit | un
 }
 
 /** Returns the directories in which the process's cgroup and its ancestors may be visible. */
-function dirsOf({ membership, mount, usualMountPoint }: Version, read: Read): readonly string[] {
+function cgroupDirs({ membership, mount, defaultMountPoint }: CgroupVersion, read: Read): readonly string[] {
   const own = membership.exec(read("/proc/self/cgroup"))?.[1];
   // A cgroup outside the process's cgroup namespace is not visible.
   if (own === undefined || own.startsWith("/..")) return [];
@@ -65,7 +65,7 @@ function dirsOf({ membership, mount, usualMountPoint }: Version, read: Read): re
     .map((line) => line.split(" ").slice(3, 5).map(unescaped));
   const dirs = new Set<string>();
   // A container often has only its part of the tree mounted. `root` is the cgroup at the mount point.
-  for (const [root = "", mountPoint = ""] of [...mounts, ["/", usualMountPoint]]) {
+  for (const [root = "", mountPoint = ""] of [...mounts, ["/", defaultMountPoint]]) {
     const below = relative(root, own);
     if (below.startsWith("..")) continue;
     for (let path = join("/", below); path !== "/"; path = dirname(path)) dirs.add(join(mountPoint, path));

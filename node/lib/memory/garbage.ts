@@ -6,13 +6,13 @@ import { runInNewContext } from "node:vm";
 import { fitToMemory, mebibyte } from "../memory-limit.ts";
 import { addressSpaceLimitBytes } from "./address-space.ts";
 
-interface Collection {
+interface GcOptions {
   readonly type: "minor" | "major";
   /** "last-resort" collects until no more garbage is found, and returns unused heap memory to the OS. */
   readonly flavor?: "last-resort";
 }
 
-/** With a larger live heap, a full GC takes so long that heartbeats would be late. */
+/** The largest heap for which a full GC is triggered on demand. With more, the GC pause would delay heartbeats. */
 export const quickHeapBytesMax = 64 * mebibyte;
 
 /**
@@ -27,13 +27,13 @@ const smallCodeRange = addressSpaceLimitBytes() === undefined ? {} : { codeRange
  */
 export const smallYoungGeneration = { ...smallCodeRange, maxYoungGenerationSizeMb: 3 } as const;
 
-/** An old generation below this size counts as small. The value allows for its growth between two full GCs. */
+/** The old generation size up to which `setHeapGrowth` overrides V8. It allows for growth between two full GCs. */
 const smallHeapBytes = 64 * mebibyte;
-const exposeAttempts = 8;
+const exposeGcAttemptsMax = 8;
 
 let growingPercent = 0;
-let isYoungBounded = false;
-let collector: ((options: Collection) => void) | undefined;
+let isYoungGenCapped = false;
+let collector: ((options: GcOptions) => void) | undefined;
 
 /**
  * Runs a minor GC. Its duration depends on the live objects in the young generation, not on the dead ones, so it is
@@ -60,8 +60,8 @@ export function aggressiveGc(): void {
 export class GarbageLimit {
   readonly #bytesMax: number;
   /** The lowest buffer memory seen since the last full GC, and since the last GC of any kind. */
-  #bytesAfterFull = 0;
-  #bytesAfterAny = 0;
+  #bytesAfterFullGc = 0;
+  #bytesAfterAnyGc = 0;
 
   constructor(bytesMax = fitToMemory(128 * mebibyte)) {
     this.#bytesMax = bytesMax;
@@ -70,22 +70,22 @@ export class GarbageLimit {
   /** Runs a GC if buffers have grown too much; call it often. Returns true after a full GC. */
   check(): boolean {
     const { external_memory: bytes, used_heap_size: heapBytes } = getHeapStatistics();
-    this.#bytesAfterAny = Math.min(this.#bytesAfterAny, bytes);
-    this.#bytesAfterFull = Math.min(this.#bytesAfterFull, bytes);
-    if (bytes - this.#bytesAfterAny < this.#bytesMax / 4) return false;
+    this.#bytesAfterAnyGc = Math.min(this.#bytesAfterAnyGc, bytes);
+    this.#bytesAfterFullGc = Math.min(this.#bytesAfterFullGc, bytes);
+    if (bytes - this.#bytesAfterAnyGc < this.#bytesMax / 4) return false;
     minorGc();
-    const isFull = bufferBytes() - this.#bytesAfterFull > this.#bytesMax && heapBytes <= quickHeapBytesMax;
+    const isFull = bufferBytes() - this.#bytesAfterFullGc > this.#bytesMax && heapBytes <= quickHeapBytesMax;
     if (isFull) majorGc();
-    this.#bytesAfterAny = bufferBytes();
-    if (isFull) this.#bytesAfterFull = this.#bytesAfterAny;
+    this.#bytesAfterAnyGc = bufferBytes();
+    if (isFull) this.#bytesAfterFullGc = this.#bytesAfterAnyGc;
     return isFull;
   }
 }
 
 /**
- * The percentage by which a small old generation may grow before the next full GC; 0 leaves that to V8. Under a light
- * load V8 allows only 8 MiB and counts all new buffers against that, so 1,000 writes of 3 kB per second would cause a
- * full GC every second. It is worse when buffers are discarded faster than objects. Under full load V8 allows enough.
+ * The percentage by which a small old generation may grow before the next full GC, by type of load; 0 lets V8 decide.
+ * Under light load V8 allows only 8 MiB, new buffers included, so 1,000 writes of 3 kB per second would cause a full GC
+ * every second. A load that discards mostly buffers needs more headroom. Under full load V8's default is enough.
  */
 const growingPercents = { light: 100, buffers: 200, full: 0 } as const;
 
@@ -98,19 +98,19 @@ export function setHeapGrowth(load: keyof typeof growingPercents): void {
 }
 
 /**
- * V8 doubles the young generation up to 64 MiB per semi-space. It starts a full GC when the old generation could not
- * absorb a whole semi-space, so with a small old generation it would run 5 full GCs per second.
+ * The size limit of a semi-space, which V8 would double up to 64 MiB. V8 starts a full GC when the old generation could
+ * not absorb a whole semi-space, so with a small old generation it would run 5 full GCs per second.
  */
-const youngCapacityBytesMax = 16 * mebibyte;
+const semiSpaceBytesMax = 16 * mebibyte;
 
-/** Keeps the young generation from growing beyond a size, and lets it grow again after it has shrunk. Call it often. */
+/** Stops V8's young generation from growing at its size limit, and lets it grow again once it shrinks. Call it often. */
 export function boundYoungGeneration(): void {
   const space = youngSpace();
   const capacityBytes = (space?.space_used_size ?? 0) + (space?.space_available_size ?? 0);
   // Page headers do not count as capacity, so the capacity never quite reaches the limit.
-  const isLargest = capacityBytes > youngCapacityBytesMax / 2;
-  if (isLargest !== isYoungBounded) setFlagsFromString(`--semi-space-growth-factor=${isLargest ? 1 : 2}`);
-  isYoungBounded = isLargest;
+  const isAtLimit = capacityBytes > semiSpaceBytesMax / 2;
+  if (isAtLimit !== isYoungGenCapped) setFlagsFromString(`--semi-space-growth-factor=${isAtLimit ? 1 : 2}`);
+  isYoungGenCapped = isAtLimit;
 }
 
 function youngSpace(): HeapSpaceInfo | undefined {
@@ -138,17 +138,17 @@ export function configureCollector(): void {
   setFlagsFromString("--no-allocation-site-pretenuring");
 }
 
-function collect(options: Collection): void {
+function collect(options: GcOptions): void {
   collector ??= exposeCollector();
   collector?.(options);
 }
 
 /**
- * The flag adds `gc` to contexts that are created while it is set. It is reset afterwards, because threads that start
- * with other flags cannot use the code cache. Another thread may reset it too early, so this retries.
+ * Returns V8's `gc` function, which `--expose-gc` adds to new contexts. The flag is reset afterwards, because threads
+ * that start with other flags cannot use the code cache. Another thread may reset it too early, so this retries.
  */
 function exposeCollector(): typeof collector {
-  for (let attempt = 0; attempt < exposeAttempts; attempt++) {
+  for (let attempt = 0; attempt < exposeGcAttemptsMax; attempt++) {
     setFlagsFromString("--expose-gc");
     const exposed = runInNewContext("globalThis.gc") as typeof collector;
     setFlagsFromString("--no-expose-gc");

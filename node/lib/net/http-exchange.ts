@@ -1,4 +1,4 @@
-// An HTTP request and response, as transports other than HTTP/1.1 exchange them with the HTTP routes.
+// Transport-independent HTTP request and response types, with which transports other than HTTP/1.1 call the routes.
 
 import { Readable } from "node:stream";
 
@@ -8,7 +8,7 @@ export interface HttpRequest {
   readonly authority: string;
   /** Header fields by their names in lower case. */
   readonly headers: Readonly<Record<string, string>>;
-  /** The route may read the body as it arrives, or leave it alone. */
+  /** The request body. The route handler may stream it or leave it unread. */
   readonly body: Readable;
   readonly remoteAddress: string;
   /** Aborted when the client has disconnected. */

@@ -4,7 +4,7 @@
 /** The scheme of a URL that could not be parsed. Connections to it fail. */
 export const invalidScheme = "invalid:";
 
-/** As in Go, a URL without a host means this machine. */
+/** Parses a peer URL without throwing. As in Go, a URL without a host means localhost. */
 export function peerUrlOf(text: string): URL {
   const withHost = text.replace(/^(https?:\/\/)(?=:)/, "$1localhost");
   return new URL(URL.canParse(withHost) ? withHost : `${invalidScheme}(${text})`);

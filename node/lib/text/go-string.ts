@@ -8,10 +8,10 @@ import { concatBytes, utf8 } from "../bytes.ts";
 const decoder = new TextDecoder("utf-8", { fatal: true, ignoreBOM: true });
 const escapeBase = 0xdc00;
 
-/** Matches one valid sequence of several bytes (RFC 3629, section 4), or else captures one byte that is not ASCII. */
+/** Matches one valid multi-byte UTF-8 sequence (RFC 3629, section 4), or else captures one non-ASCII byte. */
 const sequenceOrByte =
   /[\xc2-\xdf][\x80-\xbf]|(?:\xe0[\xa0-\xbf]|[\xe1-\xec\xee\xef][\x80-\xbf]|\xed[\x80-\x9f])[\x80-\xbf]|(?:\xf0[\x90-\xbf]|[\xf1-\xf3][\x80-\xbf]|\xf4[\x80-\x8f])[\x80-\xbf]{2}|([\x80-\xff])/g;
-/** With the `u` flag, the pattern matches only surrogates that are not part of a pair. */
+/** Matches an invalid UTF-8 byte that was escaped as a lone surrogate. The `u` flag excludes surrogate pairs. */
 export const escapedByte = /([\udc80-\udcff])/u;
 
 /** Decodes arbitrary bytes. `bytesOfString` is the inverse. */
@@ -31,7 +31,7 @@ export function stringOfBytes(bytes: Uint8Array): string {
 
 export function bytesOfString(text: string): Uint8Array {
   if (!escapedByte.test(text)) return utf8(text);
-  // Text and escaped bytes alternate.
+  // The split captures its separators, so even parts are text and odd parts are escaped bytes.
   const parts = text.split(escapedByte);
   return concatBytes(
     parts.map((part, i) => (i % 2 === 0 ? utf8(part) : Uint8Array.of(part.charCodeAt(0) - escapeBase))),

@@ -1,4 +1,4 @@
-// Writes a key, which is any bytes, as one line of text that is safe to show, and reads that text back.
+// Converts a key, which may hold arbitrary bytes, to one line of printable text, and parses that text back.
 
 import { bytesOfString, escapedByte, stringOfBytes } from "./go-string.ts";
 import { plainLine } from "./plain-text.ts";

@@ -6,7 +6,7 @@ import { isFull } from "../../lib/testing/mode.ts";
 import { BoltError, decodeMeta, encodeMetaPage, fnv1a64, metaBytes, pageHeaderBytes } from "./format.ts";
 import { PageCounter } from "./page-counter.ts";
 import { BoltReader, type ByteSource } from "./reader.ts";
-import { BoltWriter, firstPages } from "./writer.ts";
+import { BoltWriter, encodeMetaPages } from "./writer.ts";
 
 type Content = readonly (readonly [string, readonly (readonly [Uint8Array, Uint8Array])[]])[];
 
@@ -211,6 +211,6 @@ test("PageCounter predicts a file's page count from the record sizes alone", () 
     const bytes = write(content);
     const pages = counter.finish();
     assert.equal(pages * 4096, bytes.length);
-    assert.deepEqual(bytes.subarray(0, 2 * 4096), firstPages(pages));
+    assert.deepEqual(bytes.subarray(0, 2 * 4096), encodeMetaPages(pages));
   }
 });

@@ -14,7 +14,7 @@ interface Level {
 
 export class PageCounter {
   #pages = metaPages;
-  /** The open pages of the current bucket, leaves first. The list is empty before the first bucket. */
+  /** The page being filled at each tree level of the current bucket, leaf first. Empty before the first bucket. */
   #levels: Level[] = [];
 
   /** Ends the previous bucket and begins the next. */
@@ -23,7 +23,7 @@ export class PageCounter {
     this.#levels = [newLevel()];
   }
 
-  /** Adds a record. This runs for every record of a store that is sent. */
+  /** Counts a record. Hot path: this runs for every record of a snapshot. */
   add(keyBytes: number, valueBytes: number): void {
     this.#add(0, keyBytes, keyBytes + valueBytes);
   }
@@ -39,13 +39,14 @@ export class PageCounter {
     if (number === levels.length) levels.push(newLevel());
     const level = levels[number] as Level;
     const countMin = number === 0 ? leafCountMin : branchCountMin;
-    if (level.count >= countMin && level.bytes + elementBytes + bytes > defaultPageBytes) this.#close(number);
+    if (level.count >= countMin && level.bytes + elementBytes + bytes > defaultPageBytes)
+      this.#closePage(number);
     if (level.count === 0) level.firstKeyBytes = keyBytes;
     level.count++;
     level.bytes += elementBytes + bytes;
   }
 
-  #close(number: number): void {
+  #closePage(number: number): void {
     const level = this.#levels[number] as Level;
     this.#flush(level);
     this.#add(number + 1, level.firstKeyBytes, level.firstKeyBytes);
@@ -60,7 +61,7 @@ export class PageCounter {
   #endBucket(): void {
     if (this.#levels.length === 0) return;
     let number = 0;
-    for (; number < this.#levels.length - 1; number++) this.#close(number);
+    for (; number < this.#levels.length - 1; number++) this.#closePage(number);
     this.#flush(this.#levels[number] as Level);
     this.#levels = [];
   }

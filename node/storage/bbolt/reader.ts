@@ -26,7 +26,7 @@ export interface ByteSource {
 }
 
 export interface BoltRecord {
-  /** These arrays are never modified. They share memory with other records, so copy them before retaining them. */
+  /** Key and value are never modified. They share memory with other records, so copy them before retaining them. */
   readonly key: Uint8Array;
   readonly value: Uint8Array;
 }
@@ -144,7 +144,7 @@ export class BoltReader {
     const { pages, pageBytes } = this.#meta;
     const first = this.#readPages(number, 1);
     const overflow = new DataView(first.buffer, first.byteOffset).getUint32(12, true);
-    if (number + overflow >= pages || overflow * pageBytes >= runBytesMax) {
+    if (number + overflow >= pages || overflow * pageBytes >= overflowBytesMax) {
       throw new BoltError(
         `page ${number} claims ${overflow} overflow pages, but the file has only ${pages} pages`,
       );
@@ -180,9 +180,9 @@ const readAheadBytesMax = 64 * 1024;
 /** The tree depth limit. It is far above what any file needs, because a branch has dozens of children. */
 const depthMax = 64;
 /** bbolt's maximum value size, which also bounds the length of a page with its overflow pages. */
-const runBytesMax = 2 ** 31;
+const overflowBytesMax = 2 ** 31;
 
-/** The pages that a walk has read. */
+/** A bitmap of the pages that a tree traversal has visited, to detect cycles. */
 class PageSet {
   readonly #bits: Uint8Array;
 
@@ -228,7 +228,7 @@ export function hasBoltMagic(page: Uint8Array): boolean {
   return magicBytes.equals(page.subarray(pageHeaderBytes, pageHeaderBytes + magicBytes.length));
 }
 
-/** Describes a non-bbolt file, as text that follows "the file is". Undefined for a bbolt file, even a damaged one. */
+/** Says what a non-bbolt file is, such as "empty, not an etcd snapshot". Undefined for a bbolt file, even if damaged. */
 export function notBoltReason(source: ByteSource): string | undefined {
   const read = (position: number, count: number): Buffer => {
     const bytes = Buffer.alloc(count);
@@ -236,7 +236,7 @@ export function notBoltReason(source: ByteSource): string | undefined {
   };
   const head = read(0, headBytes);
   const kind = fileKindOf(head);
-  // An archive may contain a bbolt file at exactly the offset of a meta page.
+  // A tar or zip archive may contain a bbolt file at exactly the offset of a meta page, so archives skip this check.
   if (kind?.packing === undefined && metaPositions.some((at) => hasBoltMagic(read(at, metaBytes))))
     return undefined;
   const expected = "an etcd snapshot";

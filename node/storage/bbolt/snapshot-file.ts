@@ -7,8 +7,8 @@ import type { Disk, DiskFile } from "../disk.ts";
 import type { ByteSource } from "./reader.ts";
 
 const digestBytes = 32;
-/** Page sizes are multiples of this. So the length of a file shows whether a checksum follows its pages. */
-const pageUnitBytes = 512;
+/** All bbolt page sizes are multiples of 512 bytes, so a file's length shows whether a checksum follows its pages. */
+const pageAlignmentBytes = 512;
 const blockBytes = 1 << 20;
 
 /** A part of an open file. */
@@ -40,7 +40,7 @@ export class StoredSnapshot implements ByteSource {
     this.#disk = disk;
     this.#file = file;
     this.#start = start;
-    this.hasDigest = bytes > digestBytes && bytes % pageUnitBytes === digestBytes;
+    this.hasDigest = bytes > digestBytes && bytes % pageAlignmentBytes === digestBytes;
     this.bytes = this.hasDigest ? bytes - digestBytes : bytes;
   }
 

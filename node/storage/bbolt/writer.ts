@@ -65,7 +65,7 @@ class OpenPage {
 }
 
 /** Returns the two meta pages of a file with this many pages. The root is the last page. */
-export function firstPages(pageCount: number): Uint8Array {
+export function encodeMetaPages(pageCount: number): Uint8Array {
   const meta = { pageBytes: defaultPageBytes, rootPage: pageCount - 1, pages: pageCount };
   const pages = new Uint8Array(metaPagesBytes);
   // bbolt writes transaction t to meta page t mod 2, so transaction 3 will replace page 1, not the newer page 0.
@@ -81,12 +81,12 @@ export class BoltWriter {
   readonly #page = new Uint8Array(defaultPageBytes);
   readonly #view = new DataView(this.#page.buffer);
   #nextPage = metaPages;
-  #name: Uint8Array | undefined;
-  /** The open pages of the current bucket, leaves first. */
+  #bucketName: Uint8Array | undefined;
+  /** The page being filled at each tree level of the current bucket, leaf first. */
   #levels: OpenPage[] = [];
   #lastKey: Uint8Array | undefined;
 
-  /** `emit` gets whole pages in the order of the file, beginning at `metaPagesBytes`. Their memory is reused afterwards. */
+  /** `emit` receives whole pages in file order, starting after the meta pages. It must copy them: the buffer is reused. */
   constructor(emit: (pages: Uint8Array) => void) {
     this.#emit = emit;
   }
@@ -94,10 +94,10 @@ export class BoltWriter {
   /** Ends the previous bucket and begins the next. Buckets must come in the byte order of their names. */
   beginBucket(name: string): void {
     this.#endBucket();
-    this.#name = utf8(name);
+    this.#bucketName = utf8(name);
     const before = this.#buckets.at(-1)?.name;
     assert(
-      before === undefined || compareBytes(before, this.#name) < 0,
+      before === undefined || compareBytes(before, this.#bucketName) < 0,
       "buckets were not added in the order of their names",
       { name },
     );
@@ -117,7 +117,7 @@ export class BoltWriter {
     );
     this.#lastKey = key;
     const leaf = must(this.#levels[0], "a record was added before a bucket was begun");
-    if (!leaf.hasSpaceFor(key.length + value.length)) this.#close(0);
+    if (!leaf.hasSpaceFor(key.length + value.length)) this.#closePage(0);
     leaf.addRecord(key, value);
   }
 
@@ -125,19 +125,19 @@ export class BoltWriter {
   finish(): Uint8Array {
     this.#endBucket();
     this.#writeRoot();
-    return firstPages(this.#nextPage);
+    return encodeMetaPages(this.#nextPage);
   }
 
   #endBucket(): void {
-    if (this.#name === undefined) return;
+    if (this.#bucketName === undefined) return;
     let level = 0;
-    for (; level < this.#levels.length - 1; level++) this.#close(level);
-    this.#buckets.push({ name: this.#name, root: this.#flush(level) });
-    this.#name = undefined;
+    for (; level < this.#levels.length - 1; level++) this.#closePage(level);
+    this.#buckets.push({ name: this.#bucketName, root: this.#flush(level) });
+    this.#bucketName = undefined;
   }
 
   /** Writes the open page of a level and adds it to the level above. */
-  #close(level: number): void {
+  #closePage(level: number): void {
     const firstKey = must(this.#levels[level]?.keys[0], "a page below the root is empty");
     this.#addChild(level + 1, firstKey, this.#flush(level));
   }
@@ -152,7 +152,7 @@ export class BoltWriter {
   #addChild(level: number, key: Uint8Array, page: number): void {
     this.#levels[level] ??= new OpenPage(false);
     const branch = must(this.#levels[level], "no page is open at this level");
-    if (!branch.hasSpaceFor(key.length)) this.#close(level);
+    if (!branch.hasSpaceFor(key.length)) this.#closePage(level);
     branch.addChild(key, page);
   }
 
@@ -169,7 +169,7 @@ export class BoltWriter {
     this.#write(page, bucketFlag);
   }
 
-  /** Writes a page and returns its number. This runs for every page. */
+  /** Encodes and emits a page, and returns its page number. Hot path. */
   #write({ isLeaf, keys, values, children, bytes }: OpenPage, recordFlag: number): number {
     const number = this.#nextPage;
     const count = Math.ceil(bytes / defaultPageBytes);

@@ -44,7 +44,7 @@ export async function withGeneration(
     hasFailed = true;
     failure.reject(error);
   };
-  // A failed read also throws, which would leave this promise's rejection unhandled.
+  // A failed read also throws from `work`. This promise then rejects too, and must not count as unhandled.
   failure.promise.catch(() => {});
   const engine = new LmdbEngine({ memberPath: dirname(generation), generation, disk, syncs, onFatal });
   try {

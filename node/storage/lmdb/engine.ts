@@ -20,7 +20,7 @@ import { failpoints } from "../../lib/failpoints.ts";
 import { FatalError } from "../../lib/fatal.ts";
 import { withoutSyncs } from "../disk.ts";
 import { asyncUnlinkDisk } from "./async-unlink-disk.ts";
-import { Defragmentation, type DefragmentationEnd } from "./defragment/defragmentation.ts";
+import { Defragmentation, type DefragmentResult } from "./defragment/defragmentation.ts";
 import { MaintenanceOverhead } from "./defragment/maintenance-overhead.ts";
 import { reserveBytes } from "./defragment/recorded-flushes.ts";
 import { dataFileName, Environment } from "./environment.ts";
@@ -29,27 +29,27 @@ import { LmdbGeneration, liveGeneration } from "./generation.ts";
 import { readDataFile } from "./pages/data-file.ts";
 import { OverflowWaste } from "./pages/overflow-waste.ts";
 import { pageBytes } from "./pages/page-size.ts";
-import { type HeldPages, StoreReader } from "./reader.ts";
+import { type PinnedView, StoreReader } from "./reader.ts";
 import { reportedSize } from "./size.ts";
 import { StoreDir, type StoreDisk } from "./store-dir.ts";
 import { StoreThread } from "./store-thread.ts";
-import type { Prepared, WrittenFlush } from "./store-worker.ts";
+import type { FlushResult, PrepareResult } from "./store-worker.ts";
 
-/** A larger buffer is not kept for the next flush, because flushes of that size are rare. */
-const spareBytesMax = 16 << 20;
+/** The largest flush buffer that is kept for reuse. Larger flushes are rare. */
+const reusedBufferBytesMax = 16 << 20;
 
 export interface LmdbEngineOptions {
   /** The `member` directory, which this process has locked. */
   readonly memberPath: string;
-  /** Called at most once, with the reason why the engine has failed. It never flushes or reads again. */
+  /** Called at most once, with the reason why the engine has failed. The engine never flushes or reads afterwards. */
   readonly onFatal: (error: FatalError) => void;
   /** Called after every flush with the duration of each phase. */
   readonly onPhases?: (phases: FlushPhases) => void;
   /** The disk for opening and reading the store. The worker always writes to the real disk. */
   readonly disk?: StoreDisk;
-  /** False for `--unsafe-no-fsync`: a flush is then done when it is written. */
+  /** Whether flushes are fsynced. False for `--unsafe-no-fsync`. */
   readonly syncs?: boolean;
-  /** The directory of a generation that is still being built. The engine opens it instead of the live one. */
+  /** The `store-N` directory of a store that is still being built. The engine opens it instead of the live store. */
   readonly generation?: string;
 }
 
@@ -64,8 +64,8 @@ export interface FlushPhases {
 
 export interface StorePages {
   readonly path: string;
-  /** Holds a read view as of the last finished flush, until it is released. */
-  hold(): HeldPages;
+  /** Pins a read view as of the last finished flush, so that LMDB does not reuse its pages until it is released. */
+  pin(): PinnedView;
   /** Makes the engine fail, because the file cannot be read or is damaged. */
   fail(error: FatalError): void;
 }
@@ -73,23 +73,23 @@ export interface StorePages {
 export class LmdbEngine implements Engine {
   readonly #onFatal: (error: FatalError) => void;
   readonly #onPhases: ((phases: FlushPhases) => void) | undefined;
-  /** The time that it took to pack the last flush. */
-  #orderMs = 0;
+  /** The time that it took to serialize the last flush for the worker. */
+  #serializeMs = 0;
   readonly #memberPath: string;
   readonly #disk: StoreDisk;
   readonly #syncs: boolean;
-  /** Undefined until the engine first needs to write. */
+  /** The store's worker thread; undefined until the engine first needs to write. */
   #thread: StoreThread | undefined;
-  #open: OpenStore;
+  #store: OpenStore;
   #overhead: MaintenanceOverhead;
   #onFlushed: (() => void) | undefined;
   #onClosed: (() => void) | undefined;
   /** A flush that waits for the end of a defragmentation. */
-  #held: Flush | undefined;
+  #pausedFlush: Flush | undefined;
   /** The buffer of the last flush, which the next flush reuses. */
-  #spare: ArrayBuffer | undefined;
+  #spareBuffer: ArrayBuffer | undefined;
   #defragmentation: Defragmentation | undefined;
-  #defragmentationDue: DueDefragmentation | undefined;
+  #pendingDefragmentation: PendingDefragmentation | undefined;
   #isClosing = false;
   #hasFailed = false;
   /** The number of replaced stores that are still being closed. */
@@ -106,25 +106,25 @@ export class LmdbEngine implements Engine {
     this.#syncs = syncs;
     const dir =
       generation ?? orFatal(memberPath, () => liveGeneration(new StoreDir(memberPath, disk), disk, syncs));
-    this.#open = this.#openStore(dir);
-    this.#overhead = new MaintenanceOverhead(sizeOf(disk, this.#open));
+    this.#store = this.#openStore(dir);
+    this.#overhead = new MaintenanceOverhead(sizeOf(disk, this.#store));
   }
 
   /** Starts the worker ahead of the first flush. Resolves when it has opened the store. */
   start(): Promise<void> {
-    return new Promise((resolve) => this.#worker().send({ kind: "open", dir: this.#open.dir }, resolve));
+    return new Promise((resolve) => this.#worker().send({ kind: "open", dir: this.#store.dir }, resolve));
   }
 
   get(bucket: Bucket, key: Uint8Array): Uint8Array | undefined {
-    return this.#open.reader.get(bucket, key);
+    return this.#store.reader.get(bucket, key);
   }
 
   cursor(bucket: Bucket, range: KeyRange): Cursor {
-    return this.#open.reader.cursor(bucket, range);
+    return this.#store.reader.cursor(bucket, range);
   }
 
   recordBytes(key: Uint8Array): number | undefined {
-    return this.#open.reader.recordBytes(key);
+    return this.#store.reader.recordBytes(key);
   }
 
   flush(operations: FlushBatch, done: () => void): void {
@@ -133,36 +133,36 @@ export class LmdbEngine implements Engine {
     this.#onFlushed = done;
     if (this.#hasFailed) return;
     const startedMs = performance.now();
-    const arena = operations.pack?.(this.#spare) ?? packArena(operations);
-    this.#orderMs = performance.now() - startedMs;
-    this.#spare = undefined;
+    const arena = operations.pack?.(this.#spareBuffer) ?? packArena(operations);
+    this.#serializeMs = performance.now() - startedMs;
+    this.#spareBuffer = undefined;
     const flush = { arena, hasPostponed: operations.hasPostponed ?? false };
-    if (this.#defragmentation?.isHolding === true) this.#held = flush;
+    if (this.#defragmentation?.pausesFlushes === true) this.#pausedFlush = flush;
     else this.#write(flush);
   }
 
   #write(flush: Flush): void {
     this.#defragmentation?.onFlushBegins();
-    const store = this.#open;
-    const recordPath = this.#defragmentation?.recordPath;
-    this.#worker().send({ kind: "write", dir: store.dir, ...flush, recordPath }, (written) =>
+    const store = this.#store;
+    const flushLogPath = this.#defragmentation?.flushLogPath;
+    this.#worker().send({ kind: "write", dir: store.dir, ...flush, flushLogPath }, (written) =>
       this.#onWritten(store, written),
     );
   }
 
-  #onWritten(store: OpenStore, { size, spare, fillMs, writeMs, recorded }: WrittenFlush): void {
+  #onWritten(store: OpenStore, { size, spare, fillMs, writeMs, recorded }: FlushResult): void {
     const done = this.#onFlushed;
     assert(
-      done !== undefined && store === this.#open,
+      done !== undefined && store === this.#store,
       "a flush ended that was not running on the live store",
     );
     this.#onFlushed = undefined;
     this.#overhead.onFlushed(size, { isDefragmenting: this.#defragmentation !== undefined });
-    this.#spare = spare.byteLength <= spareBytesMax ? spare : undefined;
-    this.#onPhases?.({ orderMs: this.#orderMs, fillMs, writeMs });
+    this.#spareBuffer = spare.byteLength <= reusedBufferBytesMax ? spare : undefined;
+    this.#onPhases?.({ orderMs: this.#serializeMs, fillMs, writeMs });
     store.reader.renew();
     this.#defragmentation?.onFlushEnds(recorded);
-    this.#beginDefragmentationIfDue();
+    this.#maybeBeginDefragmentation();
     done();
   }
 
@@ -171,22 +171,22 @@ export class LmdbEngine implements Engine {
   }
 
   sharePage(bucket: Bucket, one: Uint8Array, other: Uint8Array): boolean {
-    return this.#open.reader.sharePage(bucket, one, other);
+    return this.#store.reader.sharePage(bucket, one, other);
   }
 
   /**
-   * The pages of the live store, for a thread that reads the file directly. That thread may hold each read view only
+   * The pages of the live store, for a thread that reads the file directly. That thread may pin each read view only
    * briefly. When another store becomes live, an already open file stays unchanged.
    */
   get pages(): StorePages {
-    const { file, reader } = this.#open;
+    const { file, reader } = this.#store;
     const overhead = this.#overhead;
-    return { path: file, hold: () => overhead.watch(reader.hold()), fail: (error) => this.#fail(error) };
+    return { path: file, pin: () => overhead.watch(reader.pin()), fail: (error) => this.#fail(error) };
   }
 
-  /** Creates the directory of a new generation and resolves with its path. The caller fills it, then announces or discards it. */
+  /** Creates and returns an empty `store-N` directory. The caller fills it, then announces or discards it. */
   beginGeneration(): Promise<string> {
-    return dirOf((done) => this.#worker().send({ kind: "begin" }, done));
+    return awaitDirectory((done) => this.#worker().send({ kind: "begin" }, done));
   }
 
   /**
@@ -194,11 +194,11 @@ export class LmdbEngine implements Engine {
    * caller has written, synced and closed its files. `hasPostponed` is as in FlushBatch.
    */
   async announceGeneration(dir: string, index: number, hasPostponed = false): Promise<StoreGeneration> {
-    await dirOf((done) => this.#worker().send({ kind: "announce", dir, index, hasPostponed }, done));
+    await awaitDirectory((done) => this.#worker().send({ kind: "announce", dir, index, hasPostponed }, done));
     return new LmdbGeneration(dir, () => this.discardGeneration(dir));
   }
 
-  /** Does nothing while the engine is closing; the next start removes the generation instead. */
+  /** Removes a store that never became live. While the engine is closing, that is left to the next start. */
   discardGeneration(dir: string): void {
     if (!this.#isClosing) this.#worker().send({ kind: "discard", dir });
   }
@@ -215,53 +215,53 @@ export class LmdbEngine implements Engine {
     failpoints.active?.reach("applyAfterOpenSnapshot");
   }
 
-  /** Needs free disk space for the pages in use, and for everything that is flushed during the defragmentation. */
+  /** Defragmentation needs free disk space for the pages in use, and for everything that is flushed meanwhile. */
   defragment(done: (outcome: DefragmentOutcome) => void): void {
     assert(!this.#isClosing, "the engine was used after it was closed");
-    if (this.#defragmentation !== undefined || this.#defragmentationDue !== undefined) {
+    if (this.#defragmentation !== undefined || this.#pendingDefragmentation !== undefined) {
       done({ ok: false, reason: "underWay" });
       return;
     }
     const neededBytes = this.#usedBytes + buckets.length * pageBytes + reserveBytes;
-    const availableBytes = availableBytesAt(this.#open.dir);
+    const availableBytes = availableBytesAt(this.#store.dir);
     if (availableBytes < neededBytes) {
       done({ ok: false, reason: "noSpace", neededBytes, availableBytes });
       return;
     }
-    const due: DueDefragmentation = { done, target: undefined };
-    this.#defragmentationDue = due;
+    const due: PendingDefragmentation = { done, target: undefined };
+    this.#pendingDefragmentation = due;
     this.#worker().send({ kind: "begin" }, (begun) => {
-      if (this.#defragmentationDue !== due) {
+      if (this.#pendingDefragmentation !== due) {
         if (begun.ok) this.#worker().send({ kind: "discard", dir: begun.dir });
       } else if (begun.ok) {
         due.target = begun.dir;
-        this.#beginDefragmentationIfDue();
+        this.#maybeBeginDefragmentation();
       } else {
-        this.#defragmentationDue = undefined;
+        this.#pendingDefragmentation = undefined;
         done({ ok: false, reason: "failed", text: begun.text });
       }
     });
   }
 
-  #beginDefragmentationIfDue(): void {
-    const due = this.#defragmentationDue;
+  #maybeBeginDefragmentation(): void {
+    const due = this.#pendingDefragmentation;
     if (due?.target === undefined || this.#onFlushed !== undefined) return;
-    this.#defragmentationDue = undefined;
+    this.#pendingDefragmentation = undefined;
     this.#defragmentation = new Defragmentation({
-      source: this.#open.dir,
+      source: this.#store.dir,
       target: due.target,
-      hold: this.pages.hold,
+      pin: this.pages.pin,
       usedBytes: this.#usedBytes,
-      onReleased: () => {
-        const flush = this.#held;
-        this.#held = undefined;
+      onResume: () => {
+        const flush = this.#pausedFlush;
+        this.#pausedFlush = undefined;
         if (flush !== undefined) this.#write(flush);
       },
       onEnded: (end) => this.#endDefragmentation(end, due.done),
     });
   }
 
-  #endDefragmentation(end: DefragmentationEnd, done: (outcome: DefragmentOutcome) => void): void {
+  #endDefragmentation(end: DefragmentResult, done: (outcome: DefragmentOutcome) => void): void {
     const { target } = must(this.#defragmentation, "a defragmentation ended that was not running");
     this.#defragmentation = undefined;
     if (end.kind === "complete") {
@@ -270,7 +270,7 @@ export class LmdbEngine implements Engine {
       return;
     }
     if (end.kind === "damaged") {
-      this.#fail(new FatalError("STORE_DAMAGED", end.text, { file: this.#open.file }));
+      this.#fail(new FatalError("STORE_DAMAGED", end.text, { file: this.#store.file }));
     }
     this.#worker().send({ kind: "removeDead", dir: target }, () =>
       done(
@@ -279,17 +279,17 @@ export class LmdbEngine implements Engine {
           : { ok: false, reason: "failed", text: end.text },
       ),
     );
-    this.#closeIfDue();
+    this.#maybeClose();
   }
 
   /** The size of the pages in use. With large values, it is up to twice the reported `sizeInUseBytes`. */
   get #usedBytes(): number {
-    return this.#open.environment.readPageUse().pages * pageBytes;
+    return this.#store.environment.readPageUsage().pages * pageBytes;
   }
 
   #cancelDefragmentation(): void {
-    const due = this.#defragmentationDue;
-    this.#defragmentationDue = undefined;
+    const due = this.#pendingDefragmentation;
+    this.#pendingDefragmentation = undefined;
     if (due?.target !== undefined) this.#worker().send({ kind: "discard", dir: due.target });
     due?.done({ ok: false, reason: "interrupted" });
     this.#defragmentation?.cancel();
@@ -297,14 +297,14 @@ export class LmdbEngine implements Engine {
 
   /** Opens the store in a directory that the worker is making live, and closes the previous store. */
   #switchTo(dir: string, defragmented?: EngineSize): void {
-    const before = this.#open;
-    this.#open = this.#openStore(dir);
-    this.#overhead = new MaintenanceOverhead(sizeOf(this.#disk, this.#open), defragmented);
+    const before = this.#store;
+    this.#store = this.#openStore(dir);
+    this.#overhead = new MaintenanceOverhead(sizeOf(this.#disk, this.#store), defragmented);
     this.#closingCount++;
     this.#closeStore(before, () => {
       this.#worker().send({ kind: "removeDead", dir: before.dir });
       this.#closingCount--;
-      this.#closeIfDue();
+      this.#maybeClose();
     });
   }
 
@@ -323,13 +323,13 @@ export class LmdbEngine implements Engine {
     this.#isClosing = true;
     this.#onClosed = done;
     this.#cancelDefragmentation();
-    this.#closeIfDue();
+    this.#maybeClose();
   }
 
-  #closeIfDue(): void {
+  #maybeClose(): void {
     const done = this.#onClosed;
     if (done === undefined || this.#closingCount > 0 || this.#defragmentation !== undefined) return;
-    this.#closeStore(this.#open, () => (this.#thread === undefined ? done() : this.#thread.end(done)));
+    this.#closeStore(this.#store, () => (this.#thread === undefined ? done() : this.#thread.end(done)));
   }
 
   #openStore(dir: string): OpenStore {
@@ -360,18 +360,18 @@ export class LmdbEngine implements Engine {
 }
 
 /** A defragmentation that was requested. It begins when its directory exists and no flush is in progress. */
-interface DueDefragmentation {
+interface PendingDefragmentation {
   readonly done: (outcome: DefragmentOutcome) => void;
   target: string | undefined;
 }
 
 interface Flush {
   readonly arena: Uint8Array<ArrayBuffer>;
-  /** As in FlushBatch. */
+  /** True if the store will hold key index updates that are not merged into the index yet (see FlushBatch). */
   readonly hasPostponed: boolean;
 }
 
-/** The objects that belong to one open generation. */
+/** The paths, LMDB environment and reader of one open store. */
 interface OpenStore {
   readonly dir: string;
   readonly file: string;
@@ -379,13 +379,13 @@ interface OpenStore {
   readonly reader: StoreReader;
 }
 
-function dirOf(send: (done: (prepared: Prepared) => void) => void): Promise<string> {
+function awaitDirectory(send: (done: (prepared: PrepareResult) => void) => void): Promise<string> {
   return new Promise((resolve, reject) => {
     send((prepared) => (prepared.ok ? resolve(prepared.dir) : reject(new Error(prepared.text))));
   });
 }
 
-/** Turns an error into a FatalError. Opening a store also writes a little, so the disk may turn out to be full here. */
+/** Runs `work` and converts its errors to FatalErrors. Opening a store also writes, so the result may be DISK_FULL. */
 function orFatal<T>(path: string, work: () => T): T {
   try {
     return work();
@@ -396,5 +396,5 @@ function orFatal<T>(path: string, work: () => T): T {
 
 function sizeOf(disk: StoreDisk, { file, environment }: OpenStore): EngineSize {
   const { fileBytes } = readDataFile(disk, file);
-  return reportedSize(fileBytes, environment.readPageUse(), new OverflowWaste(environment, fileBytes));
+  return reportedSize(fileBytes, environment.readPageUsage(), new OverflowWaste(environment, fileBytes));
 }

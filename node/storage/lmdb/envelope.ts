@@ -24,7 +24,7 @@ const seeds: ReadonlyMap<Bucket, number> = new Map(
   buckets.map((bucket) => [bucket, crc32(Uint8Array.of(flags, format), crc32(utf8(bucket)))]),
 );
 
-/** Returns the initial checksum for a bucket. */
+/** Returns the CRC seed for a bucket's records. */
 export function seedOf(bucket: Bucket): number {
   return seeds.get(bucket) as number;
 }
@@ -35,7 +35,7 @@ export function seedOf(bucket: Bucket): number {
  */
 export function seal(bytes: Uint8Array, start: number, end: number, seed: number): void {
   const checksum =
-    end - start <= shortBytesMax
+    end - start <= tableCrcBytesMax
       ? checksumOf(bytes, start, end, seed)
       : updateCrc32(seed, bytes.subarray(start, end));
   bytes[end] = checksum & 0xff;
@@ -46,7 +46,7 @@ export function seal(bytes: Uint8Array, start: number, end: number, seed: number
   bytes[end + 5] = format;
 }
 
-/** Describes a stored value's corruption; undefined if it is intact. Only the first `length` bytes are the value. */
+/** Verifies the stored value in the first `length` of `bytes`. Returns what is corrupt, or undefined if it is intact. */
 export function checkRecord(
   key: Uint8Array,
   bytes: Uint8Array,
@@ -61,7 +61,7 @@ export function checkRecord(
   return checkChecksum(updateCrc32(crc32(key, seed), value), bytes, end);
 }
 
-/** Does the same as `checkRecord` for a node whose value is in its page. This runs for every record of a range. */
+/** Like `checkRecord`, for a value that is stored inline in a leaf page. Hot path: runs for every record of a range. */
 export function checkNode(page: Page, node: number, seed: number): string | undefined {
   const { bytes } = page;
   const start = page.keyStart(node);
@@ -70,7 +70,7 @@ export function checkNode(page: Page, node: number, seed: number): string | unde
   if (problem !== undefined) return problem;
   const end = valueEnd - trailerBytes;
   const checksum =
-    end - start <= shortBytesMax
+    end - start <= tableCrcBytesMax
       ? checksumOf(bytes, start, end, seed)
       : updateCrc32(seed, page.view(start, end));
   return checkChecksum(checksum, bytes, end);
@@ -94,8 +94,8 @@ function checkChecksum(computed: number, bytes: Uint8Array, at: number): string 
   return `the checksum is ${computed.toString(16)}, but ${stored.toString(16)} was stored`;
 }
 
-/** Up to this length, table lookups are faster than a native call (measured for 40 bytes: 0.05 us against 0.3 us). */
-const shortBytesMax = 128;
+/** The length up to which a table-driven CRC beats a native call (measured for 40 bytes: 0.05 us against 0.3 us). */
+const tableCrcBytesMax = 128;
 
 const tables = crcTables(0xedb8_8320);
 

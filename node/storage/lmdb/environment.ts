@@ -48,8 +48,8 @@ export interface RangeOptions extends ReadOptions {
   readonly inclusiveEnd?: boolean;
 }
 
-/** Bytes that the next read overwrites. The array is longer than the value, which has only the first `length` bytes. */
-export interface VolatileBytes {
+/** A value in a shared buffer that the next read overwrites. Only the first `length` bytes belong to the value. */
+export interface BorrowedBytes {
   readonly bytes: Uint8Array;
   readonly length: number;
 }
@@ -61,15 +61,15 @@ interface PageCounts {
   readonly entryCount: number;
 }
 
-/** One named database. */
+/** One named LMDB database, which holds one bucket. */
 export interface Database {
-  /** Returns bytes that the next read overwrites. `lastSize` is the length of the value. */
+  /** Returns the value in a shared buffer that the next read overwrites. `lastSize` is the length of the value. */
   getBinaryFast(key: Uint8Array, options: ReadOptions): Uint8Array | undefined;
   readonly lastSize: number;
   getRange(options: RangeOptions): { [Symbol.iterator](): DatabaseIterator };
   /** Must be called in a write transaction. Returns false when LMDB rejects the key; throws for any other failure. */
   putSync(key: Uint8Array, value: Uint8Array, options?: { readonly append: boolean }): boolean;
-  /** Returns false when there was no such key. */
+  /** Deletes a key. Returns false when there was no such key. */
   removeSync(key: Uint8Array): boolean;
   readonly db: { stat(): PageCounts };
 }
@@ -77,7 +77,7 @@ export interface Database {
 export interface DatabaseIterator {
   next(): {
     readonly done?: boolean;
-    readonly value: { readonly key: Uint8Array; readonly value: VolatileBytes };
+    readonly value: { readonly key: Uint8Array; readonly value: BorrowedBytes };
   };
   return(): void;
 }
@@ -97,8 +97,8 @@ export interface EnvironmentOptions {
   readonly syncs?: boolean;
 }
 
-/** The pages that the buckets of a store use. A bucket has no page before its first record. */
-export interface PageUse {
+/** The number of pages that a store's buckets use. A bucket that never had a record uses none. */
+export interface PageUsage {
   readonly pages: number;
   readonly bucketsWithPages: number;
   /** The number of pages with large values of the `key` bucket. */
@@ -123,7 +123,7 @@ const keyEncoder = {
 /** Values are stored unchanged. A range returns the `lmdb` package's shared buffer, which the next step overwrites. */
 const encoder = {
   encode: (value: Uint8Array): Uint8Array => value,
-  decode: (bytes: Uint8Array, length: number): VolatileBytes => ({ bytes, length }),
+  decode: (bytes: Uint8Array, length: number): BorrowedBytes => ({ bytes, length }),
 };
 
 /**
@@ -185,16 +185,16 @@ export class Environment {
     return this.#root.useReadTransaction();
   }
 
-  /** Returns the pages in use as of the newest transaction. Outside a transaction, the counts are arbitrary. */
-  readPageUse(): PageUse {
+  /** Counts the pages in use in a new read transaction, because LMDB's counts are only reliable inside a transaction. */
+  readPageUsage(): PageUsage {
     const transaction = this.beginRead();
-    const use = this.pageUse();
+    const use = this.pageUsage();
     transaction.done();
     return use;
   }
 
   /** Returns the pages in use. Must be called inside `write` or a read transaction. */
-  pageUse(): PageUse {
+  pageUsage(): PageUsage {
     let pages = 0;
     let bucketsWithPages = 0;
     for (const database of this.#databases.values()) {

@@ -6,8 +6,8 @@ import { FatalError, type FatalReason, fatalOfSystemError } from "../../lib/fata
 import type { PageError } from "./pages/page.ts";
 import { pageBytes } from "./pages/page-size.ts";
 
-const noSpace = 28; // ENOSPC
-const quotaExceeded = 122; // EDQUOT
+const enospc = 28; // ENOSPC
+const edquot = 122; // EDQUOT
 
 /** LMDB's own codes that mean a damaged file. */
 const damageCodes: ReadonlySet<number> = new Set([
@@ -37,9 +37,9 @@ export function fatalOfPage({ message, page }: PageError, file: string): FatalEr
 }
 
 /** The space that a commit may need beyond the flushed bytes, for copies of index pages and for the free list. */
-const commitBytes = 1024 * 1024;
+const commitOverheadBytes = 1024 * 1024;
 
-export interface WriteSpace {
+export interface DiskSpaceForWrite {
   readonly flushBytes: number;
   /** The space that was left on the file system after the failure. */
   readonly availableBytes: number;
@@ -58,16 +58,17 @@ export function availableBytesAt(path: string): number {
  * Returns the FatalError for a failed write. LMDB reports a short write on a full disk as a plain I/O error, so the
  * remaining free space is used to distinguish DISK_FULL from IO_ERROR.
  */
-export function fatalOfFailedWrite(error: unknown, file: string, space: WriteSpace): FatalError {
+export function fatalOfFailedWrite(error: unknown, file: string, space: DiskSpaceForWrite): FatalError {
   const fatal = fatalOfStoreError(error, file);
-  if (fatal.reason !== "IO_ERROR" || space.availableBytes >= space.flushBytes + commitBytes) return fatal;
+  if (fatal.reason !== "IO_ERROR" || space.availableBytes >= space.flushBytes + commitOverheadBytes)
+    return fatal;
   const text = `${fatal.message}; the disk has ${space.availableBytes} bytes free`;
   return new FatalError("DISK_FULL", text, fatal.details, error);
 }
 
 /** LMDB's own codes are negative, and errno values are positive. */
 function reasonOf(code: number): FatalReason {
-  if (code === noSpace || code === quotaExceeded) return "DISK_FULL";
+  if (code === enospc || code === edquot) return "DISK_FULL";
   return damageCodes.has(code) ? "STORE_DAMAGED" : "IO_ERROR";
 }
 

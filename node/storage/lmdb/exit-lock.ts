@@ -29,7 +29,7 @@ export class ExitLock {
     Atomics.notify(this.#state, 0);
   }
 
-  /** The main thread calls this at its exit. It returns when the worker's transaction has ended, or at the timeout. */
+  /** Takes the lock for good when the process exits. Blocks until the worker's transaction ends, or until the timeout. */
   end(timeoutMs: number): void {
     while (Atomics.compareExchange(this.#state, 0, idle, ended) === busy) {
       if (Atomics.wait(this.#state, 0, busy, timeoutMs) === "timed-out") return;

@@ -1,4 +1,4 @@
-// Finds or creates the store generation that an engine opens. LmdbGeneration is a generation that awaits installation.
+// Finds or creates the generation (`store-N` directory) that an engine opens. An LmdbGeneration is one not yet live.
 
 import type { StoreGeneration } from "../../lib/backend.ts";
 import { FatalError } from "../../lib/fatal.ts";
@@ -18,14 +18,14 @@ export class LmdbGeneration implements StoreGeneration {
   }
 }
 
-/** Returns the path of the live generation after checking that it is safe to open. No environment on it may be open. */
+/** Returns the live store's directory after checking that it is safe to open. LMDB must not have it open yet. */
 export function liveGeneration(storeDir: StoreDir, disk: StoreDisk, syncs: boolean): string {
   const live = storeDir.livePath ?? createGeneration(storeDir, syncs);
   prepareGeneration(live, disk);
   return live;
 }
 
-/** Checks that a complete generation is safe to open, and throws a FatalError if not. No environment on it may be open. */
+/** Throws a FatalError unless the complete store in `dir` is safe to open. LMDB must not have it open yet. */
 export function prepareGeneration(dir: string, disk: StoreDisk): void {
   const file = `${dir}/${dataFileName}`;
   if (disk.stat(file) === undefined) {

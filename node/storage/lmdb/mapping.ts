@@ -21,10 +21,10 @@ import { pageBytes } from "./pages/page-size.ts";
 const gibibyte = 2 ** 30;
 
 /** The same as etcd's initial mmap size. A store that outgrows it is remapped. */
-const usualMapBytes = 10 * gibibyte;
-/** Stores leave this much address space to threads, heaps and buffers. */
-const spareBytes = gibibyte;
-/** Large enough for LMDB's header and its 126 reader slots of 64 bytes. */
+const defaultMapBytes = 10 * gibibyte;
+/** The address space that store mappings must leave free for threads, heaps and buffers. */
+const headroomBytes = gibibyte;
+/** The size of lock.mdb: enough for LMDB's header and its 126 reader slots of 64 bytes. */
 const lockFileBytes = 16 * 1024;
 
 const limitBytes = addressSpaceLimitBytes();
@@ -38,8 +38,8 @@ export interface AddressSpace {
 
 /** Returns the size of the mapping for a store's data file. Throws ADDRESS_SPACE_FULL when the store does not fit. */
 export function mapBytesFor(file: string): number {
-  // Environments on one directory share their mapping.
-  if (limitBytes === undefined || isMapped(file)) return usualMapBytes;
+  // LMDB environments on one directory share a mapping, so a file that is already mapped needs no more address space.
+  if (limitBytes === undefined || isMapped(file)) return defaultMapBytes;
   const storeBytes = statSync(file, { throwIfNoEntry: false })?.size ?? 0;
   return fitMapping({ file, storeBytes }, { limitBytes, inUseBytes: addressSpaceInUseBytes() });
 }
@@ -49,12 +49,12 @@ interface Store {
   readonly storeBytes: number;
 }
 
-/** A store takes half of the free address space, leaving the rest for a defragmented copy or a received snapshot. */
+/** Returns a mapping size of about half the free address space. The rest is for a defragmented copy or a snapshot. */
 export function fitMapping({ file, storeBytes }: Store, space: AddressSpace): number {
-  const neededBytes = afterOneWrite(storeBytes);
-  const freeBytes = requireFree(file, neededBytes, space);
+  const neededBytes = sizeAfterWrite(storeBytes);
+  const freeBytes = freeVmBytes(file, neededBytes, space);
   const withGrowth = Math.min(freeBytes, 1.5 * neededBytes);
-  const bytes = Math.max(withGrowth, Math.min(freeBytes / 2, usualMapBytes));
+  const bytes = Math.max(withGrowth, Math.min(freeBytes / 2, defaultMapBytes));
   return Math.floor(bytes / 2 ** 20) * 2 ** 20;
 }
 
@@ -63,22 +63,22 @@ export function fitMapping({ file, storeBytes }: Store, space: AddressSpace): nu
  * LMDB maps twice the store's size, and keeps the old mapping.
  */
 export function checkGrowth({ file, storeBytes }: Store, mapBytes: number): void {
-  const neededBytes = afterOneWrite(storeBytes);
+  const neededBytes = sizeAfterWrite(storeBytes);
   if (limitBytes === undefined || neededBytes <= mapBytes) return;
-  requireFree(file, 2 * neededBytes, { limitBytes, inUseBytes: addressSpaceInUseBytes() });
+  freeVmBytes(file, 2 * neededBytes, { limitBytes, inUseBytes: addressSpaceInUseBytes() });
 }
 
 /** Estimates the store's size after a transaction, which adds its records and copies of the pages that it changes. */
-function afterOneWrite(storeBytes: number): number {
+function sizeAfterWrite(storeBytes: number): number {
   return storeBytes + Math.min(storeBytes, gibibyte) + gibibyte / 8;
 }
 
 /** Returns the address space left for stores. Throws ADDRESS_SPACE_FULL if it is less than `neededBytes`. */
-function requireFree(file: string, neededBytes: number, { limitBytes, inUseBytes }: AddressSpace): number {
-  const freeBytes = limitBytes - inUseBytes - spareBytes;
+function freeVmBytes(file: string, neededBytes: number, { limitBytes, inUseBytes }: AddressSpace): number {
+  const freeBytes = limitBytes - inUseBytes - headroomBytes;
   if (freeBytes >= neededBytes) return freeBytes;
   const text =
-    `cannot map ${file}: the process needs ${humanBytes(inUseBytes + spareBytes + neededBytes)} of address space, ` +
+    `cannot map ${file}: the process needs ${humanBytes(inUseBytes + headroomBytes + neededBytes)} of address space, ` +
     `but is limited to ${humanBytes(limitBytes)}; raise the limit (ulimit -v, LimitAS)`;
   throw new FatalError("ADDRESS_SPACE_FULL", text, { file });
 }
@@ -93,7 +93,7 @@ export interface StoreFiles {
   readonly lockFile: string;
 }
 
-/** Throws the system's error where LMDB would fail to open or create the files. */
+/** Opens or creates the files before LMDB does, so that a failure throws a system error instead of crashing LMDB. */
 export function prepareFiles({ dataFile, lockFile }: StoreFiles, isReadOnly: boolean): void {
   const { O_CREAT, O_RDONLY, O_RDWR } = constants;
   closeSync(openSync(dataFile, isReadOnly ? O_RDONLY : O_RDWR | O_CREAT, 0o600));

@@ -4,7 +4,7 @@ import { spawnSync } from "node:child_process";
 import { fileURLToPath } from "node:url";
 import { siblingModule } from "../../lib/sibling-module.ts";
 
-/** Describes the store's corruption, or returns undefined when every record could be read. */
+/** Reads every record of the store in a child process. Returns what is corrupt, or undefined if the store is intact. */
 export function probeStore(dir: string): string | undefined {
   const file = fileURLToPath(siblingModule(import.meta.url, "probe-process"));
   const result = spawnSync(process.execPath, [file, dir], { encoding: "utf8" });

@@ -30,13 +30,13 @@ export interface ReaderOptions {
   readonly environment: Environment;
   /** The path of the store's file, for error messages. */
   readonly file: string;
-  /** Called with an error before it is thrown. */
+  /** Called with each FatalError just before the reader throws it. */
   readonly onFatal: (error: FatalError) => void;
   /** Enables direct page reads from `file`. Set it only if no write can run while a read transaction begins. */
   readonly disk?: Disk;
 }
 
-export interface HeldPages {
+export interface PinnedView {
   readonly meta: Meta;
   release(): void;
 }
@@ -45,7 +45,7 @@ export class StoreReader implements BackendReader {
   readonly #environment: Environment;
   readonly #file: string;
   readonly #onFatal: (error: FatalError) => void;
-  /** The slab's blocks hold values of up to 8 KiB, which covers most Kubernetes objects. */
+  /** Allocates the copies of values. With 64 KiB blocks it pools values of up to 8 KiB, as most Kubernetes objects are. */
   readonly #values = new Slab(64 * 1024);
   readonly #disk: Disk | undefined;
   readonly #treeFile: TreeFile | undefined;
@@ -72,21 +72,21 @@ export class StoreReader implements BackendReader {
     if (this.#disk !== undefined) this.#treeFile?.renew(readDataFile(this.#disk, this.#file).newest);
   }
 
-  /** True when both keys are, or would be, in one page. */
+  /** True when both keys belong in the same leaf page, whether or not they exist. */
   sharePage(bucket: Bucket, one: Uint8Array, other: Uint8Array): boolean {
     try {
       const file = must(this.#treeFile, "the reader does not read pages itself");
       return file.leafOf(bucket, one) === file.leafOf(bucket, other);
     } catch (error) {
-      throw this.#fatalOfPages(error);
+      throw this.#pageReadError(error);
     }
   }
 
-  /** Returns the current read view, for another thread. Its pages stay unchanged until `release`. */
-  hold(): HeldPages {
+  /** Pins the current read view for another thread. Its pages stay unchanged until `release`. */
+  pin(): PinnedView {
     const { meta } = must(this.#treeFile, "the reader does not read pages itself");
     const transaction = this.#transaction;
-    // The store was closed, so nothing is written to it any more.
+    // A closed store receives no more writes, so its pages need no pinning.
     if (transaction === undefined) return { meta, release() {} };
     transaction.use();
     return {
@@ -114,17 +114,17 @@ export class StoreReader implements BackendReader {
           return node === undefined ? undefined : this.#valueAt(bucket, seedOf(bucket), page, node);
         }
       } catch (error) {
-        throw this.#fatalOfPages(error);
+        throw this.#pageReadError(error);
       }
     }
     const database = this.#environment.database(bucket);
     let bytes: Uint8Array | undefined;
     try {
-      bytes = database.getBinaryFast(key, { transaction: this.#open() });
+      bytes = database.getBinaryFast(key, { transaction: this.#openTransaction() });
     } catch (error) {
       throw this.#fatal(fatalOfStoreError(error, this.#file));
     }
-    return bytes === undefined ? undefined : this.#checked(bucket, key, bytes, database.lastSize);
+    return bytes === undefined ? undefined : this.#verifiedValue(bucket, key, bytes, database.lastSize);
   }
 
   recordBytes(key: Uint8Array): number | undefined {
@@ -134,7 +134,7 @@ export class StoreReader implements BackendReader {
       const node = tree?.node;
       return page === undefined || node === undefined ? undefined : page.valueBytes(node) - trailerBytes;
     } catch (error) {
-      throw this.#fatalOfPages(error);
+      throw this.#pageReadError(error);
     }
   }
 
@@ -142,7 +142,7 @@ export class StoreReader implements BackendReader {
     if (range.end !== undefined && compareBytes(range.start, range.end) >= 0) return emptyCursor;
     const reverse = range.reverse ?? false;
     if (this.#treeFile !== undefined && !reverse) return this.#treeCursor(this.#treeFile, bucket, range);
-    const transaction = this.#open();
+    const transaction = this.#openTransaction();
     // For a reversed range, the `lmdb` package starts at the upper end, and inclusive and exclusive bounds change places.
     const options: RangeOptions = reverse
       ? {
@@ -158,7 +158,7 @@ export class StoreReader implements BackendReader {
     try {
       const iterator = database.getRange(options)[Symbol.iterator]();
       return new LmdbCursor(iterator, {
-        check: (key, bytes, length) => this.#checked(bucket, key, bytes, length),
+        check: (key, bytes, length) => this.#verifiedValue(bucket, key, bytes, length),
         fail: (error) => this.#fatal(fatalOfStoreError(error, this.#file)),
       });
     } catch (error) {
@@ -171,14 +171,14 @@ export class StoreReader implements BackendReader {
       (isTransient === true ? undefined : this.#trees.get(bucket)) ??
       new BucketTree(file, bucket, { isTransient: true });
     const seed = seedOf(bucket);
-    const checks: TreeChecks = {
+    const hooks: TreeCursorHooks = {
       valueAt: (page, node) => this.#valueAt(bucket, seed, page, node),
-      fail: (error) => this.#fatalOfPages(error),
+      fail: (error) => this.#pageReadError(error),
     };
     try {
-      return new TreeCursor(tree.walk(start, end), checks);
+      return new TreeCursor(tree.walk(start, end), hooks);
     } catch (error) {
-      throw checks.fail(error);
+      throw hooks.fail(error);
     }
   }
 
@@ -190,26 +190,26 @@ export class StoreReader implements BackendReader {
       node,
     );
     if (typeof value !== "string") return value;
-    throw this.#damage(bucket, page.key(node), value);
+    throw this.#damageError(bucket, page.key(node), value);
   }
 
-  #open(): ReadTransaction {
+  #openTransaction(): ReadTransaction {
     return must(this.#transaction, "the reader was used after it was closed");
   }
 
   /** Returns a copy of the value without its trailer. */
-  #checked(bucket: Bucket, key: Uint8Array, bytes: Uint8Array, length: number): Uint8Array {
+  #verifiedValue(bucket: Bucket, key: Uint8Array, bytes: Uint8Array, length: number): Uint8Array {
     const problem = checkRecord(key, bytes, length, seedOf(bucket));
     if (problem === undefined) return this.#copy(bytes, length - trailerBytes);
-    throw this.#damage(bucket, key, problem);
+    throw this.#damageError(bucket, key, problem);
   }
 
-  #damage(bucket: Bucket, key: Uint8Array, problem: string): FatalError {
+  #damageError(bucket: Bucket, key: Uint8Array, problem: string): FatalError {
     return this.#fatal(fatalOfRecord(this.#file, bucket, key, problem));
   }
 
-  /** Converts an error to a FatalError and reports it, unless it already is one. */
-  #fatalOfPages(error: unknown): FatalError {
+  /** Converts an error from a direct page read to a FatalError and reports it. A FatalError is returned unchanged. */
+  #pageReadError(error: unknown): FatalError {
     if (error instanceof FatalError) return error;
     if (!(error instanceof PageError)) return this.#fatal(fatalOfStoreError(error, this.#file));
     return this.#fatal(fatalOfPage(error, this.#file));
@@ -228,20 +228,20 @@ export class StoreReader implements BackendReader {
   }
 }
 
-interface Checks {
+interface CursorHooks {
   check(key: Uint8Array, bytes: Uint8Array, length: number): Uint8Array;
   fail(error: unknown): FatalError;
 }
 
 class LmdbCursor implements Cursor {
   readonly #iterator: DatabaseIterator;
-  readonly #checks: Checks;
+  readonly #hooks: CursorHooks;
   #key: Uint8Array = emptyBytes;
   #value: Uint8Array = emptyBytes;
 
-  constructor(iterator: DatabaseIterator, checks: Checks) {
+  constructor(iterator: DatabaseIterator, hooks: CursorHooks) {
     this.#iterator = iterator;
-    this.#checks = checks;
+    this.#hooks = hooks;
   }
 
   next(): boolean {
@@ -249,12 +249,12 @@ class LmdbCursor implements Cursor {
     try {
       step = this.#iterator.next();
     } catch (error) {
-      throw this.#checks.fail(error);
+      throw this.#hooks.fail(error);
     }
     if (step.done === true) return false;
     const { key, value } = step.value;
     // The value is checked and copied now, because any later read overwrites the `lmdb` package's buffer.
-    this.#value = this.#checks.check(key, value.bytes, value.length);
+    this.#value = this.#hooks.check(key, value.bytes, value.length);
     this.#key = key;
     return true;
   }
@@ -272,20 +272,20 @@ class LmdbCursor implements Cursor {
   }
 }
 
-interface TreeChecks {
+interface TreeCursorHooks {
   valueAt(page: Page, node: number): Uint8Array;
   fail(error: unknown): FatalError;
 }
 
 class TreeCursor implements Cursor {
   readonly #walk: TreeWalk;
-  readonly #checks: TreeChecks;
+  readonly #hooks: TreeCursorHooks;
   #key: Uint8Array = emptyBytes;
   #value: Uint8Array = emptyBytes;
 
-  constructor(walk: TreeWalk, checks: TreeChecks) {
+  constructor(walk: TreeWalk, hooks: TreeCursorHooks) {
     this.#walk = walk;
-    this.#checks = checks;
+    this.#hooks = hooks;
   }
 
   next(): boolean {
@@ -294,11 +294,11 @@ class TreeCursor implements Cursor {
     try {
       if (!walk.next()) return false;
       const { page, node } = walk;
-      this.#value = this.#checks.valueAt(page, node);
+      this.#value = this.#hooks.valueAt(page, node);
       this.#key = page.key(node);
       return true;
     } catch (error) {
-      throw this.#checks.fail(error);
+      throw this.#hooks.fail(error);
     }
   }
 

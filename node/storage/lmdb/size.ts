@@ -1,7 +1,7 @@
 // Computes the sizes that a store reports.
 
 import type { EngineSize } from "../../lib/backend.ts";
-import type { PageUse } from "./environment.ts";
+import type { PageUsage } from "./environment.ts";
 import type { OverflowWaste } from "./pages/overflow-waste.ts";
 import { pageBytes } from "./pages/page-size.ts";
 
@@ -12,7 +12,7 @@ import { pageBytes } from "./pages/page-size.ts";
  */
 export const emptyStorePages = 8;
 
-export function reportedSize(fileBytes: number, use: PageUse, waste: OverflowWaste): EngineSize {
+export function reportedSize(fileBytes: number, use: PageUsage, waste: OverflowWaste): EngineSize {
   const packed = (bytes: number): number => atLeastOnePage(Math.round(bytes * (1 - waste.share)));
   const sizeBytes = packed(fileBytes - (emptyStorePages + use.bucketsWithPages) * pageBytes);
   const sizeInUseBytes = packed((use.pages - use.bucketsWithPages) * pageBytes);

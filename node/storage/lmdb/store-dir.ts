@@ -16,7 +16,7 @@ import { dirname } from "node:path";
 import { assert } from "../../lib/assert.ts";
 import { textOf, utf8 } from "../../lib/bytes.ts";
 import { FatalError } from "../../lib/fatal.ts";
-import { type Disk, nodeDisk, readWhole, writeWhole } from "../disk.ts";
+import { type Disk, nodeDisk, readWhole, writeAtomically } from "../disk.ts";
 import { formatName, readFormat, type StoreFormat, writeFormat } from "./store-format.ts";
 
 const currentName = "CURRENT";
@@ -39,18 +39,18 @@ export function finishInstall(
   loggedSnapshotIndex: number,
   disk: StoreDisk = nodeStoreDisk,
 ): number | undefined {
-  const announced = announcedIn(path, disk);
+  const announced = readInstallFile(path, disk);
   if (announced === undefined) return undefined;
   // Once the WAL has the snapshot, it lacks the entries that the older store would need to catch up.
   // A newer snapshot in the WAL was taken locally: the member had caught up, and Raft did not use the announced store.
   const isLogged = loggedSnapshotIndex === announced.index;
-  if (isLogged) writeWhole(disk, path, currentName, utf8(`${announced.generation}\n`));
+  if (isLogged) writeAtomically(disk, path, currentName, utf8(`${announced.generation}\n`));
   disk.unlink(`${path}/${installName}`);
   disk.fsyncDir(path);
   return isLogged ? announced.index : undefined;
 }
 
-function announcedIn(
+function readInstallFile(
   path: string,
   disk: StoreDisk,
 ): { readonly generation: string; readonly index: number } | undefined {
@@ -72,11 +72,11 @@ export function findLiveStore(
   loggedSnapshotIndex: number,
   disk: StoreDisk = nodeStoreDisk,
 ): string | undefined {
-  const announced = announcedIn(path, disk);
+  const announced = readInstallFile(path, disk);
   if (announced !== undefined && loggedSnapshotIndex === announced.index) {
     return `${path}/${announced.generation}`;
   }
-  const generation = currentIn(path, disk) ?? onlyCompleteIn(path, disk);
+  const generation = readCurrentFile(path, disk) ?? soleGeneration(path, disk);
   return generation === undefined ? undefined : `${path}/store-${generation}`;
 }
 
@@ -88,7 +88,7 @@ function generationsIn(path: string, disk: Disk): number[] {
     .map(Number);
 }
 
-function completeIn(path: string, disk: Disk): number[] {
+function completeGenerations(path: string, disk: Disk): number[] {
   return generationsIn(path, disk).filter(
     (generation) => disk.stat(`${path}/store-${generation}/${formatName}`) !== undefined,
   );
@@ -99,7 +99,7 @@ function namesOf(generations: readonly number[]): string {
 }
 
 /** Returns the generation that CURRENT names, or undefined when there is no such file. */
-function currentIn(path: string, disk: Disk): number | undefined {
+function readCurrentFile(path: string, disk: Disk): number | undefined {
   const file = `${path}/${currentName}`;
   const bytes = readWhole(disk, file);
   if (bytes === undefined) return undefined;
@@ -110,7 +110,7 @@ function currentIn(path: string, disk: Disk): number | undefined {
     throw new FatalError("STORE_DAMAGED", message, { file, offset: 0 });
   }
   const generation = Number(digits);
-  const complete = completeIn(path, disk);
+  const complete = completeGenerations(path, disk);
   if (complete.includes(generation)) return generation;
   const others = complete.length === 0 ? "" : ` (the directory has ${namesOf(complete)})`;
   throw new FatalError(
@@ -124,8 +124,8 @@ function currentIn(path: string, disk: Disk): number | undefined {
  * Returns the generation that becomes live when there is no CURRENT. This happens when the very first start was
  * interrupted before its last step.
  */
-function onlyCompleteIn(path: string, disk: Disk): number | undefined {
-  const complete = completeIn(path, disk);
+function soleGeneration(path: string, disk: Disk): number | undefined {
+  const complete = completeGenerations(path, disk);
   if (complete.length <= 1) return complete[0];
   const file = `${path}/${currentName}`;
   const message = `${file} is missing, and there are several stores that it could name: ${namesOf(complete)}`;
@@ -134,7 +134,7 @@ function onlyCompleteIn(path: string, disk: Disk): number | undefined {
 
 /** Marks a generation as complete. Its files must be complete and synced. */
 export function sealGeneration(disk: Disk, path: string, format?: StoreFormat): void {
-  // Directory entries become durable in any order. FORMAT marks the other files complete, so they are synced first.
+  // Directory entries become durable in any order, so the data files' entries are synced before FORMAT is written.
   disk.fsyncDir(path);
   writeFormat(disk, path, format);
   disk.fsyncDir(dirname(path));
@@ -143,39 +143,39 @@ export function sealGeneration(disk: Disk, path: string, format?: StoreFormat): 
 export class StoreDir {
   readonly #disk: StoreDisk;
   readonly #path: string;
-  #live: number | undefined;
-  #last: number;
+  #liveGeneration: number | undefined;
+  #lastGeneration: number;
 
-  /** Finds the live generation and removes obsolete ones. The directory must be locked, with no environment open. */
+  /** Finds the live `store-N` directory and removes obsolete ones. `path` must be locked, and no store may be open. */
   constructor(path: string, disk: StoreDisk = nodeStoreDisk) {
     this.#disk = disk;
     this.#path = path;
     const found = generationsIn(path, disk);
-    this.#last = Math.max(0, ...found);
-    const current = currentIn(path, disk);
-    this.#live = current ?? onlyCompleteIn(path, disk);
-    if (this.#live !== undefined) {
-      readFormat(disk, this.#pathOf(this.#live));
-      if (current === undefined) this.#makeLive(this.#live);
+    this.#lastGeneration = Math.max(0, ...found);
+    const current = readCurrentFile(path, disk);
+    this.#liveGeneration = current ?? soleGeneration(path, disk);
+    if (this.#liveGeneration !== undefined) {
+      readFormat(disk, this.#pathOf(this.#liveGeneration));
+      if (current === undefined) this.#makeLive(this.#liveGeneration);
     }
-    const announced = announcedIn(path, disk)?.generation;
+    const announced = readInstallFile(path, disk)?.generation;
     for (const generation of found) {
-      if (generation !== this.#live && this.#pathOf(generation) !== `${path}/${announced}`)
+      if (generation !== this.#liveGeneration && this.#pathOf(generation) !== `${path}/${announced}`)
         this.#remove(generation);
     }
     const temporary = `${path}/${currentName}.tmp`;
     if (disk.stat(temporary) !== undefined) disk.unlink(temporary);
   }
 
-  /** The directory of the live generation; undefined when there has never been one. */
+  /** The directory of the live store; undefined before the first store is created. */
   get livePath(): string | undefined {
-    return this.#live === undefined ? undefined : this.#pathOf(this.#live);
+    return this.#liveGeneration === undefined ? undefined : this.#pathOf(this.#liveGeneration);
   }
 
   /** Creates the empty directory of a new generation, which is not live yet, and returns its path. */
   begin(): string {
-    this.#last++;
-    const path = this.#pathOf(this.#last);
+    this.#lastGeneration++;
+    const path = this.#pathOf(this.#lastGeneration);
     this.#disk.mkdir(path);
     return path;
   }
@@ -199,10 +199,10 @@ export class StoreDir {
 
   /** Writes INSTALL, which durably records that a complete generation becomes live once the WAL has this snapshot. */
   announce(path: string, index: number): void {
-    writeWhole(this.#disk, this.#path, installName, utf8(`store-${this.#numberOf(path)} ${index}\n`));
+    writeAtomically(this.#disk, this.#path, installName, utf8(`store-${this.#numberOf(path)} ${index}\n`));
   }
 
-  /** Removes a generation that never became live. Its environment must be closed. */
+  /** Removes a `store-N` directory that never became live. Its LMDB environment must be closed. */
   discard(path: string): void {
     this.#removeInstallFile(path);
     this.#remove(this.#numberOf(path));
@@ -214,17 +214,17 @@ export class StoreDir {
     return generation;
   }
 
-  /** Removes INSTALL only if it names this generation. Another generation that it names may be partly installed. */
+  /** Removes INSTALL if it names this generation. If it names another, that installation may still be in progress. */
   #removeInstallFile(path: string): void {
-    if (`${this.#path}/${announcedIn(this.#path, this.#disk)?.generation}` !== path) return;
+    if (`${this.#path}/${readInstallFile(this.#path, this.#disk)?.generation}` !== path) return;
     this.#disk.unlink(`${this.#path}/${installName}`);
     this.#disk.fsyncDir(this.#path);
   }
 
-  /** Removes a generation that is no longer live. Its environment must be closed. */
+  /** Removes a `store-N` directory that is no longer live. Its LMDB environment must be closed. */
   removeDead(path: string): void {
     const generation = this.#numberOf(path);
-    assert(generation !== this.#live, "the live generation cannot be discarded", { path });
+    assert(generation !== this.#liveGeneration, "the live generation cannot be discarded", { path });
     this.#remove(generation);
   }
 
@@ -233,8 +233,8 @@ export class StoreDir {
   }
 
   #makeLive(generation: number): void {
-    writeWhole(this.#disk, this.#path, currentName, utf8(`store-${generation}\n`));
-    this.#live = generation;
+    writeAtomically(this.#disk, this.#path, currentName, utf8(`store-${generation}\n`));
+    this.#liveGeneration = generation;
   }
 
   /** Removes a generation. FORMAT is deleted first, so that a half-removed generation never looks complete. */
@@ -251,7 +251,7 @@ export class StoreDir {
     this.#disk.rmdir(path);
   }
 
-  /** Returns undefined if the directory no longer exists, since `rmdir` may be asynchronous. */
+  /** Lists a directory. Returns undefined if it no longer exists, which can happen because `rmdir` may be asynchronous. */
   #namesIn(path: string): string[] | undefined {
     try {
       return this.#disk.readdir(path);

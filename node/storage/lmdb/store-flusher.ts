@@ -9,10 +9,10 @@ import { dataFileName, type Environment } from "./environment.ts";
 import { extendDataFile, readDataFile } from "./pages/data-file.ts";
 import { OverflowWaste } from "./pages/overflow-waste.ts";
 import { reportedSize } from "./size.ts";
-import { FormatKeeper } from "./store-format.ts";
+import { FormatFile } from "./store-format.ts";
 import { StoreWriter } from "./writer.ts";
 
-export interface FlushedStore {
+export interface FlushStats {
   readonly size: EngineSize;
   /** The time to put the operations into pages. */
   readonly fillMs: number;
@@ -24,31 +24,31 @@ export class StoreFlusher {
   readonly #file: string;
   readonly #writer: StoreWriter;
   readonly #waste: OverflowWaste;
-  readonly #format: FormatKeeper;
+  readonly #format: FormatFile;
 
-  /** Only one flusher of a directory may be in use. */
+  /** Only one StoreFlusher may be in use for each store directory. */
   constructor(dir: string, environment: Environment) {
     this.#file = `${dir}/${dataFileName}`;
     this.#writer = new StoreWriter(environment);
     this.#waste = new OverflowWaste(environment, readDataFile(nodeDisk, this.#file).fileBytes);
-    this.#format = new FormatKeeper(nodeDisk, dir);
+    this.#format = new FormatFile(nodeDisk, dir);
   }
 
   /** Returns when the flush is durable. Throws the `lmdb` package's errors, and must not be used again after one. */
-  write(arena: Uint8Array, hasPostponed: boolean): FlushedStore {
+  write(arena: Uint8Array, hasPostponed: boolean): FlushStats {
     const points = failpoints.active;
     const steps = points === undefined ? [] : compactionSteps(arena);
     for (const step of steps) points?.reach(`compactBefore${step}`);
     this.#format.beforeFlush(hasPostponed);
     const startedMs = performance.now();
-    const pageUse = this.#writer.write(arena);
+    const pageUsage = this.#writer.write(arena);
     const { fillMs } = this.#writer;
     const writeMs = performance.now() - startedMs - fillMs;
     this.#format.afterFlush(hasPostponed);
     for (const step of steps) points?.reach(`compactAfter${step}`);
     const dataFile = readDataFile(nodeDisk, this.#file);
     this.#waste.wrote(this.#writer.overflow, dataFile.fileBytes);
-    const size = reportedSize(dataFile.fileBytes, pageUse, this.#waste);
+    const size = reportedSize(dataFile.fileBytes, pageUsage, this.#waste);
     extendDataFile(nodeDisk, this.#file, dataFile);
     return { size, fillMs, writeMs };
   }

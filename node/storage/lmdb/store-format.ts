@@ -5,21 +5,21 @@
 
 import { textOf, utf8 } from "../../lib/bytes.ts";
 import { FatalError } from "../../lib/fatal.ts";
-import { type Disk, readWhole, writeWhole } from "../disk.ts";
+import { type Disk, readWhole, writeAtomically } from "../disk.ts";
 
 export const formatName = "FORMAT";
 
-export type StoreFormat = typeof plain | typeof postponing;
-const plain = 1;
-const postponing = 2;
+export type StoreFormat = typeof baseFormat | typeof unmergedIndexFormat;
+const baseFormat = 1;
+const unmergedIndexFormat = 2;
 
 export function formatOf({ hasPostponed }: { readonly hasPostponed: boolean }): StoreFormat {
-  return hasPostponed ? postponing : plain;
+  return hasPostponed ? unmergedIndexFormat : baseFormat;
 }
 
 /** Durably writes the format into the directory of a store. */
-export function writeFormat(disk: Disk, dir: string, format: StoreFormat = plain): void {
-  writeWhole(disk, dir, formatName, contentOf(format));
+export function writeFormat(disk: Disk, dir: string, format: StoreFormat = baseFormat): void {
+  writeAtomically(disk, dir, formatName, contentOf(format));
 }
 
 function contentOf(format: StoreFormat): Uint8Array {
@@ -36,14 +36,14 @@ export function readFormat(disk: Disk, dir: string): StoreFormat {
     throw new FatalError("STORE_DAMAGED", message, { file, offset: 0 });
   }
   const format = Number(major);
-  if (format === plain || format === postponing) return format;
+  if (format === baseFormat || format === unmergedIndexFormat) return format;
   // This is not corruption: another version of this program wrote the store. Replacing the member would lose good data.
-  const message = `${file} says store format ${major}, but this version supports only ${plain} and ${postponing}`;
+  const message = `${file} says store format ${major}, but this version supports only ${baseFormat} and ${unmergedIndexFormat}`;
   throw new FatalError("UNKNOWN_ENTRY", message, { file });
 }
 
 /** Keeps the FORMAT file up to date while flushes are written. */
-export class FormatKeeper {
+export class FormatFile {
   readonly #disk: Disk;
   readonly #dir: string;
   #format: StoreFormat;
@@ -51,18 +51,18 @@ export class FormatKeeper {
   constructor(disk: Disk, dir: string) {
     this.#disk = disk;
     this.#dir = dir;
-    // A store that is still being built has no such file yet.
-    this.#format = disk.stat(`${dir}/${formatName}`) === undefined ? plain : readFormat(disk, dir);
+    // A store that is still being built has no FORMAT file yet.
+    this.#format = disk.stat(`${dir}/${formatName}`) === undefined ? baseFormat : readFormat(disk, dir);
   }
 
-  /** Must be called before a flush after which the store has postponed changes. */
+  /** Raises FORMAT to 2.0 before a flush that leaves unmerged key index updates in the store. */
   beforeFlush(hasPostponed: boolean): void {
-    if (hasPostponed) this.#change(postponing);
+    if (hasPostponed) this.#change(unmergedIndexFormat);
   }
 
-  /** Must be called after each durable flush. */
+  /** Lowers FORMAT to 1.0 after a durable flush that leaves no unmerged key index updates. */
   afterFlush(hasPostponed: boolean): void {
-    if (!hasPostponed) this.#change(plain);
+    if (!hasPostponed) this.#change(baseFormat);
   }
 
   #change(format: StoreFormat): void {

@@ -31,7 +31,7 @@ export class StoreThread {
   /** Lets the worker end its transaction before the process exits. */
   readonly #onExit: () => void;
   /** Invariant: the worker keeps the process alive only while this map of pending callbacks is not empty. */
-  readonly #waiting = new Map<number, (result: never) => void>();
+  readonly #callbacks = new Map<number, (result: never) => void>();
   #lastId = 0;
 
   constructor({ memberPath, syncs, onFatal }: StoreThreadOptions) {
@@ -43,7 +43,7 @@ export class StoreThread {
       workerData: { memberPath, lockMemory: lock.memory, syncs } satisfies StoreWorkerData,
     });
     this.#worker.on("message", (message: FromStoreWorker) => this.#onMessage(message));
-    // Only a bug causes this event, since LMDB and disk failures arrive as messages.
+    // The worker emits "error" only for a bug, since it reports LMDB and disk failures as messages.
     this.#worker.on("error", (error) => {
       throw error;
     });
@@ -54,7 +54,7 @@ export class StoreThread {
   /** Sends a request to the worker. A flush's buffer is transferred to the worker and returned in the result. */
   send<const R extends StoreRequest>(request: R, done: (result: ResultOf<R>) => void = () => {}): void {
     const id = ++this.#lastId;
-    this.#waiting.set(id, done);
+    this.#callbacks.set(id, done);
     this.#worker.ref();
     const transfer = request.kind === "write" ? [request.arena.buffer] : [];
     this.#worker.postMessage({ id, request } satisfies ToStoreWorker, transfer);
@@ -62,8 +62,8 @@ export class StoreThread {
 
   /** Calls `done` when the worker has finished its requests and exited. Its stores must be closed. */
   end(done: () => void): void {
-    // No request has this ID, so the entry keeps the process alive until the worker exits.
-    this.#waiting.set(0, done);
+    // This placeholder, under an ID that no request uses, keeps the process alive until the worker exits.
+    this.#callbacks.set(0, done);
     this.#worker.ref();
     this.#worker.once("exit", () => {
       process.off("exit", this.#onExit);
@@ -74,15 +74,15 @@ export class StoreThread {
 
   #onMessage(message: FromStoreWorker): void {
     if (message.kind === "failed") {
-      // The worker has stopped working, so process exit need not wait for it.
+      // The failed worker runs no more transactions, so process exit need not wait for it.
       process.off("exit", this.#onExit);
       this.#worker.unref();
       this.#onFatal(new FatalError(message.reason, message.message, message.details));
       return;
     }
-    const done = must(this.#waiting.get(message.id), "the store worker responded to an unknown request");
-    this.#waiting.delete(message.id);
-    if (this.#waiting.size === 0) this.#worker.unref();
+    const done = must(this.#callbacks.get(message.id), "the store worker responded to an unknown request");
+    this.#callbacks.delete(message.id);
+    if (this.#callbacks.size === 0) this.#worker.unref();
     // The signature of `send` ties the result type to the request type.
     done(message.result as never);
   }

@@ -12,7 +12,7 @@ import { availableBytesAt, fatalOfFailedWrite, fatalOfStoreError } from "./error
 import { ExitLock, type ExitLockMemory } from "./exit-lock.ts";
 import { createLockFile } from "./mapping.ts";
 import { StoreDir } from "./store-dir.ts";
-import { type FlushedStore, StoreFlusher } from "./store-flusher.ts";
+import { type FlushStats, StoreFlusher } from "./store-flusher.ts";
 import { formatOf } from "./store-format.ts";
 
 export interface StoreWorkerData {
@@ -25,10 +25,10 @@ interface WriteRequest {
   readonly kind: "write";
   readonly dir: string;
   readonly arena: Uint8Array<ArrayBuffer>;
-  /** As in FlushBatch. */
+  /** True if the store will hold key index updates that are not merged into the index yet (see FlushBatch). */
   readonly hasPostponed: boolean;
   /** During a defragmentation, the file in which this flush must also be recorded. */
-  readonly recordPath: string | undefined;
+  readonly flushLogPath: string | undefined;
 }
 
 /** `dir` is a generation's directory. The generation requests correspond to the methods of StoreDir. */
@@ -46,31 +46,31 @@ export type StoreRequest =
       readonly dir: string;
     };
 
-export interface WrittenFlush extends FlushedStore {
+export interface FlushResult extends FlushStats {
   /**
-   * The length of the file with the recorded flushes, or the reason why this flush is not in it. Undefined when the
-   * request had no `recordPath`.
+   * During a defragmentation, the new length of the flush log file, or an error message if this flush could not be
+   * logged. Undefined when the request named no such file.
    */
   readonly recorded: number | string | undefined;
   /** The buffer of this flush, which a later flush can reuse. */
   readonly spare: ArrayBuffer;
 }
 
-/** The outcome of a step towards a new generation. A failure leaves the live store usable. */
-export type Prepared =
+/** The outcome of creating or announcing a new store directory. A failure leaves the live store usable. */
+export type PrepareResult =
   | { readonly ok: true; readonly dir: string }
   | { readonly ok: false; readonly text: string };
 
 export type ResultOf<R extends StoreRequest> = R extends WriteRequest
-  ? WrittenFlush
+  ? FlushResult
   : R["kind"] extends "begin" | "announce"
-    ? Prepared
+    ? PrepareResult
     : undefined;
 
 export type ToStoreWorker = { readonly id: number; readonly request: StoreRequest } | "end";
 
 export type FromStoreWorker =
-  | { readonly kind: "done"; readonly id: number; readonly result: ResultOf<StoreRequest> | Prepared }
+  | { readonly kind: "done"; readonly id: number; readonly result: ResultOf<StoreRequest> | PrepareResult }
   | {
       readonly kind: "failed";
       readonly reason: FatalReason;
@@ -108,11 +108,11 @@ port.on("message", (message: ToStoreWorker) => {
 });
 
 function execute(id: number, request: StoreRequest): void {
-  const respond = (result?: WrittenFlush | Prepared, transfer: ArrayBuffer[] = []): void =>
+  const respond = (result?: FlushResult | PrepareResult, transfer: ArrayBuffer[] = []): void =>
     port.postMessage({ kind: "done", id, result } satisfies FromStoreWorker, transfer);
   switch (request.kind) {
     case "open":
-      opened(request.dir);
+      openStore(request.dir);
       respond();
       return;
     case "write":
@@ -139,7 +139,7 @@ function execute(id: number, request: StoreRequest): void {
   }
 }
 
-function opened(dir: string): OpenStore {
+function openStore(dir: string): OpenStore {
   const known = stores.get(dir);
   if (known !== undefined) return known;
   const environment = new Environment(dir, { syncs });
@@ -148,9 +148,9 @@ function opened(dir: string): OpenStore {
   return store;
 }
 
-function write({ dir, arena, hasPostponed, recordPath }: WriteRequest): WrittenFlush {
-  const flushed = opened(dir).flusher.write(arena, hasPostponed);
-  return { ...flushed, recorded: recorder.record(recordPath, arena), spare: arena.buffer };
+function write({ dir, arena, hasPostponed, flushLogPath }: WriteRequest): FlushResult {
+  const flushed = openStore(dir).flusher.write(arena, hasPostponed);
+  return { ...flushed, recorded: recorder.record(flushLogPath, arena), spare: arena.buffer };
 }
 
 function close(dir: string, done: () => void): void {
@@ -161,21 +161,21 @@ function close(dir: string, done: () => void): void {
   else store.environment.close(done);
 }
 
-/** The first call removes leftover generations. It comes before any new generation is created, so those are safe. */
+/** Opens the StoreDir on first use, which removes leftover stores. No new store exists yet that it could remove. */
 function generations(): StoreDir {
   storeDir ??= new StoreDir(memberPath, syncs ? asyncUnlinkDisk : withoutSyncs(asyncUnlinkDisk));
   return storeDir;
 }
 
 function announce({ dir, index, hasPostponed }: Extract<StoreRequest, { kind: "announce" }>): string {
-  // Otherwise the main thread would write this file when it opens the store.
+  // Create the lock file here, so that the main thread does not have to write it when it opens the store.
   createLockFile(`${dir}/${lockFileName}`, false);
   generations().seal(dir, formatOf({ hasPostponed }));
   generations().announce(dir, index);
   return dir;
 }
 
-function prepare(step: () => string): Prepared {
+function prepare(step: () => string): PrepareResult {
   try {
     return { ok: true, dir: step() };
   } catch (error) {
@@ -185,15 +185,15 @@ function prepare(step: () => string): Prepared {
 
 /** Reports an LMDB or disk failure as the last response. Any other exception is a bug and crashes the process. */
 function fail(error: unknown, request: StoreRequest): void {
-  const isOfStore = request.kind === "open" || request.kind === "write";
-  const file = isOfStore ? `${request.dir}/${dataFileName}` : memberPath;
+  const usesDataFile = request.kind === "open" || request.kind === "write";
+  const file = usesDataFile ? `${request.dir}/${dataFileName}` : memberPath;
   const flushBytes = request.kind === "write" ? request.arena.length : 0;
   const space = { flushBytes, availableBytes: availableBytesAt(memberPath) };
   const { reason, message, details } = fatalOfFailedWrite(error, file, space);
   // On a full disk the WAL may have failed first, in which case the exit handler is already waiting for the lock.
   lock.release();
   port.postMessage({ kind: "failed", reason, message, details } satisfies FromStoreWorker);
-  // LMDB has overrun its buffer while writing this error's text. The process is about to exit, and until then this
-  // thread must not free any memory, which could crash the process before it reports the reason.
+  // Block forever: LMDB has overrun a buffer while formatting this error, so freeing memory in this thread could crash
+  // the process before it reports the reason and exits.
   Atomics.wait(new Int32Array(new SharedArrayBuffer(4)), 0, 0);
 }

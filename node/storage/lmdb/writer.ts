@@ -6,7 +6,7 @@ import { compareBytes } from "../../lib/bytes.ts";
 import { ArenaReader } from "../../lib/collections/arena.ts";
 import { failpoints } from "../../lib/failpoints.ts";
 import { seal, seedOf, trailerBytes } from "./envelope.ts";
-import { type Database, type Environment, keyBytesMax, lastKeyOf, type PageUse } from "./environment.ts";
+import { type Database, type Environment, keyBytesMax, lastKeyOf, type PageUsage } from "./environment.ts";
 import { type OverflowPages, overflowPagesOf } from "./pages/overflow-waste.ts";
 
 /** Values up to this size never need overflow pages. */
@@ -36,8 +36,8 @@ export class StoreWriter {
    * Applies all operations of the arena durably, or none of them. In the second case it throws the `lmdb` package's error, and
    * the writer must not be used again. Returns the pages that the buckets use afterwards.
    */
-  write(arena: Uint8Array): PageUse {
-    let use: PageUse = { pages: 0, bucketsWithPages: 0, overflowPages: 0 };
+  write(arena: Uint8Array): PageUsage {
+    let use: PageUsage = { pages: 0, bucketsWithPages: 0, overflowPages: 0 };
     this.#overflowCount = 0;
     this.#overflowWasteBytes = 0;
     const points = failpoints.active;
@@ -48,7 +48,7 @@ export class StoreWriter {
       this.#apply(new ArenaReader(arena));
       this.fillMs = performance.now() - startedMs;
       points?.reach("commitBeforePreCommitHook");
-      use = this.#environment.pageUse();
+      use = this.#environment.pageUsage();
       points?.reach("commitAfterPreCommitHook");
       points?.reach("beforeCommit");
     });
@@ -78,7 +78,7 @@ export class StoreWriter {
       const key = new Uint8Array(buffer, byteOffset + reader.keyStart, reader.keyEnd - reader.keyStart);
       assert(key.length <= keyBytesMax, "the key is too long for a page", { length: key.length });
       if (reader.isDelete) {
-        // The result is false for a key that was put and deleted within one flush, because it was never stored.
+        // `removeSync` returns false for a key that was put and deleted within one flush, which is not an error.
         database.removeSync(key);
         continue;
       }

@@ -2,19 +2,19 @@ import assert from "node:assert/strict";
 import { readdirSync, readFileSync, statSync } from "node:fs";
 import { test } from "node:test";
 import { scratchDir } from "../../lib/testing/scratch.ts";
-import { spareBytes } from "../free-space.ts";
+import { diskReserveBytes } from "../free-space.ts";
 import { ReceivedFile } from "./received-file.ts";
 
 const mebibyte = 1024 * 1024;
 
 test("a snapshot of known size is rejected up front if the disk cannot hold both the file and the store built from it", async (t) => {
   const dir = scratchDir(t);
-  const free = async (): Promise<number> => spareBytes + 1999;
+  const free = async (): Promise<number> => diskReserveBytes + 1999;
   await assert.rejects(ReceivedFile.create(dir, "file", 1000, free), {
     code: "ENOSPC",
     message:
-      `a snapshot from another member needs 2000 bytes and a reserve of ${spareBytes}, ` +
-      `but only ${spareBytes + 1999} bytes are free in ${dir}`,
+      `a snapshot from another member needs 2000 bytes and a reserve of ${diskReserveBytes}, ` +
+      `but only ${diskReserveBytes + 1999} bytes are free in ${dir}`,
   });
   assert.deepEqual(readdirSync(dir), []);
   const file = await ReceivedFile.create(dir, "file", 999, free);
@@ -24,7 +24,7 @@ test("a snapshot of known size is rejected up front if the disk cannot hold both
 
 test("writing a snapshot of unknown size fails with ENOSPC when free disk space falls to the reserved minimum", async (t) => {
   const dir = scratchDir(t);
-  let freeBytes = spareBytes + 40 * mebibyte;
+  let freeBytes = diskReserveBytes + 40 * mebibyte;
   const file = await ReceivedFile.create(dir, "file", undefined, async () => freeBytes);
   const write = async (): Promise<void> => {
     freeBytes -= mebibyte;
@@ -37,14 +37,14 @@ test("writing a snapshot of unknown size fails with ENOSPC when free disk space 
     },
     { code: "ENOSPC" },
   );
-  assert.ok(freeBytes > spareBytes - 16 * mebibyte, "it is noticed early");
+  assert.ok(freeBytes > diskReserveBytes - 16 * mebibyte, "it is noticed early");
   await file.abort();
   assert.deepEqual(readdirSync(dir), []);
 });
 
 test("finishing a snapshot file keeps it on disk, and fails if there is no space for the store that will be built from it", async (t) => {
   const dir = scratchDir(t);
-  let freeBytes = spareBytes + 10;
+  let freeBytes = diskReserveBytes + 10;
   const file = await ReceivedFile.create(dir, "file", undefined, async () => freeBytes);
   await file.write(Uint8Array.of(1, 2, 3));
   await file.finish();
@@ -54,7 +54,7 @@ test("finishing a snapshot file keeps it on disk, and fails if there is no space
 
   const other = await ReceivedFile.create(dir, "other", undefined, async () => freeBytes);
   await other.write(new Uint8Array(11));
-  freeBytes = spareBytes;
+  freeBytes = diskReserveBytes;
   await assert.rejects(other.finish(), /the store of a snapshot from another member needs 11 bytes/);
   await other.remove();
 });

@@ -11,9 +11,9 @@ import { readDataFile } from "../lmdb/pages/data-file.ts";
 import { pageBuffer, pageExtent } from "../lmdb/pages/page.ts";
 import { pageBytes } from "../lmdb/pages/page-size.ts";
 
-/** The file is synced after this many pages, so that a WAL sync on the same disk never waits behind more data. */
-const syncPages = mebibyte / pageBytes;
-/** A file of this many pages has 8 TiB. */
+/** The number of pages between syncs, so that a WAL fsync on the same disk never waits behind much unsynced data. */
+const pagesPerSync = mebibyte / pageBytes;
+/** The page count limit of a received store, which corresponds to 8 TiB. */
 const pagesMax = 2 ** 30;
 const what = "a snapshot from another member";
 
@@ -21,14 +21,14 @@ export class ReceivedPages {
   readonly path: string;
   readonly #dir: string;
   readonly #handle: FileHandle;
-  /** The beginning of a page whose end has not arrived. */
-  #partial = pageBuffer(1);
+  /** The bytes received so far of an incomplete page. */
+  #partialPage = pageBuffer(1);
   #partialBytes = 0;
-  /** The number of the next page of a large value, and how many of its pages are missing. */
-  #next = 0;
-  #missing = 0;
+  /** While a multi-page value arrives: the page number of its next page, and how many of its pages are still to come. */
+  #nextPage = 0;
+  #pagesLeft = 0;
   #unsyncedPages = 0;
-  /** The write and the sync that run while the next piece arrives. Each resolves with its error, if any. */
+  /** The write and the sync that run while more data arrives. Each resolves with its error, if any. */
   #writing: Promise<unknown> | undefined;
   #syncing: Promise<unknown> | undefined;
 
@@ -45,21 +45,21 @@ export class ReceivedPages {
   }
 
   /**
-   * Queues the chunks of the next piece, and resolves when the previous piece is written. Rejects on an invalid page
-   * number, on a system error, and when only the reserve is left on the disk.
+   * Queues the chunks for writing, and resolves when the previous call's chunks are written. Rejects on an invalid page
+   * number, on a system error, and when free disk space drops below the reserve for the WAL.
    */
   async write(piece: readonly Uint8Array[]): Promise<void> {
     const pages = this.#pagesOf(piece);
-    await succeeded(this.#writing);
-    this.#writing = errorOf(this.#writePages(pages));
+    await throwIfFailed(this.#writing);
+    this.#writing = captureError(this.#writePages(pages));
   }
 
   /** Syncs and closes the file. Rejects like `write`, and when the pages are not a whole store. */
   async finish(): Promise<void> {
     try {
-      await succeeded(this.#writing);
-      await succeeded(this.#syncing);
-      if (this.#partialBytes > 0 || this.#missing > 0) throw new Error("the store ends within a record");
+      await throwIfFailed(this.#writing);
+      await throwIfFailed(this.#syncing);
+      if (this.#partialBytes > 0 || this.#pagesLeft > 0) throw new Error("the store ends within a record");
       const { lastPage } = readDataFile(nodeDisk, this.path).newest;
       if (lastPage >= pagesMax)
         throw new Error(`the store has ${lastPage} pages, expected below ${pagesMax}`);
@@ -81,22 +81,22 @@ export class ReceivedPages {
   #pagesOf(piece: readonly Uint8Array[]): Map<number, Uint8Array> {
     const pages = new Map<number, Uint8Array>();
     for (const page of this.#wholePages(piece)) {
-      if (this.#missing === 0) {
+      if (this.#pagesLeft === 0) {
         const { number, count } = pageExtent(page);
         if (count === 0 || number + count > pagesMax)
           throw new Error(
             `the store has ${count} pages from page ${number} on, expected some below page ${pagesMax}`,
           );
-        this.#next = number;
-        this.#missing = count;
+        this.#nextPage = number;
+        this.#pagesLeft = count;
       }
-      pages.set(this.#next++, page);
-      this.#missing--;
+      pages.set(this.#nextPage++, page);
+      this.#pagesLeft--;
     }
     return pages;
   }
 
-  /** Copies only the pages that span several chunks. */
+  /** Splits the received chunks into whole pages. Only pages that span several chunks are copied. */
   *#wholePages(chunks: readonly Uint8Array[]): Generator<Uint8Array> {
     for (const chunk of chunks) {
       for (let at = 0; at < chunk.length; ) {
@@ -106,11 +106,11 @@ export class ReceivedPages {
           yield part;
           continue;
         }
-        this.#partial.set(part, this.#partialBytes);
+        this.#partialPage.set(part, this.#partialBytes);
         this.#partialBytes += part.length;
         if (this.#partialBytes < pageBytes) continue;
-        yield this.#partial;
-        this.#partial = pageBuffer(1);
+        yield this.#partialPage;
+        this.#partialPage = pageBuffer(1);
         this.#partialBytes = 0;
       }
     }
@@ -119,12 +119,12 @@ export class ReceivedPages {
   async #writePages(pages: ReadonlyMap<number, Uint8Array>): Promise<void> {
     const sorted = [...pages].sort(([one], [other]) => one - other);
     while (sorted.length > 0) {
-      const some = sorted.splice(0, syncPages - this.#unsyncedPages);
+      const some = sorted.splice(0, pagesPerSync - this.#unsyncedPages);
       await this.#writeSorted(some);
-      this.#unsyncedPages = (this.#unsyncedPages + some.length) % syncPages;
+      this.#unsyncedPages = (this.#unsyncedPages + some.length) % pagesPerSync;
       if (this.#unsyncedPages > 0) continue;
-      await succeeded(this.#syncing);
-      this.#syncing = errorOf(this.#handle.datasync());
+      await throwIfFailed(this.#syncing);
+      this.#syncing = captureError(this.#handle.datasync());
       await checkFreeSpace(this.#dir, { what, wantedBytes: 0 });
     }
   }
@@ -137,8 +137,8 @@ export class ReceivedPages {
       if (last !== undefined && last.first + last.pages.length === number) last.pages.push(page);
       else runs.push({ first: number, pages: [page] });
     }
-    const failures = await Promise.all(runs.map((run) => errorOf(this.#writeRun(run.first, run.pages))));
-    await succeeded(failures.find((failure) => failure !== undefined));
+    const failures = await Promise.all(runs.map((run) => captureError(this.#writeRun(run.first, run.pages))));
+    await throwIfFailed(failures.find((failure) => failure !== undefined));
   }
 
   async #writeRun(first: number, pages: Uint8Array[]): Promise<void> {
@@ -150,12 +150,12 @@ export class ReceivedPages {
   }
 }
 
-function errorOf(work: Promise<void>): Promise<unknown> {
+function captureError(work: Promise<void>): Promise<unknown> {
   return work.catch((error: unknown) => error);
 }
 
-/** Waits for the result of `errorOf`, and rejects with its error. */
-async function succeeded(outcome: unknown): Promise<void> {
+/** Waits for the result of `captureError`, and rejects with its error. */
+async function throwIfFailed(outcome: unknown): Promise<void> {
   const error = await outcome;
   if (error !== undefined) throw error;
 }

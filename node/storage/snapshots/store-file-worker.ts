@@ -13,7 +13,7 @@ import { GarbageLimit } from "../../lib/memory/garbage.ts";
 import { mebibyte } from "../../lib/memory-limit.ts";
 import { defaultPageBytes } from "../bbolt/format.ts";
 import { PageCounter } from "../bbolt/page-counter.ts";
-import { BoltWriter, firstPages } from "../bbolt/writer.ts";
+import { BoltWriter, encodeMetaPages } from "../bbolt/writer.ts";
 import { type DiskFile, nodeDisk } from "../disk.ts";
 import { seedOf, trailerBytes } from "../lmdb/envelope.ts";
 import { fatalOfPage, fatalOfStoreError } from "../lmdb/errors.ts";
@@ -24,7 +24,7 @@ import { PageCopy } from "../lmdb/pages/page-copy.ts";
 import { BucketTree, TreeFile, type TreeWalk } from "../lmdb/pages/tree.ts";
 
 export interface StoreFileWorkerData {
-  /** The open file of the store. The code that started the thread closes it. */
+  /** The descriptor of the store's data file. The main thread closes it. */
   readonly file: DiskFile;
   /** The path of the file, for error messages. */
   readonly path: string;
@@ -35,20 +35,20 @@ interface BoltContent {
   readonly format: "bbolt";
   /** The end of the `key` bucket for this snapshot. Records from this key on were written later. */
   readonly keyEnd: Uint8Array;
-  /** The records of each of the other buckets, in the form of `arena.ts`. */
+  /** The records of every bucket except `key`, in the format of `arena.ts`. */
   readonly small: ReadonlyMap<Bucket, Uint8Array>;
 }
 
 interface PagesContent {
   readonly format: "pages";
-  /** A piece is no larger than this, unless it has a large value. */
+  /** The maximum size of one output chunk, which only a large value can exceed. */
   readonly pieceBytes: number;
 }
 
-/** Asks the thread to work until it has a response. Until then, the thread may read the store at this read view. */
+/** Asks the thread for its next response. The read view in `meta` stays pinned until the thread has responded. */
 export interface ToStoreFileWorker {
   readonly meta: Meta;
-  /** The buffer of a piece that was already sent, which the thread can reuse. */
+  /** The buffer of an output chunk that was already sent, which the thread can reuse. */
   readonly spare: ArrayBuffer | undefined;
 }
 
@@ -68,9 +68,9 @@ export type FromStoreFileWorker =
       readonly details: FatalDetails;
     };
 
-const boltPieceBytes = mebibyte;
+const boltChunkBytes = mebibyte;
 /** The last pass starts once a pass has copied fewer bytes than this, or after `passesMax` passes. */
-const caughtUpBytes = 16 * mebibyte;
+const finalPassThresholdBytes = 16 * mebibyte;
 const passesMax = 8;
 /** The number of records that are counted per batch, which takes a few milliseconds. */
 const countBatchSize = 50_000;
@@ -78,8 +78,8 @@ const countBatchSize = 50_000;
 const port = must(parentPort ?? undefined, "this file must run as a worker thread");
 const { file, path, content } = workerData as StoreFileWorkerData;
 
-/** A walk over the `key` bucket. It can pause in one view and resume in the next. */
-class KeyWalk {
+/** A resumable scan of the `key` bucket. It can pause in one read view and continue in a newer one. */
+class KeyBucketScan {
   readonly #file: TreeFile;
   readonly #tree: BucketTree;
   readonly #end: Uint8Array;
@@ -117,24 +117,24 @@ function keyOf({ page, node }: TreeWalk): Uint8Array {
   return page.key(node);
 }
 
-/** Yields all responses. After each response the main thread sends a request with the next view. */
+/** Generates the thread's responses. After each one, the main thread sends a request with the next read view. */
 type Responses = Generator<FromStoreFileWorker, void>;
 
-/** Collects bytes in memory that can be passed to the main thread. */
-class Piece {
+/** Accumulates one output chunk in a buffer that can be transferred to the main thread. */
+class ChunkBuilder {
   bytes = 0;
-  readonly #usualBytes: number;
+  readonly #initialBytes: number;
   #memory = new Uint8Array(0);
 
-  constructor(usualBytes: number) {
-    this.#usualBytes = usualBytes;
+  constructor(initialBytes: number) {
+    this.#initialBytes = initialBytes;
   }
 
   readonly add = (more: Uint8Array): void => {
     const bytes = this.bytes + more.length;
     if (bytes > this.#memory.length) {
       const before = this.#memory.subarray(0, this.bytes);
-      this.#memory = new Uint8Array(bufferOf(Math.max(bytes, this.#usualBytes)));
+      this.#memory = new Uint8Array(chunkBuffer(Math.max(bytes, this.#initialBytes)));
       this.#memory.set(before);
     }
     this.#memory.set(more, this.bytes);
@@ -150,15 +150,15 @@ class Piece {
 }
 
 function* pages(tree: TreeFile, { pieceBytes }: PagesContent): Responses {
-  const piece = new Piece(pieceBytes);
-  // Leave a margin: the copy ends a piece only after exceeding the size, and each piece rereads the path to a leaf.
+  const piece = new ChunkBuilder(pieceBytes);
+  // Leave a margin: PageCopy yields only after it exceeds the size, and each chunk rereads the path from root to leaf.
   const copy = new PageCopy(tree, piece.add, pieceBytes - (pieceBytes >>> 3));
   let copiedBytes = Number.POSITIVE_INFINITY;
   const response = (): FromStoreFileWorker => {
     copiedBytes += piece.bytes;
     return piece.bytes === 0 ? { kind: "working" } : { kind: "piece", bytes: piece.take() };
   };
-  for (let pass = 0; pass < passesMax && copiedBytes > caughtUpBytes; pass++) {
+  for (let pass = 0; pass < passesMax && copiedBytes > finalPassThresholdBytes; pass++) {
     copiedBytes = 0;
     for (const _ of copy.pass()) yield response();
     yield response();
@@ -175,14 +175,14 @@ function* boltFile(tree: TreeFile, { keyEnd, small }: BoltContent): Responses {
     counter.beginBucket();
     for (const [key, value] of packedRecords(small.get(name) ?? emptyBytes))
       counter.add(key.length, value.length);
-    if (name === "key") yield* countKeys(new KeyWalk(tree, keyEnd), counter);
+    if (name === "key") yield* countKeys(new KeyBucketScan(tree, keyEnd), counter);
   }
   const pageCount = counter.finish();
   yield { kind: "counted", fileBytes: pageCount * defaultPageBytes };
 
   const digest = createHash("sha256");
-  const piece = new Piece(boltPieceBytes);
-  piece.add(firstPages(pageCount));
+  const piece = new ChunkBuilder(boltChunkBytes);
+  piece.add(encodeMetaPages(pageCount));
   const writer = new BoltWriter(piece.add);
   const response = (): FromStoreFileWorker => {
     const bytes = piece.take();
@@ -193,9 +193,9 @@ function* boltFile(tree: TreeFile, { keyEnd, small }: BoltContent): Responses {
     writer.beginBucket(name);
     for (const [key, value] of packedRecords(small.get(name) ?? emptyBytes)) writer.add(key, value);
     if (name !== "key") continue;
-    const walk = new KeyWalk(tree, keyEnd);
+    const walk = new KeyBucketScan(tree, keyEnd);
     const add = (at: TreeWalk): boolean => {
-      if (piece.bytes >= boltPieceBytes) return false;
+      if (piece.bytes >= boltChunkBytes) return false;
       writer.add(keyOf(at), walk.valueOf(at));
       return true;
     };
@@ -203,21 +203,21 @@ function* boltFile(tree: TreeFile, { keyEnd, small }: BoltContent): Responses {
   }
   const first = writer.finish();
   assert(
-    compareBytes(first, firstPages(pageCount)) === 0,
+    compareBytes(first, encodeMetaPages(pageCount)) === 0,
     "the two passes over the store found different records",
   );
   yield response();
   yield { kind: "ended", digest: digest.digest() };
 }
 
-/** Returns at least this many bytes of memory for the next piece. */
-function bufferOf(length: number): ArrayBuffer {
+/** Returns a buffer of at least `length` bytes for the next output chunk, reusing the spare buffer if it fits. */
+function chunkBuffer(length: number): ArrayBuffer {
   const given = spare;
   spare = undefined;
   return given !== undefined && given.byteLength >= length ? given : new ArrayBuffer(length + (length >>> 3));
 }
 
-function* countKeys(walk: KeyWalk, counter: PageCounter): Responses {
+function* countKeys(walk: KeyBucketScan, counter: PageCounter): Responses {
   let left = countBatchSize;
   const count = ({ page, node }: TreeWalk): boolean => {
     if (left-- === 0) return false;

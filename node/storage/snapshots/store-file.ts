@@ -1,6 +1,6 @@
-// Streams the live store in pieces, for clients and for members that are too far behind: as etcd's bbolt file, or as
-// LMDB's pages. A separate thread builds the pieces while they are being sent. The main thread forwards them, and holds
-// a read view for the thread while it builds one piece.
+// Streams the live store in chunks ("pieces"), for clients and for members that are too far behind: as etcd's bbolt
+// file, or as LMDB's pages. A worker thread builds the chunks while earlier ones are being sent. The main thread
+// forwards them, and pins a read view for the worker while it builds one chunk.
 
 import { close } from "node:fs";
 import { Worker } from "node:worker_threads";
@@ -11,7 +11,7 @@ import { smallYoungGeneration } from "../../lib/memory/garbage.ts";
 import { siblingModule } from "../../lib/sibling-module.ts";
 import { type DiskFile, nodeDisk } from "../disk.ts";
 import type { StorePages } from "../lmdb/engine.ts";
-import type { HeldPages } from "../lmdb/reader.ts";
+import type { PinnedView } from "../lmdb/reader.ts";
 import type { FromStoreFileWorker, StoreFileWorkerData, ToStoreFileWorker } from "./store-file-worker.ts";
 
 type Source = Parameters<SnapshotFiles["open"]>[0];
@@ -19,7 +19,7 @@ type Source = Parameters<SnapshotFiles["open"]>[0];
 export class StoreFiles implements SnapshotFiles {
   readonly #pages: () => StorePages;
 
-  /** `pages` returns the pages of the store that is live at that time. */
+  /** `pages` returns access to the pages of the currently live store. */
   constructor(pages: () => StorePages) {
     this.#pages = pages;
   }
@@ -47,9 +47,9 @@ export class StoreFiles implements SnapshotFiles {
   openPages({ estimatedBytes, pieceBytes, onCaughtUp }: PagesOptions): SnapshotFile {
     const pages = this.#pages();
     const thread = new StoreFileThread(pages, { format: "pages", pieceBytes });
-    let isKept = false;
+    let isViewPinned = false;
     const checkLive = (): void => {
-      if (!isKept && this.#pages().path !== pages.path)
+      if (!isViewPinned && this.#pages().path !== pages.path)
         throw new Error("the store was defragmented or replaced while it was being sent");
     };
     return new StoreFile(thread, estimatedBytes, async ({ kind }) => {
@@ -57,8 +57,8 @@ export class StoreFiles implements SnapshotFiles {
       if (kind !== "caughtUp") return;
       await onCaughtUp(() => {
         checkLive();
-        thread.keepView();
-        isKept = true;
+        thread.pinFinalView();
+        isViewPinned = true;
       });
     });
   }
@@ -67,7 +67,7 @@ export class StoreFiles implements SnapshotFiles {
 interface PagesOptions {
   readonly estimatedBytes: number;
   readonly pieceBytes: number;
-  /** Called when little is left to copy. It must call `keep` once, so that the copy ends at the current state. */
+  /** Called when little is left to copy. It must call `keep` once, which pins the current state as the copy's final one. */
   readonly onCaughtUp: (keep: () => void) => Promise<void>;
 }
 
@@ -75,10 +75,10 @@ class StoreFile implements SnapshotFile {
   readonly bytes: number;
   readonly #thread: StoreFileThread;
   readonly #onResponse: (response: FromStoreFileWorker) => Promise<void>;
-  /** The prefetched next piece. */
+  /** The worker's next response, requested in advance. */
   #prefetched: Promise<FromStoreFileWorker>;
   #digest: Uint8Array | undefined;
-  /** The piece that the caller got last. */
+  /** The chunk that `next` returned last. Its buffer may be reused. */
   #lastPiece: Uint8Array<ArrayBuffer> | undefined;
 
   /** The thread gets its next request when `onResponse` has resolved. */
@@ -120,7 +120,7 @@ class StoreFile implements SnapshotFile {
   }
 }
 
-const ended = "the snapshot was ended";
+const endedMessage = "the snapshot was ended";
 
 class StoreFileThread {
   readonly #pages: StorePages;
@@ -128,7 +128,7 @@ class StoreFileThread {
   #reject: (error: Error) => void = () => {};
   #resolve: (response: FromStoreFileWorker) => void = () => {};
   #release: () => void = () => {};
-  #kept: HeldPages | undefined;
+  #finalView: PinnedView | undefined;
   #hasEnded = false;
 
   constructor(pages: StorePages, content: StoreFileWorkerData["content"]) {
@@ -136,7 +136,7 @@ class StoreFileThread {
     const file = nodeDisk.open(pages.path, "readOnly");
     this.#worker = startWorker({ file, path: pages.path, content });
     this.#worker.on("message", (response: FromStoreFileWorker) => this.#onResponse(response));
-    // Only a bug causes this event, since the thread reports all other errors as responses.
+    // The worker emits "error" only for a bug, since it reports all other errors as responses.
     this.#worker.on("error", (error) => {
       throw error;
     });
@@ -149,11 +149,11 @@ class StoreFileThread {
    */
   request(spare?: ArrayBuffer): Promise<FromStoreFileWorker> {
     return new Promise((resolve, reject) => {
-      if (this.#hasEnded) throw new Error(ended);
+      if (this.#hasEnded) throw new Error(endedMessage);
       this.#resolve = resolve;
       this.#reject = reject;
-      const { meta, release } = this.#kept ?? this.#pages.hold();
-      if (this.#kept === undefined) this.#release = release;
+      const { meta, release } = this.#finalView ?? this.#pages.pin();
+      if (this.#finalView === undefined) this.#release = release;
       this.#worker.postMessage(
         { meta, spare } satisfies ToStoreFileWorker,
         spare === undefined ? [] : [spare],
@@ -162,9 +162,9 @@ class StoreFileThread {
   }
 
   /** Makes all further requests use the store's current view. Throws after `end`. */
-  keepView(): void {
-    if (this.#hasEnded) throw new Error(ended);
-    this.#kept = this.#pages.hold();
+  pinFinalView(): void {
+    if (this.#hasEnded) throw new Error(endedMessage);
+    this.#finalView = this.#pages.pin();
   }
 
   end(): void {
@@ -185,10 +185,10 @@ class StoreFileThread {
 
   #onExit(file: DiskFile): void {
     this.#releaseView();
-    this.#kept?.release();
-    // If the store was replaced meanwhile, this close frees its blocks, which waits for the disk.
+    this.#finalView?.release();
+    // Close asynchronously: if the store was replaced meanwhile, this close frees its blocks, which is slow.
     close(file, () => {});
-    this.#reject(new Error(ended));
+    this.#reject(new Error(endedMessage));
   }
 
   #releaseView(): void {

@@ -5,7 +5,7 @@
 export interface WrittenBatch {
   readonly bytes: number;
   readonly writeSeconds: number;
-  /** Undefined when no sync was requested. */
+  /** The duration of the fsync; undefined when no sync was requested. */
   readonly syncSeconds: number | undefined;
 }
 
@@ -14,7 +14,7 @@ const statsCount = 3;
 export class BatchStats {
   readonly memory: SharedArrayBuffer;
   readonly #stats: Float64Array;
-  /** 1 from `put` until `take`. */
+  /** A shared flag that is 1 from `put` until `take`, while the stats are unread. */
   readonly #isFull: Int32Array;
 
   constructor(memory = new SharedArrayBuffer((statsCount + 1) * Float64Array.BYTES_PER_ELEMENT)) {
@@ -23,7 +23,7 @@ export class BatchStats {
     this.#isFull = new Int32Array(memory, this.#stats.byteLength, 1);
   }
 
-  /** Returns false if the previous batch's stats have not been taken yet. */
+  /** Stores a batch's stats. Returns false if the main thread has not read the previous batch's stats yet. */
   put({ bytes, writeSeconds, syncSeconds }: WrittenBatch): boolean {
     if (Atomics.load(this.#isFull, 0) === 1) return false;
     this.#stats[0] = bytes;
@@ -33,7 +33,7 @@ export class BatchStats {
     return true;
   }
 
-  /** Call it once after each `put` that returned true. */
+  /** Reads and clears the stats. The main thread calls it once for each `put` that returned true. */
   take(): WrittenBatch {
     const stats = this.#stats;
     const syncSeconds = stats[2] as number;

@@ -10,7 +10,7 @@ import type { Entry } from "../../wire/raft.ts";
 import { raftCodecs, type WalSnapshot } from "../../wire/raft-codec.ts";
 import type { Disk, DiskFile } from "../disk.ts";
 import { checkedCrc, Frame, frameBytes, readFrame, recordTypes } from "./frame.ts";
-import { countBelow, listSegments, segmentName } from "./segments.ts";
+import { countSegmentsBelow, listSegments, segmentName } from "./segments.ts";
 
 const blockBytes = 256 * 1024;
 
@@ -19,12 +19,12 @@ interface OpenSegment {
   readonly bytes: number;
 }
 
-/** The files stay open until the generator ends, so that the member can delete them meanwhile. */
+/** Yields the committed entries of `span`. It keeps the segments open, so it still works if the member purges them. */
 export function* readCommitted(disk: Disk, directory: string, span: WalSpan): WalEntries {
   const segments: OpenSegment[] = [];
   try {
     const all = listSegments(disk, directory);
-    for (const segment of all.slice(countBelow(all, span.start))) {
+    for (const segment of all.slice(countSegmentsBelow(all, span.start))) {
       const path = `${directory}/${segmentName(segment)}`;
       segments.push({ file: disk.open(path, "readOnly"), bytes: disk.stat(path)?.bytes ?? 0 });
     }
@@ -63,7 +63,7 @@ function* entriesOf(blocks: Iterable<readonly WalItem[]>, terms: Terms, span: Wa
 
 type WalItem = Entry | WalSnapshot;
 
-/** A segment ends at its first invalid record, which may be one that is being written. */
+/** Yields the records of each block. A segment ends at its first invalid record, which may still be being written. */
 function* blocksOf(disk: Disk, segments: readonly OpenSegment[]): Generator<readonly WalItem[]> {
   const frame = new Frame();
   let crc: number | undefined;
@@ -104,7 +104,7 @@ class Terms {
     return index > this.#lastIndex ? undefined : this.#starts.findLast((one) => one.index <= index)?.term;
   }
 
-  /** Returns true when the WAL has reached the last entry of the span. */
+  /** Updates the terms with the next WAL record. Returns true if the record is the last entry of the span. */
   add(record: WalItem, { lastIndex, lastTerm }: WalSpan): boolean {
     const { index, term } = record;
     if (!("data" in record)) {

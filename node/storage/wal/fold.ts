@@ -1,4 +1,4 @@
-// Folds the WAL's records into its current content: the newest HardState, the snapshot records, and the entries that
+// Replays the WAL's records into its current content: the newest HardState, the snapshot records, and the entries that
 // were not overwritten. A snapshot record above the commit index is ignored, so the valid snapshots are known only when
 // everything is read. Until then, only the position of each entry in its segment is kept, because most entries are
 // never needed. A real etcd's WAL can be larger than this member's memory, so the segments are not kept either.
@@ -21,7 +21,7 @@ export const emptyHardState: HardState = { term: 0, vote: noNode, commit: 0 };
 const blockBytes = { usual: 256 * 1024, ofLongLog: 33 * 1024 * 1024 } as const;
 const longLogBytes = 128 * 1024 * 1024;
 
-export class LogFold {
+export class WalReplay {
   /** The encoded metadata, which is the same in every segment. */
   metadata: Uint8Array = emptyBytes;
   hardState: HardState = emptyHardState;
@@ -31,16 +31,16 @@ export class LogFold {
   /** The term at `baseIndex`; undefined when the WAL does not have it. */
   #baseTerm: number | undefined;
   /**
-   * One element for each entry, from `baseIndex + 1` on: the position of its segment in the WAL, its start and end there,
-   * and its term.
+   * Parallel arrays with one element for each entry from `baseIndex + 1` on: the ordinal of its segment, its start and
+   * end offsets in that segment, and its term.
    */
   readonly #segments: number[] = [];
   readonly #starts: number[] = [];
   readonly #ends: number[] = [];
   readonly #terms: number[] = [];
-  /** A snapshot that will replace all earlier entries once a later record proves that the snapshot is valid. */
-  #replacement: WalSnapshot | undefined;
-  /** The position of the segment that the next records are from. */
+  /** A snapshot from the leader that will replace all earlier entries, once a later record shows that it was committed. */
+  #pendingSnapshot: WalSnapshot | undefined;
+  /** The ordinal, counted from the oldest segment, of the segment that is being read. */
   #segment = -1;
   #reader: Reader = new Reader(emptyBytes);
 
@@ -76,8 +76,8 @@ export class LogFold {
         return this.#addMetadata(data);
       case recordTypes.state:
         this.hardState = raftCodecs.HardState.decode(data);
-        if (this.#replacement !== undefined && this.hardState.commit >= this.#replacement.index)
-          this.#replace();
+        if (this.#pendingSnapshot !== undefined && this.hardState.commit >= this.#pendingSnapshot.index)
+          this.#applyPendingSnapshot();
         return undefined;
       case recordTypes.snapshot:
         this.#addSnapshot(raftCodecs.WalSnapshot.decode(data));
@@ -144,12 +144,12 @@ export class LogFold {
 
   /** Adds an entry. At startup this method runs for every entry of the WAL, so it decodes only term and index. */
   #addEntry(bytes: Uint8Array, start: number, end: number): string | undefined {
-    const { term, index } = this.#readPosition(bytes, start, end);
-    if (this.#replacement !== undefined) this.#replace();
+    const { term, index } = this.#readEntryId(bytes, start, end);
+    if (this.#pendingSnapshot !== undefined) this.#applyPendingSnapshot();
     if (index === 0) return "an entry with index 0";
     if (index > this.lastIndex + 1) return `entry ${index} after entry ${this.lastIndex}`;
-    if (index <= this.baseIndex) this.#restart(index - 1, undefined);
-    else if (index <= this.lastIndex) this.#keep(index - this.baseIndex - 1);
+    if (index <= this.baseIndex) this.#resetLog(index - 1, undefined);
+    else if (index <= this.lastIndex) this.#truncate(index - this.baseIndex - 1);
     this.#segments.push(this.#segment);
     this.#starts.push(start);
     this.#ends.push(end);
@@ -158,7 +158,7 @@ export class LogFold {
   }
 
   /** Returns term and index of an encoded entry, and checks all of its fields. */
-  #readPosition(bytes: Uint8Array, start: number, end: number): { term: number; index: number } {
+  #readEntryId(bytes: Uint8Array, start: number, end: number): { term: number; index: number } {
     if (this.#reader.bytes !== bytes) this.#reader = new Reader(bytes);
     const reader = this.#reader;
     reader.position = start;
@@ -188,31 +188,31 @@ export class LogFold {
     const { index, term } = snapshot;
     if (index < this.baseIndex || this.termOf(index) === term) return;
     if (index === this.baseIndex && this.#baseTerm === undefined) this.#baseTerm = term;
-    else if (this.hardState.commit >= index) this.#restart(index, term);
-    else this.#replacement = snapshot;
+    else if (this.hardState.commit >= index) this.#resetLog(index, term);
+    else this.#pendingSnapshot = snapshot;
   }
 
-  #replace(): void {
-    const { index, term } = must(this.#replacement, "there is no snapshot that could replace the log");
-    this.#replacement = undefined;
-    this.#restart(index, term);
+  #applyPendingSnapshot(): void {
+    const { index, term } = must(this.#pendingSnapshot, "there is no snapshot that could replace the log");
+    this.#pendingSnapshot = undefined;
+    this.#resetLog(index, term);
   }
 
-  #restart(baseIndex: number, baseTerm: number | undefined): void {
+  #resetLog(baseIndex: number, baseTerm: number | undefined): void {
     this.baseIndex = baseIndex;
     this.#baseTerm = baseTerm;
-    this.#keep(0);
+    this.#truncate(0);
   }
 
   /** Drops all entries except the first `count`. */
-  #keep(count: number): void {
+  #truncate(count: number): void {
     this.#segments.length = count;
     this.#starts.length = count;
     this.#ends.length = count;
     this.#terms.length = count;
   }
 
-  /** Returns undefined if the WAL has no term for this index. */
+  /** Returns the term of the entry at `index`, or undefined if the WAL does not have it. */
   termOf(index: number): number | undefined {
     if (index === this.baseIndex) return this.#baseTerm;
     return this.#terms[index - this.baseIndex - 1];

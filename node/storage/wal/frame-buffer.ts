@@ -3,16 +3,16 @@
 import { copyWithCrc32c, updateCrc32c } from "../../lib/crc32c.ts";
 import { numberSize } from "../../wire/int64.ts";
 import type { SizedCodec } from "../../wire/raft-codec.ts";
-import { frameBytes, markData, recordBytes, recordTypes, writeFrameHead } from "./frame.ts";
+import { frameBytes, recordBytes, recordTypes, syncMarkData, writeFrameHead } from "./frame.ts";
 
 const initialBytes = 1 << 16;
 /** A buffer that grew past this size is dropped after use, so that one large batch does not retain memory. */
-const keptBytesMax = 8 << 20;
+const reusedBufferBytesMax = 8 << 20;
 /**
- * The crc that is assumed when a frame's data is positioned. Most crcs have some of their top bits set, so their
- * varints have the same length as this value's.
+ * A placeholder CRC for computing where a frame's data starts, before the real CRC is known. Most CRCs encode to a
+ * 5-byte varint, as this value does, so the data rarely has to be moved.
  */
-const crcLikely = 0xffff_ffff;
+const placeholderCrc = 0xffff_ffff;
 
 export class FrameBuffer {
   /** The running CRC-32C after the last frame. */
@@ -35,14 +35,14 @@ export class FrameBuffer {
   }
 
   clear(): void {
-    if (this.#buffer.length > keptBytesMax) this.#use(new Uint8Array(initialBytes));
+    if (this.#buffer.length > reusedBufferBytesMax) this.#setBuffer(new Uint8Array(initialBytes));
     this.#length = 0;
   }
 
   add(type: number, data: Uint8Array): void {
     const start = this.#reserve(type, data.length);
     this.#buffer.set(data, start);
-    this.#seal(type, start, data.length);
+    this.#checksumAndFrame(type, start, data.length);
   }
 
   /** Does the same as `add` for the data in `source` from `start` to `end`. This runs for every entry. */
@@ -50,14 +50,14 @@ export class FrameBuffer {
     const dataBytes = end - start;
     const dataStart = this.#reserve(type, dataBytes);
     this.crc = copyWithCrc32c(this.crc, source, start, end, this.#view, dataStart);
-    this.#frame(type, dataStart, dataBytes);
+    this.#finishFrame(type, dataStart, dataBytes);
   }
 
   addEncoded<T>(type: number, codec: SizedCodec<T>, value: T): void {
     const dataBytes = codec.size(value);
     const start = this.#reserve(type, dataBytes);
     codec.writeTo(this.#buffer, start, value);
-    this.#seal(type, start, dataBytes);
+    this.#checksumAndFrame(type, start, dataBytes);
   }
 
   /** Adds the crc record with which a segment begins. */
@@ -65,9 +65,9 @@ export class FrameBuffer {
     this.#addCrcRecord(new Uint8Array(0));
   }
 
-  /** Adds a sync mark. `offset` is the position in the segment at which this buffer will be written. */
-  addMark(sequence: number, offset: number): void {
-    this.#addCrcRecord(markData(sequence, offset));
+  /** Adds a sync mark, a record which asserts that all earlier bytes are durable. `offset` is its offset in the segment. */
+  addSyncMark(sequence: number, offset: number): void {
+    this.#addCrcRecord(syncMarkData(sequence, offset));
   }
 
   /** Adds a record with the running crc. Such a record does not change the running crc, whatever data it has. */
@@ -84,17 +84,17 @@ export class FrameBuffer {
    * crc, which is known only after the data is copied.
    */
   #reserve(type: number, dataBytes: number): number {
-    this.#grow(frameBytes(recordBytes(type, crcLikely, dataBytes)));
-    return this.#length + 8 + recordBytes(type, crcLikely, dataBytes) - dataBytes;
+    this.#grow(frameBytes(recordBytes(type, placeholderCrc, dataBytes)));
+    return this.#length + 8 + recordBytes(type, placeholderCrc, dataBytes) - dataBytes;
   }
 
-  #seal(type: number, dataStart: number, dataBytes: number): void {
+  #checksumAndFrame(type: number, dataStart: number, dataBytes: number): void {
     this.crc = updateCrc32c(this.crc, this.#buffer, dataStart, dataStart + dataBytes);
-    this.#frame(type, dataStart, dataBytes);
+    this.#finishFrame(type, dataStart, dataBytes);
   }
 
-  #frame(type: number, dataStart: number, dataBytes: number): void {
-    const shift = numberSize(crcLikely) - numberSize(this.crc);
+  #finishFrame(type: number, dataStart: number, dataBytes: number): void {
+    const shift = numberSize(placeholderCrc) - numberSize(this.crc);
     if (shift > 0) this.#buffer.copyWithin(dataStart - shift, dataStart, dataStart + dataBytes);
     writeFrameHead(this.#buffer, this.#length, type, this.crc, dataBytes);
     this.#length += frameBytes(recordBytes(type, this.crc, dataBytes));
@@ -105,10 +105,10 @@ export class FrameBuffer {
     if (needed <= this.#buffer.length) return;
     const larger = new Uint8Array(Math.max(needed, this.#buffer.length * 2));
     larger.set(this.bytes);
-    this.#use(larger);
+    this.#setBuffer(larger);
   }
 
-  #use(buffer: Uint8Array<ArrayBuffer>): void {
+  #setBuffer(buffer: Uint8Array<ArrayBuffer>): void {
     this.#buffer = buffer;
     this.#view = new DataView(buffer.buffer);
   }

@@ -18,7 +18,7 @@ export const recordTypes = { metadata: 1, entry: 2, state: 3, crc: 4, snapshot: 
 
 export const frameAlignment = 8;
 const lengthBytes = 8;
-const markDataBytes = 16;
+const syncMarkBytes = 16;
 
 /** Returns the size of a frame that holds a record of `recordBytes`. */
 export function frameBytes(recordBytes: number): number {
@@ -62,22 +62,22 @@ export function writeFrameHead(
 }
 
 /** Returns the data of a sync mark at `offset` of the segment with this sequence number. */
-export function markData(sequence: number, offset: number): Uint8Array {
-  const data = new Uint8Array(markDataBytes);
+export function syncMarkData(sequence: number, offset: number): Uint8Array {
+  const data = new Uint8Array(syncMarkBytes);
   writeLittleEndian(data, 0, sequence);
   writeLittleEndian(data, 8, offset);
   return data;
 }
 
-/** Avoids a DataView, which would make V8 move the small array off its heap. This runs for every sync mark. */
+/** Writes into zeroed bytes without a DataView, which would make V8 move the small array off its heap. Hot path. */
 function writeLittleEndian(zeros: Uint8Array, offset: number, value: number): void {
   for (let at = offset, rest = value; rest > 0; at++, rest = Math.floor(rest / 256)) zeros[at] = rest % 256;
 }
 
-/** The position of a record's data in a frame that was read. One object is used for a whole WAL. */
+/** A decoded frame's type, CRC and data offsets. One instance is reused for all frames, to avoid allocations. */
 export class Frame {
   type = 0;
-  /** The crc in the record. `checkedCrc` compares it with the running value. */
+  /** The CRC stored in the record, which `checkedCrc` compares with the running CRC. */
   crc = 0;
   dataStart = 0;
   dataEnd = 0;
@@ -161,8 +161,8 @@ export function checkedCrc(crc: number, bytes: Uint8Array, frame: Frame): number
 }
 
 /** Reports whether the record at `offset` of a segment is a sync mark for exactly this segment and offset. */
-export function isMark(bytes: Uint8Array, frame: Frame, sequence: number, offset: number): boolean {
-  if (frame.type !== recordTypes.crc || frame.dataEnd - frame.dataStart !== markDataBytes) return false;
-  const view = new DataView(bytes.buffer, bytes.byteOffset + frame.dataStart, markDataBytes);
+export function isSyncMark(bytes: Uint8Array, frame: Frame, sequence: number, offset: number): boolean {
+  if (frame.type !== recordTypes.crc || frame.dataEnd - frame.dataStart !== syncMarkBytes) return false;
+  const view = new DataView(bytes.buffer, bytes.byteOffset + frame.dataStart, syncMarkBytes);
   return view.getBigUint64(0, true) === BigInt(sequence) && view.getBigUint64(8, true) === BigInt(offset);
 }

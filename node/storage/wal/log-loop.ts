@@ -28,20 +28,20 @@ export interface LogWorkerData {
   readonly syncs: boolean;
 }
 
-/** A command that is too large for the ring. */
+/** A command that is too large for the ring buffer, and is sent through the message port instead. */
 export interface LargeCommand {
   readonly number: number;
   readonly body: Uint8Array;
 }
 
 export type LogResponse =
-  /** The last request ID of a finished batch, whose stats are in BatchStats. */
+  /** The ID of the last completed request. The batch's size and timings are in shared memory (BatchStats). */
   | number
   | (WrittenBatch & {
       readonly kind: "done";
       /** All requests up to this ID are complete. */
       readonly request: number;
-      /** Undefined when no `.snap` file was written. */
+      /** The timings of the batch's `.snap` file; undefined when none was written. */
       readonly snapTimes: SnapTimes | undefined;
     })
   | {
@@ -53,7 +53,7 @@ export type LogResponse =
   /** The first response, unless the WAL cannot be opened. */
   | { readonly kind: "started" };
 
-/** A batch is written as soon as it reaches this size, so that its first entries need not wait for all others. */
+/** The size at which a batch is written without collecting more commands, so that its first entries are not delayed. */
 const batchBytesMax = 8 << 20;
 
 /** Runs the loop in a worker thread. It returns when the WAL is closed, or after it has reported a failure. */
@@ -78,7 +78,7 @@ class LogLoop {
   readonly #wal: Wal;
   readonly #end: WalEnd;
   readonly #stats: BatchStats;
-  /** The newest request of the batch; 0 when there is none. */
+  /** The ID of the batch's newest request that waits for a sync; 0 when there is none. */
   #request = 0;
   #snapTimes: SnapTimes | undefined;
   #isClosing = false;

@@ -10,29 +10,29 @@
 import { assert } from "../../lib/assert.ts";
 
 export const commandKinds = {
-  /** Fills the end of the ring when the next command does not fit there. */
+  /** Pads the end of the ring buffer when the next command does not fit there. */
   filler: 0,
-  /** The number is the entry's index, the body a raftpb.Entry. */
+  /** Appends an entry. The header's number is the entry's index, and the body is a raftpb.Entry. */
   entry: 1,
-  /** The body is a raftpb.HardState. */
+  /** Appends a HardState. The body is a raftpb.HardState. */
   hardState: 2,
-  /** The number is the ID of the request to complete; the same holds for `snapshot` and `install`. */
+  /** Requests an fsync. The header's number is the request ID, as it is for `snapshot` and `install`. */
   sync: 3,
-  /** The body is the release index as a float64, then a raftpb.Snapshot. */
+  /** Saves a local snapshot. The body is the index for purging old segments (a float64), then a raftpb.Snapshot. */
   snapshot: 4,
   close: 5,
-  /** The number is the kind of a large command, whose number and body arrive as a separate message. */
+  /** Stands for an oversized command that arrives on the message port. The header's number is that command's kind. */
   large: 6,
-  /** The body is a length as a float64, a raftpb.HardState of that length, then a raftpb.Snapshot. */
+  /** Installs a leader's snapshot. The body is a float64 length, a raftpb.HardState of that length, a raftpb.Snapshot. */
   install: 7,
 } as const;
 
 const unitBytes = 8;
-const headBytes = 16;
+const headerBytes = 16;
 const publishedSlot = 0;
 const consumedSlot = 1;
 const lockSlot = 2;
-/** The position that maps to the start of the ring. It changes only while the queue is empty. */
+/** The control slot with the queue position that maps to offset 0 of the ring. It changes only on an empty queue. */
 const originSlot = 3;
 const controlBytes = 16;
 
@@ -56,7 +56,7 @@ export function createQueueMemory(ringBytes: number): QueueMemory {
   return { control: new SharedArrayBuffer(controlBytes), ring: new SharedArrayBuffer(ringBytes) };
 }
 
-/** The side of the main thread. */
+/** The producer side of the WAL command queue, used by the main thread. */
 export class QueueSender {
   readonly #control: Int32Array;
   readonly #bytes: Uint8Array;
@@ -72,7 +72,7 @@ export class QueueSender {
     this.#units = memory.ring.byteLength / unitBytes;
   }
 
-  /** The number of bytes that the worker has not taken yet. */
+  /** The number of queued bytes that the worker has not consumed yet. */
   get queuedBytes(): number {
     return ((this.#position - Atomics.load(this.#control, consumedSlot)) | 0) * unitBytes;
   }
@@ -92,18 +92,18 @@ export class QueueSender {
     const units = commandUnits(bodyBytes);
     const queued = (this.#position - Atomics.load(this.#control, consumedSlot)) | 0;
     if (queued === 0) Atomics.store(this.#control, originSlot, this.#position);
-    const at = unitOf(this.#position, this.#control, this.#units);
+    const at = ringOffset(this.#position, this.#control, this.#units);
     const filler = at + units > this.#units ? this.#units - at : 0;
     if (filler + units > this.#units - queued) return -1;
-    if (filler >= headBytes / unitBytes)
-      this.#writeHead(at, commandKinds.filler, 0, filler * unitBytes - headBytes);
+    if (filler >= headerBytes / unitBytes)
+      this.#writeHeader(at, commandKinds.filler, 0, filler * unitBytes - headerBytes);
     const start = filler > 0 ? 0 : at;
-    this.#writeHead(start, kind, number, bodyBytes);
+    this.#writeHeader(start, kind, number, bodyBytes);
     this.#position = (this.#position + filler + units) | 0;
-    return start * unitBytes + headBytes;
+    return start * unitBytes + headerBytes;
   }
 
-  /** Makes all commands visible to the worker without waking it. If it is awake, it takes them soon. */
+  /** Makes all queued commands visible to the worker without waking it. A worker that is awake consumes them soon. */
   expose(): void {
     Atomics.store(this.#control, publishedSlot, this.#position);
   }
@@ -126,7 +126,7 @@ export class QueueSender {
     Atomics.notify(this.#control, lockSlot);
   }
 
-  #writeHead(unit: number, kind: number, number: number, bodyBytes: number): void {
+  #writeHeader(unit: number, kind: number, number: number, bodyBytes: number): void {
     const offset = unit * unitBytes;
     this.#view.setUint32(offset, kind, true);
     this.#view.setUint32(offset + 4, bodyBytes, true);
@@ -134,7 +134,7 @@ export class QueueSender {
   }
 }
 
-/** The worker's side. It exposes one command at a time; bodies are valid until `free`. */
+/** The consumer side of the queue, used by the WAL worker. It reads one command at a time; bodies last until `free`. */
 export class QueueReceiver {
   /** The memory of the ring. */
   readonly view: DataView;
@@ -160,7 +160,7 @@ export class QueueReceiver {
     return this.#bytes.subarray(this.bodyStart, this.bodyEnd);
   }
 
-  /** Returns the space of all taken commands to the sender. Their bodies must not be read any more. */
+  /** Releases the ring space of all consumed commands to the sender. Their bodies must not be read afterwards. */
   free(): void {
     Atomics.store(this.#control, consumedSlot, this.#position);
   }
@@ -170,10 +170,10 @@ export class QueueReceiver {
     for (;;) {
       this.#published = Atomics.load(this.#control, publishedSlot);
       if (this.#position === this.#published) return false;
-      const at = unitOf(this.#position, this.#control, this.#units);
+      const at = ringOffset(this.#position, this.#control, this.#units);
       const left = this.#units - at;
       // The rest of the ring is too short for a header, so the sender has skipped it.
-      if (left < headBytes / unitBytes) {
+      if (left < headerBytes / unitBytes) {
         this.#position = (this.#position + left) | 0;
         continue;
       }
@@ -183,16 +183,13 @@ export class QueueReceiver {
       this.#position = (this.#position + commandUnits(bodyBytes)) | 0;
       if (this.kind === commandKinds.filler) continue;
       this.number = this.view.getFloat64(offset + 8, true);
-      this.bodyStart = offset + headBytes;
+      this.bodyStart = offset + headerBytes;
       this.bodyEnd = this.bodyStart + bodyBytes;
       return true;
     }
   }
 
-  /**
-   * Sleeps until something is published. Call this only when `next` has returned false. The worker releases the write
-   * lock while it sleeps.
-   */
+  /** Sleeps, without the WAL write lock, until a command is published. Call it only after `next` has returned false. */
   wait(): void {
     Atomics.store(this.#control, lockSlot, holders.none);
     Atomics.wait(this.#control, publishedSlot, this.#published);
@@ -203,11 +200,11 @@ export class QueueReceiver {
   }
 }
 
-/** Maps a position to its unit offset in a ring of `units` units. */
-function unitOf(position: number, control: Int32Array, units: number): number {
+/** Converts a queue position to an offset in the ring buffer. Offset and ring size are counted in 8-byte units. */
+function ringOffset(position: number, control: Int32Array, units: number): number {
   return ((position - (control[originSlot] as number)) >>> 0) % units;
 }
 
 function commandUnits(bodyBytes: number): number {
-  return (headBytes + Math.ceil(bodyBytes / unitBytes) * unitBytes) / unitBytes;
+  return (headerBytes + Math.ceil(bodyBytes / unitBytes) * unitBytes) / unitBytes;
 }

@@ -51,7 +51,7 @@ export function logExists(options: LogOptions): boolean {
 
 /** Creates the WAL of a new member. Throws FatalError. */
 export function createLog(options: LogOptions, metadata: WalMetadata): OpenedLog {
-  makeSnapDirectory(options);
+  ensureSnapDirectory(options);
   const position = createWal(walOptions(options), metadata);
   const { clusterId, nodeId } = metadata;
   const contents = { clusterId, nodeId, hardState: position.hardState, snapshot: noSnapshot, entries: [] };
@@ -71,7 +71,7 @@ export function openLog(
   const { disk, memberDir } = options;
   const directory = walDirectory(options);
   const contents = contentsOf(disk, memberDir, reading, appliedIndex);
-  makeSnapDirectory(options);
+  ensureSnapDirectory(options);
   removeTemporarySnapFiles(disk, snapDirectory(memberDir));
   const position = repairWal(disk, directory, reading);
   const { torn, offset, file } = reading.end;
@@ -82,7 +82,7 @@ export function openLog(
   };
 }
 
-function makeSnapDirectory({ disk, memberDir }: LogOptions): void {
+function ensureSnapDirectory({ disk, memberDir }: LogOptions): void {
   const directory = snapDirectory(memberDir);
   try {
     ensureDir(disk, directory);
@@ -99,7 +99,7 @@ export function contentsOf(
   appliedIndex = 0,
 ): LogContents {
   const { hardState, metadata, lastIndex } = reading;
-  const snapshot = startOfLog(disk, memberDir, reading);
+  const snapshot = baseSnapshot(disk, memberDir, reading);
   return {
     clusterId: metadata.clusterId,
     nodeId: metadata.nodeId,
@@ -110,7 +110,7 @@ export function contentsOf(
 }
 
 /** Returns the snapshot that the WAL starts from, and checks that no committed entry is missing. Throws FatalError. */
-export function startOfLog(disk: Disk, memberDir: string, reading: WalReading): LogSnapshot {
+export function baseSnapshot(disk: Disk, memberDir: string, reading: WalReading): LogSnapshot {
   const { hardState, lastIndex } = reading;
   const snapshot = newestSnapshot(disk, memberDir, reading);
   if (hardState.commit > Math.max(lastIndex, snapshot.index)) {
@@ -123,7 +123,7 @@ export function startOfLog(disk: Disk, memberDir: string, reading: WalReading): 
   return snapshot;
 }
 
-/** etcd triggers snapshots by entry count alone, so gigabytes of applied entries may follow its last snapshot. */
+/** The most applied entry data to load at startup. etcd snapshots by entry count, so its WAL may hold gigabytes of it. */
 const appliedBytesMax = fitToMemory(64 * mebibyte);
 
 function entriesOf(
@@ -158,7 +158,7 @@ function newestSnapshot(disk: Disk, memberDir: string, reading: WalReading): Log
     const file = `${directory}/${snapName(record)}`;
     problem ??= new FatalError("WAL_DAMAGED", `${file}: ${snap.what}`, { file, index: record.index });
   }
-  // A WAL that still has its first entry needs no snapshot, even if its first snapshot record was released.
+  // A WAL that begins at index 1 needs no snapshot, even if the segment with its first snapshot record was purged.
   if (firstIndex === 1) return noSnapshot;
   const file = reading.end.file;
   const message = `${file}: the log starts at index ${firstIndex}, and there is no snapshot of the entries before it`;

@@ -8,12 +8,12 @@ import { WireError } from "../../wire/error.ts";
 import type { Entry, HardState } from "../../wire/raft.ts";
 import { raftCodecs, type WalMetadata, type WalSnapshot } from "../../wire/raft-codec.ts";
 import { type Disk, type DiskFile, fatalOfDisk } from "../disk.ts";
-import { LogFold } from "./fold.ts";
-import { checkedCrc, Frame, isMark, readFrame, recordTypes } from "./frame.ts";
+import { WalReplay } from "./fold.ts";
+import { checkedCrc, Frame, isSyncMark, readFrame, recordTypes } from "./frame.ts";
 import { listSegments, type Segment, segmentName } from "./segments.ts";
 import { isTorn, lastNonZero } from "./torn.ts";
 
-interface WalFacts {
+interface WalState {
   readonly hardState: HardState;
   /** All snapshot records in the order of writing. Records above the commit index are not valid. */
   readonly snapshots: readonly WalSnapshot[];
@@ -23,14 +23,14 @@ interface WalFacts {
   readonly lastTerm: number | undefined;
 }
 
-export interface WalReading extends WalFacts {
+export interface WalReading extends WalState {
   readonly metadata: WalMetadata;
   readonly segments: readonly Segment[];
   /** Returns all entries from `index` on, which must be at least `firstIndex`. Their data is copied. */
   entriesFrom(index: number): Entry[];
-  /** As in LogFold. At most one segment is in memory, however many entries there are. */
+  /** Yields the entries in [start, end). At most one segment is in memory, however many entries there are. */
   scan(start: number, end: number): Iterable<Entry>;
-  /** As in LogFold; neither reads a file. */
+  /** The size of the entries from `index` on, and the term of an entry. Neither method reads a file. */
   bytesFrom(index: number): number;
   termOf(index: number): number | undefined;
   /** The end of the last valid record of the last segment. */
@@ -41,12 +41,12 @@ export interface WalEnd {
   /** The path of the last segment. */
   readonly file: string;
   readonly offset: number;
-  /** The offset of the last sync mark. Everything before it is durable. */
+  /** The offset of the last sync mark, a record which asserts that everything before it is durable. */
   readonly syncedOffset: number;
   readonly crc: number;
-  /** From this offset on, the file holds only zeros. It is at least `offset`. */
+  /** The offset from which the file holds only zeros. It is at least `offset`. */
   readonly contentEnd: number;
-  /** Describes the bytes after the end, when there is a torn tail. */
+  /** Describes the partially written bytes (torn tail) after the last valid record; undefined if there are none. */
   readonly torn: string | undefined;
 }
 
@@ -58,22 +58,22 @@ export function walExists(disk: Disk, directory: string): boolean {
 /** Reads the WAL. Throws FatalError: WAL_DAMAGED, or IO_ERROR when a file cannot be read. */
 export function readWal(disk: Disk, directory: string): WalReading {
   const segments = listSegments(disk, directory);
-  const fold = new LogFold(segments[0]?.firstIndex ?? 0);
+  const replay = new WalReplay(segments[0]?.firstIndex ?? 0);
   const loader = new SegmentLoader(disk);
-  const end = readSegments(loader, directory, segments, fold);
+  const end = readSegments(loader, directory, segments, replay);
   const load = (position: number): Uint8Array => {
     const segment = must(segments[position], "an entry is in an unknown segment");
     return loader.load(`${directory}/${segmentName(segment)}`).bytes;
   };
   return {
-    metadata: raftCodecs.WalMetadata.decode(fold.metadata),
+    metadata: raftCodecs.WalMetadata.decode(replay.metadata),
     segments,
-    ...factsOf(fold),
-    bytesFrom: (index) => fold.bytesFrom(index),
-    termOf: (index) => fold.termOf(index),
-    scan: (start, end) => fold.scan(start, end, load),
+    ...stateOf(replay),
+    bytesFrom: (index) => replay.bytesFrom(index),
+    termOf: (index) => replay.termOf(index),
+    scan: (start, end) => replay.scan(start, end, load),
     entriesFrom(index) {
-      const entries = fold.entriesFrom(index, load);
+      const entries = replay.entriesFrom(index, load);
       loader.free();
       return entries;
     },
@@ -82,37 +82,37 @@ export function readWal(disk: Disk, directory: string): WalReading {
 }
 
 /** The content of a WAL up to its end, or up to the first damage. */
-export interface WalSurvey extends WalFacts {
-  /** Undefined when even the metadata cannot be read. */
+export interface WalInspection extends WalState {
+  /** The cluster and member IDs; undefined when even the WAL's metadata record cannot be read. */
   readonly metadata: WalMetadata | undefined;
   readonly damage: FatalError | undefined;
 }
 
 /** Reads a WAL that may be damaged, up to the first damage. Changes nothing. */
-export function surveyWal(disk: Disk, directory: string): WalSurvey {
+export function surveyWal(disk: Disk, directory: string): WalInspection {
   const segments = listSegments(disk, directory);
-  const fold = new LogFold(segments[0]?.firstIndex ?? 0);
+  const replay = new WalReplay(segments[0]?.firstIndex ?? 0);
   let damage: FatalError | undefined;
   try {
-    readSegments(new SegmentLoader(disk), directory, segments, fold);
+    readSegments(new SegmentLoader(disk), directory, segments, replay);
   } catch (error) {
     if (!(error instanceof FatalError)) throw error;
     damage = error;
   }
-  const metadata = fold.metadata.length === 0 ? undefined : raftCodecs.WalMetadata.decode(fold.metadata);
-  return { metadata, ...factsOf(fold), damage };
+  const metadata = replay.metadata.length === 0 ? undefined : raftCodecs.WalMetadata.decode(replay.metadata);
+  return { metadata, ...stateOf(replay), damage };
 }
 
-function factsOf({ hardState, snapshots, baseIndex, lastIndex, lastTerm }: LogFold): WalFacts {
+function stateOf({ hardState, snapshots, baseIndex, lastIndex, lastTerm }: WalReplay): WalState {
   return { hardState, snapshots, firstIndex: baseIndex + 1, lastIndex, lastTerm };
 }
 
-/** Returns the end of the last segment. Throws FatalError; `fold` then holds everything that was read before. */
+/** Returns the end of the last segment. Throws FatalError; `replay` then holds everything that was read before. */
 function readSegments(
   loader: SegmentLoader,
   directory: string,
   segments: readonly Segment[],
-  fold: LogFold,
+  replay: WalReplay,
 ): WalEnd {
   const [first] = segments;
   if (first === undefined)
@@ -130,15 +130,16 @@ function readSegments(
       );
     }
     const { bytes, contentEnd: lastContent } = loader.load(file);
-    fold.beginSegment();
+    replay.beginSegment();
     if (crc !== undefined && end !== undefined && hasCrcMismatch(bytes, crc)) {
       const before = `${directory}/${segmentName(must(segments[i - 1], "there is no segment before this one"))}`;
       throw damage(before, end.offset, "missing records");
     }
-    const stop = readRecords(bytes, { file, sequence: segment.sequence, crc, fold });
+    const stop = readRecords(bytes, { file, sequence: segment.sequence, crc, replay });
     const contentEnd = Math.max(stop.offset, lastContent);
     const isLast = i === segments.length - 1;
-    if (stop.frames < headFrames) throw damage(file, stop.offset, stop.what ?? "an incomplete segment head");
+    if (stop.frames < headerFrames)
+      throw damage(file, stop.offset, stop.what ?? "an incomplete segment head");
     let torn: string | undefined;
     if (contentEnd > stop.offset) {
       torn = stop.what ?? "zeros instead of a length";
@@ -156,18 +157,18 @@ function readSegments(
 /** Used to detect all-zero blocks in a segment. */
 const zeros = new Uint8Array(256 * 1024);
 
-/** Every segment has at least this many frames: it gets its final name when its crc and metadata records are durable. */
-const headFrames = 2;
+/** The fewest frames in a segment: the file gets its final name only when its crc and metadata records are durable. */
+const headerFrames = 2;
 
-interface SegmentStart {
+interface SegmentScanInput {
   readonly file: string;
   readonly sequence: number;
   /** The running crc at the end of the previous segment; undefined for the oldest segment. */
   readonly crc: number | undefined;
-  readonly fold: LogFold;
+  readonly replay: WalReplay;
 }
 
-interface SegmentStop {
+interface SegmentScanResult {
   readonly offset: number;
   readonly crc: number;
   readonly frames: number;
@@ -177,14 +178,14 @@ interface SegmentStop {
   readonly what: string | undefined;
 }
 
-function readRecords(bytes: Uint8Array, start: SegmentStart): SegmentStop {
-  const { file, sequence, fold } = start;
+function readRecords(bytes: Uint8Array, start: SegmentScanInput): SegmentScanResult {
+  const { file, sequence, replay } = start;
   const frame = new Frame();
   let offset = 0;
   let crc = start.crc ?? 0;
   let frames = 0;
   let markOffset: number | undefined;
-  const stop = (what: string | undefined): SegmentStop => ({ offset, crc, frames, markOffset, what });
+  const stop = (what: string | undefined): SegmentScanResult => ({ offset, crc, frames, markOffset, what });
   for (;;) {
     const outcome = readFrame(bytes, offset, frame);
     if (outcome !== "frame") return stop(outcome === "end" ? undefined : outcome);
@@ -197,12 +198,12 @@ function readRecords(bytes: Uint8Array, start: SegmentStart): SegmentStop {
     const next = isSeed ? frame.crc : checkedCrc(crc, bytes, frame);
     if (next === undefined) return stop("a record with a wrong checksum");
     if (type === recordTypes.crc && frame.dataEnd > frame.dataStart) {
-      if (!isMark(bytes, frame, sequence, offset))
+      if (!isSyncMark(bytes, frame, sequence, offset))
         return stop("a sync mark that was written for another position");
       markOffset = offset;
     }
     try {
-      const wrong = fold.add(bytes, frame);
+      const wrong = replay.add(bytes, frame);
       if (wrong !== undefined) throw damage(file, offset, wrong);
     } catch (error) {
       if (!(error instanceof WireError)) throw error;
@@ -225,34 +226,34 @@ function hasCrcMismatch(bytes: Uint8Array, crc: number): boolean {
 
 interface SegmentBytes {
   readonly bytes: Uint8Array<ArrayBuffer>;
-  /** From this offset on, there are only zeros. */
+  /** The offset from which the segment holds only zeros. */
   readonly contentEnd: number;
 }
 
 /**
- * Holds one segment at a time, because two segments take more memory than a small member has. Most members need only
- * entries of the last segment, which is not read twice.
+ * Loads WAL segments and caches only the last one loaded, because two segments take more memory than a small member
+ * has. Most members need only entries of the newest segment, which the cache avoids reading twice.
  */
 class SegmentLoader {
   readonly #disk: Disk;
-  #held: (SegmentBytes & { readonly path: string }) | undefined;
+  #cached: (SegmentBytes & { readonly path: string }) | undefined;
 
   constructor(disk: Disk) {
     this.#disk = disk;
   }
 
-  /** The bytes are valid until another segment is loaded, or until `free`. */
+  /** Returns a segment's bytes, which are valid until another segment is loaded, or until `free`. */
   load(path: string): SegmentBytes {
-    if (this.#held?.path === path) return this.#held;
+    if (this.#cached?.path === path) return this.#cached;
     this.free();
-    this.#held = { ...readSegment(this.#disk, path), path };
-    return this.#held;
+    this.#cached = { ...readSegment(this.#disk, path), path };
+    return this.#cached;
   }
 
   /** Frees the memory immediately. The garbage collector would free it only several segments later. */
   free(): void {
-    this.#held?.bytes.buffer.transfer(0);
-    this.#held = undefined;
+    this.#cached?.bytes.buffer.transfer(0);
+    this.#cached = undefined;
   }
 }
 

@@ -38,7 +38,7 @@ export function listSegments(disk: Disk, directory: string): Segment[] {
 }
 
 /** Returns how many of the oldest segments have no entry at or above `index`. */
-export function countBelow(segments: readonly Segment[], index: number): number {
+export function countSegmentsBelow(segments: readonly Segment[], index: number): number {
   for (let i = segments.length - 1; i > 0; i--) {
     const segment = must(segments[i], "there is no such segment");
     if (segment.firstIndex <= index) return i;

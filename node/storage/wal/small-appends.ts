@@ -11,23 +11,23 @@ import { FrameBuffer } from "./frame-buffer.ts";
 import { segmentName } from "./segments.ts";
 import { WalEnd, type WalEndMemory } from "./wal-end.ts";
 
-/** With more entries than this, it is better to handle other requests while the worker writes. */
+/** The most entries written on the main thread. With more, it is better to serve requests while the worker writes. */
 const entriesMax = 8;
 const bytesMax = 128 * 1024;
-/** A sync here blocks the main thread, so the worker is used if syncs take longer than this on average. */
+/** The highest average fsync duration at which the main thread still writes, since an fsync blocks its event loop. */
 const syncSecondsMax = 0.001;
-/** After a write and sync that took longer than this, all appends go to the worker for `backoffMs`. */
-const hangMs = 20;
+/** A main-thread write and fsync that take longer than this send all appends to the worker for `backoffMs`. */
+const stallThresholdMs = 20;
 const backoffMs = 60_000;
-/** The newest sync has a weight of 1/N in the moving average. */
-const syncsInAverage = 8;
+/** The N of the moving average of fsync durations: the newest fsync has a weight of 1/N. */
+const syncAverageWindow = 8;
 
 export class SmallAppends {
   readonly #disk: Disk;
   readonly #directory: string;
   readonly #end = new WalEnd();
   readonly #frames = new FrameBuffer(0);
-  /** The moving average of the time of a sync, on either thread. */
+  /** The moving average of the WAL's fsync duration, on both the main thread and the worker. */
   #syncSeconds = 0;
   #backoffUntilMs = 0;
 
@@ -60,11 +60,11 @@ export class SmallAppends {
     end.load();
     frames.clear();
     frames.crc = end.crc;
-    // A sync mark asserts that everything before it is durable.
-    if (!end.isDirty) frames.addMark(end.segment.sequence, end.offset);
+    // A sync mark asserts that all earlier bytes are durable, so it is omitted after an unsynced write.
+    if (!end.isDirty) frames.addSyncMark(end.segment.sequence, end.offset);
     for (const entry of entries) frames.addEncoded(recordTypes.entry, raftCodecs.Entry, entry);
     if (hardState !== undefined) frames.addEncoded(recordTypes.state, raftCodecs.HardState, hardState);
-    if (end.offset + frames.length > end.zerosEnd) return undefined;
+    if (end.offset + frames.length > end.preallocatedEnd) return undefined;
     const startedAt = performance.now();
     const writtenAt = this.#guard(() => {
       this.#disk.pwrite(end.file, frames.bytes, end.offset);
@@ -73,7 +73,7 @@ export class SmallAppends {
       return at;
     });
     const endedAt = performance.now();
-    this.#backoffUntilMs = endedAt - startedAt > hangMs ? endedAt + backoffMs : 0;
+    this.#backoffUntilMs = endedAt - startedAt > stallThresholdMs ? endedAt + backoffMs : 0;
     const syncSeconds = syncs ? (endedAt - writtenAt) / 1000 : undefined;
     if (syncSeconds !== undefined) this.onSynced(syncSeconds);
     end.offset += frames.length;
@@ -99,11 +99,11 @@ export class SmallAppends {
 
   /** Records the duration of a WAL sync on either thread. */
   onSynced(seconds: number): void {
-    this.#syncSeconds += (seconds - this.#syncSeconds) / syncsInAverage;
+    this.#syncSeconds += (seconds - this.#syncSeconds) / syncAverageWindow;
   }
 }
 
-/** Counts only the entries' data, so the size is approximate. */
+/** True if the append is within the entry and byte limits. Only entry data is counted, so the size is approximate. */
 function isSmall({ entries }: LogAppend): boolean {
   if (entries.length > entriesMax) return false;
   let bytes = 0;

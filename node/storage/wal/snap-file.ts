@@ -6,10 +6,10 @@ import type { LogSnapshot } from "../../core/replica/log-store.ts";
 import { updateCrc32c } from "../../lib/crc32c.ts";
 import { WireError } from "../../wire/error.ts";
 import { raftCodecs } from "../../wire/raft-codec.ts";
-import { type Disk, fatalOfDisk, readWhole, writeWhole } from "../disk.ts";
+import { type Disk, fatalOfDisk, readWhole, writeAtomically } from "../disk.ts";
 import { hex16 } from "./segments.ts";
 
-/** The same number as in etcd. */
+/** The number of `.snap` files to keep, the same as in etcd. */
 const keptSnapFiles = 5;
 
 const pattern = /^[0-9a-f]{16}-[0-9a-f]{16}\.snap$/;
@@ -23,11 +23,11 @@ export function snapName({ term, index }: SnapId): string {
   return `${hex16(term)}-${hex16(index)}.snap`;
 }
 
-export type SnapReading =
+export type SnapReadResult =
   | { readonly ok: true; readonly snapshot: LogSnapshot }
   | { readonly ok: false; readonly what: string };
 
-/** How long it took to write a file, for the metrics. */
+/** How long it took to write a `.snap` file, for the metrics. */
 export interface SnapTimes {
   readonly marshallingSeconds: number;
   /** The time for writing and syncing. */
@@ -43,7 +43,7 @@ export function writeSnapFile(disk: Disk, directory: string, snapshot: LogSnapsh
   const bytes = raftCodecs.SnapFile.encode({ crc: updateCrc32c(0, data), data });
   const name = snapName(snapshot);
   const encodedMs = performance.now();
-  guard(`${directory}/${name}`, () => writeWhole(disk, directory, name, bytes));
+  guard(`${directory}/${name}`, () => writeAtomically(disk, directory, name, bytes));
   const endMs = performance.now();
   return {
     marshallingSeconds: (encodedMs - startMs) / 1000,
@@ -53,7 +53,7 @@ export function writeSnapFile(disk: Disk, directory: string, snapshot: LogSnapsh
 }
 
 /** Reads the file of a snapshot. Returns `ok: false` for invalid content; throws FatalError when the disk fails. */
-export function readSnapFile(disk: Disk, directory: string, id: SnapId): SnapReading {
+export function readSnapFile(disk: Disk, directory: string, id: SnapId): SnapReadResult {
   const path = `${directory}/${snapName(id)}`;
   const bytes = guard(path, () => readWhole(disk, path));
   if (bytes === undefined) return { ok: false, what: "the file is missing" };

@@ -227,8 +227,8 @@ function withoutMarks(bytes: Uint8Array): Uint8Array {
   for (let at = 0; view.getUint32(at, true) !== 0; ) {
     const length = view.getUint32(at, true);
     const end = at + 8 + Math.ceil(length / 8) * 8;
-    const isMark = bytes[at + 9] === 4 && length > 12;
-    if (!isMark) {
+    const isSyncMark = bytes[at + 9] === 4 && length > 12;
+    if (!isSyncMark) {
       result.set(bytes.subarray(at, end), target);
       target += end - at;
     }

@@ -19,28 +19,28 @@
 // acknowledged entry, this ambiguity ends when the HardState that commits it is written.
 
 import { raftCodecs } from "../../wire/raft-codec.ts";
-import { Frame, frameAlignment, frameEnd, isMark, readFrame, recordTypes } from "./frame.ts";
+import { Frame, frameAlignment, frameEnd, isSyncMark, readFrame, recordTypes } from "./frame.ts";
 
 const sectorBytes = 512;
 
 /** The position at which reading failed, and whether a sync mark precedes it. */
-export interface BadPosition {
+export interface ReadFailure {
   readonly sequence: number;
   readonly offset: number;
   /** True when the segment has a sync mark before this position. */
   readonly hasMarks: boolean;
 }
 
-export function isTorn(bytes: Uint8Array, position: BadPosition): boolean {
+export function isTorn(bytes: Uint8Array, position: ReadFailure): boolean {
   const contentEnd = lastNonZero(bytes, position.offset);
   const frame = new Frame();
   let hasReadableFrame = false;
   for (let at = position.offset + frameAlignment; at < contentEnd; at += frameAlignment) {
-    if (!isPlausible(bytes, at, frame)) continue;
-    if (isMark(bytes, frame, position.sequence, at)) return false;
+    if (!isPlausibleRecord(bytes, at, frame)) continue;
+    if (isSyncMark(bytes, frame, position.sequence, at)) return false;
     hasReadableFrame = true;
   }
-  if (position.hasMarks && lostSector(bytes, position.offset)) return true;
+  if (position.hasMarks && hasLostSector(bytes, position.offset)) return true;
   return !hasReadableFrame;
 }
 
@@ -65,7 +65,7 @@ export function lastNonZero(bytes: Uint8Array, start: number): number {
 }
 
 /** Reports whether the frame at `offset` is all zeros within any one sector, which indicates a lost write. */
-function lostSector(bytes: Uint8Array, offset: number): boolean {
+function hasLostSector(bytes: Uint8Array, offset: number): boolean {
   if (readFrame(bytes, offset, new Frame()) === "end") return true;
   const end = frameEnd(bytes, offset);
   // The length field is within one sector, so a torn write leaves it complete or zero, but never invalid.
@@ -78,8 +78,8 @@ function lostSector(bytes: Uint8Array, offset: number): boolean {
   return false;
 }
 
-/** Reports whether there is a record of a known type whose data matches that type. */
-function isPlausible(bytes: Uint8Array, offset: number, frame: Frame): boolean {
+/** Reports whether the bytes at `offset` parse as a WAL record of a known type, with data that is valid for the type. */
+function isPlausibleRecord(bytes: Uint8Array, offset: number, frame: Frame): boolean {
   // Every record starts with its type. Checking two bytes first keeps the search cheap.
   const type = bytes[offset + 9] as number;
   if (bytes[offset + 8] !== 0x08 || type < recordTypes.metadata || type > recordTypes.snapshot) return false;

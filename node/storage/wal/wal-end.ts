@@ -12,7 +12,7 @@ const fieldCount = 11;
 
 export type WalEndMemory = SharedArrayBuffer;
 
-/** Only the thread that holds the WAL write lock may load and save. */
+/** The WAL's shared write position. Only the thread that holds the WAL write lock may call `load` and `save`. */
 export class WalEnd {
   readonly memory: WalEndMemory;
   /** The file descriptor of the last segment, which is valid in all threads of the process. */
@@ -20,8 +20,8 @@ export class WalEnd {
   segment: Segment = { sequence: 0, firstIndex: 0 };
   /** The offset of the next write. */
   offset = 0;
-  /** Zeros were written ahead of the records, up to this offset. */
-  zerosEnd = 0;
+  /** The offset up to which the segment is preallocated with zeros. */
+  preallocatedEnd = 0;
   crc = 0;
   /** True from a write until the next sync. */
   isDirty = false;
@@ -39,7 +39,7 @@ export class WalEnd {
     const [sequence, firstIndex] = [this.#read(1), this.#read(2)];
     if (sequence !== this.segment.sequence) this.segment = { sequence, firstIndex };
     this.offset = this.#read(3);
-    this.zerosEnd = this.#read(4);
+    this.preallocatedEnd = this.#read(4);
     this.crc = this.#read(5);
     this.isDirty = this.#read(6) === 1;
     this.lastIndex = this.#read(7);
@@ -52,7 +52,7 @@ export class WalEnd {
     this.#write(1, this.segment.sequence);
     this.#write(2, this.segment.firstIndex);
     this.#write(3, this.offset);
-    this.#write(4, this.zerosEnd);
+    this.#write(4, this.preallocatedEnd);
     this.#write(5, this.crc);
     this.#write(6, this.isDirty ? 1 : 0);
     this.#write(7, this.lastIndex);

@@ -7,7 +7,7 @@ import { nodeId } from "../../lib/ids.ts";
 import type { DiskFile } from "../disk.ts";
 import { contentsOf, createLog, openLog, saveSnapshot, walOptions } from "./open-log.ts";
 import { readWal } from "./read.ts";
-import { countBelow, segmentName } from "./segments.ts";
+import { countSegmentsBelow, segmentName } from "./segments.ts";
 import {
   appendSynced,
   entry,
@@ -249,11 +249,11 @@ test("saving a snapshot of uncommitted entries fails an assertion", () => {
 
 test("a segment is released only when a later segment starts at or below the release index", () => {
   const segments = [0, 10, 20, 15, 40].map((firstIndex, sequence) => ({ sequence, firstIndex }));
-  assert.equal(countBelow(segments, 9), 0);
-  assert.equal(countBelow(segments, 10), 1);
-  assert.equal(countBelow(segments, 18), 3);
-  assert.equal(countBelow(segments, 39), 3);
-  assert.equal(countBelow(segments, 40), 4);
+  assert.equal(countSegmentsBelow(segments, 9), 0);
+  assert.equal(countSegmentsBelow(segments, 10), 1);
+  assert.equal(countSegmentsBelow(segments, 18), 3);
+  assert.equal(countSegmentsBelow(segments, 39), 3);
+  assert.equal(countSegmentsBelow(segments, 40), 4);
 });
 
 for (const [code, reason] of [

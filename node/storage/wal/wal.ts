@@ -14,7 +14,7 @@ import { type Disk, type DiskFile, ensureDir, fatalOfDisk } from "../disk.ts";
 import { emptyHardState } from "./fold.ts";
 import { recordTypes } from "./frame.ts";
 import { FrameBuffer } from "./frame-buffer.ts";
-import { countBelow, defaultSegmentBytes, type Segment, segmentName } from "./segments.ts";
+import { countSegmentsBelow, defaultSegmentBytes, type Segment, segmentName } from "./segments.ts";
 import type { WalEnd } from "./wal-end.ts";
 
 export interface WalOptions {
@@ -36,17 +36,17 @@ export interface WalPosition {
   readonly hardState: HardState;
 }
 
-/** Zeros are written this far ahead of the records, so that a sync need not allocate blocks. */
-const zerosAheadBytes = 4 << 20;
-const zerosSliceBytes = 1 << 20;
+/** How far ahead of the records the segment is preallocated with zeros, so that a sync need not allocate blocks. */
+const preallocateAheadBytes = 4 << 20;
+const preallocateStepBytes = 1 << 20;
 /**
- * Zeros are written in chunks of this size. Linux keeps the bytes of one write in one block of memory, if it can, and
- * later scans every page of that block for each small record in it (measured: 20 us per record with 1 MiB chunks).
+ * The buffer for preallocating with zeros. It is small because Linux tries to cache one write in one block of memory,
+ * and later scans all pages of that block for each small record in it (measured: 20 us per record with 1 MiB writes).
  */
 const zeros = new Uint8Array(64 << 10);
 
 /** The name of the next segment's file until it is in use. etcd treats files with this suffix as leftovers. */
-const nextName = "next.tmp";
+const nextSegmentName = "next.tmp";
 
 /** Creates the first segment and makes it durable. Throws FatalError. */
 export function createWal(options: WalOptions, metadata: WalMetadata): WalPosition {
@@ -57,7 +57,7 @@ export function createWal(options: WalOptions, metadata: WalMetadata): WalPositi
   const origin: WalSnapshot = { index: 0, term: 0, confState: undefined };
   head.add(recordTypes.snapshot, raftCodecs.WalSnapshot.encode(origin));
   const segment = { sequence: 0, firstIndex: 0 };
-  head.addMark(segment.sequence, head.length);
+  head.addSyncMark(segment.sequence, head.length);
   try {
     ensureDir(disk, directory);
     const file = preallocate(disk, directory, options.segmentBytes ?? defaultSegmentBytes);
@@ -86,8 +86,8 @@ export class Wal {
   #file: DiskFile;
   /** The offset of the next write. Invariant: after it, the file holds only zeros. */
   #offset: number;
-  /** Zeros were written up to this offset. */
-  #zerosEnd: number;
+  /** The offset up to which the segment is preallocated with zeros. */
+  #preallocatedEnd: number;
   /** The frames that are not written yet. */
   readonly #pending: FrameBuffer;
   /** True from a write until the next sync. */
@@ -95,7 +95,7 @@ export class Wal {
   #lastIndex: number;
   #hardState: HardState;
   /** The prepared file of the next segment. */
-  #next: DiskFile | undefined;
+  #nextFile: DiskFile | undefined;
   #hasFailed = false;
 
   constructor(options: WalOptions, position: WalPosition) {
@@ -105,7 +105,7 @@ export class Wal {
     this.#metadata = position.metadata;
     this.#segments = [...position.segments];
     this.#offset = position.offset;
-    this.#zerosEnd = position.offset;
+    this.#preallocatedEnd = position.offset;
     this.#pending = new FrameBuffer(position.crc);
     this.#lastIndex = position.lastIndex;
     this.#hardState = position.hardState;
@@ -131,34 +131,34 @@ export class Wal {
   }
 
   appendEntry(entry: Entry): void {
-    this.#begin();
+    this.#beginBatch();
     this.#pending.addEncoded(recordTypes.entry, raftCodecs.Entry, entry);
     this.#lastIndex = entry.index;
   }
 
   /** Does the same as `appendEntry` for an encoded raftpb.Entry. The bytes are copied. */
   appendEncodedEntry(index: number, bytes: Uint8Array): void {
-    this.#begin();
+    this.#beginBatch();
     this.#pending.add(recordTypes.entry, bytes);
     this.#lastIndex = index;
   }
 
   /** Like `appendEncodedEntry`, for the bytes of `source` from `start` to `end`. */
   appendEntryFrom(index: number, source: DataView, start: number, end: number): void {
-    this.#begin();
+    this.#beginBatch();
     this.#pending.addFrom(recordTypes.entry, source, start, end);
     this.#lastIndex = index;
   }
 
   appendHardState(hardState: HardState): void {
-    this.#begin();
+    this.#beginBatch();
     this.#pending.addEncoded(recordTypes.state, raftCodecs.HardState, hardState);
     this.#hardState = hardState;
   }
 
   /** Appends a snapshot record. The `.snap` file of the same index and term must be durable before. */
   appendSnapshot(snapshot: WalSnapshot): void {
-    this.#begin();
+    this.#beginBatch();
     this.#pending.addEncoded(recordTypes.snapshot, raftCodecs.WalSnapshot, snapshot);
     this.#lastIndex = Math.max(this.#lastIndex, snapshot.index);
   }
@@ -188,27 +188,27 @@ export class Wal {
    */
   prepare(): boolean {
     if (this.#offset >= this.#segmentBytes && this.#pending.length === 0) {
-      this.#cut();
+      this.#rotateSegment();
       return true;
     }
-    if (this.#zerosEnd < Math.min(this.#offset + zerosAheadBytes, this.#segmentBytes)) {
+    if (this.#preallocatedEnd < Math.min(this.#offset + preallocateAheadBytes, this.#segmentBytes)) {
       this.#writeZeros();
       return true;
     }
-    if (this.#next === undefined && this.#offset > this.#segmentBytes / 2) {
-      this.#next = this.#guard(() => preallocate(this.#disk, this.#directory, this.#segmentBytes));
+    if (this.#nextFile === undefined && this.#offset > this.#segmentBytes / 2) {
+      this.#nextFile = this.#guard(() => preallocate(this.#disk, this.#directory, this.#segmentBytes));
       return true;
     }
     return false;
   }
 
-  /** Hands the write position to another thread, which may append until `takeOver`. Nothing may be pending. */
+  /** Hands the write position to another thread, which may append until `takeOver`. No frames may be buffered. */
   handOver(end: WalEnd): void {
     assert(this.#pending.length === 0, "the log was handed over within a batch");
     end.file = this.#file;
     end.segment = this.#segment;
     end.offset = this.#offset;
-    end.zerosEnd = this.#zerosEnd;
+    end.preallocatedEnd = this.#preallocatedEnd;
     end.crc = this.#pending.crc;
     end.isDirty = this.#isDirty;
     end.lastIndex = this.#lastIndex;
@@ -228,7 +228,7 @@ export class Wal {
 
   /** Deletes the oldest segments that have no entry at or above `index`, and returns their number. */
   release(index: number): number {
-    const count = countBelow(this.#segments, index);
+    const count = countSegmentsBelow(this.#segments, index);
     for (const segment of this.#segments.splice(0, count)) {
       // Each deletion is synced separately. Otherwise a power cut could keep an older segment and lose a newer one.
       this.#guard(() => {
@@ -245,9 +245,9 @@ export class Wal {
     this.sync();
     this.#guard(() => {
       this.#disk.close(this.#file);
-      if (this.#next === undefined) return;
-      this.#disk.close(this.#next);
-      this.#disk.unlink(`${this.#directory}/${nextName}`);
+      if (this.#nextFile === undefined) return;
+      this.#disk.close(this.#nextFile);
+      this.#disk.unlink(`${this.#directory}/${nextSegmentName}`);
     });
   }
 
@@ -263,15 +263,15 @@ export class Wal {
    * Starts a batch with a sync mark, unless a batch is pending. The mark asserts that everything before it is durable,
    * so it is omitted while there are unsynced writes.
    */
-  #begin(): void {
+  #beginBatch(): void {
     assert(!this.#hasFailed, "a write to a log that has failed");
     if (this.#pending.length > 0) return;
-    if (this.#offset >= this.#segmentBytes) this.#cut();
-    if (!this.#isDirty) this.#pending.addMark(this.#segment.sequence, this.#offset);
+    if (this.#offset >= this.#segmentBytes) this.#rotateSegment();
+    if (!this.#isDirty) this.#pending.addSyncMark(this.#segment.sequence, this.#offset);
   }
 
   /** Switches to a new segment, which gets its name only when its first records and all earlier data are durable. */
-  #cut(): void {
+  #rotateSegment(): void {
     assert(this.#pending.length === 0, "a new segment was begun within a batch");
     this.sync();
     const segment = { sequence: this.#segment.sequence + 1, firstIndex: this.#lastIndex + 1 };
@@ -281,29 +281,29 @@ export class Wal {
     if (this.#hardState.term > 0) {
       head.addEncoded(recordTypes.state, raftCodecs.HardState, this.#hardState);
     }
-    head.addMark(segment.sequence, head.length);
+    head.addSyncMark(segment.sequence, head.length);
     this.#guard(() => {
-      const next = this.#next ?? preallocate(this.#disk, this.#directory, this.#segmentBytes);
+      const next = this.#nextFile ?? preallocate(this.#disk, this.#directory, this.#segmentBytes);
       activate(this.#disk, this.#directory, segment, next, head.bytes);
       this.#disk.close(this.#file);
       this.#file = next;
     });
-    this.#next = undefined;
+    this.#nextFile = undefined;
     this.#segments.push(segment);
     this.#pending.crc = head.crc;
     this.#offset = head.length;
-    this.#zerosEnd = Math.min(zerosSliceBytes, this.#segmentBytes);
+    this.#preallocatedEnd = Math.min(preallocateStepBytes, this.#segmentBytes);
   }
 
   #writeZeros(): void {
-    const start = Math.max(this.#zerosEnd, this.#offset);
-    const end = Math.min(this.#segmentBytes, start - (start % zerosSliceBytes) + zerosSliceBytes);
+    const start = Math.max(this.#preallocatedEnd, this.#offset);
+    const end = Math.min(this.#segmentBytes, start - (start % preallocateStepBytes) + preallocateStepBytes);
     this.#guard(() => {
       writeZeros(this.#disk, this.#file, start, end);
       this.#disk.fdatasync(this.#file);
     });
     this.#isDirty = false;
-    this.#zerosEnd = end;
+    this.#preallocatedEnd = end;
   }
 
   /** Runs disk operations. Any error fails the WAL permanently. */
@@ -320,9 +320,9 @@ export class Wal {
 
 /** Creates the next segment's file under a temporary name, at full size and with its first part zero-filled. */
 function preallocate(disk: Disk, directory: string, segmentBytes: number): DiskFile {
-  const file = disk.create(`${directory}/${nextName}`);
+  const file = disk.create(`${directory}/${nextSegmentName}`);
   disk.truncate(file, segmentBytes);
-  writeZeros(disk, file, 0, Math.min(zerosSliceBytes, segmentBytes));
+  writeZeros(disk, file, 0, Math.min(preallocateStepBytes, segmentBytes));
   disk.fdatasync(file);
   return file;
 }
@@ -337,6 +337,6 @@ function writeZeros(disk: Disk, file: DiskFile, start: number, end: number): voi
 function activate(disk: Disk, directory: string, segment: Segment, file: DiskFile, head: Uint8Array): void {
   disk.pwrite(file, head, 0);
   disk.fdatasync(file);
-  disk.rename(`${directory}/${nextName}`, `${directory}/${segmentName(segment)}`);
+  disk.rename(`${directory}/${nextSegmentName}`, `${directory}/${segmentName(segment)}`);
   disk.fsyncDir(directory);
 }

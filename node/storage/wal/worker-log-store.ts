@@ -34,7 +34,7 @@ export interface LogMetrics {
 
 export interface WorkerLogOptions {
   readonly memberDir: string;
-  /** The same as in LogOptions. */
+  /** The WAL directory, if it is not `member/wal`. */
   readonly walDir?: string | undefined;
   /** The position that `createLog` or `openLog` has returned. */
   readonly position: WalPosition;
@@ -54,7 +54,7 @@ export interface WorkerLogOptions {
   readonly disk?: Disk;
 }
 
-interface Waiting {
+interface PendingCommand {
   readonly kind: number;
   readonly number: number;
   readonly body: Uint8Array;
@@ -80,11 +80,11 @@ export class WorkerLogStore implements LogStore {
   readonly #options: WorkerLogOptions;
   readonly #queue: QueueSender;
   readonly #worker: Worker;
-  readonly #small: SmallAppends;
+  readonly #smallAppends: SmallAppends;
   readonly #stats = new BatchStats();
   #wakeTimer: NodeJS.Timeout | undefined;
   /** The commands that do not fit into the ring yet, in order. */
-  #waiting: Waiting[] = [];
+  #waiting: PendingCommand[] = [];
   #waitingBytes = 0;
   readonly #completions: Completion[] = [];
   #nextRequest = 1;
@@ -98,8 +98,8 @@ export class WorkerLogStore implements LogStore {
     const syncs = options.syncs ?? true;
     const disk = options.disk ?? (syncs ? nodeDisk : withoutSyncs(nodeDisk));
     const { memberDir, walDir, position, segmentBytes = defaultSegmentBytes } = options;
-    this.#small = new SmallAppends(disk, walDirectory(options));
-    const { endMemory } = this.#small;
+    this.#smallAppends = new SmallAppends(disk, walDirectory(options));
+    const { endMemory } = this.#smallAppends;
     const statsMemory = this.#stats.memory;
     const worker = this.#startWorker({
       memory,
@@ -115,7 +115,7 @@ export class WorkerLogStore implements LogStore {
     this.started = new Promise((resolve) => worker.once("message", () => resolve()));
   }
 
-  /** The number of bytes that the worker has not taken yet. */
+  /** The number of queued bytes that the worker has not consumed yet. */
   get queuedBytes(): number {
     return this.#queue.queuedBytes + this.#waitingBytes;
   }
@@ -128,7 +128,7 @@ export class WorkerLogStore implements LogStore {
   append(append: LogAppend, done?: () => void): void {
     if (this.#hasFailed || this.#tryWriteInline(append, done)) return;
     for (const entry of append.entries) {
-      this.#putEncoded(commandKinds.entry, entry.index, entryInRing, entry);
+      this.#putEncoded(commandKinds.entry, entry.index, ringEntryEncoder, entry);
     }
     if (append.hardState !== undefined) {
       this.#putEncoded(commandKinds.hardState, 0, raftCodecs.HardState, append.hardState);
@@ -136,7 +136,7 @@ export class WorkerLogStore implements LogStore {
     if (done !== undefined) this.#putRequest(commandKinds.sync, noBytes, done);
     if (done === undefined && !this.isFull && !this.#isAlone) this.#publishSoon();
     else this.#queue.publish();
-    this.#checkBound();
+    this.#checkQueueLimit();
   }
 
   saveSnapshot(snapshot: LogSnapshot, releaseIndex: number, done: () => void): void {
@@ -148,7 +148,7 @@ export class WorkerLogStore implements LogStore {
     raftCodecs.Snapshot.writeTo(body, 8, value);
     this.#putRequest(commandKinds.snapshot, body, done);
     this.#queue.publish();
-    this.#checkBound();
+    this.#checkQueueLimit();
   }
 
   installSnapshot(snapshot: LogSnapshot, hardState: HardState, done: () => void): void {
@@ -166,7 +166,7 @@ export class WorkerLogStore implements LogStore {
       failpoints.active?.reach("raftAfterApplySnap");
     });
     this.#queue.publish();
-    this.#checkBound();
+    this.#checkQueueLimit();
   }
 
   close(done: () => void): void {
@@ -177,19 +177,16 @@ export class WorkerLogStore implements LogStore {
     this.#queue.publish();
   }
 
-  /**
-   * Writes an append on the main thread if the worker is asleep and has no pending work. Returns false when the worker
-   * has to write it.
-   */
+  /** Writes an append on the main thread if the worker is idle. Returns false when the worker has to write it. */
   #tryWriteInline(append: LogAppend, done: (() => void) | undefined): boolean {
-    // The WAL's failpoints are in the worker.
+    // With failpoints enabled, the worker does all writes, because the WAL's failpoints exist only there.
     if (failpoints.active !== undefined) return false;
     // Completions must run in order, and appends that are submitted together share one sync in the worker.
     if (this.#completions.length > 0 || this.#waiting.length > 0) return false;
-    if (!this.#isAlone || !this.#small.qualifies(append) || !this.#queue.tryLock()) return false;
+    if (!this.#isAlone || !this.#smallAppends.qualifies(append) || !this.#queue.tryLock()) return false;
     let written: WrittenBatch | undefined;
     try {
-      written = this.#small.write(append, done !== undefined);
+      written = this.#smallAppends.write(append, done !== undefined);
     } catch (error) {
       if (!(error instanceof FatalError)) throw error;
       this.#fail(error);
@@ -237,9 +234,9 @@ export class WorkerLogStore implements LogStore {
   }
 
   /** Puts a command into the ring. Returns false when the ring has no space for it. */
-  #tryPut({ kind, number, body }: Waiting): boolean {
+  #tryPut({ kind, number, body }: PendingCommand): boolean {
     if (body.length > this.#queue.bodyBytesMax) {
-      // Large commands are sent one at a time, because their bytes are outside the ring.
+      // A large command waits for an empty queue: its body is outside the ring, so the ring's size does not bound it.
       if (this.#queue.queuedBytes > 0) return false;
       assert(this.#queue.put(commandKinds.large, kind, 0) >= 0, "a command fits into the empty ring");
       // The command is not published yet, so its message arrives before the worker looks for it.
@@ -265,9 +262,9 @@ export class WorkerLogStore implements LogStore {
   }
 
   /**
-   * Wakes the worker only if nothing else does within `wakeDelayMs`. A member with peers does all WAL writes in the
-   * worker, and under load its commit index is written with the next entries, which halves the wakeups. The delay must
-   * be short: --force-new-cluster drops the entries above the commit index in the WAL.
+   * Queues the commands, and wakes the worker after `wakeDelayMs` unless it has consumed them by then. Under load, a
+   * member with peers thus writes its commit index with the next entries, which halves the wakeups. The delay must be
+   * short, because --force-new-cluster drops the entries above the commit index in the WAL.
    */
   #publishSoon(): void {
     this.#queue.expose();
@@ -284,15 +281,15 @@ export class WorkerLogStore implements LogStore {
       resourceLimits: smallYoungGeneration,
     });
     worker.on("message", (response: LogResponse) => this.#onResponse(response));
-    worker.on("error", (error) => this.#fail(workerEnded(error)));
+    worker.on("error", (error) => this.#fail(workerExitError(error)));
     worker.on("exit", () => {
-      if (this.#onClosed === undefined) this.#fail(workerEnded(undefined));
+      if (this.#onClosed === undefined) this.#fail(workerExitError(undefined));
       this.#onClosed?.();
     });
     return worker;
   }
 
-  #checkBound(): void {
+  #checkQueueLimit(): void {
     const queueBytesMax = this.#options.queueBytesMax ?? queueBytesMaxDefault;
     if (this.queuedBytes <= queueBytesMax) return;
     const message = `${this.queuedBytes} bytes of the log wait to be written: the disk is too slow or accepts no writes`;
@@ -310,7 +307,7 @@ export class WorkerLogStore implements LogStore {
   #onDone(request: number, batch: WrittenBatch): void {
     this.#refill();
     this.#options.metrics?.onWrite(batch);
-    if (batch.syncSeconds !== undefined) this.#small.onSynced(batch.syncSeconds);
+    if (batch.syncSeconds !== undefined) this.#smallAppends.onSynced(batch.syncSeconds);
     this.#complete(request);
   }
 
@@ -339,25 +336,25 @@ const noBytes = new Uint8Array(0);
 
 type Encoder<T> = Pick<SizedCodec<T>, "size" | "writeTo" | "encode">;
 
-/** From this size on, copying with `fill` (see below) is worth the overhead of its native call. */
-const filledBytesMin = 256;
+/** The entry size from which copying with `Buffer.fill` instead of `set` is worth the overhead of its native call. */
+const fillCopyBytesMin = 256;
 
 /**
  * Encodes entries into the ring. `set` copies into shared memory byte by byte, while `fill` with a pattern as long as
  * the target range is one memcpy (measured: 2.3 us against 0.3 us for 3 kB).
  */
-const entryInRing: Encoder<Entry> = {
+const ringEntryEncoder: Encoder<Entry> = {
   ...raftCodecs.Entry,
   writeTo(ring, offset, entry) {
     const { data } = entry;
-    if (data.length < filledBytesMin) return raftCodecs.Entry.writeTo(ring, offset, entry);
+    if (data.length < fillCopyBytesMin) return raftCodecs.Entry.writeTo(ring, offset, entry);
     const start = writeEntryHead(ring, offset, entry);
     Buffer.prototype.fill.call(ring, data, start, start + data.length);
     return start + data.length;
   },
 };
 
-function workerEnded(cause: unknown): FatalError {
+function workerExitError(cause: unknown): FatalError {
   const message = cause instanceof Error ? cause.message : "its thread is gone";
   return new FatalError("IO_ERROR", `the worker thread that writes the log has ended: ${message}`, {}, cause);
 }

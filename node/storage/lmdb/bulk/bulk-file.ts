@@ -11,12 +11,12 @@ import { pageBytes } from "../pages/page-size.ts";
 import { databaseBytes, TreeFile } from "../pages/tree.ts";
 import { PageAppender, TreeWriter } from "./tree-writer.ts";
 
-/** All methods throw the disk's errors. */
+/** The LMDB data file that a bulk load writes. All methods propagate disk errors. */
 export class BulkFile {
   /** The caller syncs this file periodically, because one large sync at the end would delay WAL syncs. */
   readonly descriptor: DiskFile;
   readonly #disk: Disk;
-  readonly #empty: TreeFile;
+  readonly #emptyStore: TreeFile;
   readonly #pages: PageAppender;
   readonly #trees = new Map<Bucket, TreeWriter>();
 
@@ -25,7 +25,7 @@ export class BulkFile {
     const { newest } = readDataFile(disk, path);
     this.#disk = disk;
     this.descriptor = disk.open(path, "readWrite");
-    this.#empty = new TreeFile(disk, this.descriptor, newest);
+    this.#emptyStore = new TreeFile(disk, this.descriptor, newest);
     this.#pages = new PageAppender(disk, this.descriptor, newest);
   }
 
@@ -36,7 +36,7 @@ export class BulkFile {
 
   /** Begins the tree of a bucket. Several trees can be written at the same time. */
   tree(bucket: Bucket): TreeWriter {
-    const isEmpty = this.#empty.root(bucket) === undefined && !this.#trees.has(bucket);
+    const isEmpty = this.#emptyStore.root(bucket) === undefined && !this.#trees.has(bucket);
     assert(isEmpty, "the target of a bulk load is not empty", { bucket });
     const tree = new TreeWriter(this.#pages);
     this.#trees.set(bucket, tree);
@@ -46,13 +46,13 @@ export class BulkFile {
   /** Completes all trees, and syncs the file. */
   finish(): void {
     for (const [bucket, tree] of this.#trees) {
-      const { page, start } = this.#empty.findDatabase(bucket);
+      const { page, start } = this.#emptyStore.findDatabase(bucket);
       const database = Buffer.from(page.view(start, start + databaseBytes));
       tree.finish(database);
       this.#disk.pwrite(this.descriptor, database, page.number * pageBytes + start);
     }
     this.#pages.flush();
-    writeLastPage(this.#disk, this.descriptor, this.#empty.meta, this.#pages.lastPage);
+    writeLastPage(this.#disk, this.descriptor, this.#emptyStore.meta, this.#pages.lastPage);
     this.#disk.fdatasync(this.descriptor);
   }
 

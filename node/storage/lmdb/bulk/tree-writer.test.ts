@@ -21,7 +21,7 @@ async function checkedPages(engine: LmdbEngine, model: ReadonlyMap<string, strin
     assert.deepEqual(reader.get("index", Buffer.from(key)), new TextEncoder().encode(value));
   }
   assert.equal(environment.database("index").db.stat().entryCount, model.size);
-  const { pages } = environment.pageUse();
+  const { pages } = environment.pageUsage();
   reader.close();
   await new Promise<void>((done) => environment.close(done));
   return pages;

@@ -19,8 +19,8 @@ import { pageBytes } from "../pages/page-size.ts";
 const offsetBytes = 2;
 /** The node of a large value holds its first overflow page, the transaction ID and the page count, 8 bytes each. */
 const overflowRefBytes = 24;
-/** LMDB aborts the process on a branch with fewer children. Three children always fit in a page. */
-const childrenMin = 2;
+/** The fewest children of a branch page; LMDB aborts the process on fewer. Three children always fit in a page. */
+const branchChildrenMin = 2;
 const bufferBytes = 32 * pageBytes;
 
 /** Appends pages to a file through a buffer. */
@@ -50,7 +50,7 @@ export class PageAppender {
   append(pages: Buffer, flags: number): number {
     if (this.#used + pages.length > bufferBytes) this.flush();
     const number = this.#lastPage + 1;
-    writeNumbers(pages, 0, [number, this.transactionId]);
+    writeUint64s(pages, 0, [number, this.transactionId]);
     pages.writeUInt16LE(flags, 18);
     if (pages.length > bufferBytes) this.#write(pages, number);
     else {
@@ -73,10 +73,10 @@ interface Child {
   readonly page: number;
 }
 
-/** The pages of one level that have not been added to a branch yet. */
+/** The pages of one tree level that have not been added to a parent branch page yet. */
 interface Level {
   readonly children: Child[];
-  /** The space that all children except the first need in a branch page. */
+  /** The bytes that these children need in a branch page, not counting the first child, whose key is not stored. */
   bytes: number;
 }
 
@@ -127,7 +127,7 @@ export class TreeWriter {
     const { bytes } = this.#leaf;
     bytes.writeUInt32LE(value.length, at);
     bytes.writeUInt16LE(overflowNodeFlag, at + 4);
-    writeNumbers(bytes, writeKey(bytes, at, key), [first, this.#pages.transactionId, count]);
+    writeUint64s(bytes, writeKey(bytes, at, key), [first, this.#pages.transactionId, count]);
   }
 
   /** Writes the open pages, and stores the tree's root and counts in the 48-byte database record (data-file.ts). */
@@ -140,7 +140,7 @@ export class TreeWriter {
       else {
         const { branches, leaves, overflows, records } = this.#counts;
         database.writeUInt16LE(height + 1, 6);
-        writeNumbers(database, 8, [branches, leaves, overflows, records, (children[0] as Child).page]);
+        writeUint64s(database, 8, [branches, leaves, overflows, records, (children[0] as Child).page]);
       }
     }
   }
@@ -168,8 +168,8 @@ export class TreeWriter {
     children.push(child);
     level.bytes += childBytes;
     if (headerBytes + paddedBytes(nodeHeadBytes) + level.bytes <= pageBytes) return;
-    // Keep enough children to form a valid branch in case no more are added.
-    this.#closeBranch(height, children.splice(0, children.length - childrenMin));
+    // Carry enough children over to the next branch page that it is valid even if no more are added.
+    this.#closeBranch(height, children.splice(0, children.length - branchChildrenMin));
     level.bytes = childBytes;
   }
 
@@ -187,7 +187,7 @@ export class TreeWriter {
   }
 }
 
-/** A page that is being filled: offsets grow from its header, and nodes grow from its end. */
+/** A page that is being filled: the offset array grows up from the header, and nodes grow down from the page's end. */
 class OpenPage {
   readonly bytes = Buffer.alloc(pageBytes);
   #offsetsEnd = headerBytes;
@@ -234,7 +234,7 @@ function writeKey(page: Buffer, at: number, key: Uint8Array): number {
 }
 
 /** Writes integers below 2^48 as 8 bytes each. */
-function writeNumbers(target: Buffer, at: number, numbers: readonly number[]): void {
+function writeUint64s(target: Buffer, at: number, numbers: readonly number[]): void {
   let offset = at;
   for (const number of numbers) offset = target.writeUInt16LE(0, target.writeUIntLE(number, offset, 6));
 }

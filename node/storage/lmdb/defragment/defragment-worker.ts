@@ -21,19 +21,19 @@ import { checkRecordCounts, copyRecords } from "./record-copy.ts";
 import { RecordedFlushes, reserveBytes } from "./recorded-flushes.ts";
 
 export interface DefragmentWorkerData {
-  /** The directory of the live generation, which this process has open. */
+  /** The directory of the live store, which this process has open. */
   readonly source: string;
   /** The total size of the live store's used pages. */
   readonly usedBytes: number;
   /** The directory of the new generation, which is empty. */
   readonly target: string;
-  /** The file with the recorded flushes. It is inside the target directory. */
-  readonly recordPath: string;
+  /** The file, inside `target`, that logs the flushes made to the live store during the copy. */
+  readonly flushLogPath: string;
   readonly lockMemory: ExitLockMemory;
 }
 
 export type ToDefragmentWorker =
-  /** The newest read view of the live store. LMDB does not reuse its pages until this thread sends a message. */
+  /** The newest read view of the live store. It stays pinned until this thread sends its next message. */
   | { readonly kind: "held"; readonly meta: Meta }
   /** Asks the thread to apply the recorded flushes up to this position in their file. */
   | { readonly kind: "replay"; readonly end: number }
@@ -54,13 +54,13 @@ export type FromDefragmentWorker =
   /** The last message after a failure. `isDamaged` means that the live store has a damaged record. */
   | { readonly kind: "failed"; readonly text: string; readonly isDamaged: boolean };
 
-/** The copy is synced in batches of this size, so that a WAL sync never waits behind much data. */
+/** The number of bytes copied between syncs, so that a WAL fsync never waits behind much unsynced data. */
 const batchBytes = fitToMemory(8 * mebibyte);
-/** Once the copy exceeds the store's size by this factor, it keeps one read view, so new writes cannot prolong it. */
-const chaseFactor = 1.25;
+/** Once the copy is this many times the store's size, it keeps one read view, so that new writes cannot prolong it. */
+const copyGrowthFactorMax = 1.25;
 
 const port = must(parentPort ?? undefined, "this file must run as a worker thread");
-const { source, usedBytes, target, recordPath, lockMemory } = workerData as DefragmentWorkerData;
+const { source, usedBytes, target, flushLogPath, lockMemory } = workerData as DefragmentWorkerData;
 const files = { disk: nodeDisk, source: `${source}/${dataFileName}`, target: `${target}/${dataFileName}` };
 const lock = new ExitLock(lockMemory);
 const garbage = new GarbageLimit();
@@ -88,19 +88,19 @@ run().then(respond, (error: unknown) => {
 
 async function run(): Promise<FromDefragmentWorker> {
   lock.release();
-  failAt("defragOpenFileError");
-  await withTarget(async () => {});
+  failIfInjected("defragOpenFileError");
+  await withTargetStore(async () => {});
   failpoints.active?.reach("defragBeforeCopy");
   await copy();
-  failAt("defragdbFail");
+  failIfInjected("defragdbFail");
   if (!isCancelled) {
     respond({ kind: "copied" });
-    await withTarget(replay);
+    await withTargetStore(replay);
   }
   const last = await acquireView();
   if (last === undefined) return { kind: "ended", isComplete: false };
   checkRecordCounts({ ...files, meta: last });
-  if (nodeDisk.stat(recordPath) !== undefined) nodeDisk.unlink(recordPath);
+  if (nodeDisk.stat(flushLogPath) !== undefined) nodeDisk.unlink(flushLogPath);
   extendDataFile(nodeDisk, files.target, readDataFile(nodeDisk, files.target));
   // Flushes to the live store are paused now, so its format also applies to the copy.
   sealGeneration(nodeDisk, target, readFormat(nodeDisk, source));
@@ -108,14 +108,14 @@ async function run(): Promise<FromDefragmentWorker> {
   return { kind: "ended", isComplete: true };
 }
 
-/** Fails with the text that is set for the failpoint. */
-function failAt(name: "defragOpenFileError" | "defragdbFail"): void {
+/** Throws an Error with the failpoint's configured text if the failpoint is enabled. */
+function failIfInjected(name: "defragOpenFileError" | "defragdbFail"): void {
   const text = failpoints.active?.reach(name);
   if (text !== undefined) throw new Error(String(text));
 }
 
 /** Opens the new store with LMDB and runs `work`. The first call creates an empty store. */
-async function withTarget(work: (environment: Environment) => Promise<void>): Promise<void> {
+async function withTargetStore(work: (environment: Environment) => Promise<void>): Promise<void> {
   const environment = withLock(() => new Environment(target));
   try {
     await work(environment);
@@ -124,7 +124,7 @@ async function withTarget(work: (environment: Environment) => Promise<void>): Pr
   }
 }
 
-/** Holds each view of the live store for one batch only, because flushes grow the file while a view is held. */
+/** Copies all records. Each read view is pinned for one batch only, because flushes grow the file while it is pinned. */
 async function copy(): Promise<void> {
   let meta = await acquireView();
   if (meta === undefined) return;
@@ -134,7 +134,7 @@ async function copy(): Promise<void> {
       const batch = batches.next(meta);
       if (batch.done === true) return;
       const { copiedBytes, sync } = batch.value;
-      const keepsView = copiedBytes > chaseFactor * usedBytes;
+      const keepsView = copiedBytes > copyGrowthFactorMax * usedBytes;
       if (!keepsView) respond({ kind: "release" });
       sync();
       checkFreeSpace(copiedBytes > usedBytes ? batchBytes : Math.min(batchBytes, usedBytes - copiedBytes));
@@ -147,7 +147,7 @@ async function copy(): Promise<void> {
   }
 }
 
-/** Resolves with undefined when the defragmentation was canceled. */
+/** Asks the main thread to pin a read view of the live store. Resolves with undefined after a cancellation. */
 async function acquireView(): Promise<Meta | undefined> {
   respond({ kind: "hold" });
   const message = await nextMessage();
@@ -156,7 +156,7 @@ async function acquireView(): Promise<Meta | undefined> {
   return message.meta;
 }
 
-/** Resolves with undefined when the defragmentation was canceled. */
+/** Waits for the main thread's next message. Resolves with undefined when the defragmentation was canceled. */
 async function nextMessage(): Promise<ToDefragmentWorker | undefined> {
   while (!isCancelled && inbox.length === 0) await new Promise<void>((resolve) => (wake = resolve));
   return isCancelled ? undefined : inbox.shift();
@@ -164,7 +164,7 @@ async function nextMessage(): Promise<ToDefragmentWorker | undefined> {
 
 async function replay(environment: Environment): Promise<void> {
   const writer = new StoreWriter(environment);
-  const flushes = new RecordedFlushes(nodeDisk, recordPath);
+  const flushes = new RecordedFlushes(nodeDisk, flushLogPath);
   for (let message = await nextMessage(); message?.kind === "replay"; message = await nextMessage()) {
     while (flushes.position < message.end && !isCancelled) {
       const arena = flushes.next();
@@ -187,7 +187,7 @@ function checkFreeSpace(bytes: number): void {
   }
 }
 
-/** Runs a transaction, unless the process is exiting. */
+/** Runs an LMDB transaction while holding the exit lock. Throws ProcessExiting if the process is exiting. */
 function withLock<T>(work: () => T): T {
   if (!lock.take()) throw new ProcessExiting();
   try {

@@ -63,13 +63,13 @@ test("the defragmentation copy holds a read view for only one batch, and its rec
   await closed(openEngine(targetPath));
   const files = { disk: nodeDisk, source: engine.pages.path, target: `${targetPath}/store-1/data.mdb` };
   const bytesBefore = statSync(files.source).size;
-  let held = engine.pages.hold();
+  let held = engine.pages.pin();
   const batches = copyRecords({ ...files, meta: held.meta, batchBytes: 128 * 1024 });
   let batchCount = 0;
   for (; batches.next(held.meta).done !== true; batchCount++) {
     held.release();
     await change();
-    held = engine.pages.hold();
+    held = engine.pages.pin();
   }
   assert.ok(batchCount > 20, `${batchCount} batches`);
   assert.ok(statSync(files.source).size < 1.5 * bytesBefore);
@@ -86,7 +86,7 @@ test("the reported database size excludes file growth caused by a long-lived rea
   const { change } = await filled(engine, 4000);
   for (let i = 0; i < 5; i++) await change();
   const [before, fileBefore] = [engine.size().sizeBytes, statSync(engine.pages.path).size];
-  const held = engine.pages.hold();
+  const held = engine.pages.pin();
   for (let i = 0; i < 30; i++) await change();
   held.release();
   await change();

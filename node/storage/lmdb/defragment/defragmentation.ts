@@ -1,24 +1,24 @@
 // Controls one defragmentation for the engine. A thread copies the live store into a new generation, writing the pages
 // itself (tree-writer.ts). Each batch reads the newest flushed view, because LMDB cannot reuse pages while an older
-// view is held. Flushes continue meanwhile and are also recorded in a file. Replaying them corrects the records that
-// changed between batches; the thread does that in rounds, until few are left. The next flush waits for the last round,
-// so that both stores are equal while the engine switches CURRENT. Replica and state machines are unaware of this.
+// view is pinned. Flushes continue meanwhile and are also logged to a file. The thread replays them in rounds, which
+// corrects the records that changed between batches. Flushes are paused during the last round, so that both stores are
+// equal while the engine switches CURRENT. The replica and the state machines are unaware of this.
 
 import { Worker } from "node:worker_threads";
 import { smallYoungGeneration } from "../../../lib/memory/garbage.ts";
 import { siblingModule } from "../../../lib/sibling-module.ts";
 import { ExitLock } from "../exit-lock.ts";
-import type { HeldPages } from "../reader.ts";
+import type { PinnedView } from "../reader.ts";
 import type { DefragmentWorkerData, FromDefragmentWorker, ToDefragmentWorker } from "./defragment-worker.ts";
 
-/** Flushes are paused once the replay backlog is this small, because replaying it causes no noticeable delay. */
-const heldBytesMax = 4 * 1024 * 1024;
-/** The rounds are limited, because under heavy writes the backlog would not shrink from round to round. */
-const roundsMax = 16;
-/** How long process exit waits for a batch. A batch takes tens of milliseconds, so a longer wait means a hung disk. */
+/** The replay backlog at which flushes are paused, because replaying this little causes no noticeable delay. */
+const finalBacklogBytesMax = 4 * 1024 * 1024;
+/** The most replay rounds before flushes are paused anyway, because under heavy writes the backlog may never shrink. */
+const replayRoundsMax = 16;
+/** How long process exit waits for the thread's transaction, which takes tens of milliseconds unless the disk hangs. */
 const exitWaitMs = 10_000;
 
-export type DefragmentationEnd =
+export type DefragmentResult =
   /** The new store is complete and closed, and has its FORMAT file. */
   | { readonly kind: "complete" }
   | { readonly kind: "interrupted" }
@@ -27,39 +27,39 @@ export type DefragmentationEnd =
 
 export interface DefragmentationOptions {
   readonly source: string;
-  /** Holds a read view of the source as of its last flush. */
-  readonly hold: () => HeldPages;
+  /** Pins a read view of the source store as of its last flush. */
+  readonly pin: () => PinnedView;
   /** The size of the source's pages that are in use. */
   readonly usedBytes: number;
   readonly target: string;
-  /** Called when a paused flush may proceed, into whichever store is live then. */
-  readonly onReleased: () => void;
-  /** Called last; the new store is closed. */
-  readonly onEnded: (end: DefragmentationEnd) => void;
+  /** Called when paused flushes may resume. They go to the store that is live at that point. */
+  readonly onResume: () => void;
+  /** Called once with the outcome, after the new store is closed. */
+  readonly onEnded: (end: DefragmentResult) => void;
 }
 
 export class Defragmentation {
   readonly target: string;
   /** The file to which the store worker writes every flush. */
-  readonly recordPath: string;
+  readonly flushLogPath: string;
   readonly #options: DefragmentationOptions;
   readonly #worker: Worker;
   readonly #onExit: () => void;
-  #held: HeldPages | undefined;
+  #pinnedView: PinnedView | undefined;
   #recordedBytes = 0;
   #rounds = 0;
   #replayedBytes = 0;
   #isWorkerBusy = true;
   #isFlushing = false;
-  #isHolding = false;
-  /** The reason why the defragmentation ends without a new store. It is set while the thread is still closing its files. */
-  #failure: DefragmentationEnd | undefined;
+  #pausesFlushes = false;
+  /** Why the defragmentation failed or was canceled. It is kept here until the thread has closed its files. */
+  #failure: DefragmentResult | undefined;
 
   /** Starts the thread. No flush may be in progress, and later flushes must call `onFlushBegins` and `onFlushEnds`. */
   constructor(options: DefragmentationOptions) {
     this.#options = options;
     this.target = options.target;
-    this.recordPath = `${options.target}/flushes`;
+    this.flushLogPath = `${options.target}/flushes`;
     const lock = new ExitLock();
     this.#onExit = () => lock.end(exitWaitMs);
     const { source, usedBytes, target } = options;
@@ -67,27 +67,27 @@ export class Defragmentation {
       source,
       usedBytes,
       target,
-      recordPath: this.recordPath,
+      flushLogPath: this.flushLogPath,
       lockMemory: lock.memory,
     });
     process.on("exit", this.#onExit);
     this.#worker.on("message", (message: FromDefragmentWorker) => this.#onMessage(message));
-    // Only a bug causes this event, since LMDB and disk failures arrive as messages.
+    // The worker emits "error" only for a bug, since it reports LMDB and disk failures as messages.
     this.#worker.on("error", (error) => {
       throw error;
     });
   }
 
-  /** True while the next flush has to wait. */
-  get isHolding(): boolean {
-    return this.#isHolding;
+  /** True while flushes are paused for the last replay round. */
+  get pausesFlushes(): boolean {
+    return this.#pausesFlushes;
   }
 
   onFlushBegins(): void {
     this.#isFlushing = true;
   }
 
-  /** `recorded` is the length of the file with the recorded flushes, or the reason why this flush is not in it. */
+  /** `recorded` is the new length of the flush log file, or an error message if this flush could not be logged. */
   onFlushEnds(recorded: number | string | undefined): void {
     this.#isFlushing = false;
     if (typeof recorded === "number") this.#recordedBytes = recorded;
@@ -95,27 +95,27 @@ export class Defragmentation {
     this.#advance();
   }
 
-  /** Ends the defragmentation without a new store. */
+  /** Aborts the defragmentation and leaves the live store in place. */
   cancel(): void {
     this.#fail({ kind: "interrupted" });
   }
 
-  #fail(end: DefragmentationEnd): void {
+  #fail(end: DefragmentResult): void {
     if (this.#failure !== undefined) return;
     this.#failure = end;
     this.#post({ kind: "cancel" });
-    this.#release();
+    this.#resumeFlushes();
   }
 
   #onMessage(message: FromDefragmentWorker): void {
-    // Any message means that the thread has stopped reading the old store.
-    this.#held?.release();
-    this.#held = undefined;
+    // Any message from the thread means that it has stopped reading the pinned view, so the view can be released.
+    this.#pinnedView?.release();
+    this.#pinnedView = undefined;
     switch (message.kind) {
       case "hold":
         if (this.#failure !== undefined) return;
-        this.#held = this.#options.hold();
-        this.#post({ kind: "held", meta: this.#held.meta });
+        this.#pinnedView = this.#options.pin();
+        this.#post({ kind: "held", meta: this.#pinnedView.meta });
         return;
       case "release":
         return;
@@ -141,7 +141,7 @@ export class Defragmentation {
   #advance(): void {
     if (this.#isWorkerBusy || this.#failure !== undefined) return;
     const left = this.#recordedBytes - this.#replayedBytes;
-    if (left <= heldBytesMax || this.#rounds >= roundsMax) this.#isHolding = true;
+    if (left <= finalBacklogBytesMax || this.#rounds >= replayRoundsMax) this.#pausesFlushes = true;
     if (left > 0) {
       this.#rounds++;
       this.#isWorkerBusy = true;
@@ -153,16 +153,16 @@ export class Defragmentation {
     this.#post({ kind: "finish" });
   }
 
-  #end(end: DefragmentationEnd): void {
+  #end(end: DefragmentResult): void {
     process.off("exit", this.#onExit);
     this.#options.onEnded(end);
-    this.#release();
+    this.#resumeFlushes();
   }
 
-  #release(): void {
-    if (!this.#isHolding) return;
-    this.#isHolding = false;
-    this.#options.onReleased();
+  #resumeFlushes(): void {
+    if (!this.#pausesFlushes) return;
+    this.#pausesFlushes = false;
+    this.#options.onResume();
   }
 
   #post(message: ToDefragmentWorker): void {

@@ -5,39 +5,39 @@
 // So the file grows although the data does not. Those pages are free afterwards, and count once data fills them.
 
 import type { EngineSize } from "../../../lib/backend.ts";
-import type { HeldPages } from "../reader.ts";
+import type { PinnedView } from "../reader.ts";
 
-/** After this many flushes into a new file, the delayed writes are done and LMDB reuses the pages that they freed. */
+/** The number of flushes after a defragmentation until the delayed writes are done and LMDB reuses their freed pages. */
 const catchUpFlushes = 3;
 
-/** Each store file has one instance. */
+/** Tracks how much of one store file's growth was caused by defragmentation or snapshots. */
 export class MaintenanceOverhead {
   #size: EngineSize;
   #overheadBytes = 0;
-  #holdCount = 0;
-  /** The number of upcoming flushes that maintenance still affects, even if no view is held any more. */
+  #pinCount = 0;
+  /** The number of upcoming flushes whose file growth is still attributed to maintenance, even with no view pinned. */
   #flushesAffected = 0;
 
   /** If this file is a defragmented copy, `defragmented` is the last reported size of the original store. */
   constructor(file: EngineSize, defragmented?: EngineSize) {
     this.#size = file;
     if (defragmented === undefined) return;
-    this.#count(file, Math.min(file.sizeBytes, defragmented.sizeBytes));
+    this.#setSize(file, Math.min(file.sizeBytes, defragmented.sizeBytes));
     this.#flushesAffected = catchUpFlushes;
   }
 
-  /** The size to report. */
+  /** The store size that is reported and checked against the quota, without growth caused by maintenance. */
   get size(): EngineSize {
     return this.#size;
   }
 
-  /** Wraps a held view, which is counted until it is released. It must be released exactly once. */
-  watch({ meta, release }: HeldPages): HeldPages {
-    this.#holdCount++;
+  /** Wraps a pinned read view, so that file growth counts as overhead until its release. Release it exactly once. */
+  watch({ meta, release }: PinnedView): PinnedView {
+    this.#pinCount++;
     return {
       meta,
       release: () => {
-        this.#holdCount--;
+        this.#pinCount--;
         this.#flushesAffected = Math.max(1, this.#flushesAffected);
         release();
       },
@@ -46,16 +46,16 @@ export class MaintenanceOverhead {
 
   /** Records the size of the file after a flush. */
   onFlushed(file: EngineSize, { isDefragmenting }: { readonly isDefragmenting: boolean }): void {
-    const isAffected = isDefragmenting || this.#holdCount > 0 || this.#flushesAffected > 0;
+    const isAffected = isDefragmenting || this.#pinCount > 0 || this.#flushesAffected > 0;
     this.#flushesAffected = Math.max(0, this.#flushesAffected - 1);
     const { sizeBytes } = file;
-    this.#count(
+    this.#setSize(
       file,
       isAffected ? Math.min(this.#size.sizeBytes, sizeBytes) : sizeBytes - this.#overheadBytes,
     );
   }
 
-  #count({ sizeBytes, sizeInUseBytes }: EngineSize, countedBytes: number): void {
+  #setSize({ sizeBytes, sizeInUseBytes }: EngineSize, countedBytes: number): void {
     this.#size = { sizeBytes: Math.max(countedBytes, sizeInUseBytes), sizeInUseBytes };
     this.#overheadBytes = sizeBytes - this.#size.sizeBytes;
   }

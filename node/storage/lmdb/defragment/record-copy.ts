@@ -21,7 +21,7 @@ export interface CopyOptions {
   readonly source: string;
   /** The view that the first batch reads. An open read transaction must protect its pages. */
   readonly meta: Meta;
-  /** The data file of an empty, closed store. It is a valid store again only after the last step. */
+  /** The data file of an empty, closed store. It is not a valid store until the copy has finished. */
   readonly target: string;
   readonly batchBytes: number;
 }
@@ -29,17 +29,15 @@ export interface CopyOptions {
 export interface CopiedBatch {
   /** The size of the copy so far. */
   readonly copiedBytes: number;
-  /** The caller syncs every batch, because one large sync at the end would delay WAL syncs. */
+  /** Syncs the copy. The caller does so after every batch, because one large sync at the end would delay WAL syncs. */
   sync(): void;
 }
 
 /** Yields after every batch, and receives the read view for the next batch. A suspended copy reads nothing. */
-export type Copy = Generator<CopiedBatch, void, Meta>;
+export type CopyBatches = Generator<CopiedBatch, void, Meta>;
 
-/**
- * Throws STORE_DAMAGED when the source is damaged, and the system's error when a file cannot be read or written.
- */
-export function* copyRecords(options: CopyOptions): Copy {
+/** Copies all records in batches. Throws STORE_DAMAGED for a damaged source, and propagates disk errors. */
+export function* copyRecords(options: CopyOptions): CopyBatches {
   const { disk, source, meta, target } = options;
   const old = new TreeFile(disk, disk.open(source, "readOnly"), meta);
   let file: BulkFile | undefined;
@@ -54,7 +52,7 @@ export function* copyRecords(options: CopyOptions): Copy {
   }
 }
 
-function* copyBuckets(old: TreeFile, file: BulkFile, { disk, source, batchBytes }: CopyOptions): Copy {
+function* copyBuckets(old: TreeFile, file: BulkFile, { disk, source, batchBytes }: CopyOptions): CopyBatches {
   const sync = (): void => disk.fdatasync(file.descriptor);
   let syncedBytes = file.bytes;
   for (const bucket of buckets) {
@@ -121,7 +119,7 @@ function copyRecord({ old, source, bucket, seed, tree }: BucketCopy, page: Page,
   if (problem !== undefined) throw fatalOfRecord(source, bucket, page.key(node), problem);
 }
 
-/** A damaged branch or offset can yield intact records in the wrong order, which no checksum would reveal. */
+/** Throws unless the leaf's keys ascend. A damaged branch page can reorder intact records, which no checksum reveals. */
 function checkOrder(before: Page | undefined, leaf: Page): void {
   let last = before?.key(before.node(before.count - 1)) ?? emptyBytes;
   for (let i = 0; i < leaf.count; i++) {

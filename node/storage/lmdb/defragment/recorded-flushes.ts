@@ -1,5 +1,5 @@
-// The flushes that are written to a store while a copy of it is made. They are in one file, one after the other: 8
-// bytes with the length, then the flush in the form of `arena.ts`, with the trailers filled in. The store worker
+// Logs the flushes that are made to the live store during a defragmentation, for replay into the copy. Each record has
+// an 8-byte length and then the flush in the format of `arena.ts`, with checksum trailers filled in. The store worker
 // appends to the file, and the copying thread reads it. Only this process uses the file, so it is never synced, and it
 // is deleted when the copy is complete.
 
@@ -8,7 +8,7 @@ import { availableBytesAt } from "../errors.ts";
 
 const lengthBytes = 8;
 
-/** A copy and its recorded flushes leave this much of the disk free, for the WAL and the live store. */
+/** The disk space that a defragmentation must leave free for the WAL and the live store. */
 export const reserveBytes = 64 * 1024 * 1024;
 
 export class FlushRecorder {
@@ -65,7 +65,7 @@ export class RecordedFlushes {
     return this.#position;
   }
 
-  /** Returns the next flush. The caller must know that there is one. */
+  /** Reads the next recorded flush. The caller must check first that the file has another flush. */
   next(): Uint8Array {
     const file = this.#disk.open(this.#path, "readOnly");
     try {

@@ -20,9 +20,9 @@ const metaFlag = 0x08;
 const headerBytes = 24;
 const metaBytes = 136;
 const noPage = 0xffff_ffff_ffff_ffffn;
-/** This limit keeps every byte position a safe integer. */
+/** The highest accepted page number. It keeps every byte offset a safe integer. */
 const pagesMax = 2 ** 40;
-/** The positions in a meta page of the roots of the free pages and of the main database. */
+/** The offsets in a meta page of two root page numbers: the freelist's and the main database's. */
 const rootPositions = [88, 136] as const;
 const lastPagePosition = 144;
 const transactionPosition = 152;
@@ -32,9 +32,9 @@ export interface Meta {
   readonly page: number;
   readonly transactionId: number;
   readonly lastPage: number;
-  /** Undefined when no page is free. */
+  /** The root page of LMDB's freelist; undefined when no page is free. */
   readonly freeListRoot: number | undefined;
-  /** Undefined when the database is empty. */
+  /** The root page of LMDB's main database, which lists the buckets; undefined when it is empty. */
   readonly mainRoot: number | undefined;
   /** The used part of the meta page. */
   readonly bytes: Uint8Array;
@@ -103,8 +103,8 @@ function readMeta(disk: Disk, file: DiskFile, { path, fileBytes, page }: MetaLoc
       `meta page ${page} has the impossible last page ${lastPage}`,
     );
   }
-  const isOther = transactionId !== 0n && transactionId % 2n !== BigInt(page);
-  if (isOther || transactionId > BigInt(Number.MAX_SAFE_INTEGER)) {
+  const isWrongParity = transactionId !== 0n && transactionId % 2n !== BigInt(page);
+  if (isWrongParity || transactionId > BigInt(Number.MAX_SAFE_INTEGER)) {
     throw damage(
       path,
       start + transactionPosition,

@@ -16,7 +16,7 @@ import { valueOfNode } from "./node-value.ts";
 import { PageError } from "./page.ts";
 import { BucketTree, TreeFile } from "./tree.ts";
 
-/** Calls `read` with a reader of the file, whose cursors only ascend. Throws when a bucket is missing or a page is damaged. */
+/** Calls `read` with a reader of the file, which has no reverse cursors. Throws on a missing bucket or a damaged page. */
 export function readStoreFile<T>(disk: Disk, path: string, read: (reader: BackendReader) => T): T {
   const file = TreeFile.open(disk, path);
   const cursor = (bucket: Bucket, range: KeyRange): Cursor => cursorOf(file, bucket, range);

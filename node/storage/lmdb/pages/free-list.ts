@@ -7,7 +7,7 @@ import type { DataFile } from "./data-file.ts";
 import { depthMax, headerBytes, Page, PageError, pageBuffer } from "./page.ts";
 import { pageBytes } from "./page-size.ts";
 
-/** Describes the freelist's corruption, or returns undefined when all of it is in the file. */
+/** Checks that every page of the freelist is in the file. Returns what is corrupt, or undefined if it is intact. */
 export function checkFreeList(disk: Disk, path: string, { newest, fileBytes }: DataFile): string | undefined {
   const { freeListRoot } = newest;
   if (freeListRoot === undefined) return undefined;

@@ -1,4 +1,4 @@
-// Reads and checks the value of a node in a page. Every thread that reads whole pages does this.
+// Reads and verifies the value of a record in an LMDB leaf page, for all code that reads pages directly.
 
 import { checkNode, checkRecord, trailerBytes } from "../envelope.ts";
 import type { Page } from "./page.ts";

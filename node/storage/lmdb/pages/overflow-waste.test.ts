@@ -24,14 +24,14 @@ test("predicts LMDB's overflow page count and the unused bytes in those pages fo
     let overflowPages = 0;
     environment.write(() => {
       database.putSync(key, new Uint8Array(length));
-      ({ overflowPages } = environment.pageUse());
+      ({ overflowPages } = environment.pageUsage());
     });
     const pages = overflowPagesOf(key.length, length);
     count += pages.count;
     unusedBytes += pages.unusedBytes;
     assert.equal(overflowPages, count, `${length} bytes`);
   }
-  const fileBytes = environment.readPageUse().pages * pageBytes;
+  const fileBytes = environment.readPageUsage().pages * pageBytes;
   const counted = new OverflowWaste(environment, 0);
   counted.wrote({ count, unusedBytes }, fileBytes);
   assert.equal(Math.round(counted.share * fileBytes), unusedBytes);

@@ -5,7 +5,7 @@
 // LMDB does not report the unused space. For new values it is computed. For older values it is estimated from a sample
 // of records across the store. Free pages are assumed to have had the same share of unused space.
 
-import { type Environment, lastKeyOf, type PageUse } from "../environment.ts";
+import { type Environment, lastKeyOf, type PageUsage } from "../environment.ts";
 import { headerBytes, nodeBytesMax, nodeHeadBytes } from "./page.ts";
 import { pageBytes } from "./page-size.ts";
 
@@ -13,7 +13,7 @@ const samplesMax = 64;
 
 export interface OverflowPages {
   readonly count: number;
-  /** The empty bytes in these pages. */
+  /** The number of unused bytes in the overflow pages. */
   readonly unusedBytes: number;
 }
 
@@ -30,10 +30,10 @@ export class OverflowWaste {
 
   constructor(environment: Environment, fileBytes: number) {
     this.#fileBytes = fileBytes;
-    this.#bytes = Math.min(fileBytes, estimate(environment, environment.readPageUse()) * fileBytes);
+    this.#bytes = Math.min(fileBytes, estimate(environment, environment.readPageUsage()) * fileBytes);
   }
 
-  /** The share of the file that is unused space in overflow pages. */
+  /** The fraction of the file that is unused space in overflow pages. */
   get share(): number {
     return this.#fileBytes === 0 ? 0 : this.#bytes / this.#fileBytes;
   }
@@ -51,7 +51,7 @@ export class OverflowWaste {
 }
 
 /** Estimates the share of unused space in the used pages, from records at evenly spaced revisions. */
-function estimate(environment: Environment, { pages, overflowPages }: PageUse): number {
+function estimate(environment: Environment, { pages, overflowPages }: PageUsage): number {
   const last = lastKeyOf(environment, "key");
   if (last === undefined || overflowPages === 0) return 0;
   const lastRevision = revisionOf(last);

@@ -17,19 +17,19 @@ import { depthMax, headerBytes, type Page, PageError, pageBuffer } from "./page.
 import { pageBytes } from "./page-size.ts";
 import type { TreeFile } from "./tree.ts";
 
-/** Yields after every piece. */
+/** One pass over the store's trees. It yields after every `pieceBytes` that it reads. */
 type Pass = Generator<void, void>;
 
-/** A pass throws PageError when the store is damaged, and propagates disk errors. */
+/** Copies a live store's pages in several passes. A pass throws PageError for damage, and propagates disk errors. */
 export class PageCopy {
   readonly #file: TreeFile;
   readonly #emit: (pages: Uint8Array) => void;
   readonly #pieceBytes: number;
-  /** The memory for the current page of each level. */
+  /** One reusable page buffer for each tree level. */
   readonly #blocks: Uint8Array[] = [];
   /** The current pass copies the pages of the transactions in (since, until]. */
-  #since = -1;
-  #until = -1;
+  #sinceTxnId = -1;
+  #untilTxnId = -1;
   #readBytes = 0;
 
   /**
@@ -42,10 +42,10 @@ export class PageCopy {
     this.#pieceBytes = pieceBytes;
   }
 
-  /** Copies the pages written since the previous pass began. The file may move to a newer view after each piece. */
+  /** Copies the pages written since the previous pass began. The caller may switch to a newer read view at each yield. */
   *pass(): Pass {
-    this.#since = this.#until;
-    this.#until = this.#file.transactionId;
+    this.#sinceTxnId = this.#untilTxnId;
+    this.#untilTxnId = this.#file.transactionId;
     for (const bucket of buckets) yield* this.#copyBucket(bucket);
   }
 
@@ -53,7 +53,7 @@ export class PageCopy {
   *lastPass(): Pass {
     yield* this.pass();
     // Earlier passes skipped LMDB's two internal trees, the main database and the freelist.
-    this.#since = -1;
+    this.#sinceTxnId = -1;
     const { meta } = this.#file;
     for (const root of [meta.mainRoot, meta.freeListRoot]) {
       if (root === undefined) continue;
@@ -81,7 +81,7 @@ export class PageCopy {
     }
   }
 
-  /** Copies a subtree from the key `from` on. At the end of a piece, yields the key at which the next piece begins. */
+  /** Copies a subtree, starting at the key `from`. After every `pieceBytes`, yields the key at which to resume. */
   *#visit(
     bucket: Bucket | undefined,
     number: number,
@@ -91,11 +91,11 @@ export class PageCopy {
     if (level === depthMax) throw new PageError(number, `is more than ${depthMax} levels below the root`);
     const page = this.#read(number, level);
     if (page.kind === "big" || page.count === 0) throw new PageError(number, "does not belong to a tree");
-    if (page.transactionId <= this.#since) return;
-    const isTaken = page.transactionId <= this.#until;
+    if (page.transactionId <= this.#sinceTxnId) return;
+    const isCopied = page.transactionId <= this.#untilTxnId;
     const isBranch = page.kind === "branch";
-    if (isTaken && !isBranch && bucket !== undefined) checkRecords(bucket, page);
-    if (isTaken) this.#emit(page.bytes);
+    if (isCopied && !isBranch && bucket !== undefined) checkRecords(bucket, page);
+    if (isCopied) this.#emit(page.bytes);
     const first = from.length === 0 ? 0 : isBranch ? page.branchOf(from) : page.lowerBound(from);
     for (let i = first; i < page.count; i++) {
       const node = page.node(i);
@@ -114,7 +114,7 @@ export class PageCopy {
   #copyOverflow(bucket: Bucket | undefined, head: Page, leaf: Page, node: number): void {
     const { number, transactionId, overflowCount } = head;
     if (head.kind !== "big") throw new PageError(number, `is a ${head.kind} page, expected a big page`);
-    if (transactionId <= this.#since || transactionId > this.#until) return;
+    if (transactionId <= this.#sinceTxnId || transactionId > this.#untilTxnId) return;
     const valueBytes = leaf.valueBytes(node);
     const pages = overflowCount <= 1 ? head.bytes : this.#file.read(number, overflowCount);
     if (pages.length !== overflowCount * pageBytes || headerBytes + valueBytes > pages.length)
@@ -134,7 +134,7 @@ export class PageCopy {
   }
 }
 
-/** Checks the values that are inside a leaf. */
+/** Verifies the checksums of the values that are stored inline in a leaf page. */
 function checkRecords(bucket: Bucket, page: Page): void {
   const seed = seedOf(bucket);
   for (let i = 0; i < page.count; i++) {

@@ -20,10 +20,10 @@ export const leafFlag = 0x02;
 export const overflowFlag = 0x04;
 const kindFlags = branchFlag | leafFlag | overflowFlag;
 export const overflowNodeFlag = 0x01;
-const namedDatabase = 0x02;
-const two16 = 0x1_0000;
-const two32 = 0x1_0000_0000;
-/** No tree of valid page numbers can have more levels than this. */
+const namedDatabaseFlag = 0x02;
+const twoPow16 = 0x1_0000;
+const twoPow32 = 0x1_0000_0000;
+/** The tree depth limit. A deeper tree would need more pages than a valid file can have. */
 export const depthMax = 32;
 
 export type PageKind = "branch" | "leaf" | "big";
@@ -54,7 +54,7 @@ export function pageExtent(page: Uint8Array): { readonly number: number; readonl
   const view = new DataView(page.buffer, page.byteOffset, headerBytes);
   const isOverflow = (view.getUint16(18, true) & overflowFlag) !== 0;
   return {
-    number: view.getUint32(0, true) + view.getUint32(4, true) * two32,
+    number: view.getUint32(0, true) + view.getUint32(4, true) * twoPow32,
     count: isOverflow ? view.getUint32(20, true) : 1,
   };
 }
@@ -71,7 +71,7 @@ export class Page {
   readonly #buffer: ArrayBufferLike;
   readonly #offset: number;
 
-  /** The page begins at `start` in `block`, which must be even. Throws a PageError when it is not page `number`. */
+  /** The page begins at the even offset `start` in `block`. Throws a PageError unless its header has this `number`. */
   constructor(number: number, block: Uint8Array, start: number) {
     this.number = number;
     this.#buffer = block.buffer;
@@ -117,10 +117,10 @@ export class Page {
     return this.view(this.keyStart(node), this.keyEnd(node));
   }
 
-  /** Returns the number of the page below node `i` of a branch page. */
+  /** Returns the page number of child `i` of a branch page. */
   child(i: number): number {
     const at = this.node(i);
-    return this.#uint32(at) + this.#word(at + 4) * two32;
+    return this.#uint32(at) + this.#word(at + 4) * twoPow32;
   }
 
   valueBytes(node: number): number {
@@ -143,17 +143,17 @@ export class Page {
       throw new PageError(this.number, `has a page number at offset ${at}, after the page`);
     // The key may end at an odd offset, where `#words` cannot be used.
     const view = new DataView(this.bytes.buffer, this.bytes.byteOffset + at, 8);
-    return view.getUint32(0, true) + view.getUint32(4, true) * two32;
+    return view.getUint32(0, true) + view.getUint32(4, true) * twoPow32;
   }
 
-  /** The number of overflow pages of the value that begins with this page. */
+  /** For the first overflow page of a value, the number of pages that the value occupies. */
   get overflowCount(): number {
     return this.#uint32(20);
   }
 
   /** Reports whether the value is the record of a named database. */
   isNamedDatabase(node: number): boolean {
-    return (this.#word(node + 4) & namedDatabase) !== 0;
+    return (this.#word(node + 4) & namedDatabaseFlag) !== 0;
   }
 
   /** Compares the key of node `i` with `key` bytewise: the result is negative, zero or positive. */
@@ -170,7 +170,7 @@ export class Page {
     return length - key.length;
   }
 
-  /** Returns the first node from `from` on whose key is not below `key`, or the number of nodes when there is none. */
+  /** Returns the index of the first node at or after `from` whose key is >= `key`, or the node count if there is none. */
   lowerBound(key: Uint8Array, from = 0): number {
     let low = from;
     let high = this.count;
@@ -193,10 +193,10 @@ export class Page {
   }
 
   #uint32(at: number): number {
-    return this.#word(at) + this.#word(at + 2) * two16;
+    return this.#word(at) + this.#word(at + 2) * twoPow16;
   }
 
   #uint64(at: number): number {
-    return this.#uint32(at) + this.#uint32(at + 4) * two32;
+    return this.#uint32(at) + this.#uint32(at + 4) * twoPow32;
   }
 }

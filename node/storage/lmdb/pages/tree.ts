@@ -18,17 +18,17 @@ import { depthMax, headerBytes, Page, PageError, type PageKind, pageBuffer } fro
 import { pageBytes } from "./page-size.ts";
 
 /** At most this many adjacent leaves are read in one call. Retaining one value keeps all of them in memory. */
-const readAheadMax = 4;
+const readAheadPagesMax = 4;
 /** The capacity of the branch page cache: 2 MiB, which is enough for a tree with half a million leaves. */
-const branchesMax = 256;
-/** Reading a leaf directly is cheaper than calling the `lmdb` package if the leaf serves this many lookups. */
+const cachedBranchesMax = 256;
+/** The number of lookups in one leaf from which reading it directly is cheaper than calling the `lmdb` package. */
 const breakEvenLookups = 4;
-const backoffMax = 63;
+const backoffLookupsMax = 63;
 
-/** The positions of the depth, the number of records and the root in the record of a named database. */
-const databaseDepth = 6;
-const databaseRecords = 32;
-const databaseRoot = 40;
+/** The byte offsets of the depth, the record count and the root page in LMDB's record of a named database. */
+const depthOffset = 6;
+const recordCountOffset = 32;
+const rootPageOffset = 40;
 export const databaseBytes = 48;
 
 export interface Root {
@@ -54,7 +54,7 @@ export class TreeFile {
   readonly #file: DiskFile;
   #view: View;
 
-  /** A read transaction must be open that began before `meta` was read. */
+  /** The caller must keep an LMDB read transaction open that began before `meta` was read. It protects the pages. */
   constructor(disk: Disk, file: DiskFile, meta: Meta) {
     this.#disk = disk;
     this.#file = file;
@@ -67,12 +67,12 @@ export class TreeFile {
     return new TreeFile(disk, disk.open(path, "readOnly"), newest);
   }
 
-  /** The meta page of the view. Another thread can read the same view with it. */
+  /** The meta page of the current read view. Another thread can use it to read the same state of the store. */
   get meta(): Meta {
     return this.#view.meta;
   }
 
-  /** An object that identifies the view. `renew` replaces it. */
+  /** A token whose identity changes whenever `renew` switches the read view. */
   get view(): object {
     return this.#view;
   }
@@ -85,7 +85,7 @@ export class TreeFile {
     return exceedsMemory(this.#view.meta.lastPage * pageBytes);
   }
 
-  /** Makes later reads see the transaction of `meta`. A read transaction must be open that began before it was read. */
+  /** Switches reads to the transaction of `meta`. The caller must hold a read transaction begun before `meta` was read. */
   renew(meta: Meta): void {
     this.#view = viewOf(meta);
   }
@@ -106,7 +106,7 @@ export class TreeFile {
   recordCount(bucket: Bucket): number {
     const { page, start } = this.findDatabase(bucket);
     const view = new DataView(page.bytes.buffer, page.bytes.byteOffset + start, databaseBytes);
-    return Number(view.getBigUint64(databaseRecords, true));
+    return Number(view.getBigUint64(recordCountOffset, true));
   }
 
   /** Returns the number of the leaf to which a key belongs; undefined in an empty bucket. Reads no leaf. */
@@ -126,12 +126,12 @@ export class TreeFile {
     const known = branches.get(number);
     if (known !== undefined) return known;
     const page = this.page(number, this.read(number, 1), 0, "branch");
-    if (branches.size >= branchesMax) branches.clear();
+    if (branches.size >= cachedBranchesMax) branches.clear();
     branches.set(number, page);
     return page;
   }
 
-  /** Reads `count` pages, or fewer when the view ends before that, into new memory or into `memory`. */
+  /** Reads up to `count` pages, stopping at the store's last page, into `memory` or into a new buffer. */
   read(first: number, count: number, memory?: Uint8Array): Uint8Array {
     const pages = Math.max(1, Math.min(count, this.#view.meta.lastPage + 1 - first));
     const buffer = memory?.subarray(0, pages * pageBytes) ?? pageBuffer(pages);
@@ -211,13 +211,13 @@ function viewOf(meta: Meta): View {
 
 function rootIn({ page, start }: DatabaseLocation): Root | undefined {
   const view = new DataView(page.bytes.buffer, page.bytes.byteOffset + start, databaseBytes);
-  const depth = view.getUint16(databaseDepth, true);
+  const depth = view.getUint16(depthOffset, true);
   if (depth === 0) return undefined;
   if (depth > depthMax) throw new PageError(page.number, `has a database of ${depth} levels`);
-  return { page: Number(view.getBigUint64(databaseRoot, true)), depth };
+  return { page: Number(view.getBigUint64(rootPageOffset, true)), depth };
 }
 
-/** Finds leaves of one bucket, and keeps the pages that were read last. */
+/** Finds the leaf pages of one bucket, and caches the most recently read pages. */
 export class BucketTree {
   readonly #file: TreeFile;
   readonly #bucket: Bucket;
@@ -226,22 +226,22 @@ export class BucketTree {
   #view: object | undefined;
   /** The pages of the last read, and the first page's number. Sequential reads increase the read-ahead. */
   #block: Uint8Array | undefined;
-  #blockFirst = 0;
+  #blockFirstPage = 0;
   #readAhead = 1;
-  /** The leaf cached for single-key lookups, the position of the last key in it, and the lookups that it has served. */
+  /** The leaf cached for single-key lookups, the index of the last looked-up key in it, and its number of cache hits. */
   #leaf: Page | undefined;
-  #found = 0;
+  #foundIndex = 0;
   #isFound = false;
-  #served = 0;
+  #leafHits = 0;
   /** How many more lookups use the `lmdb` package before a leaf is cached again, and the last backoff's length. */
   #backoffLeft = 0;
   #backoff = 0;
 
-  /** A transient tree reads all leaves into one buffer: it supports one walk at a time, and records must not be kept. */
+  /** With `isTransient`, all leaves share one buffer: only one walk may run at a time, and records must not be kept. */
   constructor(file: TreeFile, bucket: Bucket, { isTransient = false } = {}) {
     this.#file = file;
     this.#bucket = bucket;
-    this.#memory = isTransient ? pageBuffer(readAheadMax) : undefined;
+    this.#memory = isTransient ? pageBuffer(readAheadPagesMax) : undefined;
   }
 
   /**
@@ -252,29 +252,29 @@ export class BucketTree {
     this.#dropStaleCache();
     const leaf = this.#leaf;
     if (leaf !== undefined) {
-      const next = this.#found + 1;
+      const next = this.#foundIndex + 1;
       if (next < leaf.count && leaf.compare(next, key) === 0) {
-        this.#found = next;
+        this.#foundIndex = next;
         this.#isFound = true;
-        this.#served++;
+        this.#leafHits++;
         return leaf;
       }
       if (leaf.compare(0, key) <= 0 && leaf.compare(leaf.count - 1, key) >= 0) {
         this.#find(leaf, key);
-        this.#served++;
+        this.#leafHits++;
         return leaf;
       }
     }
-    // The `lmdb` package reads through mmap, where read-ahead is off for a large store. A long value would then take
-    // many reads, and Linux would not count the accesses when it chooses pages to evict.
+    // A store that exceeds memory is always read directly. The `lmdb` package uses mmap without read-ahead there, so a
+    // long value would take many reads, and Linux would not count the accesses when it chooses pages to evict.
     if (this.#file.exceedsMemory) return this.#loadLeafFor(key);
     if (this.#backoffLeft > 0) {
       this.#backoffLeft--;
       return undefined;
     }
-    if (leaf !== undefined && this.#served < breakEvenLookups) {
+    if (leaf !== undefined && this.#leafHits < breakEvenLookups) {
       this.#leaf = undefined;
-      this.#backoff = Math.min(this.#backoff * 2 + 1, backoffMax);
+      this.#backoff = Math.min(this.#backoff * 2 + 1, backoffLookupsMax);
       this.#backoffLeft = this.#backoff;
       return undefined;
     }
@@ -282,9 +282,9 @@ export class BucketTree {
     return this.#loadLeafFor(key);
   }
 
-  /** The node of the key last passed to `leafFor`, in the returned leaf; undefined if the key does not exist. */
+  /** The offset, in its leaf, of the record that `leafFor` last looked up; undefined if the key does not exist. */
   get node(): number | undefined {
-    return this.#isFound ? this.#leaf?.node(this.#found) : undefined;
+    return this.#isFound ? this.#leaf?.node(this.#foundIndex) : undefined;
   }
 
   #loadLeafFor(key: Uint8Array): Page | undefined {
@@ -293,25 +293,25 @@ export class BucketTree {
     const leaf = this.leaf(number);
     this.#leaf = leaf;
     this.#find(leaf, key);
-    this.#served = 1;
+    this.#leafHits = 1;
     return leaf;
   }
 
   #find(leaf: Page, key: Uint8Array): void {
-    this.#found = leaf.lowerBound(key);
-    this.#isFound = this.#found < leaf.count && leaf.compare(this.#found, key) === 0;
+    this.#foundIndex = leaf.lowerBound(key);
+    this.#isFound = this.#foundIndex < leaf.count && leaf.compare(this.#foundIndex, key) === 0;
   }
 
   leaf(number: number): Page {
     this.#dropStaleCache();
-    const at = number - this.#blockFirst;
+    const at = number - this.#blockFirstPage;
     if (this.#block === undefined || at < 0 || (at + 1) * pageBytes > this.#block.length) {
       const isNext = this.#block !== undefined && at * pageBytes === this.#block.length;
-      this.#readAhead = isNext ? Math.min(this.#readAhead * 2, readAheadMax) : 1;
+      this.#readAhead = isNext ? Math.min(this.#readAhead * 2, readAheadPagesMax) : 1;
       this.#block = this.#file.read(number, this.#readAhead, this.#memory);
-      this.#blockFirst = number;
+      this.#blockFirstPage = number;
     }
-    return this.#file.page(number, this.#block, (number - this.#blockFirst) * pageBytes, "leaf");
+    return this.#file.page(number, this.#block, (number - this.#blockFirstPage) * pageBytes, "leaf");
   }
 
   /** Returns the records of [start, end) in key order. */
@@ -332,7 +332,7 @@ interface WalkRange {
   readonly end: Uint8Array | undefined;
 }
 
-/** A walk over a range of records. It is before the first record until `next` is called. */
+/** A forward cursor over a range of records. It is positioned before the first record until `next` is called. */
 export class TreeWalk {
   readonly #file: TreeFile;
   readonly #tree: BucketTree;
@@ -342,9 +342,9 @@ export class TreeWalk {
   readonly #branches: Page[] = [];
   readonly #nodes: number[] = [];
   #leaf: Page | undefined;
-  #i = 0;
+  #nodeIndex = 0;
   /** The index of the first node in the current leaf that is past the end of the range. */
-  #stop = 0;
+  #endIndex = 0;
 
   constructor(file: TreeFile, tree: BucketTree, root: Root | undefined, { start, end }: WalkRange) {
     this.#file = file;
@@ -361,11 +361,11 @@ export class TreeWalk {
       number = page.child(node);
     }
     const leaf = tree.leaf(number);
-    this.#enter(leaf);
-    this.#i = leaf.lowerBound(start) - 1;
+    this.#enterLeaf(leaf);
+    this.#nodeIndex = leaf.lowerBound(start) - 1;
   }
 
-  /** True while the file's read view is still the view in which the walk began. */
+  /** True until the file switches to a newer read view, which invalidates this cursor. */
   get isCurrent(): boolean {
     return this.#file.view === this.#view;
   }
@@ -374,9 +374,9 @@ export class TreeWalk {
   next(): boolean {
     const leaf = this.#leaf;
     if (leaf === undefined) return false;
-    this.#i++;
-    if (this.#i < this.#stop) return true;
-    if (this.#stop === leaf.count && this.#toNextLeaf()) return this.#stop > 0;
+    this.#nodeIndex++;
+    if (this.#nodeIndex < this.#endIndex) return true;
+    if (this.#endIndex === leaf.count && this.#toNextLeaf()) return this.#endIndex > 0;
     this.#leaf = undefined;
     return false;
   }
@@ -387,7 +387,7 @@ export class TreeWalk {
   }
 
   get node(): number {
-    return this.page.node(this.#i);
+    return this.page.node(this.#nodeIndex);
   }
 
   #toNextLeaf(): boolean {
@@ -404,17 +404,17 @@ export class TreeWalk {
         this.#nodes[below] = 0;
         number = (branches[below] as Page).child(0);
       }
-      this.#enter(this.#tree.leaf(number));
-      this.#i = 0;
+      this.#enterLeaf(this.#tree.leaf(number));
+      this.#nodeIndex = 0;
       return true;
     }
     return false;
   }
 
-  #enter(leaf: Page): void {
+  #enterLeaf(leaf: Page): void {
     this.#leaf = leaf;
     const end = this.#end;
     const isInside = end === undefined || leaf.compare(leaf.count - 1, end) < 0;
-    this.#stop = isInside ? leaf.count : leaf.lowerBound(end);
+    this.#endIndex = isInside ? leaf.count : leaf.lowerBound(end);
   }
 }
