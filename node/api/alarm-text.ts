@@ -1,17 +1,17 @@
-// Formats alarms as Go prints the message, for the Status response, log lines, health checks and metrics.
+// Formats alarms as etcd prints an AlarmMember message, for the Status response, logs, health checks and metrics.
 
 import { type AlarmMember, AlarmType } from "../wire/rpc.ts";
 
-const names: ReadonlyMap<number, string> = new Map(
+const alarmNames: ReadonlyMap<number, string> = new Map(
   Object.entries(AlarmType).map(([name, number]) => [number, name]),
 );
 
-/** For example "NOSPACE". */
+/** Returns the name of the alarm's type, such as "NOSPACE". */
 export function alarmName({ alarm }: Pick<AlarmMember, "alarm">): string {
-  return names.get(alarm) ?? String(alarm);
+  return alarmNames.get(alarm) ?? String(alarm);
 }
 
-/** For example "memberID:7 alarm:NOSPACE ". A member ID of zero is omitted. */
+/** Formats an alarm, for example as "memberID:7 alarm:NOSPACE ". A member ID of zero is omitted. */
 export function alarmText(alarm: AlarmMember): string {
   const member = alarm.memberID === 0n ? "" : `memberID:${BigInt.asUintN(64, alarm.memberID)} `;
   return `${member}alarm:${alarmName(alarm)} `;

@@ -26,12 +26,12 @@ import type { SnapshotService } from "./snapshot-service.ts";
 /** The limit on concurrent streams, because each holds a batch of entries and may keep deleted WAL segments open. */
 const streamsMax = 8;
 const stallSeconds = 60;
-/** Entries are sent in batches, which costs much less CPU than following each commit. */
+/** The interval of polling for new entries. Sending them in batches costs much less CPU than sending each commit. */
 const pollMs = 100;
-const confirmEveryMs = 1_000;
+const watermarkIntervalMs = 1_000;
 /** The longest time that a client may block writes, so that its crash cannot leave the cluster read-only for long. */
 const fenceSecondsMax = 300;
-/** The field `entries` of EntriesResponse. */
+/** The protobuf field number of `entries` in EntriesResponse. */
 const entriesField = 3;
 
 export interface ArchiveServiceOptions {
@@ -42,7 +42,7 @@ export interface ArchiveServiceOptions {
 }
 
 /** Every entry that was committed before `timeMs` has an index of at most `index`. */
-type Confirmation = Pick<TimeMark, "timeMs" | "index"> & { readonly resetCount: number };
+type Watermark = Pick<TimeMark, "timeMs" | "index"> & { readonly resetCount: number };
 
 export class ArchiveService {
   readonly #options: ArchiveServiceOptions;
@@ -59,9 +59,9 @@ export class ArchiveService {
       throw new ApiError("InvalidArgument", `etcdlike: start_index is ${startIndex}, expected 0 or more`);
     }
     const origin = await this.#options.readOrigin();
-    const confirmed = await this.#confirm();
-    if (startIndex > confirmed.index + 1) {
-      const text = `etcdlike: start_index is ${startIndex}, but the Raft log ends at ${confirmed.index}`;
+    const watermark = await this.#readWatermark();
+    if (startIndex > watermark.index + 1) {
+      const text = `etcdlike: start_index is ${startIndex}, but the Raft log ends at ${watermark.index}`;
       throw new ApiError("FailedPrecondition", text);
     }
     if (this.#streamCount >= streamsMax) throw apiError("tooManyRequests");
@@ -69,7 +69,7 @@ export class ArchiveService {
     const feed = new EntryFeed(() => replica.appliedLog, readWal, start);
     this.#streamCount++;
     try {
-      yield* this.#follow(feed, { confirmed, origin }, call);
+      yield* this.#follow(feed, { watermark, origin }, call);
     } finally {
       feed.close();
       this.#streamCount--;
@@ -90,7 +90,7 @@ export class ArchiveService {
 
   async revisionAt({
     timeMs,
-    revision: named,
+    revision: givenRevision,
   }: {
     readonly timeMs: number;
     readonly revision: number;
@@ -100,7 +100,7 @@ export class ArchiveService {
     const directory = (await this.#options.readOrigin())?.directory ?? "";
     await api.readBarrier();
     const nowMs = timeMarks.nowMs();
-    const revision = named || timeMarks.at(timeMs)?.revision;
+    const revision = givenRevision || timeMarks.at(timeMs)?.revision;
     if (revision === undefined) {
       throw new ApiError(
         "OutOfRange",
@@ -127,33 +127,33 @@ export class ArchiveService {
 
   async *#follow(
     feed: EntryFeed,
-    { confirmed: first, origin }: { readonly confirmed: Confirmation; readonly origin: Origin | undefined },
+    { watermark: first, origin }: { readonly watermark: Watermark; readonly origin: Origin | undefined },
     call: Call,
   ): AsyncGenerator<MessagePiece> {
     const { api } = this.#options;
     const { clock } = api.options;
     const { applier, timeMarks, members } = api.replica;
     const { auth } = applier;
-    let unsent: Confirmation | undefined = first;
+    let unsent: Watermark | undefined = first;
     let isFirst = true;
-    let confirmAtMs = clock.nowMs() + confirmEveryMs;
+    let nextWatermarkMs = clock.nowMs() + watermarkIntervalMs;
     let sentMs = clock.nowMs();
-    let checkedAuth = "";
+    let lastAuthState = "";
     while (!call.isCancelled) {
-      if (clock.nowMs() >= confirmAtMs) {
-        confirmAtMs = Number.POSITIVE_INFINITY;
+      if (clock.nowMs() >= nextWatermarkMs) {
+        nextWatermarkMs = Number.POSITIVE_INFINITY;
         // Without a quorum the stream cannot confirm that it is up to date, and the client tries another member.
-        void this.#confirm()
+        void this.#readWatermark()
           .catch(() => undefined)
-          .then((confirmed) => {
-            unsent = confirmed ?? unsent;
-            confirmAtMs = clock.nowMs() + confirmEveryMs;
+          .then((watermark) => {
+            unsent = watermark ?? unsent;
+            nextWatermarkMs = clock.nowMs() + watermarkIntervalMs;
           });
       }
-      // The stream lasts for days, and must end when its user loses the root role.
+      // The permission is checked again, because the stream lasts for days and its user may lose the root role.
       const authState = `${auth.isEnabled} ${auth.revision}`;
-      if (authState !== checkedAuth) api.callers.requireRoot(call);
-      checkedAuth = authState;
+      if (authState !== lastAuthState) api.callers.requireRoot(call);
+      lastAuthState = authState;
       const nowMs = timeMarks.nowMs();
       if (timeMarks.resetCount !== first.resetCount)
         throw new ApiError("Aborted", "etcdlike: the member's clock has jumped");
@@ -168,7 +168,7 @@ export class ArchiveService {
       const entries = step.kind === "entries" ? step.entries : [];
       const completeMs = unsent !== undefined && unsent.index < feed.nextIndex ? unsent.timeMs : 0;
       if (completeMs > 0) unsent = undefined;
-      const isSearching = step.kind === "entries" && clock.nowMs() - sentMs >= confirmEveryMs;
+      const isSearching = step.kind === "entries" && clock.nowMs() - sentMs >= watermarkIntervalMs;
       const isUpToDate = step.kind === "upToDate" || feed.nextIndex > api.replica.appliedIndex;
       if (entries.length > 0 || completeMs > 0 || isSearching) {
         const greeting = isFirst
@@ -199,15 +199,15 @@ export class ArchiveService {
     const timer = api.options.clock.after(stallSeconds * 1000, () =>
       call.abort(new ApiError("Aborted", `etcdlike: the client read no entries for ${stallSeconds}s`)),
     );
-    const others = codecs.EntriesResponse.encode({
+    const head = codecs.EntriesResponse.encode({
       header: api.header(api.currentRevision),
       ...fields,
       entries: emptyBytes,
       marks: api.replica.timeMarks.within(startIndex, startIndex + entries.length),
     });
-    // The entries are sent as a separate MessagePiece, so they are not copied again.
+    // The entries are sent as a separate piece of the same gRPC message, which avoids copying them again.
     const packed = packEntries(entries.map(withoutToken), entriesField);
-    const first = new MessagePiece(others, { offset: 0, messageBytes: others.length + packed.length });
+    const first = new MessagePiece(head, { offset: 0, messageBytes: head.length + packed.length });
     try {
       yield first;
       yield first.followedBy(packed);
@@ -216,7 +216,7 @@ export class ArchiveService {
     }
   }
 
-  async #confirm(): Promise<Confirmation> {
+  async #readWatermark(): Promise<Watermark> {
     const { api } = this.#options;
     const { timeMarks } = api.replica;
     const [timeMs, resetCount] = [timeMarks.nowMs(), timeMarks.resetCount];
@@ -225,7 +225,7 @@ export class ArchiveService {
   }
 }
 
-/** The field `authenticate` of InternalRaftRequest. */
+/** The protobuf field number of `authenticate` in InternalRaftRequest. */
 const authenticateField = 1012;
 
 /** Strips the simple token from an Authenticate entry: it may still be valid, and a replay does not need it. */

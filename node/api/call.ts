@@ -10,7 +10,7 @@ export interface Call {
   readonly commonName?: string | undefined;
   /** The client's address; undefined for calls from within the process. */
   readonly peer?: { readonly address: string; readonly port: number } | undefined;
-  /** The client's address without its port, also for a call of the JSON gateway. */
+  /** The client's address without its port. Unlike `peer`, it is also set for requests through the JSON gateway. */
   readonly address?: string | undefined;
   /** The connection that the call shares with others, if the transport multiplexes calls. */
   readonly connection?: ClientConnection | undefined;
@@ -24,7 +24,7 @@ export interface Call {
   abort(error: ApiError): void;
 }
 
-/** Records the traffic of each RPC. The transport calls this for every message, so it takes plain arguments. */
+/** Records the traffic of each RPC. The methods run for every message, so they avoid allocating options objects. */
 export interface TrafficPort {
   /** Records a finished unary RPC, or one request of a stream. `request` is undefined if it was not decoded. */
   request(call: Call, path: string, request: unknown, receivedBytes: number, sentBytes: number): void;
@@ -43,7 +43,7 @@ export interface Delivery {
   readonly remote: string;
   /** Returns how many bytes the client has read since the last call. */
   takeReadBytes(): number;
-  /** Drops the rest of the response, and calls its `release`. The client sees an error. */
+  /** Drops the unsent part of the response, and frees its memory. The client sees an error. */
   evict(): void;
 }
 
@@ -84,7 +84,7 @@ export type BidiHandler<Request, Response> = (
  * gets an incomplete message, which it drops.
  */
 export class MessagePiece {
-  /** Whole fields of the message. Other streams may share the bytes, so they must not be changed. */
+  /** Encoded protobuf fields, each complete. Other streams may share the bytes, so they must not be changed. */
   readonly bytes: Uint8Array;
   /** The position of the piece in its message. */
   readonly offset: number;
@@ -100,7 +100,6 @@ export class MessagePiece {
     return this.offset + this.bytes.length === this.messageBytes;
   }
 
-  /** Returns the piece that follows this one. */
   followedBy(bytes: Uint8Array): MessagePiece {
     return new MessagePiece(bytes, {
       offset: this.offset + this.bytes.length,

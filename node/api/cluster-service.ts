@@ -26,19 +26,19 @@ import type { LeaderCalls, LeaderClient } from "./leader-calls.ts";
 import type { MemberApi } from "./member-api.ts";
 import { Reconfiguration } from "./reconfiguration.ts";
 
-/** The client chooses the peer URLs, so they are truncated in log lines. */
+/** The maximum length of a member's peer URLs in a log line. They come from the client, and may be very long. */
 const loggedMemberCharsMax = 256;
 
 export interface ClusterServiceOptions {
   readonly api: MemberApi;
   readonly leader: LeaderClient;
   readonly calls: LeaderCalls;
-  /** `--strict-reconfig-check`. */
+  /** The value of `--strict-reconfig-check`. */
   readonly isStrict: boolean;
   readonly isStrictWithLearners: boolean;
-  /** `--blocked-peer-urls`. */
+  /** The value of `--blocked-peer-urls`: peer URLs that a new member may not have. */
   readonly blockedPeerUrls?: readonly string[];
-  /** `--membership-manager`. */
+  /** The value of `--membership-manager`: the name of the system that manages membership, such as an operator. */
   readonly manager?: string;
   readonly sha1: Sha1;
   /** Returns the wall-clock time in seconds. It is part of a new member's ID, so a re-added member gets a new ID. */
@@ -73,7 +73,7 @@ export class ClusterService {
     const { sha1, nowSeconds, blockedPeerUrls = [] } = this.#options;
     const blocked = peerUrls.find((url) => blockedPeerUrls.includes(url));
     if (blocked !== undefined) throw blockedPeerUrl(blocked);
-    this.#requireManager("add", peerUrls.join(","), call);
+    this.#rejectIfManaged("add", peerUrls.join(","), call);
     const id = bootstrapMemberId(peerUrls, String(Math.floor(nowSeconds())), sha1);
     throwIf(this.#reconfiguration.checkAdd({ isLearner }));
     const member: Member = { id, name: "", peerUrls, clientUrls: [], isLearner };
@@ -83,7 +83,7 @@ export class ClusterService {
   }
 
   async memberRemove({ ID }: MemberRemoveRequest, call: Call): Promise<MemberRemoveResponse> {
-    this.#requireManager("remove", hexId(ID), call);
+    this.#rejectIfManaged("remove", hexId(ID), call);
     const id = nodeId(ID);
     throwIf(this.#reconfiguration.checkRemove(id));
     const members = await this.#change({ kind: "remove", id });
@@ -102,14 +102,14 @@ export class ClusterService {
   }
 
   async memberPromote({ ID }: MemberPromoteRequest, call: Call): Promise<MemberPromoteResponse> {
-    this.#requireManager("promote", hexId(ID), call);
+    this.#rejectIfManaged("promote", hexId(ID), call);
     const members = this.#api.replica.isLeader
       ? await this.promoteAsLeader(ID)
-      : await this.#promoteAtLeader(ID, call.metadata.get("token") ?? call.metadata.get("authorization"));
+      : await this.#forwardPromote(ID, call.metadata.get("token") ?? call.metadata.get("authorization"));
     return { header: this.#header(), members: members.map(memberMessage) };
   }
 
-  /** Promotes a learner, also for clients of other members. Throws an ApiError unless this member is the leader. */
+  /** Promotes a learner, for a local or a forwarded request. Throws an ApiError unless this member is the leader. */
   async promoteAsLeader(ID: bigint): Promise<readonly Member[]> {
     if (!this.#api.replica.isLeader) throw apiError("notLeader");
     const id = nodeId(ID);
@@ -133,7 +133,7 @@ export class ClusterService {
   }
 
   /** Rejects a change if `--membership-manager` is set and the override header is missing. Peer requests bypass this. */
-  #requireManager(change: MembershipChange["kind"], member: string, call: Call): void {
+  #rejectIfManaged(change: MembershipChange["kind"], member: string, call: Call): void {
     const { manager = "" } = this.#options;
     if (manager === "" || call.metadata.get(membershipOverride) === "true") return;
     this.#api.options.log.warn("rejected a membership change because --membership-manager is set", {
@@ -145,15 +145,15 @@ export class ClusterService {
     throw managedMembership(manager);
   }
 
-  async #promoteAtLeader(ID: bigint, authorization: string | undefined): Promise<readonly Member[]> {
+  async #forwardPromote(ID: bigint, authorization: string | undefined): Promise<readonly Member[]> {
     const { leader, calls } = this.#options;
     const response = await leader.send(async (url) => {
       const result = await calls.promote(url, nodeId(ID), authorization);
       return !result.ok && result.reason === "other" ? undefined : result;
     });
     if (response.ok) {
-      // The client's next MemberList, which need not be linearizable, must show the voter. The promotion has succeeded
-      // even if the read barrier fails.
+      // Wait until the promotion is applied locally, so that the client's next serializable MemberList shows the voter.
+      // The promotion has succeeded even if this wait fails.
       await new Promise((done) => this.#api.replica.readBarrier(done));
       return decodeMembers(response.membersJson);
     }

@@ -17,14 +17,14 @@ export class DowngradeService {
   async downgrade({ action, version }: DowngradeRequest): Promise<DowngradeResponse> {
     switch (action) {
       case DowngradeAction.VALIDATE: {
-        const target = targetOf(version);
+        const target = parseTargetVersion(version);
         // As in etcd, the response reports the cluster version from before the validation.
         const versionBefore = this.#version();
         await this.#validate(target);
         return this.#response(versionBefore);
       }
       case DowngradeAction.ENABLE: {
-        const target = targetOf(version);
+        const target = parseTargetVersion(version);
         await this.#validate(target);
         await this.#set(true, target);
         return this.#response(this.#version());
@@ -67,7 +67,7 @@ export class DowngradeService {
 }
 
 /** Parses a version such as "3.5" or "3.5.0", and drops the patch version. */
-function targetOf(text: string): string {
+function parseTargetVersion(text: string): string {
   const version = parseVersion(text) ?? parseVersion(`${text}.0`);
   if (version === undefined) throw apiError("wrongDowngradeVersionFormat");
   return formatVersion(version);

@@ -1,5 +1,5 @@
-// The errors that services return. Codes and texts are part of the protocol, because client libraries compare the
-// texts. So they are all in this table. The numbers of the codes belong to the transport (network/grpc/status.ts).
+// The errors that services return. Their codes and messages are part of the protocol, because client libraries compare
+// the messages. network/grpc/status.ts converts the errors to gRPC statuses.
 
 import type { RevisionFailure } from "../core/mvcc/range/range.ts";
 import { nameBytesMax } from "../lib/named-records.ts";
@@ -91,7 +91,7 @@ export const apiErrors = {
   roleExists: { code: "FailedPrecondition", message: "etcdserver: role name already exists" },
   roleNotFound: { code: "FailedPrecondition", message: "etcdserver: role name not found" },
   roleEmpty: { code: "InvalidArgument", message: "etcdserver: role name is empty" },
-  /** etcd has no such error: it crashes when it stores the name. */
+  /** etcd has no such error: it crashes when it stores a user or role name of this length. */
   nameTooLong: {
     code: "InvalidArgument",
     message: `etcdserver: user or role name is longer than ${nameBytesMax} bytes`,
@@ -173,7 +173,7 @@ export const apiErrors = {
 
   // The message of Go's context.DeadlineExceeded, which etcd returns for a request that found no leader.
   notProposed: { code: "DeadlineExceeded", message: "context deadline exceeded" },
-  /** etcd has no such error: it exits. The cause is only logged, since it may name data of other users. */
+  /** An unexpected exception, on which etcd would exit. Its cause is only logged, since it may reveal user data. */
   internal: { code: "Internal", message: "etcdserver: internal error; the member's log has the cause" },
   canceled: { code: "Canceled", message: "etcdserver: request canceled" },
   deadlineExceeded: { code: "DeadlineExceeded", message: "etcdserver: context deadline exceeded" },
@@ -192,7 +192,6 @@ export class ApiError extends Error {
   }
 }
 
-/** Creates an error from the table. */
 export function apiError(name: ApiErrorName): ApiError {
   const { code, message } = apiErrors[name];
   return new ApiError(code, message);

@@ -43,8 +43,8 @@ export function checkDeleteRange(request: DeleteRangeRequest): void {
  */
 export function checkTxn(request: TxnRequest, opsMax: number): void {
   checkTxnOps(request, opsMax);
-  checkChanges(request.success);
-  checkChanges(request.failure);
+  checkDuplicateKeys(request.success);
+  checkDuplicateKeys(request.failure);
 }
 
 function checkTxnOps(request: TxnRequest, opsMax: number): void {
@@ -80,8 +80,8 @@ interface Changes {
   readonly deletes: KeyRangeSet;
 }
 
-/** Rejects operations that change the same key. Most lists have fewer than 2 changes, and return early. */
-function checkChanges(ops: readonly RequestOp[]): void {
+/** Rejects operations that change the same key. The check is skipped in the common case of at most one write. */
+function checkDuplicateKeys(ops: readonly RequestOp[]): void {
   let count = 0;
   for (const { request } of ops) {
     if (request?.case === "requestTxn") count = 2;
@@ -109,7 +109,7 @@ function changesOf(ops: readonly RequestOp[]): Changes {
     if (request?.case !== "requestTxn") continue;
     const success = changesOf(request.value.success);
     const failure = changesOf(request.value.failure);
-    const nested = joined(success.puts, failure.puts);
+    const nested = mergeSets(success.puts, failure.puts);
     if (puts.size === 0 && deletes.isEmpty) puts = nested;
     else for (const key of nested) addPut(key, { puts, deletes });
     deletes.absorb(success.deletes);
@@ -127,7 +127,7 @@ function addPut(key: SortKey, { puts, deletes }: Changes): void {
 }
 
 /** Adds the smaller set to the larger one. */
-function joined(a: Set<SortKey>, b: Set<SortKey>): Set<SortKey> {
+function mergeSets(a: Set<SortKey>, b: Set<SortKey>): Set<SortKey> {
   const [large, small] = a.size < b.size ? [b, a] : [a, b];
   for (const key of small) large.add(key);
   return large;

@@ -39,8 +39,8 @@ export class KvService {
   readonly #reads: Reads;
   readonly #sizeCheck: SizeCheck;
   readonly #minorGc: () => void;
-  /** A transaction that returns at most this many records always fits into memory, so it skips the size check. */
-  readonly #keysUnchecked: number;
+  /** The record count up to which a transaction's response always fits into memory and needs no size check. */
+  readonly #smallTxnKeysMax: number;
 
   /** `minorGc` runs a minor garbage collection. */
   constructor(api: MemberApi, admission: Admission, minorGc: () => void) {
@@ -48,8 +48,8 @@ export class KvService {
     this.#minorGc = minorGc;
     this.#sizeCheck = new SizeCheck(api, admission);
     const { poolBytes } = admission.budgets.objects.limits;
-    this.#keysUnchecked = Math.max(1, Math.floor(poolBytes / api.options.requestBytesMax));
-    this.#reads = new Reads(api, admission, { minorGc, keysUnchecked: this.#keysUnchecked });
+    this.#smallTxnKeysMax = Math.max(1, Math.floor(poolBytes / api.options.requestBytesMax));
+    this.#reads = new Reads(api, admission, { minorGc, smallTxnKeysMax: this.#smallTxnKeysMax });
   }
 
   range(request: RangeRequest, call: Call, reply: Reply<OutgoingRangeResponse | SharedRangeResponse>): void {
@@ -74,7 +74,7 @@ export class KvService {
   put(request: PutRequest, call: Call, reply: Reply<OutgoingPutResponse>): void {
     checkQuota(this.#api, putBytes(request));
     checkPut(request);
-    this.#api.proposeFor({ put: request }, "put", this.#api.callers.userOf(call), reply, putResponse);
+    this.#api.proposeAndReply({ put: request }, "put", this.#api.callers.userOf(call), reply, putResponse);
   }
 
   deleteRange(request: DeleteRangeRequest, call: Call, reply: Reply<OutgoingDeleteRangeResponse>): void {
@@ -82,8 +82,8 @@ export class KvService {
     const who = this.#api.callers.userOf(call);
     const ops = request.rangeEnd.length > 0 ? opsOfDelete(request) : [];
     const operation = { deleteRange: request };
-    const propose = (held: typeof reply): void =>
-      this.#api.proposeFor(operation, "deleteRange", who, held, deleteRangeResponse);
+    const propose = (to: typeof reply): void =>
+      this.#api.proposeAndReply(operation, "deleteRange", who, to, deleteRangeResponse);
     if (ops.length === 0) propose(reply);
     else this.#sizeCheck.run({ request: operation, ops, call, propose, bytesOf: deletedBytes }, reply);
   }
@@ -107,8 +107,8 @@ export class KvService {
   #proposeTxn(request: TxnRequest, who: Requester, call: Call, reply: Reply<OutgoingTxnResponse>): void {
     const operation = { txn: withRevisionGuards(request) };
     const respond = operation.txn === request ? txnResponse : txnResponseWithoutGuard(request);
-    const propose = (held: typeof reply): void => this.#api.proposeFor(operation, "txn", who, held, respond);
-    if (returnsFewRecords(request, this.#keysUnchecked)) propose(reply);
+    const propose = (to: typeof reply): void => this.#api.proposeAndReply(operation, "txn", who, to, respond);
+    if (returnsFewRecords(request, this.#smallTxnKeysMax)) propose(reply);
     else {
       const ops = opsOfTxn(request);
       this.#sizeCheck.run({ request: operation, ops, call, propose, bytesOf: txnRecordsBytes }, reply);

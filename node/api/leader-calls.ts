@@ -58,8 +58,8 @@ export class LeaderClient {
   }
 
   /**
-   * Retries a request until the leader responds. `send` resolves with undefined if a retry may succeed. Rejects with an
-   * ApiError after the request timeout.
+   * Retries a request until the leader responds. The callback resolves with undefined to ask for a retry. Rejects with
+   * an ApiError after the request timeout.
    */
   async send<T>(send: (url: URL) => Promise<T | undefined>): Promise<T> {
     const { replica, clock } = this.#options;

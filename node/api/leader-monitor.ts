@@ -5,13 +5,13 @@ import type { Clock, Timer } from "../lib/clock.ts";
 import { noNode } from "../lib/ids.ts";
 
 /** A stream that requires a leader is closed after this many election timeouts without a leader. */
-const timeoutsMax = 3;
+const leaderlessTimeoutsMax = 3;
 
 export class LeaderMonitor {
   readonly #replica: Replica;
   readonly #clock: Clock;
   readonly #electionTimeoutMs: number;
-  readonly #waiting = new Set<() => void>();
+  readonly #listeners = new Set<() => void>();
   #leaderlessCount = 0;
   #timer: Timer | undefined;
 
@@ -27,25 +27,25 @@ export class LeaderMonitor {
 
   /** Calls `fn` once after 3 election timeouts without a leader. Returns a function that unsubscribes. */
   onLeaderLost(fn: () => void): () => void {
-    this.#waiting.add(fn);
+    this.#listeners.add(fn);
     this.#timer ??= this.#watch();
-    return () => this.#waiting.delete(fn);
+    return () => this.#listeners.delete(fn);
   }
 
   stop(): void {
-    this.#waiting.clear();
+    this.#listeners.clear();
     this.#timer?.cancel();
   }
 
   #watch(): Timer {
     return this.#clock.after(this.#electionTimeoutMs, () => {
       this.#leaderlessCount = this.hasLeader() ? 0 : this.#leaderlessCount + 1;
-      if (this.#leaderlessCount >= timeoutsMax) {
-        const lost = [...this.#waiting];
-        this.#waiting.clear();
+      if (this.#leaderlessCount >= leaderlessTimeoutsMax) {
+        const lost = [...this.#listeners];
+        this.#listeners.clear();
         for (const fn of lost) fn();
       }
-      this.#timer = this.#waiting.size > 0 ? this.#watch() : undefined;
+      this.#timer = this.#listeners.size > 0 ? this.#watch() : undefined;
     });
   }
 }

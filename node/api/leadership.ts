@@ -41,20 +41,20 @@ export async function handOffLeadership(api: MemberApi, log: Logger): Promise<vo
     log.info("skipped leadership transfer for single voting member cluster", fields);
     return;
   }
-  let longest = noNode;
-  let longestSinceMs = Number.POSITIVE_INFINITY;
+  let transferee = noNode;
+  let earliestMs = Number.POSITIVE_INFINITY;
   for (const { id } of others) {
     const sinceMs = replica.activeSinceMs(id) ?? Number.POSITIVE_INFINITY;
-    if (sinceMs < longestSinceMs) [longest, longestSinceMs] = [id, sinceMs];
+    if (sinceMs < earliestMs) [transferee, earliestMs] = [id, sinceMs];
   }
-  if (longest === noNode) {
+  if (transferee === noNode) {
     log.warn("leadership transfer failed", { ...fields, error: "no other voter is within reach" });
     return;
   }
-  log.info("leadership transfer starting", { ...fields, "transferee-member-id": hexId(longest) });
+  log.info("leadership transfer starting", { ...fields, "transferee-member-id": hexId(transferee) });
   try {
-    await moveLeadership(api, longest);
-    log.info("leadership transfer finished", { ...fields, "new-leader-member-id": hexId(longest) });
+    await moveLeadership(api, transferee);
+    log.info("leadership transfer finished", { ...fields, "new-leader-member-id": hexId(transferee) });
   } catch (error) {
     log.warn("leadership transfer failed", { ...fields, error });
   }

@@ -23,11 +23,11 @@ import type { LeaderCalls, LeaderClient } from "./leader-calls.ts";
 import { checkQuota, leaseBytes } from "./limits/quota.ts";
 import type { MemberApi } from "./member-api.ts";
 
-/** A keepalive of an expired lease waits this long for the revocation. It is etcd's request timeout. */
-const expiredWaitMs = 7000;
-const expiredPollMs = 50;
+/** How long a keepalive for an expired lease waits for the lease's revocation. This is etcd's request timeout. */
+const revokeTimeoutMs = 7000;
+const revokePollMs = 50;
 
-/** The number of leases whose permissions are checked, or of keys that are read, before yielding to other work. */
+/** The batch sizes for checking lease permissions and for listing a lease's keys. Other work runs between batches. */
 const leasesPerSlice = 200;
 const keysPerSlice = 5000;
 
@@ -90,16 +90,16 @@ export class LeaseService {
     const who = keys ? await this.#requireLease(id, "read", call) : callers.requireUser(call);
     const status = this.#api.replica.isLeader
       ? await this.statusAsLeader(id, false)
-      : await this.#statusAtLeader(id);
+      : await this.#forwardTimeToLive(id);
     const header = this.#api.header(this.#api.currentRevision);
     if (status === undefined) return { header, ID: id, TTL: -1, grantedTTL: 0, keys: [] };
     const { ttlSeconds: TTL, grantedTtlSeconds: grantedTTL } = status;
     if (!keys) return { header, ID: id, TTL, grantedTTL, keys: [] };
-    // Keys are read locally: they are the same on every member, and may not fit into one peer response.
+    // The lease's keys are read locally: every member has them, and they may not fit into a response from the leader.
     if (!this.#api.replica.isLeader) await this.#api.readBarrier();
     // More keys may have been attached since the first permission check.
-    const attached = await this.#keysOf(id, call, (some) => callers.requireKeys(some, "read", who));
-    callers.requireUnchanged(who);
+    const attached = await this.#keysOf(id, call, (batch) => callers.requireKeys(batch, "read", who));
+    callers.requireSameAuthRevision(who);
     return { header: this.#api.header(this.#api.currentRevision), ID: id, TTL, grantedTTL, keys: attached };
   }
 
@@ -157,11 +157,11 @@ export class LeaseService {
     const all: Uint8Array[] = [];
     let next: Uint8Array | undefined;
     await this.#api.inSlices(() => {
-      const some = replica.lessor.keysFrom(id, next, keysPerSlice);
-      check(some.keys);
-      for (const key of some.keys) all.push(key);
-      next = some.next;
-      return some.isLast;
+      const batch = replica.lessor.keysFrom(id, next, keysPerSlice);
+      check(batch.keys);
+      for (const key of batch.keys) all.push(key);
+      next = batch.next;
+      return batch.isLast;
     }, call);
     if (all.length < keysPerSlice) return all;
     const unique = new Map(all.map((key) => [sortKeyOf(key), key]));
@@ -182,7 +182,7 @@ export class LeaseService {
     return response.ok ? response.ttlSeconds : 0;
   }
 
-  async #statusAtLeader(id: LeaseId): Promise<LeaseStatus | undefined> {
+  async #forwardTimeToLive(id: LeaseId): Promise<LeaseStatus | undefined> {
     const response = await this.#leader.send(async (url) => {
       const result = await this.#calls.leaseTimeToLive(url, id, false);
       return result.ok || result.reason === "notFound" ? result : undefined;
@@ -197,13 +197,13 @@ export class LeaseService {
   }
 
   /**
-   * Renews a lease as the leader, also for clients of other members. Returns undefined when this member no longer
-   * leads. `check` throws an ApiError if the caller may not renew the lease.
+   * Renews a lease on the leader, for a local or a forwarded request. Returns undefined if this member is no longer the
+   * leader. `check` throws an ApiError if the caller may not renew the lease.
    */
   async renewAsLeader(id: LeaseId, check?: () => Promise<unknown>): Promise<number | undefined> {
     const { lessor, renewals } = this.#api.replica;
     const { clock } = this.#api.options;
-    const deadlineMs = clock.nowMs() + expiredWaitMs;
+    const deadlineMs = clock.nowMs() + revokeTimeoutMs;
     while (true) {
       // The barrier proves that this member is still the leader, and has applied every acknowledged grant.
       const barrier = await new Promise<ReadOutcome>((resolve) => renewals.barrier(resolve));
@@ -214,8 +214,8 @@ export class LeaseService {
       const outcome = lessor.renew(id, clock.nowMs());
       if (outcome.ok) {
         this.#api.options.metrics.leasesRenewed.increment();
-        // A stored checkpoint would shorten the renewed lease after a change of leader, so it is reset before the
-        // response.
+        // A stored TTL checkpoint would shorten the renewed lease after a leader change, so the checkpoint is cleared
+        // before the client gets its response.
         if (outcome.hasCheckpoint) {
           const checkpoints = [{ ID: id, remainingTTL: 0 }];
           await this.#api.propose({ leaseCheckpoint: { checkpoints } }, "leaseCheckpoint", anonymous);
@@ -226,7 +226,7 @@ export class LeaseService {
       if (outcome.reason === "not primary") return undefined;
       // The lease has expired and is being revoked, so a renewal would not last. Wait for the revocation.
       if (clock.nowMs() > deadlineMs) throw apiError("timeout");
-      await this.#api.delay(expiredPollMs);
+      await this.#api.delay(revokePollMs);
     }
   }
 }

@@ -4,7 +4,7 @@ import type { Pieces } from "../wire/codec.ts";
 import type { Delivery, MessagePiece } from "./call.ts";
 
 export interface LocalCall {
-  /** For example `/etcdserverpb.KV/Range`. */
+  /** The path of the RPC, such as `/etcdserverpb.KV/Range`. */
   readonly path: string;
   /** The metadata by lower-case name. */
   readonly metadata: ReadonlyMap<string, string>;
@@ -19,14 +19,14 @@ export interface LocalCall {
 /** An encoded response. */
 export interface LocalResponse {
   readonly pieces: Pieces;
-  /** The caller calls this when the response was sent or is no longer needed. */
+  /** Frees the response's memory. The caller calls this when the response was sent or is no longer needed. */
   release(): void;
 }
 
 export interface LocalStream {
   /**
-   * Returns the next response, encoded, or the next piece of a large one, or undefined after the last one. Rejects with
-   * an ApiError. The caller makes one call at a time.
+   * Returns the next encoded response, or the next piece of a large response, or undefined at the end of the stream.
+   * Rejects with an ApiError. Calls must not overlap.
    */
   next(): Promise<Uint8Array | MessagePiece | undefined>;
 }

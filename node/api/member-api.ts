@@ -19,22 +19,22 @@ const walPollMs = 5;
 export interface MemberApiOptions {
   readonly replica: Replica;
   readonly clock: Clock;
-  /** `--max-txn-ops`. */
+  /** The value of `--max-txn-ops`. */
   readonly txnOpsMax: number;
-  /** `--max-request-bytes`. */
+  /** The value of `--max-request-bytes`. */
   readonly requestBytesMax: number;
-  /** New data is rejected when the store is larger than this. Zero or less means no quota. */
+  /** The backend quota: writes that add data are rejected when the store is larger. Zero or less means no quota. */
   readonly quotaBytes: number;
   readonly metrics: Metrics;
   readonly log: Logger;
-  /** `--warning-apply-duration`. */
+  /** The value of `--warning-apply-duration`. */
   readonly slowApplyMs: number;
   readonly tokens: Tokens;
-  /** `--client-cert-auth`. */
+  /** The value of `--client-cert-auth`. */
   readonly usesCertificates: boolean;
 }
 
-/** The limits of one slice of a long read. A slice takes much less time than the heartbeat interval. */
+/** The limits of one batch (slice) of a long read. A batch takes much less time than the heartbeat interval. */
 export const readSlice = { recordsMax: 1000, bytesMax: 1024 * 1024 } as const;
 
 type Case = Applied["case"];
@@ -44,7 +44,7 @@ export class MemberApi {
   readonly options: MemberApiOptions;
   readonly replica: Replica;
   readonly callers: Callers;
-  readonly #yielded: (() => void)[] = [];
+  readonly #yieldWaiters: (() => void)[] = [];
   #fencedUntilMs: number | undefined;
 
   constructor(options: MemberApiOptions) {
@@ -53,7 +53,7 @@ export class MemberApi {
     this.callers = new Callers(options);
   }
 
-  /** Returns the header of a response about the store at `revision`. */
+  /** Returns a response header with the given store revision. */
   header(revision: number): ResponseHeader {
     const { clusterId, nodeId, term } = this.replica;
     return { clusterId, memberId: nodeId, revision, raftTerm: term };
@@ -63,7 +63,7 @@ export class MemberApi {
     return this.replica.store.currentRevision;
   }
 
-  /** Rejects client writes for `durationMs`, with the error of a stopped member. */
+  /** Rejects client writes with "server stopped" for the next `durationMs`. */
   fenceWrites(durationMs: number): void {
     this.#fencedUntilMs = this.options.clock.nowMs() + durationMs;
   }
@@ -76,7 +76,7 @@ export class MemberApi {
    * Proposes a request on behalf of the user `who`. Once it is applied locally, `respond` builds the response. This is
    * the hot path of puts, so it creates no promise.
    */
-  proposeFor<C extends Case, Response>(
+  proposeAndReply<C extends Case, Response>(
     operation: Partial<Omit<InternalRaftRequest, "header">>,
     expected: C,
     who: Requester,
@@ -134,7 +134,7 @@ export class MemberApi {
     done: (outcome: Outcome) => void,
     who: Requester,
   ): void {
-    // Authenticate passes the write fence, because the archiver may have to authenticate again while it catches up.
+    // Authenticate is allowed while writes are blocked, because the archiver may need a new token to catch up.
     if (this.isFenced && operation.authenticate === undefined) {
       done(rejected("stopped"));
       return;
@@ -151,14 +151,14 @@ export class MemberApi {
     this.replica.propose(operation, timed, who);
   }
 
-  /** At cluster version 3.7, returns a function that reports the duration of a request that etcd sends through Raft. */
+  /** Starts timing a Raft request for etcd 3.7's duration metric. Returns the stop function, or undefined below 3.7. */
   timeOperation(operation: Partial<InternalRaftRequest>): ((isSuccess: boolean) => void) | undefined {
     if (!this.replica.members.isAt37) return undefined;
     const [field = ""] = Object.keys(operation);
     return this.#timeRequest(field.charAt(0).toUpperCase() + field.slice(1));
   }
 
-  /** At cluster version 3.7, wraps the reply so that it also reports the duration of the read. */
+  /** Wraps the reply to record the read in etcd 3.7's request duration metric, if the cluster version is 3.7. */
   timedRead<Response>(type: "Range" | "ReadonlyTxn", reply: Reply<Response>): Reply<Response> {
     if (!this.replica.members.isAt37) return reply;
     const end = this.#timeRequest(type);
@@ -191,11 +191,11 @@ export class MemberApi {
   }
 
   /**
-   * Runs `step` until it returns true, and yields to other work after each slice. Rejects with an ApiError if the
+   * Runs `step` until it returns true, and yields to the event loop between calls. Rejects with an ApiError if the
    * client cancels.
    */
   async inSlices(step: () => boolean, call: Pick<Call, "isCancelled">): Promise<void> {
-    const checkStore = this.storeCheck();
+    const checkStore = this.createStoreCheck();
     while (!step()) {
       await this.yieldToLoop();
       checkStore();
@@ -204,10 +204,10 @@ export class MemberApi {
   }
 
   /**
-   * Returns a check for work that reads the store in slices. It throws an ApiError once a snapshot from another member
-   * has replaced the store. The error tells the client to try again.
+   * Returns a function that throws a retryable ApiError if a Raft snapshot has replaced the store since this call. Long
+   * reads call that function between their batches.
    */
-  storeCheck(): () => void {
+  createStoreCheck(): () => void {
     const { store } = this.replica;
     const { replacements } = store;
     return () => {
@@ -221,15 +221,15 @@ export class MemberApi {
    */
   yieldToLoop(): Promise<void> {
     return new Promise((resolve) => {
-      this.#yielded.push(resolve);
-      if (this.#yielded.length === 1) this.#resumeNext();
+      this.#yieldWaiters.push(resolve);
+      if (this.#yieldWaiters.length === 1) this.#resumeNext();
     });
   }
 
   #resumeNext(): void {
     this.options.clock.defer(() => {
-      this.#yielded.shift()?.();
-      if (this.#yielded.length > 0) this.#resumeNext();
+      this.#yieldWaiters.shift()?.();
+      if (this.#yieldWaiters.length > 0) this.#resumeNext();
     });
   }
 

@@ -1,4 +1,4 @@
-// Makes sure that etcd members reject the write transactions that this member rejects.
+// Makes a write transaction that fails on etcdlike members also fail on the etcd members of a mixed cluster.
 //
 // An etcd 3.5 or 3.6 member removes the top-level ranges from a transaction that another member proposed, before it
 // checks their revisions and permissions. It then applies the writes of a transaction that fails everywhere else. Older
@@ -20,8 +20,8 @@ import { apiError } from "./errors.ts";
 import type { MemberApi } from "./member-api.ts";
 
 /**
- * Returns true if this member's state, which may be stale, suggests an error that etcd members would miss. A permission
- * that holds at the user's auth revision needs no further check: after any auth change, all members reject the writes.
+ * Returns true if this member's possibly stale state suggests a failure that etcd members would not detect. A permission
+ * granted at the user's auth revision is safe, because all members reject the write after any auth change.
  */
 export function needsPrecheck({ replica }: MemberApi, txn: TxnRequest, who: Requester): boolean {
   const { store, applier } = replica;
@@ -44,16 +44,16 @@ export async function precheck(api: MemberApi, txn: TxnRequest, who: Requester, 
 }
 
 /**
- * Returns the transaction to propose. A compaction, or a write that flips a compare, can commit after the precheck. So
- * a branch with ranges at explicit revisions gets a revision guard: a nested transaction that counts one key at the
- * lowest and the highest of those revisions. etcd keeps nested ranges, so the guard fails if a removed range would.
+ * Returns the transaction to propose. A compaction or another write can commit after the precheck. So a branch that
+ * reads at explicit revisions gets a guard: a nested transaction that counts one key at the lowest and the highest of
+ * those revisions. etcd skips top-level ranges but runs nested ranges, so the guard fails on etcd members too.
  */
 export function withRevisionGuards(txn: TxnRequest): TxnRequest {
   if (!hasOp(txn, readsAtRevision)) return txn;
-  return { compare: txn.compare, success: guarded(txn.success), failure: guarded(txn.failure) };
+  return { compare: txn.compare, success: withGuard(txn.success), failure: withGuard(txn.failure) };
 }
 
-function guarded(ops: readonly RequestOp[]): readonly RequestOp[] {
+function withGuard(ops: readonly RequestOp[]): readonly RequestOp[] {
   const ranges = ops
     .flatMap(({ request: op }) => (op?.case === "requestRange" && op.value.revision !== 0 ? [op.value] : []))
     .sort((a, b) => a.revision - b.revision);
@@ -69,14 +69,14 @@ function guarded(ops: readonly RequestOp[]): readonly RequestOp[] {
 
 type OpTest = (op: RequestOp) => boolean;
 
-/** This runs for every write transaction, so it creates no closure. */
-function hasOp({ success, failure }: TxnRequest, test: OpTest, isDeep = false): boolean {
-  return hasOpIn(success, test, isDeep) || hasOpIn(failure, test, isDeep);
+/** Says whether any operation passes `test`. This runs for every write transaction, so it creates no closure. */
+function hasOp({ success, failure }: TxnRequest, test: OpTest, isRecursive = false): boolean {
+  return hasOpIn(success, test, isRecursive) || hasOpIn(failure, test, isRecursive);
 }
 
-function hasOpIn(ops: readonly RequestOp[], test: OpTest, isDeep: boolean): boolean {
+function hasOpIn(ops: readonly RequestOp[], test: OpTest, isRecursive: boolean): boolean {
   for (const op of ops) {
-    if (isDeep && op.request?.case === "requestTxn" ? hasOp(op.request.value, test, true) : test(op))
+    if (isRecursive && op.request?.case === "requestTxn" ? hasOp(op.request.value, test, true) : test(op))
       return true;
   }
   return false;

@@ -27,7 +27,7 @@ export async function openSnapshot(
   const { replica } = api;
   const { clock, metrics } = api.options;
   const startMs = clock.nowMs();
-  const checkStore = api.storeCheck();
+  const checkStore = api.createStoreCheck();
   const source = replica.openSnapshot();
   onStart?.(source);
   let file: SnapshotFile | undefined;

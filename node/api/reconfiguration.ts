@@ -7,12 +7,12 @@ import type { Replica } from "../core/replica/replica.ts";
 import type { NodeId } from "../lib/ids.ts";
 import type { ApiErrorName } from "./errors.ts";
 
-/** A member counts as connected after this time without an interruption. */
-const healthyMs = 5000;
-/** A learner may be promoted once it has this share of the leader's log. */
-const readyShare = 0.9;
+/** How long a peer must have been connected without interruption to count as healthy. */
+const healthyAfterMs = 5000;
+/** The fraction of the leader's Raft log that a learner needs before it may be promoted. */
+const learnerReadyRatio = 0.9;
 
-/** A learner that lacks at most this many entries catches up within a fraction of a second. */
+/** The maximum lag of a learner for automatic promotion. It replicates this many entries in well under a second. */
 const lagEntriesMax = 1000;
 
 export interface ReconfigurationOptions {
@@ -53,7 +53,7 @@ export class Reconfiguration {
     const voters = this.#voters();
     const others = voters.filter((member) => member.id !== id);
     if (startedCount(others) < quorumOf(others.length)) return "notEnoughStartedMembers";
-    // A member that is down is not part of the working quorum, so the cluster can spare it.
+    // Removing a member that is down does not reduce the number of active voters.
     if (id !== replica.nodeId && replica.activeSinceMs(id) === undefined) return undefined;
     return this.#connectedCount(voters) - 1 < 1 + Math.floor((voters.length - 1) / 2)
       ? "unhealthy"
@@ -61,8 +61,8 @@ export class Reconfiguration {
   }
 
   /**
-   * Returns why a learner may not be promoted. Only the leader can tell, because it knows how much of the log the
-   * learner has.
+   * Returns why a learner may not be promoted, or undefined if it may. Only the leader may call this, because only the
+   * leader tracks the learner's replication progress.
    */
   checkPromote(id: NodeId): ApiErrorName | undefined {
     const { replica, isStrict } = this.#options;
@@ -70,7 +70,7 @@ export class Reconfiguration {
     const learner = progress.find((peer) => peer.id === id);
     if (learner === undefined) return "memberNotFound";
     const own = progress.find((peer) => peer.id === replica.nodeId);
-    if (learner.match < readyShare * (own?.match ?? 0)) return "learnerNotReady";
+    if (learner.match < learnerReadyRatio * (own?.match ?? 0)) return "learnerNotReady";
     if (!isStrict) return undefined;
     const voters = this.#voters();
     return startedCount(voters) + 1 < quorumOf(voters.length + 1) ? "notEnoughStartedMembers" : undefined;
@@ -92,7 +92,7 @@ export class Reconfiguration {
 
   #connectedCount(members: readonly Member[]): number {
     const { replica, nowMs } = this.#options;
-    const since = nowMs() - healthyMs;
+    const since = nowMs() - healthyAfterMs;
     return members.filter(({ id }) => {
       const activeSinceMs = replica.activeSinceMs(id);
       return id === replica.nodeId || (activeSinceMs !== undefined && activeSinceMs < since);

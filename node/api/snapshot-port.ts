@@ -5,8 +5,8 @@ import type { SnapshotSource } from "../core/replica/snapshot/snapshot-source.ts
 
 export interface SnapshotFiles {
   /**
-   * Opens the snapshot file for a source that has been flushed and stays open. Resolves when the size of the file is
-   * known, or with undefined if the call was cancelled meanwhile. Rejects when the store cannot be read.
+   * Opens the snapshot file. The caller must have flushed the store, and must keep `source` open. Resolves when the
+   * size of the file is known, or with undefined if the RPC was cancelled. Rejects when the store cannot be read.
    */
   open(
     source: Pick<SnapshotSource, "small" | "keyEnd">,
@@ -17,10 +17,10 @@ export interface SnapshotFiles {
 export interface SnapshotFile {
   readonly bytes: number;
   /**
-   * Returns the next piece, or undefined after the last one. The caller owns the piece, and makes one call at a time.
-   * It sets `isLastFree` if it no longer uses the previous piece, whose buffer can then be reused.
+   * Returns the next chunk of the file, or undefined at its end. Calls must not overlap. The caller owns the chunk, and
+   * passes true if it no longer uses the previous chunk, whose buffer can then be reused.
    */
-  next(isLastFree?: boolean): Promise<Uint8Array | undefined>;
+  next(reusesBuffer?: boolean): Promise<Uint8Array | undefined>;
   /** The SHA-256 of the file. It is available after the last piece. */
   readonly digest: Uint8Array;
   /** Closes the file, possibly before its end. */

@@ -16,14 +16,14 @@ import type { MemberApi } from "./member-api.ts";
 import { openSnapshot } from "./open-snapshot.ts";
 import type { SnapshotFile, SnapshotFiles } from "./snapshot-port.ts";
 
-/** Larger than etcd's 32 KiB chunks, because Go's gRPC client clears a 1 MiB buffer for every message above 32 KiB. */
+/** The chunk size. It is above etcd's 32 KiB, because Go's gRPC client zeroes 1 MiB for any larger message anyway. */
 export const chunkBytes = 256 * 1024;
 /** The maximum number of concurrent snapshots. Each needs a thread. */
 const runningMax = 4;
 const waitingMax = 16;
 const stallSeconds = 60;
-/** While a compaction or another snapshot waits, a client has to read this share of its file within `stallSeconds`. */
-const contendedShareMin = 0.01;
+/** The fraction of its snapshot that a client must read per stall timeout while it blocks a compaction or snapshot. */
+const progressRatioMin = 0.01;
 
 export interface SnapshotServiceOptions {
   readonly api: MemberApi;
@@ -43,7 +43,7 @@ export class SnapshotService {
     this.#log = log;
   }
 
-  /** `onStart` is called at the point in time that the snapshot captures. */
+  /** Streams a snapshot. `onStart` is called synchronously when the snapshot's revision is chosen. */
   async *snapshot(
     _request: SnapshotRequest,
     call: Call,
@@ -83,12 +83,12 @@ export class SnapshotService {
     let position = 0;
     const piece = (blob: Uint8Array, remainingBytes: number): SnapshotResponse =>
       codecs.SnapshotResponse.create({ blob, remainingBytes, version: storageVersion });
-    const cutOff = (amount: "nothing" | "too little"): void => {
+    const abort = (amount: "nothing" | "too little"): void => {
       this.#log.warn(`cut off a client that takes ${amount} of its snapshot`, { ...fields, sent: position });
       const text = `etcdserver: the client took ${amount} of the snapshot for ${stallSeconds}s`;
       call.abort(new ApiError("Aborted", text));
     };
-    // Only the time spent at a `yield` counts against the client. The remaining time is the member's own work.
+    // Only the time spent at a `yield` counts as waiting for the client. The member builds the file in the other time.
     let period = { start: 0, waitedMs: 0 };
     // The transports encode a response before they ask for the next one, so the memory of a block can be reused.
     for (let block = await file.next(); block !== undefined; block = await file.next(true)) {
@@ -96,8 +96,8 @@ export class SnapshotService {
         const blob = block.subarray(at, at + chunkBytes);
         position += blob.length;
         const yieldedMs = clock.nowMs();
-        // While this generator waits at a yield, only the timer runs.
-        const timer = clock.after(stallSeconds * 1000, () => cutOff("nothing"));
+        // A client that stops reading leaves this generator suspended at the `yield`, so a timer detects the stall.
+        const timer = clock.after(stallSeconds * 1000, () => abort("nothing"));
         try {
           yield piece(blob, file.bytes - position);
         } finally {
@@ -105,8 +105,8 @@ export class SnapshotService {
         }
         period.waitedMs += clock.nowMs() - yieldedMs;
         if (period.waitedMs < stallSeconds * 1000) continue;
-        if (this.#isContended && position - period.start < contendedShareMin * file.bytes) {
-          cutOff("too little");
+        if (this.#isContended && position - period.start < progressRatioMin * file.bytes) {
+          abort("too little");
           return;
         }
         period = { start: position, waitedMs: 0 };

@@ -16,13 +16,13 @@ import type { TrafficMeter } from "./usage/traffic-meter.ts";
 /** A response whose events exceed this size is sent from a buffer that its watchers share, instead of being copied. */
 const copiedBytesMax = 1024 * 1024;
 
-/** The state that the two directions of a stream share. */
+/** The state that the request reader and the response sender of a watch stream share. */
 interface Session {
   readonly call: Call;
   readonly stream: WatchStream;
   readonly signal: Signal;
-  /** True from the first to the last part of a response that is sent as one message. */
-  isInMessage: boolean;
+  /** True while a large response has been only partly sent, so its gRPC message is still incomplete. */
+  isMidMessage: boolean;
 }
 
 export class WatchService {
@@ -39,15 +39,15 @@ export class WatchService {
     call: Call,
   ): AsyncGenerator<OutgoingWatchResponse | MessagePiece> {
     const signal = new Signal();
-    const stream = this.#api.replica.hub.openStream(() => signal.raise(), this.#api.options.clock.nowMs());
-    const session: Session = { call, stream, signal, isInMessage: false };
-    /** The last piece of the message that is being sent. */
+    const stream = this.#api.replica.hub.openStream(() => signal.notify(), this.#api.options.clock.nowMs());
+    const session: Session = { call, stream, signal, isMidMessage: false };
+    /** The most recently sent piece of an incomplete gRPC message. */
     let piece: MessagePiece | undefined;
     let failure: { readonly error: unknown } | undefined;
     let isDone = false;
     const end = (): void => {
       isDone = true;
-      signal.raise();
+      signal.notify();
     };
     call.onCancel(end);
     // A client may close its side and go on receiving, so only a failure or a cancellation ends the stream.
@@ -59,16 +59,16 @@ export class WatchService {
       while (true) {
         const response = stream.next();
         if (response !== undefined) {
-          // The hub has cancelled the watch, but a cancel response cannot follow half a message.
-          if (session.isInMessage && response.canceled) throw interrupted(response);
-          session.isInMessage = response.totalBytes > 0 && response.fragment;
+          // The watch was cancelled, but its cancel response cannot be sent in the middle of a gRPC message.
+          if (session.isMidMessage && response.canceled) throw interruptedError(response);
+          session.isMidMessage = response.totalBytes > 0 && response.fragment;
           const startedMs = this.#api.replica.members.isAt37 ? this.#api.options.clock.nowMs() : undefined;
           if (failpoints.active !== undefined) await this.#pause(failpoints.active);
           const eventBytes = watchEventsSize(response.events);
           this.#traffic.events(stream, response.watchId, eventBytes);
-          if (piece === undefined && !session.isInMessage && eventBytes <= copiedBytesMax) {
+          if (piece === undefined && !session.isMidMessage && eventBytes <= copiedBytesMax) {
             if (response.cancelReason === cancelReasons.revisionTooLarge) this.#logTooLarge(response, call);
-            yield this.#outgoing(response);
+            yield this.#toOutgoing(response);
           } else {
             if (piece === undefined) {
               piece = this.#firstPiece(response);
@@ -79,15 +79,15 @@ export class WatchService {
             if (piece.isLast) piece = undefined;
           }
           if (startedMs !== undefined) this.#measure(response, startedMs);
-          signal.lower();
+          signal.notifySent();
         } else if (failure !== undefined) throw failure.error;
         else if (isDone) return;
         else await signal.wait();
       }
     } finally {
-      session.isInMessage = false;
+      session.isMidMessage = false;
       stream.close();
-      signal.raise();
+      signal.notify();
     }
   }
 
@@ -106,7 +106,7 @@ export class WatchService {
   #firstPiece(response: WatchResponse): MessagePiece {
     const isWhole = response.totalBytes > 0;
     const fragment = response.fragment && !isWhole;
-    const bytes = codecs.WatchResponse.encode({ ...this.#outgoing(response), fragment, events: [] });
+    const bytes = codecs.WatchResponse.encode({ ...this.#toOutgoing(response), fragment, events: [] });
     const eventBytes = isWhole ? response.totalBytes : watchEventsSize(response.events);
     return new MessagePiece(bytes, { offset: 0, messageBytes: bytes.length + eventBytes });
   }
@@ -139,7 +139,7 @@ export class WatchService {
         }
         case "cancelRequest":
           // A partly sent message has to be completed before its watch is cancelled.
-          while (session.isInMessage) await signal.waitForLower();
+          while (session.isMidMessage) await signal.waitForSent();
           stream.cancel(requestUnion.value.watchId);
           break;
         case "progressRequest":
@@ -148,19 +148,19 @@ export class WatchService {
         case undefined:
           break;
       }
-      // Responses to requests are always queued. So when the queue is full, further requests wait until the client has
-      // read.
-      while (stream.isCongested) await signal.waitForLower();
+      // Every request queues a response. While the response queue is full, stop reading requests until the client has
+      // read some responses.
+      while (stream.isCongested) await signal.waitForSent();
     }
   }
 
   /**
-   * Returns why the caller may not watch the range, in the text that clients compare. A watch that was started is not
-   * checked again.
+   * Returns the cancel reason if the caller may not watch the range. Clients compare this text. The permission is
+   * checked only when the watch is created.
    */
   #denialReason({ key, rangeEnd, startRevision }: WatchCreateRequest, call: Call): string | undefined {
     const { callers } = this.#api;
-    // The hub rejects requests that are invalid regardless of the caller.
+    // A negative start revision is rejected later, when the watch is created, regardless of permissions.
     if (!callers.isAuthEnabled || startRevision < 0) return undefined;
     try {
       callers.requirePermission(
@@ -175,7 +175,7 @@ export class WatchService {
     }
   }
 
-  #outgoing(response: WatchResponse): OutgoingWatchResponse {
+  #toOutgoing(response: WatchResponse): OutgoingWatchResponse {
     const { watchId, created, canceled, cancelReason, fragment, events } = response;
     return {
       header: this.#api.header(response.revision),
@@ -191,7 +191,7 @@ export class WatchService {
 }
 
 /** Returns an Unavailable error. Clients then open a new stream and resume each watch after its last whole response. */
-function interrupted({ compactRevision }: WatchResponse): ApiError {
+function interruptedError({ compactRevision }: WatchResponse): ApiError {
   return new ApiError(
     "Unavailable",
     `etcdlike: a watch response was cut off, because revision ${compactRevision} was compacted before the client had read it`,
@@ -203,29 +203,29 @@ const exposedErrors = [apiErrors.invalidAuthToken, apiErrors.authOldRevision, ap
 
 /** Wakes the sender when a response is ready, and the request reader when a response was sent. */
 class Signal {
-  #isRaised = false;
-  #onRaise: (() => void) | undefined;
-  #onLower: (() => void)[] = [];
+  #isReady = false;
+  #onReady: (() => void) | undefined;
+  #onSent: (() => void)[] = [];
 
-  raise(): void {
-    this.#isRaised = true;
-    this.#onRaise?.();
-    this.#onRaise = undefined;
-    this.lower();
+  notify(): void {
+    this.#isReady = true;
+    this.#onReady?.();
+    this.#onReady = undefined;
+    this.notifySent();
   }
 
-  lower(): void {
-    const waiting = this.#onLower;
-    this.#onLower = [];
+  notifySent(): void {
+    const waiting = this.#onSent;
+    this.#onSent = [];
     for (const wake of waiting) wake();
   }
 
   async wait(): Promise<void> {
-    if (!this.#isRaised) await new Promise<void>((resolve) => (this.#onRaise = resolve));
-    this.#isRaised = false;
+    if (!this.#isReady) await new Promise<void>((resolve) => (this.#onReady = resolve));
+    this.#isReady = false;
   }
 
-  waitForLower(): Promise<void> {
-    return new Promise((resolve) => this.#onLower.push(resolve));
+  waitForSent(): Promise<void> {
+    return new Promise((resolve) => this.#onSent.push(resolve));
   }
 }

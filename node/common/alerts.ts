@@ -3,7 +3,7 @@
 
 const day = 86_400;
 
-/** Each key is the name of an alert and of its runbook, without the prefix "Etcdlike". */
+/** The alerts by name. The names of the Prometheus alert and of its runbook add the prefix "Etcdlike". */
 export const alerts = {
   QuorumLost: { explanation: "Writes and linearizable reads fail until a majority is back." },
   MemberWithoutLeader: { explanation: "It is partitioned from its peers, or the cluster has lost quorum." },
@@ -15,7 +15,7 @@ export const alerts = {
   ArchiveGap: { threshold: day / 4 },
 } as const;
 
-/** What the cluster does while one of etcd's alarms is active. */
+/** Describes the effect of each etcd alarm. Each text completes the phrase "the cluster ...". */
 export const alarmEffects: Readonly<Record<string, string>> = {
   NOSPACE: "accepts only reads and deletes",
   CORRUPT: "rejects writes and deletes, but still serves reads",

@@ -1,5 +1,5 @@
-// Decides what the process was asked to do. This is pure: the caller passes arguments, environment and a way to read
-// files, and gets a decision. Printing, logging and exiting are left to the caller.
+// Decides from the arguments, the environment and the configuration file whether to start a member, print a text or
+// report an error. This module has no side effects: the caller prints, logs and exits.
 
 import { describeSystemError } from "../lib/text/system-errors.ts";
 import { buildVersion, compatibleVersion, compatibleVersions } from "../lib/version.ts";

@@ -33,7 +33,7 @@ function parse(bytes: Uint8Array): YamlValue {
 class FileReader {
   readonly values = new Map<string, FlagValue>();
   readonly #notices: Notice[];
-  /** The key in the file that set each flag. */
+  /** Maps each flag name to the file key that set it, such as "section.key". */
   readonly #paths = new Map<string, string>();
 
   constructor(notices: Notice[]) {
@@ -66,7 +66,7 @@ class FileReader {
     for (const [name, value] of inByteOrder(section)) {
       const key = findKey(keys, name) ?? flagKey(name);
       if (key !== undefined) this.#readKey(key, value, `${path}.${name}`);
-      else this.#ignoreUnknown(`${path}.${name}`, isNull(value) ? undefined : unknownIn(keys, name));
+      else this.#ignoreUnknown(`${path}.${name}`, isNull(value) ? undefined : unknownKeyHint(keys, name));
     }
   }
 
@@ -84,11 +84,11 @@ class FileReader {
   #set(spec: FlagSpec, given: YamlValue, path: string): void {
     const value = fileValue(spec, given, path);
     if (value === undefined) return;
-    const before = this.#paths.get(spec.name) ?? path;
-    // The same key in another letter case replaces the value. Two different keys for one setting must agree.
-    const isOther = before.toLowerCase() !== path.toLowerCase();
-    if (isOther && JSON.stringify(this.values.get(spec.name)) !== JSON.stringify(value)) {
-      throw new ConfigError(`"${before}" and "${path}" are the same setting but have different values`);
+    const earlierPath = this.#paths.get(spec.name) ?? path;
+    // A key that differs only in case overrides the earlier value. Distinct keys for one flag must agree.
+    const isDifferentKey = earlierPath.toLowerCase() !== path.toLowerCase();
+    if (isDifferentKey && JSON.stringify(this.values.get(spec.name)) !== JSON.stringify(value)) {
+      throw new ConfigError(`"${earlierPath}" and "${path}" are the same setting but have different values`);
     }
     this.#paths.set(spec.name, path);
     this.values.set(spec.name, value);
@@ -105,12 +105,12 @@ function flagKey(name: string): FileKey | undefined {
   return spec === undefined ? undefined : { kind: "flag", spec };
 }
 
-function unknownIn(keys: FileKeys, name: string): string {
+function unknownKeyHint(keys: FileKeys, name: string): string {
   const names = [...keys.keys()];
-  const meant = closest(name.toLowerCase(), names);
-  return meant === undefined
+  const suggestion = closest(name.toLowerCase(), names);
+  return suggestion === undefined
     ? `the keys of this section are ${names.join(", ")}`
-    : `did you mean "${meant}"?`;
+    : `did you mean "${suggestion}"?`;
 }
 
 /** Returns true if a value is null, false, zero or empty, or contains only such values. */

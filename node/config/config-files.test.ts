@@ -2,13 +2,13 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { decide } from "./command-line.ts";
 import type { MemberConfig } from "./member-config.ts";
-import { shownConfig } from "./shown-config.ts";
+import { configLogFields } from "./shown-config.ts";
 import { configFileCases, type Effect } from "./testing/config-files.ts";
 import type { TlsConfig } from "./tls-config.ts";
 
 function shown(config: MemberConfig): Effect {
   return {
-    ...shownConfig(config),
+    ...configLogFields(config),
     "client-tls": shownTls(config.clientTls),
     "peer-tls": shownTls(config.peerTls),
   };

@@ -50,7 +50,7 @@ function experimental(
   });
 }
 
-export function noteDeprecated(settings: Settings, notices: Notice[]): void {
+export function warnDeprecated(settings: Settings, notices: Notice[]): void {
   for (const name of settings.keys()) {
     const message = warnings.get(name);
     if (message !== undefined) notices.push({ level: "warn", message, fields: {} });

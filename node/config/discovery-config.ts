@@ -1,4 +1,4 @@
-// Builds the discovery settings of a member without data, with etcd's checks and error messages.
+// Builds the discovery settings, which a new member uses to bootstrap, with etcd's checks and error messages.
 
 import { reader } from "./flag-reader.ts";
 import { ConfigError, type Settings } from "./sources.ts";
@@ -20,21 +20,21 @@ export interface ServiceDiscovery {
   readonly requestTimeoutMs: number;
   readonly keepaliveTimeMs: number;
   readonly keepaliveTimeoutMs: number;
-  /** Applies only to endpoints without a scheme. */
+  /** Whether to use TLS for endpoints that have no URL scheme. */
   readonly usesTls: boolean;
   readonly checksCertificate: boolean;
   readonly certFile: string;
   readonly keyFile: string;
   readonly caFile: string;
-  /** Undefined if the member does not authenticate. */
+  /** The user name and password for the discovery service; undefined if the member does not authenticate. */
   readonly login: { readonly name: string; readonly password: string } | undefined;
 }
 
 export type Discovery = SrvDiscovery | ServiceDiscovery;
 
 /**
- * Returns undefined if the configuration lists the members itself. Throws ConfigError if more than one bootstrap method
- * is set.
+ * Returns the discovery settings, or undefined for static bootstrapping with --initial-cluster. Throws ConfigError if
+ * more than one bootstrap method is set.
  */
 export function buildDiscovery(settings: Settings): Discovery | undefined {
   const get = reader(settings);
@@ -47,10 +47,10 @@ export function buildDiscovery(settings: Settings): Discovery | undefined {
         'Choose one of "initial-cluster", "discovery", "discovery-endpoints" or "discovery-srv"',
     );
   }
-  const isOfService = (name: string): boolean => get<string>(`discovery-${name}`) !== "";
+  const isDiscoverySet = (name: string): boolean => get<string>(`discovery-${name}`) !== "";
   if (
-    isOfService("proxy") &&
-    (endpoints.length > 0 || ["token", "cert", "key", "cacert", "user", "password"].some(isOfService))
+    isDiscoverySet("proxy") &&
+    (endpoints.length > 0 || ["token", "cert", "key", "cacert", "user", "password"].some(isDiscoverySet))
   ) {
     throw new ConfigError(
       "both v2 discovery settings (discovery, discovery-proxy) and v3 discovery settings (discovery-token, " +

@@ -1,4 +1,4 @@
-// etcd's feature gates with the names, stages and defaults of 3.6 and 3.7, and what this member does with each.
+// etcd's feature gates with the names, stages and defaults of 3.6 and 3.7, and whether etcdlike supports each gate.
 
 import type { Parsed } from "./values.ts";
 
@@ -14,7 +14,7 @@ export interface GateSpec {
   readonly stage: "ALPHA" | "BETA";
   readonly default: boolean;
   readonly support: Support;
-  /** One line for the documentation; for a gate that is not implemented, the reason. */
+  /** A one-line description for the documentation, or the reason why the gate is not implemented. */
   readonly about: string;
 }
 
@@ -83,7 +83,7 @@ export const featureGates = {
 } as const;
 
 /** Gates added in etcd 3.7. They are always accepted, but appear in the metrics only at cluster version 3.7. */
-export const gatesOf37: readonly string[] = ["FastLeaseKeepAlive", "PriorityRequest"];
+export const gatesAddedIn37: readonly string[] = ["FastLeaseKeepAlive", "PriorityRequest"];
 
 function gate(stage: GateSpec["stage"], fallback: boolean, support: Support, about: string): GateSpec {
   return { stage, default: fallback, support, about };
@@ -115,11 +115,11 @@ export function parseGates(text: string): Parsed<ReadonlyMap<FeatureGate, boolea
 }
 
 /** Returns each gate's explicit value, else true if AllAlpha or AllBeta enables its stage, else its default. */
-export function resolveGates(named: ReadonlyMap<FeatureGate, boolean>): FeatureGates {
+export function resolveGates(explicit: ReadonlyMap<FeatureGate, boolean>): FeatureGates {
   const resolved = {} as Record<FeatureGate, boolean>;
   for (const [name, { stage, default: fallback }] of gateEntries) {
-    const whole = named.get(stage === "ALPHA" ? "AllAlpha" : "AllBeta");
-    resolved[name] = named.get(name) ?? (whole === true ? true : fallback);
+    const stageGate = explicit.get(stage === "ALPHA" ? "AllAlpha" : "AllBeta");
+    resolved[name] = explicit.get(name) ?? (stageGate === true ? true : fallback);
   }
   return resolved;
 }

@@ -16,9 +16,9 @@ export type FileKey =
 
 export type FileKeys = ReadonlyMap<string, FileKey>;
 
-type Named = readonly (readonly [key: string, flag: string])[];
+type KeyFlagPairs = readonly (readonly [key: string, flag: string])[];
 
-function flags(names: Named, kind: "flag" | "name" = "flag"): [string, FileKey][] {
+function flags(names: KeyFlagPairs, kind: "flag" | "name" = "flag"): [string, FileKey][] {
   return names.map(([key, name]) => {
     const spec = flagTable.get(name);
     if (spec === undefined) throw new Error(`no such flag: ${name}`);
@@ -37,7 +37,7 @@ function section(keys: readonly (readonly [string, FileKey])[]): FileKey {
 const clientSection = "client-transport-security";
 const peerSection = "peer-transport-security";
 
-const clientSecurity: Named = [
+const clientSecurity: KeyFlagPairs = [
   ["cert-file", "cert-file"],
   ["key-file", "key-file"],
   ["client-cert-file", "client-cert-file"],
@@ -50,7 +50,7 @@ const clientSecurity: Named = [
   ["skip-client-san-verification", "client-skip-client-san-verification"],
 ];
 
-const peerSecurity: Named = [
+const peerSecurity: KeyFlagPairs = [
   ["cert-file", "peer-cert-file"],
   ["key-file", "peer-key-file"],
   ["client-cert-file", "peer-client-cert-file"],
@@ -64,10 +64,10 @@ const peerSecurity: Named = [
 ];
 
 /**
- * Returns the section ClientTLSInfo or PeerTLSInfo, named after etcd's Go struct. Fields that the section `sectionName`
- * also sets are rejected, because it overwrites them. The remaining fields can only be set here.
+ * Returns the keys of the section ClientTLSInfo or PeerTLSInfo, named after etcd's Go struct. A key that also exists in
+ * the section `sectionName` is rejected here, because etcd would overwrite its value with that section's value.
  */
-function struct(side: "client" | "peer", sectionName: string): FileKey {
+function tlsInfoSection(side: "client" | "peer", sectionName: string): FileKey {
   return section([
     ...flags([["CRLFile", `${side}-crl-file`]]),
     ...flags(
@@ -155,8 +155,8 @@ export const fileKeys: FileKeys = new Map<string, FileKey>([
   ...flags([["experimental-snapshot-catch-up-entries", "experimental-snapshot-catchup-entries"]]),
   [clientSection, section(flags(clientSecurity))],
   [peerSection, section(flags(peerSecurity))],
-  ["ClientTLSInfo", struct("client", clientSection)],
-  ["PeerTLSInfo", struct("peer", peerSection)],
+  ["ClientTLSInfo", tlsInfoSection("client", clientSection)],
+  ["PeerTLSInfo", tlsInfoSection("peer", peerSection)],
   [
     "socket-options",
     section(

@@ -18,8 +18,8 @@ type GoType =
   | "int64"
   | "time.Duration";
 
-/** These lists are written as one comma-separated string in the file. */
-const listsInText = new Set(["cors", "host-whitelist"]);
+/** The list flags whose value in the configuration file is one comma-separated string instead of a YAML list. */
+const commaListFlags = new Set(["cors", "host-whitelist"]);
 
 /**
  * Returns the value for a flag, or undefined if the value is empty and the default applies. A certificate validity of
@@ -57,15 +57,15 @@ function goTypeOf({ name, kind }: FlagSpec): GoType {
       return "uint32";
     case "words":
     case "names":
-      return listsInText.has(name) ? "string" : "[]string";
+      return commaListFlags.has(name) ? "string" : "[]string";
     default:
       return "string";
   }
 }
 
-/** Returns true if an empty string means "not set" for this flag, as in etcd. For other flags it is a value. */
+/** Returns true if etcd treats an empty string as "not set" for this flag, rather than as an explicit value. */
 function isUnsetWhenBlank({ name, kind }: FlagSpec): boolean {
-  return kind === "urls" || kind === "gates" || name === "initial-cluster-state" || listsInText.has(name);
+  return kind === "urls" || kind === "gates" || name === "initial-cluster-state" || commaListFlags.has(name);
 }
 
 /** Returns the value if it has exactly the type that etcd expects, else undefined. */

@@ -16,7 +16,7 @@ export function reader(settings: Settings): <T>(name: string) => T {
 
 export function defaultOf(name: string): FlagValue {
   const spec = flagTable.get(name);
-  // A list of names that was not set is empty. If it was set to an empty string, it holds the empty name, as in etcd.
+  // A "names" flag defaults to an empty list. As in etcd, setting it to an empty string yields [""] instead.
   if (spec?.kind === "names" && spec.default === "") return [];
   const parsed = spec === undefined ? undefined : parseValue(spec, spec.default);
   if (parsed?.ok !== true) throw new Error(`the default of --${name} does not parse`);

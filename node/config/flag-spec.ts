@@ -4,7 +4,7 @@ import type { FeatureGate, Support } from "./feature-gates.ts";
 
 export type FlagKind =
   | "string"
-  /** Accepts any value, or none. */
+  /** A flag that has no effect, and may be given with any value or without a value. */
   | "ignored"
   | "boolean"
   | "uint"
@@ -23,7 +23,7 @@ export interface FlagSpec {
   /** The default in the form a user would write it. */
   readonly default: string;
   readonly support: Support;
-  /** One line for --help; for a flag that is not implemented, the reason. */
+  /** A one-line description for --help, or the reason why the flag is not implemented. */
   readonly about: string;
   readonly choices?: readonly string[];
   /** If this flag is a deprecated alias, the name of the flag that replaces it. */

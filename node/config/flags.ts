@@ -18,8 +18,8 @@ function gateAlias(name: string, gate: FeatureGate): FlagSpec {
   return { name, kind: "boolean", default: String(fallback), support, about, gate };
 }
 
-const otherFormat = "etcdlike's store and WAL have no equivalent setting";
-const removedFromEtcd = "etcd also ignores it";
+const noEquivalentReason = "etcdlike's store and WAL have no equivalent setting";
+const ignoredByEtcd = "etcd also ignores it";
 
 const memberFlags: readonly FlagSpec[] = [
   flag("name", "string", "default", "Name of this member."),
@@ -302,7 +302,7 @@ const clusterFlags: readonly FlagSpec[] = [
   ),
 ];
 
-const ownFlags: readonly FlagSpec[] = [
+const etcdlikeFlags: readonly FlagSpec[] = [
   // etcd accepts the next two settings only in the configuration file.
   flag(
     "client-cert-allowed-cn",
@@ -362,13 +362,13 @@ const ownFlags: readonly FlagSpec[] = [
 ];
 
 const inertFlags: readonly FlagSpec[] = [
-  inert("max-wals", "uint", "5", otherFormat),
-  inert("max-snapshots", "uint", "5", otherFormat),
-  inert("backend-bbolt-freelist-type", "string", "map", otherFormat),
-  inert("enable-v2", "boolean", "false", removedFromEtcd),
-  inert("discovery-proxy", "string", "", removedFromEtcd),
-  inert("discovery-fallback", "string", "exit", removedFromEtcd),
-  inert("proxy", "string", "off", removedFromEtcd),
+  inert("max-wals", "uint", "5", noEquivalentReason),
+  inert("max-snapshots", "uint", "5", noEquivalentReason),
+  inert("backend-bbolt-freelist-type", "string", "map", noEquivalentReason),
+  inert("enable-v2", "boolean", "false", ignoredByEtcd),
+  inert("discovery-proxy", "string", "", ignoredByEtcd),
+  inert("discovery-fallback", "string", "exit", ignoredByEtcd),
+  inert("proxy", "string", "off", ignoredByEtcd),
   ...[
     "cluster-active-size",
     "cluster-remove-delay",
@@ -385,7 +385,7 @@ const inertFlags: readonly FlagSpec[] = [
     "test.outputdir",
     "v",
     "vv",
-  ].map((name) => inert(name, "ignored", "", removedFromEtcd)),
+  ].map((name) => inert(name, "ignored", "", ignoredByEtcd)),
 ];
 
 const currentFlags: readonly FlagSpec[] = [
@@ -395,7 +395,7 @@ const currentFlags: readonly FlagSpec[] = [
   ...discoveryFlags,
   ...securityFlags,
   ...observabilityFlags,
-  ...ownFlags,
+  ...etcdlikeFlags,
 ];
 
 const experimental = [
@@ -446,7 +446,7 @@ export function environmentName(flagName: string): string {
   return `ETCD_${flagName.toUpperCase().replaceAll("-", "_")}`;
 }
 
-/** Every flag once, in the order in which --help and the documentation show them. */
+/** The flags by group, in the order in which --help and the documentation show them. */
 export const flagGroups: readonly (readonly [title: string, specs: readonly FlagSpec[]])[] = [
   ["Member", [configFile, ...memberFlags]],
   ["Listeners", listenerFlags],
@@ -454,7 +454,7 @@ export const flagGroups: readonly (readonly [title: string, specs: readonly Flag
   ["Discovery", discoveryFlags],
   ["Security", securityFlags],
   ["Logging, metrics and tracing", observabilityFlags],
-  ["Specific to etcdlike", ownFlags],
+  ["Specific to etcdlike", etcdlikeFlags],
   ["Ignored flags", inertFlags],
   ["Deprecated aliases", aliasFlags],
 ];

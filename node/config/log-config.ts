@@ -1,5 +1,5 @@
-// Builds the logging settings, with etcd's checks and error messages. They are built first, because errors in the other
-// settings are logged with them.
+// Builds the logging settings, with etcd's checks and error messages. They are built before the other settings, so that
+// configuration errors are logged in the requested format.
 
 import { reader } from "./flag-reader.ts";
 import { ConfigError, type Settings } from "./sources.ts";
@@ -10,9 +10,9 @@ export type LogLevel = (typeof logLevels)[number];
 export interface LogRotation {
   /** The size at which the file is rotated. */
   readonly fileBytesMax: number;
-  /** Zero means that old files are kept whatever their age. */
+  /** The maximum age of rotated files, in days. Zero means no limit. */
   readonly keepDays: number;
-  /** Zero means that any number of old files is kept. */
+  /** The maximum number of rotated files. Zero means no limit. */
   readonly keepFiles: number;
   readonly usesLocalTime: boolean;
   readonly compresses: boolean;
@@ -21,9 +21,9 @@ export interface LogRotation {
 export interface LogConfig {
   readonly level: LogLevel;
   readonly format: "json" | "console";
-  /** Each is "stderr", "stdout", "systemd/journal" or a path; "default" is already replaced. */
+  /** The log targets: "stderr", "stdout", "systemd/journal" or file paths. "default" has been mapped to "stderr". */
   readonly outputs: readonly string[];
-  /** Applies to the output that is a file path; undefined disables rotation. */
+  /** The rotation settings of the log file; undefined disables rotation. */
   readonly rotation: LogRotation | undefined;
 }
 
@@ -91,7 +91,7 @@ function buildRotation(outputs: readonly string[], text: string): LogRotation {
   };
 }
 
-/** Keys are case-insensitive, as in Go. */
+/** Parses a JSON object, and lower-cases its keys, because Go matches JSON keys case-insensitively. */
 function parseObject(text: string): ReadonlyMap<string, unknown> {
   let parsed: unknown;
   try {

@@ -29,19 +29,19 @@ export interface MemberConfig {
   /** The WAL directory; undefined when it is inside the data directory. */
   readonly walDir: string | undefined;
   readonly walSegmentBytes: number;
-  /** False means that nothing is synced: a power cut loses acknowledged writes and may destroy the data directory. */
+  /** False with --unsafe-no-fsync. A power failure then loses acknowledged writes and may corrupt the data directory. */
   readonly syncs: boolean;
 
   readonly listenClientUrls: readonly EndpointUrl[];
-  /** When this is not empty, HTTP is served only here, and the client URLs serve gRPC only. */
+  /** The URLs for HTTP client traffic. If any are set, `listenClientUrls` serve only gRPC. */
   readonly listenClientHttpUrls: readonly EndpointUrl[];
   readonly listenMetricsUrls: readonly EndpointUrl[];
   readonly listenPeerUrls: readonly EndpointUrl[];
   readonly advertiseClientUrls: readonly string[];
   readonly initialAdvertisePeerUrls: readonly string[];
-  /** The members in the order of the flag. Only a member without data reads this. */
+  /** The members in --initial-cluster, in the given order. They are used to bootstrap a new member. */
   readonly initialCluster: readonly InitialMember[];
-  /** How a member without data finds the members; undefined when `initialCluster` names them. */
+  /** The discovery settings for bootstrapping; undefined when `initialCluster` lists the members. */
   readonly discovery: Discovery | undefined;
   readonly initialClusterToken: string;
   readonly initialClusterState: "new" | "existing";
@@ -52,7 +52,7 @@ export interface MemberConfig {
   readonly strictReconfigCheck: boolean;
   readonly strictLearnerCheck: boolean;
   readonly blockedPeerUrls: readonly string[];
-  /** Empty if any client may change the membership. */
+  /** The name of the system that manages membership, such as an operator. Empty if any client may change it. */
   readonly membershipManager: string;
   readonly secondaryPeers: SecondaryPeers;
   readonly enableGrpcGateway: boolean;
@@ -69,21 +69,21 @@ export interface MemberConfig {
   readonly snapshotCount: number;
   readonly snapshotCatchupEntries: number;
 
-  /** Undefined means that there is no quota. */
+  /** The backend quota; undefined if it is disabled. */
   readonly quotaBackendBytes: number | undefined;
   readonly backendBatchIntervalMs: number;
   readonly compactionBatchLimit: number;
-  /** Undefined if the flag is not set. */
+  /** The pause between compaction batches; undefined if the flag is not set. */
   readonly compactionSleepIntervalMs: number | undefined;
-  /** Undefined means that automatic compaction is off. */
+  /** The automatic compaction settings; undefined if it is disabled. */
   readonly autoCompaction: AutoCompaction | undefined;
 
   readonly maxTxnOps: number;
   readonly maxRequestBytes: number;
   readonly maxConcurrentStreams: number;
-  /** Zero means that clients may ping as often as they like. */
+  /** The minimum interval between a client's keepalive pings. Zero means no limit. */
   readonly grpcKeepaliveMinTimeMs: number;
-  /** Zero means that connections are not pinged. */
+  /** The idle time after which the member pings a client. Zero disables these pings. */
   readonly grpcKeepaliveIntervalMs: number;
   readonly grpcKeepaliveTimeoutMs: number;
   readonly socketReusePort: boolean;
@@ -103,7 +103,7 @@ export interface MemberConfig {
 
   /** The value of --auth-token: the kind of tokens and its options, which may name files. */
   readonly authToken: string;
-  /** How long a simple token lives without being used; zero means the default. */
+  /** The time after which an unused simple token expires; zero selects the default. */
   readonly authTokenTtlMs: number;
   readonly bcryptCost: number;
 
@@ -114,20 +114,20 @@ export interface MemberConfig {
   /** The destination of traces; undefined turns them off. */
   readonly tracing: TracingConfig | undefined;
   /** Whether /debug/pprof is served. */
-  readonly hasProfiles: boolean;
+  readonly enablePprof: boolean;
   readonly log: LogConfig;
-  /** Undefined means the default path, if that file exists. */
+  /** The file for the termination message. If undefined, /dev/termination-log is used if it exists. */
   readonly terminationLog: string | undefined;
 }
 
 const electionTimeoutMsMax = 50_000;
 const quotaBytesDefault = 2 * 1024 * 1024 * 1024;
 const progressIntervalMsMin = 100;
-/** etcd members send a heartbeat on each peer stream at a third of this interval. */
+/** The minimum timeout of peer connections. etcd members send a keepalive on each stream 3 times in this period. */
 const raftTimeoutMsMin = 5_000;
 const hourMs = 3_600_000;
 
-/** Members accept peer messages of up to 512 MiB, as in etcd. A larger entry could never be replicated. */
+/** The cap on --max-request-bytes. A larger entry would exceed etcd's 512 MiB limit on peer messages. */
 const requestBytesMax = 511 * 1024 * 1024;
 
 function checkRequestBytes(bytes: number, notices: Notice[]): number {
@@ -293,7 +293,7 @@ export function buildConfig(settings: Settings, { notices, isFile }: ConfigSourc
     metrics: get<string>("metrics") === "extensive" ? "extensive" : "basic",
     log,
     tracing: buildTracing(settings),
-    hasProfiles: get<boolean>("enable-pprof") || log.level === "debug",
+    enablePprof: get<boolean>("enable-pprof") || log.level === "debug",
     terminationLog: terminationLog === "" ? undefined : terminationLog,
   };
 }
@@ -320,9 +320,9 @@ export async function checkOwnMember(
     return `--initial-cluster has ${named(notAdvertised)} but missing from --initial-advertise-peer-urls=${sorted.join(",")} (${difference})`;
   }
   // As in etcd, the message shows all advertised URLs under --initial-cluster, even those that the flag lacks.
-  const notNamed = sorted.filter((url) => !own.includes(url));
-  if (notNamed.length > 0) {
-    return `--initial-advertise-peer-urls has ${notNamed.join(",")} but missing from --initial-cluster=${named(sorted)}`;
+  const notInCluster = sorted.filter((url) => !own.includes(url));
+  if (notInCluster.length > 0) {
+    return `--initial-advertise-peer-urls has ${notInCluster.join(",")} but missing from --initial-cluster=${named(sorted)}`;
   }
   return `failed to resolve ${sorted.join(",")} to match --initial-cluster=${named(sorted)} (${difference})`;
 }
@@ -400,10 +400,10 @@ function buildInitialCluster(
 ): readonly InitialMember[] {
   const get = reader(settings);
   const text = get<string>("initial-cluster");
-  // With the discovery service, the list holds only this member. DNS supplies all members, including this one.
+  // DNS discovery returns all members, including this one. v3 discovery needs this member in the initial cluster.
   const isFoundInDns = get<string>("discovery-srv") !== "" || get<string>("discovery-srv-name") !== "";
   if (isFoundInDns && !settings.has("initial-cluster")) return [];
-  // When a name but no initial cluster was given, the cluster has this member alone, at its advertised URLs.
+  // With --name but without --initial-cluster, this member forms a single-member cluster at its advertised URLs.
   if (text === defaultOf("initial-cluster") && name !== "default") {
     return advertisePeer.map((url) => ({ name, url: url.text }));
   }

@@ -66,13 +66,13 @@ export class SameUrls {
     this.#deadline ??= AbortSignal.timeout(deadlineMs);
     const deadline = this.#deadline;
     const timeout = new Error(`DNS lookup timed out after ${deadlineMs} ms`);
-    const isOver = new Promise<never>((_, reject) => {
+    const timedOut = new Promise<never>((_, reject) => {
       deadline.addEventListener("abort", () => reject(timeout));
     });
     let cause: unknown = timeout;
     while (!deadline.aborted) {
       try {
-        return await Promise.race([addressOf(host), isOver]);
+        return await Promise.race([addressOf(host), timedOut]);
       } catch (error) {
         if (error !== timeout) cause = error;
         this.#log.warn("failed to resolve URL Host", { url, host, error });

@@ -32,7 +32,7 @@ export function buildSecondaryPeers(settings: Settings): SecondaryPeers {
   return { listenUrls, peerUrls, tls };
 }
 
-/** Whether the secondary settings apply to a connection to this peer URL. */
+/** Says whether connections to this peer URL use the secondary TLS settings instead of the primary settings. */
 export function isSecondaryPeer({ listenUrls, peerUrls }: SecondaryPeers, url: URL): boolean {
   return (
     listenUrls.some(({ port }) => port === Number(url.port)) ||

@@ -4,7 +4,7 @@ import { formatDuration } from "../lib/text/duration.ts";
 import type { AutoCompaction, MemberConfig } from "./member-config.ts";
 import type { EndpointUrl } from "./values.ts";
 
-export function shownConfig(config: MemberConfig): Readonly<Record<string, unknown>> {
+export function configLogFields(config: MemberConfig): Readonly<Record<string, unknown>> {
   return {
     name: config.name,
     "data-dir": config.dataDir,

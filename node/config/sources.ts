@@ -17,12 +17,12 @@ import {
   uint64,
 } from "./values.ts";
 
-/** The type depends on the flag's kind: text, boolean, number (durations in ms), URLs, words or gates. */
+/** A parsed flag value. Depending on the flag's kind, it is a string, boolean, number (ms for durations), list or map. */
 export type FlagValue = unknown;
 
 export type Settings = ReadonlyMap<string, FlagValue>;
 
-/** A line that is logged once the log is set up. */
+/** A log message from parsing the configuration. It is logged later, once the logger exists. */
 export interface Notice {
   readonly level: "info" | "warn";
   readonly message: string;
@@ -63,14 +63,14 @@ export function parseValue(spec: FlagSpec, text: string): Parsed<FlagValue> {
     case "ignored":
       return { ok: true, value: text };
     case "choice":
-      return isChecked(spec) && !(spec.choices ?? []).includes(text)
+      return validatesChoice(spec) && !(spec.choices ?? []).includes(text)
         ? { ok: false, error: "invalid value" }
         : { ok: true, value: text };
   }
 }
 
-/** Returns false for the two flags whose value etcd does not check while parsing. It checks them later or never. */
-function isChecked(spec: FlagSpec): boolean {
+/** Returns false for the two "choice" flags whose values etcd does not validate while it parses flags. */
+function validatesChoice(spec: FlagSpec): boolean {
   return spec.name !== "auto-compaction-mode" && spec.name !== "metrics";
 }
 
@@ -122,8 +122,8 @@ export function readArguments(argv: readonly string[]): Arguments {
     const parsed = parseValue(spec, text);
     if (!parsed.ok) {
       const what = spec.kind === "boolean" ? "boolean value" : "value";
-      const whose = spec.kind === "boolean" ? `-${name}` : `flag -${name}`;
-      throw new UsageError(`invalid ${what} "${text}" for ${whose}: ${parsed.error}`);
+      const flagText = spec.kind === "boolean" ? `-${name}` : `flag -${name}`;
+      throw new UsageError(`invalid ${what} "${text}" for ${flagText}: ${parsed.error}`);
     }
     values.set(name, parsed.value);
   }
@@ -138,7 +138,7 @@ function isTrue(name: string, text: string): boolean {
 
 export type Environment = Readonly<Record<string, string | undefined>>;
 
-/** Reads the ETCD_* variables. An empty variable counts as unset. As in etcd, setting its flag as well is an error. */
+/** Reads the ETCD_* variables, ignoring empty values. As in etcd, setting both a variable and its flag is an error. */
 export function readEnvironment(
   environment: Environment,
   given: Settings,
@@ -168,10 +168,10 @@ export function readEnvironment(
   }
   for (const [variable, text] of Object.entries(environment)) {
     if (!variable.startsWith("ETCD_") || known.has(variable)) continue;
-    const meant = text === undefined || text === "" ? undefined : intendedVariable(variable);
-    // Environment files for older releases set both the old and the current name. The old name is accepted then.
-    if (meant !== undefined && (environment[meant] ?? "") === "") {
-      throw new ConfigError(`unknown environment variable ${variable}: did you mean ${meant}?`);
+    const suggestion = text === undefined || text === "" ? undefined : intendedVariable(variable);
+    // An unknown variable only causes a warning if the correct name is also set, as in files for several releases.
+    if (suggestion !== undefined && (environment[suggestion] ?? "") === "") {
+      throw new ConfigError(`unknown environment variable ${variable}: did you mean ${suggestion}?`);
     }
     notices.push({
       level: "warn",

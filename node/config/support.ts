@@ -1,7 +1,7 @@
 // Checks the settings against what this member implements. An unimplemented flag or gate fails startup with an error
 // that names it. A setting that has no effect only logs a warning.
 
-import { noteDeprecated } from "./deprecated-flags.ts";
+import { warnDeprecated } from "./deprecated-flags.ts";
 import { type FeatureGate, type FeatureGates, gateEntries, resolveGates } from "./feature-gates.ts";
 import { defaultOf, reader } from "./flag-reader.ts";
 import { flagTable } from "./flags.ts";
@@ -10,9 +10,9 @@ import { ConfigError, type FlagValue, type Notice, type Settings } from "./sourc
 /** Throws ConfigError if an unimplemented flag differs from its default, or if a flag and its alias are both set. */
 export function checkSupport(settings: Settings, notices: Notice[]): void {
   rejectUnsupported(settings);
-  noteDeprecated(settings, notices);
-  noteInert(settings, notices);
-  rejectBothNames(settings);
+  warnDeprecated(settings, notices);
+  warnIgnoredFlags(settings, notices);
+  rejectFlagWithAlias(settings);
 }
 
 function rejectUnsupported(settings: Settings): void {
@@ -24,17 +24,17 @@ function rejectUnsupported(settings: Settings): void {
   }
 }
 
-function noteInert(settings: Settings, notices: Notice[]): void {
+function warnIgnoredFlags(settings: Settings, notices: Notice[]): void {
   for (const [name, value] of settings) {
     const spec = flagTable.get(name);
     // `buildGates` adds the notice for a flag that is an alias of a feature gate.
     if (spec?.support !== "inert" || spec.gate !== undefined || isSame(value, defaultOf(name))) continue;
     const reason = (flagTable.get(spec.aliasOf ?? "") ?? spec).about;
-    notices.push(withoutEffect(name, reason));
+    notices.push(ignoredFlagNotice(name, reason));
   }
 }
 
-function withoutEffect(flag: string, reason: string): Notice {
+function ignoredFlagNotice(flag: string, reason: string): Notice {
   return {
     level: "warn",
     message: "ignoring a flag that has no effect in etcdlike",
@@ -42,7 +42,7 @@ function withoutEffect(flag: string, reason: string): Notice {
   };
 }
 
-function rejectBothNames(settings: Settings): void {
+function rejectFlagWithAlias(settings: Settings): void {
   for (const name of settings.keys()) {
     const current = flagTable.get(name)?.aliasOf;
     if (current !== undefined && settings.has(current)) {
@@ -59,23 +59,23 @@ function isSame(a: FlagValue, b: FlagValue): boolean {
 
 /** Returns the value of every gate. Throws ConfigError when a gate is set twice or cannot be turned on. */
 export function buildGates(settings: Settings, notices: Notice[]): FeatureGates {
-  const named = new Map(reader(settings)<ReadonlyMap<FeatureGate, boolean>>("feature-gates"));
+  const explicit = new Map(reader(settings)<ReadonlyMap<FeatureGate, boolean>>("feature-gates"));
   for (const [name, value] of settings) {
     const gate = flagTable.get(name)?.gate as FeatureGate | undefined;
     if (gate === undefined) continue;
-    if (named.has(gate)) {
+    if (explicit.has(gate)) {
       throw new ConfigError(
-        `cannot specify both flags: --${name}=${value} and --feature-gates=${gate}=${named.get(gate)} at the same time, please just use --feature-gates=${gate}=${named.get(gate)}`,
+        `cannot specify both flags: --${name}=${value} and --feature-gates=${gate}=${explicit.get(gate)} at the same time, please just use --feature-gates=${gate}=${explicit.get(gate)}`,
       );
     }
-    named.set(gate, value === true);
+    explicit.set(gate, value === true);
   }
-  const gates = resolveGates(named);
+  const gates = resolveGates(explicit);
   for (const [name, { support, about, default: fallback }] of gateEntries) {
     if (gates[name] === fallback) continue;
     const flag = `feature-gates=${name}=${gates[name]}`;
     if (support === "rejected") throw new ConfigError(`--${flag} is not implemented yet: ${about}`);
-    if (support === "inert") notices.push(withoutEffect(flag, about));
+    if (support === "inert") notices.push(ignoredFlagNotice(flag, about));
   }
   if (gates.LeaseCheckpointPersist && !gates.LeaseCheckpoint) {
     throw new ConfigError(

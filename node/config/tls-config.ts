@@ -8,31 +8,31 @@ export interface TlsConfig {
   readonly flagPrefix: "" | "peer-" | "secondary-peer-";
   readonly certFile: string;
   readonly keyFile: string;
-  /** The certificate and key for connections that this member opens. The pair above is used when they are empty. */
+  /** The certificate and key for outgoing connections. If they are empty, `certFile` and `keyFile` are used. */
   readonly clientCertFile: string;
   readonly clientKeyFile: string;
-  /** When this is empty, certificates of the other side are not checked. */
+  /** The CA bundle's file. If it is empty, the certificates of clients or peers are not verified. */
   readonly trustedCaFile: string;
-  /** When this is true, the other side must present a certificate signed by the trusted CA. */
+  /** Whether a connecting client or peer must present a certificate signed by the trusted CA. */
   readonly requiresClientCert: boolean;
-  /** When this is empty, no certificate is revoked. */
+  /** The file of the certificate revocation list (CRL); empty if there is none. */
   readonly crlFile: string;
   /**
-   * When one of these lists is not empty, the other side's certificate must have one of its names; at most one of the
-   * two may be set. A flag that was set to an empty string yields a list with the empty name, which rejects every
-   * certificate that has a name.
+   * The allowed common names or host names. If a list is not empty, the remote certificate must have one of its names.
+   * At most one list may be set. A flag that was set to an empty string yields [""], which rejects every certificate
+   * that has a name.
    */
   readonly allowedCns: readonly string[];
   readonly allowedHostnames: readonly string[];
   /**
-   * When this is true, the other side's address must match a SAN of its certificate. For clients, this is checked only
-   * on metrics listeners.
+   * Whether the address of a connecting client or peer must match a SAN of its certificate. For clients, this is
+   * checked only on metrics listeners.
    */
   readonly checksClientAddress: boolean;
   /** "TLS1.2" or "TLS1.3". An empty `maxVersion` means the newest version. */
   readonly minVersion: string;
   readonly maxVersion: string;
-  /** Cipher suites by the names that Go gives them. */
+  /** The allowed cipher suites, named as in Go's crypto/tls. */
   readonly cipherSuites: readonly string[];
   /** When this is true and no certificate is given, the member generates a self-signed certificate. */
   readonly isAuto: boolean;
@@ -41,8 +41,8 @@ export interface TlsConfig {
 
 export function buildClientTls(settings: Settings): TlsConfig {
   const get = reader(settings);
-  return checked({
-    ...common(settings),
+  return validateTls({
+    ...commonSettings(settings),
     flagPrefix: "",
     certFile: get("cert-file"),
     keyFile: get("key-file"),
@@ -60,8 +60,8 @@ export function buildClientTls(settings: Settings): TlsConfig {
 
 export function buildPeerTls(settings: Settings): TlsConfig {
   const get = reader(settings);
-  return checked({
-    ...common(settings),
+  return validateTls({
+    ...commonSettings(settings),
     flagPrefix: "peer-",
     certFile: get("peer-cert-file"),
     keyFile: get("peer-key-file"),
@@ -79,8 +79,8 @@ export function buildPeerTls(settings: Settings): TlsConfig {
 
 export function buildSecondaryPeerTls(settings: Settings): TlsConfig {
   const get = reader(settings);
-  return checked({
-    ...common(settings),
+  return validateTls({
+    ...commonSettings(settings),
     flagPrefix: "secondary-peer-",
     certFile: get("secondary-peer-cert-file"),
     keyFile: get("secondary-peer-key-file"),
@@ -96,7 +96,7 @@ export function buildSecondaryPeerTls(settings: Settings): TlsConfig {
   });
 }
 
-function common(
+function commonSettings(
   settings: Settings,
 ): Pick<TlsConfig, "minVersion" | "maxVersion" | "cipherSuites" | "validityYears"> {
   const get = reader(settings);
@@ -108,7 +108,7 @@ function common(
   };
 }
 
-function checked(tls: TlsConfig): TlsConfig {
+function validateTls(tls: TlsConfig): TlsConfig {
   const { certFile, keyFile, clientCertFile, clientKeyFile, allowedCns, allowedHostnames } = tls;
   if ((certFile === "") !== (keyFile === "")) {
     throw new ConfigError(`KeyFile and CertFile must both be present[key: ${keyFile}, cert: ${certFile}]`);

@@ -7,7 +7,7 @@ export interface TracingConfig {
   /** HOST:PORT of the collector. */
   readonly address: string;
   readonly serviceName: string;
-  /** Empty if not set. */
+  /** The service instance ID that is reported in spans; empty if not set. */
   readonly instanceId: string;
   readonly samplingRatePerMillion: number;
 }
@@ -29,7 +29,7 @@ export function buildTracing(settings: Settings): TracingConfig | undefined {
   };
 }
 
-/** The typo in the message is etcd's. */
+/** Returns etcd's error for an invalid sampling rate, including its typo. */
 function invalid(limit: string, rate: number): ConfigError {
   return new ConfigError(
     `distributed tracing configurition is not valid: (tracing sampling rate must be ${limit}): ${rate}`,

@@ -1,6 +1,6 @@
-// Decides which unknown names are rejected, in the configuration file and in the environment. Old files are full of
-// unknown names, and etcd ignores them. But a name about access control or cluster membership must not be ignored,
-// because its author believes that the restriction is in effect.
+// Decides which unknown configuration keys and environment variables are rejected. Old files have many unknown names,
+// and etcd ignores them. But a name about access control or cluster membership must not be ignored, because the user
+// would wrongly believe that the setting is in effect.
 
 import { closest } from "../lib/text/closest.ts";
 import { fileKeys, sectionKeyPaths } from "./file-keys.ts";
@@ -8,13 +8,13 @@ import { environmentName, flagTable } from "./flags.ts";
 import type { YamlValue } from "./yaml/document.ts";
 
 /** Matches names that concern certificates, permissions or cluster bootstrap. */
-const sensitive =
+const securityRegex =
   /(^|-)(tls|ssl|certs?|certificates?|ca|crl|security|auth|allowed|whitelist|allowlist|discovery|cluster)(-|$)/;
 
-/** The known names that match the pattern. An unknown name may be a misspelling of one of them. */
-const sensitiveNames = [...fileKeys.keys(), ...flagTable.keys()].filter((name) => sensitive.test(name));
+/** The valid keys and flags that concern security or bootstrap. Unknown names are checked as misspellings of these. */
+const sensitiveNames = [...fileKeys.keys(), ...flagTable.keys()].filter((name) => securityRegex.test(name));
 
-/** etcd 2 variables that restricted access. */
+/** The access control variables of etcd 2, which later releases removed. */
 const removedVariables = ["ETCD_CA_FILE", "ETCD_PEER_CA_FILE"];
 
 /** Returns why an unknown top-level key is rejected, or undefined when it may be ignored. */
@@ -25,13 +25,13 @@ export function unknownKeyError(key: string, value: YamlValue): string | undefin
     .toLowerCase();
   const path = sectionKeyPaths.get(name);
   if (path !== undefined) return `use ${path} instead`;
-  const meant = closest(name, sensitiveNames);
-  if (meant !== undefined) return `did you mean "${meant}"?`;
+  const suggestion = closest(name, sensitiveNames);
+  if (suggestion !== undefined) return `did you mean "${suggestion}"?`;
   // A value with a YAML anchor only exists to be referenced elsewhere in the file.
   if (value.isAnchored) return undefined;
-  if (sensitive.test(name)) return "there is no such key";
+  if (securityRegex.test(name)) return "there is no such key";
   if (value.kind !== "mapping") return undefined;
-  const inner = [...value.entries.keys()].find((inside) => sensitive.test(inside));
+  const inner = [...value.entries.keys()].find((inside) => securityRegex.test(inside));
   return inner === undefined ? undefined : `"${inner}" has no effect inside it`;
 }
 

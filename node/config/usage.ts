@@ -13,7 +13,7 @@ const usageLines = [
   "",
 ];
 
-/** Returns the usage for a command line that cannot be parsed. The reason comes last, where users see it first. */
+/** Returns the usage for a command line that cannot be parsed. The error is the last line, so that it stands out. */
 export function briefUsage(reason: string): string {
   return `${usageLines.join("\n")}\n${reason}\n`;
 }

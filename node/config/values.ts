@@ -27,7 +27,7 @@ export const uint64: IntegerRange = { min: 0n, max: 0xffff_ffff_ffff_ffffn };
 export const uint32: IntegerRange = { min: 0n, max: 0xffff_ffffn };
 export const int64: IntegerRange = { min: -0x8000_0000_0000_0000n, max: 0x7fff_ffff_ffff_ffffn };
 
-/** Parses an integer with Go's prefixes. A value beyond 2^53 saturates, since no setting has a limit there. */
+/** Parses an integer with Go's base prefixes, such as 0x. Values beyond 2^53 are clamped, which affects no setting. */
 export function parseInteger(text: string, range: IntegerRange): Parsed<number> {
   const match = /^([+-]?)(0[xX][0-9a-fA-F_]+|0[bB][01_]+|0[oO]?[0-7_]*|[1-9][0-9_]*)$/.exec(text);
   if (match === null || (match[1] !== "" && range.min === 0n)) return failed("parse error");
@@ -69,11 +69,11 @@ export function parseDurationMs(text: string): Parsed<number> {
   return { ok: true, value: match[1] === "-" ? -totalMs : totalMs };
 }
 
-/** The URL of one endpoint. `text` is what the user wrote, with a lower-case scheme; members publish and compare it. */
+/** A parsed endpoint URL. `text` is the original URL with a lower-case scheme, which members advertise and compare. */
 export interface EndpointUrl {
   readonly text: string;
   readonly scheme: "http" | "https" | "unix" | "unixs";
-  /** A name, an address without brackets, or the path of a unix socket. */
+  /** A host name, an IP address without brackets, or the path of a unix socket. */
   readonly host: string;
   /** The port; zero for a unix socket. */
   readonly port: number;

@@ -13,12 +13,11 @@ export function bindAddress(url: EndpointUrl, all: readonly EndpointUrl[]): List
     return { path: url.host };
   }
   const { host, port } = url;
-  // Go also serves IPv6 at 0.0.0.0. That would conflict with another URL that binds an IPv6 address on this port.
+  // As in Go, 0.0.0.0 also accepts IPv6 connections, unless another URL binds an IPv6 address on the same port.
   const isWildcard = host === "0.0.0.0" && !all.some((other) => other.port === port && isIPv6(other.host));
   return isWildcard ? { port } : { host: bindHost(host), port };
 }
 
-/** Returns every URL that the member listens on. */
 export function listenUrlsOf(config: MemberConfig): readonly EndpointUrl[] {
   return [
     ...config.listenPeerUrls,
@@ -29,7 +28,6 @@ export function listenUrlsOf(config: MemberConfig): readonly EndpointUrl[] {
   ];
 }
 
-/** Returns the error for an address that could not be bound. */
 export function listenError(url: EndpointUrl, error: unknown): Error {
   const { code } = error as NodeJS.ErrnoException;
   const reason = code === "EADDRINUSE" ? "bind: address already in use" : String(error);
@@ -45,7 +43,7 @@ export function isUnix({ scheme }: EndpointUrl): boolean {
   return scheme === "unix" || scheme === "unixs";
 }
 
-/** Go binds "localhost" to its IPv4 address, whatever the resolver puts first. */
+/** Maps "localhost" to 127.0.0.1, as Go does, even if the resolver would return ::1 first. */
 function bindHost(host: string): string {
   return host === "localhost" ? "127.0.0.1" : host;
 }

@@ -29,11 +29,11 @@ import { snapName } from "../storage/wal/snap-file.ts";
 import type { Entry } from "../wire/raft.ts";
 import { bootstrap, firstEntries, isBootstrapped } from "./peers/bootstrap.ts";
 import { findCluster } from "./peers/find-cluster.ts";
-import { checkOwnCluster } from "./peers/running-cluster.ts";
+import { checkClusterId } from "./peers/running-cluster.ts";
 
 export interface MemberData {
   readonly opened: OpenedLog;
-  /** The members of the cluster that a member without data joins. */
+  /** The members of the existing cluster, if this member is joining it for the first time. Empty otherwise. */
   readonly existing: readonly Member[];
   /** The bootstrap entries of a new cluster's Raft log; empty if the member is already bootstrapped. */
   readonly first: readonly Entry[];
@@ -50,8 +50,8 @@ function locationOf({ syncs, walDir, walSegmentBytes }: MemberConfig, dataDir: D
 }
 
 /**
- * Opens the WAL and leaves the live store closed. Rejects with a FatalError, or with an Error if the member cannot
- * bootstrap.
+ * Opens or creates the WAL. The caller opens the LMDB store afterwards. Rejects with a FatalError, or with an Error if
+ * the member cannot bootstrap.
  */
 export async function openData(
   config: MemberConfig,
@@ -69,9 +69,9 @@ export async function openData(
     return { opened, existing, first: firstEntries(found, opened.contents) };
   }
   const { reading, snapshot, etcdStore } = checked;
-  const ownIndex = checked.own?.index ?? 0;
-  // If etcdlike's own store is up to date, the v2 data was already checked at an earlier start.
-  if (checked.takeover !== undefined || ownIndex === 0) {
+  const storeIndex = checked.own?.index ?? 0;
+  // Data of the v2 API is checked unless etcdlike's store is up to date, which means an earlier start checked it.
+  if (checked.takeover !== undefined || storeIndex === 0) {
     const { skipsV2Check } = config;
     checkV2Snapshot(snapshot.data, `${dataDir.snap}/${snapName(snapshot)}`, { skipsV2Check, log });
     checkV2Entries(checked, walPath);
@@ -79,14 +79,14 @@ export async function openData(
   const takeover = checked.takeover && planTakeover(checked.takeover, checked);
   const opened = openLog(
     location,
-    etcdStore === undefined ? 0 : (takeover?.store.index ?? ownIndex),
+    etcdStore === undefined ? 0 : (takeover?.store.index ?? storeIndex),
     reading,
   );
   if (config.exitOnClusterMismatch && !config.forceNewCluster) {
     const { initialAdvertisePeerUrls: peerUrls, initialCluster, name } = config;
     const others = initialCluster.filter((member) => member.name !== name).map(({ url }) => url);
     const { clusterId } = opened.contents;
-    await checkOwnCluster({ clusterId, peerUrls, dataDir: config.dataDir }, others, connect);
+    await checkClusterId({ clusterId, peerUrls, dataDir: config.dataDir }, others, connect);
   }
   const recovered = finishInstall(dataDir.member, opened.contents.snapshot.index);
   if (recovered !== undefined) log.info("Recovering from snapshot backend", { "snapshot-index": recovered });
@@ -104,14 +104,14 @@ export async function openData(
       log,
     );
   }
-  const kept = config.forceNewCluster
+  const wal = config.forceNewCluster
     ? forceNewCluster(location, opened, await storedState(dataDir.member), log)
     : opened;
-  if (!isBootstrapped(kept.contents)) {
+  if (!isBootstrapped(wal.contents)) {
     return {
-      opened: kept,
+      opened: wal,
       existing: [],
-      first: firstEntries(await findCluster(config, log), kept.contents),
+      first: firstEntries(await findCluster(config, log), wal.contents),
     };
   }
   if (config.discovery?.kind === "service") {
@@ -119,5 +119,5 @@ export async function openData(
       "wal-dir": walPath,
     });
   }
-  return { opened: kept, existing: [], first: [] };
+  return { opened: wal, existing: [], first: [] };
 }

@@ -39,7 +39,6 @@ export interface ServicesOptions {
   readonly log: Logger;
   readonly snapshotFiles: SnapshotFiles;
   readonly passwords: Passwords;
-  /** The directory of the WAL. */
   readonly walPath: string;
 }
 

@@ -5,9 +5,9 @@ import { randomBytes } from "node:crypto";
 import { alarmName } from "../api/alarm-text.ts";
 import { handOffLeadership } from "../api/leadership.ts";
 import { MemberApi } from "../api/member-api.ts";
-import { featureGates, gatesOf37 } from "../config/feature-gates.ts";
+import { featureGates, gatesAddedIn37 } from "../config/feature-gates.ts";
 import type { MemberConfig } from "../config/member-config.ts";
-import { shownConfig } from "../config/shown-config.ts";
+import { configLogFields } from "../config/shown-config.ts";
 import type { SimpleTokens } from "../core/auth/simple-tokens.ts";
 import type { LogContents, LogStore } from "../core/replica/log-store.ts";
 import type { Network } from "../core/replica/options.ts";
@@ -87,10 +87,10 @@ export async function startMember(options: MemberOptions): Promise<RunningMember
       name,
       stage: featureGates[name as keyof typeof featureGates].stage,
       isOn,
-      isOf37: gatesOf37.includes(name),
+      isAddedIn37: gatesAddedIn37.includes(name),
     })),
   });
-  // This function is replaced once the replica exists. The replica can only be created after the log store.
+  // Says whether this member leads a single-member cluster. It is assigned below, once the replica exists.
   let isAlone = (): boolean => false;
   const logStore = new WorkerLogStore({
     isAlone: () => isAlone(),
@@ -177,7 +177,7 @@ export async function startMember(options: MemberOptions): Promise<RunningMember
   await peers.listen({ replica, member: peerHandlers({ api, ...services }) });
   for (const { id, peerUrls } of existing) peers.transport.addRemote(id, peerUrls);
   const hashes = new HashMonitor({ api, maintenance: services.maintenance, calls: peers.calls, config, log });
-  // A member without data has nothing to compare.
+  // A new member has no data, so it skips the initial corruption check.
   if (replica.appliedIndex > 0) await hashes.checkBeforeServing();
   const memory = new MemoryPolicy(
     realClock,
@@ -308,6 +308,6 @@ function logIdentity(config: MemberConfig, replica: Replica, log: Logger): void 
     "etcd-version": replica.compatibleVersion,
     "local-member-id": hexId(replica.nodeId),
     "cluster-id": hexId(replica.clusterId),
-    ...shownConfig(config),
+    ...configLogFields(config),
   });
 }

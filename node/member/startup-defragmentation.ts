@@ -6,8 +6,8 @@ import type { Logger } from "../lib/log.ts";
 import { humanBytes } from "../lib/text/human-bytes.ts";
 
 /**
- * Defragments the store if that frees at least `bytesMin`, as etcd does with --bootstrap-defrag-threshold-megabytes. etcd
- * begins to serve afterwards; this member serves meanwhile.
+ * Defragments the store if that frees at least `bytesMin`, as etcd does with --bootstrap-defrag-threshold-megabytes.
+ * Unlike etcd, this member serves requests during the defragmentation.
  */
 export function defragmentAtStartup(
   replica: Pick<Replica, "sizes" | "defragment">,

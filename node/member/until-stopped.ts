@@ -1,5 +1,5 @@
-// Background tasks send requests to peers, and a request to a hung peer may take a minute. A stopping member does not
-// wait for that.
+// Lets shutdown proceed without waiting for background tasks. Their requests to a hung peer may take a minute to time
+// out.
 
 /** Settles like `work`, but resolves immediately if the signal is aborted first. */
 export function untilStopped(work: Promise<void>, signal: AbortSignal): Promise<void> {

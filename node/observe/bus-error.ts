@@ -7,7 +7,7 @@ import { constants } from "node:os";
 import { FatalError } from "../lib/fatal.ts";
 import { type Koffi, loadKoffi } from "./system-library.ts";
 
-/** `exit` runs on the main thread, while the faulting thread waits. */
+/** Installs the SIGBUS handler. It calls `exit` on the main thread, while the faulting thread is blocked. */
 export function onBusError(dataDir: string, exit: (error: FatalError) => never): void {
   let koffi: Koffi;
   try {

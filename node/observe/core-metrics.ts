@@ -4,15 +4,15 @@ import type { Metrics, MetricsOf37 } from "../lib/metrics.ts";
 import type { MetricFactory } from "./families.ts";
 import {
   CounterValue,
-  doubling,
+  expBuckets,
   gaugeFamily,
   HistogramValue,
   histogramFamily,
   type Labels,
 } from "./instruments.ts";
 
-const diskSeconds = doubling(0.001, 14);
-const applySeconds = doubling(0.0001, 20);
+const diskBuckets = expBuckets(0.001, 14);
+const applyBuckets = expBuckets(0.0001, 20);
 
 export function coreMetrics({
   families,
@@ -36,28 +36,28 @@ export function coreMetrics({
       { labels: {}, value: lastCompactionSeconds },
     ]),
   );
-  const ranges = { true: new HistogramValue(applySeconds), false: new HistogramValue(applySeconds) };
+  const ranges = { true: new HistogramValue(applyBuckets), false: new HistogramValue(applyBuckets) };
   families.push(
     histogramFamily("etcd_server_range_duration_seconds", "Time of a range.", () =>
       Object.entries(ranges)
-        .filter(([success, { isUsed }]) => success === "true" || isUsed)
+        .filter(([success, { hasSamples }]) => success === "true" || hasSamples)
         .map(([success, times]) => [{ success }, times] as const),
     ),
   );
   const phase = (name: string, help: string) =>
-    histogram(`etcd_debugging_disk_backend_commit_${name}_duration_seconds`, help, diskSeconds);
+    histogram(`etcd_debugging_disk_backend_commit_${name}_duration_seconds`, help, diskBuckets);
   const applies = new Map<string, readonly [Labels, HistogramValue]>();
   families.push(
     histogramFamily("etcd_server_apply_duration_seconds", "Time to apply an entry.", () => applies.values()),
   );
   return {
-    walWriteSeconds: histogram("etcd_disk_wal_write_duration_seconds", "Time to write the WAL.", diskSeconds),
-    walFsyncSeconds: histogram("etcd_disk_wal_fsync_duration_seconds", "Time to sync the WAL.", diskSeconds),
+    walWriteSeconds: histogram("etcd_disk_wal_write_duration_seconds", "Time to write the WAL.", diskBuckets),
+    walFsyncSeconds: histogram("etcd_disk_wal_fsync_duration_seconds", "Time to sync the WAL.", diskBuckets),
     walWriteBytes,
     backendCommitSeconds: histogram(
       "etcd_disk_backend_commit_duration_seconds",
       "Time to flush the store.",
-      diskSeconds,
+      diskBuckets,
     ),
     backendCommitPhases: {
       order: phase("rebalance", "Time to order the changes of a flush."),
@@ -67,65 +67,69 @@ export function coreMetrics({
     backendSnapshotSeconds: histogram(
       "etcd_disk_backend_snapshot_duration_seconds",
       "Time to make the file of a snapshot.",
-      doubling(0.01, 17),
+      expBuckets(0.01, 17),
     ),
     backendDefragSeconds: histogram(
       "etcd_disk_backend_defrag_duration_seconds",
       "Time to defragment the store.",
-      doubling(0.1, 13),
+      expBuckets(0.1, 13),
     ),
     snapFsyncSeconds: histogram(
       "etcd_snap_fsync_duration_seconds",
       "Time to sync a .snap file.",
-      diskSeconds,
+      diskBuckets,
     ),
     snapSaveMarshallingSeconds: histogram(
       "etcd_debugging_snap_save_marshalling_duration_seconds",
       "Time to encode a .snap file.",
-      diskSeconds,
+      diskBuckets,
     ),
     snapSaveTotalSeconds: histogram(
       "etcd_debugging_snap_save_total_duration_seconds",
       "Time to save a .snap file.",
-      diskSeconds,
+      diskBuckets,
     ),
     snapDbSyncSeconds: histogram(
       "etcd_snap_db_fsync_duration_seconds",
       "Time to make a received store durable.",
-      diskSeconds,
+      diskBuckets,
     ),
     snapDbSaveTotalSeconds: histogram(
       "etcd_snap_db_save_total_duration_seconds",
       "Time to receive and save a store.",
-      doubling(0.1, 10),
+      expBuckets(0.1, 10),
     ),
     puts: counter("etcd_mvcc_put_total", "Puts seen by this member."),
     deletes: counter("etcd_mvcc_delete_total", "Deletes seen by this member."),
     ranges: counter("etcd_mvcc_range_total", "Ranges seen by this member."),
     txns: counter("etcd_mvcc_txn_total", "Transactions seen by this member."),
     putBytes,
-    hashSeconds: histogram("etcd_mvcc_hash_duration_seconds", "Time to hash the store.", doubling(0.01, 15)),
+    hashSeconds: histogram(
+      "etcd_mvcc_hash_duration_seconds",
+      "Time to hash the store.",
+      expBuckets(0.01, 15),
+    ),
     hashRevSeconds: histogram(
       "etcd_mvcc_hash_rev_duration_seconds",
       "Time to hash the keys up to a revision.",
-      doubling(0.01, 15),
+      expBuckets(0.01, 15),
     ),
     events: counter("etcd_debugging_mvcc_events_total", "Events sent by this member."),
     compactedKeys: counter("etcd_debugging_mvcc_db_compaction_keys_total", "Revisions compacted."),
     compactionPauseMs: histogram(
       "etcd_debugging_mvcc_db_compaction_pause_duration_milliseconds",
       "Length of a slice of a compaction.",
-      doubling(1, 13),
+      expBuckets(1, 13),
     ),
     compactionTotalMs: histogram(
       "etcd_debugging_mvcc_db_compaction_total_duration_milliseconds",
       "Length of a compaction.",
-      doubling(100, 14),
+      expBuckets(100, 14),
     ),
     indexCompactionPauseMs: histogram(
       "etcd_debugging_mvcc_index_compaction_pause_duration_milliseconds",
       "Length of the longest slice of a compaction.",
-      doubling(0.5, 14),
+      expBuckets(0.5, 14),
     ),
     compactionEnded() {
       lastCompactionSeconds = Math.floor(Date.now() / 1000);
@@ -134,7 +138,7 @@ export function coreMetrics({
     leasesRevoked: counter("etcd_debugging_lease_revoked_total", "Leases revoked."),
     leasesRenewed: counter("etcd_debugging_lease_renewed_total", "Leases renewed by the leader."),
     leasesExpired: counter("etcd_debugging_server_lease_expired_total", "Leases expired."),
-    leaseTtlSeconds: histogram("etcd_debugging_lease_ttl_total", "Granted lifetimes.", doubling(1, 24)),
+    leaseTtlSeconds: histogram("etcd_debugging_lease_ttl_total", "Granted lifetimes.", expBuckets(1, 24)),
     learnersPromoted: counter("etcd_server_learner_promote_successes", "Learners promoted."),
     leaderChanges: counter("etcd_server_leader_changes_seen_total", "Leader changes seen."),
     proposalsFailed: counter("etcd_server_proposals_failed_total", "Proposals that failed."),
@@ -150,7 +154,7 @@ export function coreMetrics({
       if (child === undefined) {
         child = [
           { version: "v3", op: operation, success: String(isSuccess) },
-          new HistogramValue(applySeconds),
+          new HistogramValue(applyBuckets),
         ];
         applies.set(key, child);
       }
@@ -159,7 +163,7 @@ export function coreMetrics({
   };
 }
 
-/** Adds metrics that dashboards and tools expect. Nothing here ever changes them, so they stay at zero. */
+/** Adds etcd's v2 store and gRPC proxy metrics, which dashboards expect. They are always zero in etcdlike. */
 export function addZeroFamilies({ families, counter }: MetricFactory): void {
   counter("etcd_debugging_store_expires_total", "Keys of the v2 store that expired.");
   counter("etcd_debugging_store_watch_requests_total", "Watches of the v2 store.");

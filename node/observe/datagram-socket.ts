@@ -2,7 +2,7 @@
 
 import { loadKoffi } from "./system-library.ts";
 
-/** The values of these constants on Linux. */
+/** The Linux values of AF_UNIX, SOCK_DGRAM, SOCK_CLOEXEC, MSG_NOSIGNAL and MSG_DONTWAIT. */
 const unixFamily = 1;
 const datagram = 2;
 const closeOnExec = 0o2_000_000;
@@ -27,7 +27,7 @@ export class DatagramSocket {
     if (this.#descriptor < 0) throw new Error(`no socket of datagrams: errno ${this.#koffi.errno()}`);
   }
 
-  /** Never blocks. Throws an Error if the receiver does not accept the message, or if it is too long. */
+  /** Sends a datagram without blocking. Throws if the receiver cannot accept it, or if it is too long. */
   send(message: Uint8Array): void {
     const { length } = this.#address;
     const flags = noSignal | dontWait;
@@ -40,7 +40,7 @@ export class DatagramSocket {
   }
 }
 
-/** Returns the `sockaddr_un` for a name. A name that begins with @ is an abstract one, whose first byte is zero. */
+/** Returns the `sockaddr_un` for a socket name. A leading @ marks an abstract socket, and becomes a zero byte. */
 function addressOf(socketName: string): Uint8Array {
   if (!/^[/@]./.test(socketName)) throw new Error("the socket's name begins with neither / nor @");
   const name = Buffer.from(socketName);

@@ -4,7 +4,7 @@ import { existsSync, readdirSync, readFileSync } from "node:fs";
 
 const limitsFile = "/proc/self/limits";
 
-/** Zero if the OS does not report the number. */
+/** Returns the number of open file descriptors, or 0 if the OS does not report it. */
 export function openDescriptors(): number {
   try {
     return readdirSync(process.platform === "linux" ? "/proc/self/fd" : "/dev/fd").length;
@@ -13,7 +13,7 @@ export function openDescriptors(): number {
   }
 }
 
-/** The soft limit, which Node raises to the hard limit at startup, as Go does. Zero if the OS does not report it. */
+/** Returns the soft limit on open files, or 0 if unknown. Like Go, Node raises it to the hard limit at startup. */
 export function descriptorLimit(): number {
   if (!existsSync(limitsFile)) return 0;
   const line = readFileSync(limitsFile, "utf8").match(/^Max open files\s+(\d+)/m);

@@ -1,4 +1,4 @@
-// The functions with which a group of metrics adds its families to the registry's list.
+// The interface through which each group of metrics registers its Prometheus metric families.
 
 import type { CounterValue, Family, HistogramValue, Labels } from "./instruments.ts";
 

@@ -14,7 +14,7 @@ const defaultTerminationLog = "/dev/termination-log";
 
 /** The exit code for errors without a FatalReason: bugs and other unexpected errors. */
 const unexpectedExitCode = 1;
-/** A blocked stderr reader must not keep a failed member alive. */
+/** The timeout for writing to stderr, so that a blocked reader cannot keep a failed member alive. */
 const timeoutMs = 1000;
 
 export interface TerminationMessage {
@@ -40,11 +40,11 @@ export function terminationMessage(error: unknown, at: Date): TerminationMessage
 }
 
 export interface FatalExitOptions {
-  /** Undefined means the default path, if that file exists. */
+  /** The file for the termination message. If undefined, /dev/termination-log is used if it exists. */
   readonly terminationLog: string | undefined;
 }
 
-/** Writes the termination message and exits immediately. The caller must have saved everything that it wants to keep. */
+/** Writes the termination message and exits immediately, without flushing or closing the WAL and the store. */
 export function exitWith(error: unknown, { terminationLog }: FatalExitOptions): never {
   const { exitCode, line } = terminationMessage(error, new Date());
   writeAll(2, `${line}\n`, timeoutMs);

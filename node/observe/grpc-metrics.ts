@@ -6,7 +6,7 @@ import { type MethodKind, methods } from "../wire/services.ts";
 import type { MetricFactory } from "./families.ts";
 import { CounterValue, type Family, HistogramValue, histogramFamily, type Labels } from "./instruments.ts";
 
-const callSeconds = [0.005, 0.01, 0.025, 0.05, 0.1, 0.25, 0.5, 1, 2.5, 5, 10];
+const latencyBuckets = [0.005, 0.01, 0.025, 0.05, 0.1, 0.25, 0.5, 1, 2.5, 5, 10];
 
 const grpcTypes: Readonly<Record<MethodKind, string>> = {
   unary: "unary",
@@ -15,7 +15,7 @@ const grpcTypes: Readonly<Record<MethodKind, string>> = {
   bidi: "bidi_stream",
 };
 
-/** Services that etcd lacks or omits from these metrics. etcd's alerts would count their closed streams as failures. */
+/** The services omitted from the gRPC metrics, as in etcd. Its alerts would count their closed streams as failures. */
 const unmeasured = new Set([
   "v3lockpb.Lock",
   "v3electionpb.Election",
@@ -23,13 +23,13 @@ const unmeasured = new Set([
   "etcdlikepb.Usage",
 ]);
 
-/** The limit of distinct client versions. Further ones count as "unknown", since a client can send any string. */
+/** The limit on distinct client version labels, since a client can send any string. The rest count as "unknown". */
 const clientVersionsMax = 100;
 
 class MethodCounts implements MethodMetrics {
   readonly labels: Labels;
   readonly handledByCode = new Float64Array(errorCodes.length);
-  readonly seconds = new HistogramValue(callSeconds);
+  readonly seconds = new HistogramValue(latencyBuckets);
   startedTotal = 0;
   receivedTotal = 0;
   sentTotal = 0;

@@ -23,8 +23,8 @@ export class HistogramValue implements Histogram {
     this.counts = new Float64Array(bounds.length + 1);
   }
 
-  /** True once something was observed. */
-  get isUsed(): boolean {
+  /** True once the histogram has at least one observation. */
+  get hasSamples(): boolean {
     return this.counts.some((count) => count > 0);
   }
 
@@ -37,9 +37,9 @@ export class HistogramValue implements Histogram {
   }
 }
 
-/** Returns `count` bounds, each twice the previous one. */
-export function doubling(first: number, count: number): readonly number[] {
-  // Rounding removes the binary error, so that 0.0001 * 2^3 prints as 0.0008.
+/** Returns `count` histogram bucket bounds, each twice the previous bound. */
+export function expBuckets(first: number, count: number): readonly number[] {
+  // Rounding removes floating-point error, so that 0.0001 * 2^3 prints as 0.0008.
   return Array.from({ length: count }, (_, i) => Number((first * 2 ** i).toPrecision(12)));
 }
 
@@ -103,7 +103,7 @@ function histogramSamples(
   return samples;
 }
 
-/** Prints a bound as Go does, because series are matched by this text. For example, 1048576 is 1.048576e+06. */
+/** Formats a bucket bound as Go does (1048576 is 1.048576e+06), because queries match the `le` label as text. */
 function formatBound(bound: number): string {
   if (bound < 1e6) return String(bound);
   const [mantissa = "", exponent = ""] = bound.toExponential().split("e+");

@@ -38,7 +38,7 @@ export class JournalOutput implements LogOutput {
   }
 }
 
-/** A value with line feeds is preceded by its length. */
+/** Encodes one journal field. The protocol requires a length prefix for a value that contains line feeds. */
 function field(name: string, value: string): Uint8Array {
   if (!value.includes("\n")) return Buffer.from(`${name}=${value}\n`);
   const bytes = Buffer.from(value);

@@ -18,7 +18,7 @@ test("buffers lines for a slow reader, and drops and counts lines beyond the lim
   t.after(() => [reader, writer].map(closeSync));
   let dropped = 0;
   const output: LogOutput = new StreamOutput(writer, {
-    waitingBytesMax: 64 * 1024,
+    bufferBytesMax: 64 * 1024,
     onDropped: (lines) => {
       dropped += lines;
     },

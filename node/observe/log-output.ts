@@ -13,28 +13,28 @@ export interface LineInfo {
 }
 
 export interface LogOutput {
-  /** `line` ends with a line feed. */
+  /** Writes one log line, which must end with a line feed. */
   write(line: string, info: LineInfo): void;
 }
 
-/** Holds a few thousand lines, which is what a member logs while a reader stalls for some seconds. */
-const waitingBytesMaxDefault = 1024 * 1024;
+/** The default size of the log buffer. It holds a few thousand lines, enough for a reader that stalls for seconds. */
+const bufferBytesMaxDefault = 1024 * 1024;
 const retryMs = 50;
-/** At exit, the process waits up to 1 s for a slow reader. */
-const exitAttempts = 20;
+/** The number of flush attempts at exit, which gives a slow reader up to 1 s. */
+const exitFlushAttempts = 20;
 
 export interface StreamOutputOptions {
   /** Called with the number of dropped lines when the output accepts lines again. */
   readonly onDropped: (lines: number) => void;
-  readonly waitingBytesMax?: number;
+  readonly bufferBytesMax?: number;
 }
 
 export class StreamOutput implements LogOutput {
   readonly #descriptor: number;
   readonly #options: StreamOutputOptions;
   /** The unwritten lines. The first may be partly written. */
-  readonly #waiting: Uint8Array[] = [];
-  #waitingBytes = 0;
+  readonly #buffer: Uint8Array[] = [];
+  #bufferBytes = 0;
   #dropped = 0;
   #timer: NodeJS.Timeout | undefined;
   #flushesAtExit = false;
@@ -46,31 +46,31 @@ export class StreamOutput implements LogOutput {
 
   write(line: string): void {
     const bytes = Buffer.from(line);
-    if (this.#waiting.length > 0 && this.#waitingBytes + bytes.length > this.#waitingBytesMax) {
+    if (this.#buffer.length > 0 && this.#bufferBytes + bytes.length > this.#bufferBytesMax) {
       this.#dropped++;
       return;
     }
-    this.#waiting.push(bytes);
-    this.#waitingBytes += bytes.length;
+    this.#buffer.push(bytes);
+    this.#bufferBytes += bytes.length;
     if (this.#timer === undefined) this.#flush();
   }
 
-  get #waitingBytesMax(): number {
-    return this.#options.waitingBytesMax ?? waitingBytesMaxDefault;
+  get #bufferBytesMax(): number {
+    return this.#options.bufferBytesMax ?? bufferBytesMaxDefault;
   }
 
   #flush(): void {
     this.#timer = undefined;
-    for (let next = this.#waiting[0]; next !== undefined; next = this.#waiting[0]) {
-      const written = writtenOf(this.#descriptor, next);
-      this.#waitingBytes -= written;
+    for (let next = this.#buffer[0]; next !== undefined; next = this.#buffer[0]) {
+      const written = tryWrite(this.#descriptor, next);
+      this.#bufferBytes -= written;
       if (written < next.length) {
-        this.#waiting[0] = next.subarray(written);
+        this.#buffer[0] = next.subarray(written);
         this.#timer = setTimeout(() => this.#flush(), retryMs).unref();
         this.#flushesAtExit ||= process.once("exit", () => this.#flushBlocking()) === process;
         return;
       }
-      this.#waiting.shift();
+      this.#buffer.shift();
     }
     const dropped = this.#dropped;
     this.#dropped = 0;
@@ -80,15 +80,15 @@ export class StreamOutput implements LogOutput {
   /** Blocks briefly at exit, so that a slow reader also gets the last lines. */
   #flushBlocking(): void {
     const pause = new Int32Array(new SharedArrayBuffer(4));
-    for (let left = exitAttempts; left > 0 && this.#waiting.length > 0; left--) {
+    for (let left = exitFlushAttempts; left > 0 && this.#buffer.length > 0; left--) {
       this.#flush();
-      if (this.#waiting.length > 0) Atomics.wait(pause, 0, 0, retryMs);
+      if (this.#buffer.length > 0) Atomics.wait(pause, 0, 0, retryMs);
     }
   }
 }
 
-/** Returns the number of bytes written. A line that a closed pipe or a full disk rejects is lost, and counts as written. */
-function writtenOf(descriptor: number, bytes: Uint8Array): number {
+/** Writes without blocking, and returns the byte count. On a closed pipe or full disk, the bytes count as written. */
+function tryWrite(descriptor: number, bytes: Uint8Array): number {
   try {
     return writeSync(descriptor, bytes);
   } catch (error) {

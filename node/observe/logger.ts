@@ -12,20 +12,20 @@ import { type LogOutput, nonBlocking, StreamOutput } from "./log-output.ts";
 import { RotatingFile, type Rotation } from "./rotating-file.ts";
 
 export interface LoggerOptions {
-  /** The levels have zap's names. All levels beyond "error" are one level here. */
+  /** The minimum log level, named as in zap. "dpanic", "panic" and "fatal" are equivalent here. */
   readonly level: "debug" | "info" | "warn" | "error" | "dpanic" | "panic" | "fatal";
   readonly format: "json" | "console";
-  /** Each is "stderr", "stdout", "systemd/journal" or the path of a file, to which lines are appended. */
+  /** The log targets: "stderr", "stdout", "systemd/journal" or the paths of files to append to. */
   readonly outputs: readonly string[];
-  /** Applies to file outputs; undefined disables rotation. */
+  /** The rotation settings of log files; undefined disables rotation. */
   readonly rotation: Rotation | undefined;
 }
 
-const ranks = { debug: 20, info: 30, warn: 40, error: 50, dpanic: 60, panic: 60, fatal: 60 } as const;
+const levelValues = { debug: 20, info: 30, warn: 40, error: 50, dpanic: 60, panic: 60, fatal: 60 } as const;
 
 /** Throws the system's error when an output cannot be opened. */
 export function createLogger({ level, format, outputs: names, rotation }: LoggerOptions): Logger {
-  const least = ranks[level];
+  const minLevel = levelValues[level];
   const onDropped = (lines: number): void => {
     const message = "log lines were dropped because an output did not take them in time";
     write("warn", "observe/logger.ts", message, { lines });
@@ -41,31 +41,31 @@ export function createLogger({ level, format, outputs: names, rotation }: Logger
   const method =
     (name: "debug" | "info" | "warn" | "error") =>
     (message: string, fields?: LogFields): void => {
-      if (ranks[name] >= least) write(name, callerOfMethod(), message, fields);
+      if (levelValues[name] >= minLevel) write(name, callerOfMethod(), message, fields);
     };
   return { debug: method("debug"), info: method("info"), warn: method("warn"), error: method("error") };
 }
 
 type LineWriter = (level: Level, caller: string, message: string, fields: LogFields | undefined) => void;
 
-function jsonWriter(output: LogOutput, least: LoggerOptions["level"]): LineWriter {
+function jsonWriter(output: LogOutput, minLevel: LoggerOptions["level"]): LineWriter {
   let level: Level = "info";
   let caller = "";
   const logger = pino(
     {
       base: null,
-      level: ranks[least] > ranks.error ? "fatal" : least,
+      level: levelValues[minLevel] > levelValues.error ? "fatal" : minLevel,
       timestamp: () => `,"ts":"${timestamp(new Date())}"`,
       formatters: { level: (label) => ({ level: label }) },
       serializers: {},
     },
-    // pino writes the line before its method returns.
+    // pino calls `write` synchronously, so `level` and `caller` still belong to this line.
     { write: (line) => output.write(line, { level, caller }) },
   );
   return (name, place, msg, fields) => {
     level = name;
     caller = place;
-    // The message is part of the object, so that the keys come out in etcd's order.
+    // `msg` is passed as a field instead of an argument, so that the JSON keys are in the same order as etcd's.
     logger[name]({ caller, msg, ...printable(fields) });
   };
 }
@@ -86,7 +86,7 @@ function spacedJson(fields: Record<string, unknown>): string {
   return `{${pairs.join(", ")}}`;
 }
 
-/** Formats the time in zap's layout, which has 6 fractional digits. The clock provides only the first 3. */
+/** Formats a time as zap does, with 6 fractional digits. The last 3 are zero, since a Date has only milliseconds. */
 export function timestamp(at: Date): string {
   return `${at.toISOString().slice(0, -1)}000Z`;
 }
@@ -107,12 +107,11 @@ function printableValue(value: unknown): unknown {
   return Array.isArray(value) ? value.map(printableValue) : value;
 }
 
-/** Source locations by bundled file and line. The build writes this table; it is empty when running from source. */
-const callersOfBuilt: Readonly<Record<string, Readonly<Record<string, string>>>> = import.meta.url.endsWith(
-  ".js",
-)
-  ? JSON.parse(readFileSync(new URL("callers.json", import.meta.url), "utf8"))
-  : {};
+/** Maps a bundle's file and line to the source location. The build generates it; it is empty when run from source. */
+const bundleSourceLines: Readonly<Record<string, Readonly<Record<string, string>>>> =
+  import.meta.url.endsWith(".js")
+    ? JSON.parse(readFileSync(new URL("callers.json", import.meta.url), "utf8"))
+    : {};
 
 /** Returns "directory/file.ts:line" for the code that called the log method. */
 function callerOfMethod(): string {
@@ -123,7 +122,7 @@ function callerOfMethod(): string {
   const frame = /\(?((?:file:|\/)[^()\s]*):(\d+):\d+\)?$/.exec(stack.split("\n")[3] ?? "");
   if (frame === null) return "unknown:0";
   const path = frame[1] as string;
-  const built = callersOfBuilt[basename(path)]?.[frame[2] as string];
+  const built = bundleSourceLines[basename(path)]?.[frame[2] as string];
   return built ?? `${path.split("/").slice(-2).join("/")}:${frame[2]}`;
 }
 

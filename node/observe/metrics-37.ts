@@ -1,11 +1,11 @@
 // The metrics that etcd 3.7 has added. They are exported only while the cluster is at that version.
 
 import type { Histogram, MetricsOf37 } from "../lib/metrics.ts";
-import { doubling, type Family, HistogramValue, histogramFamily, type Labels } from "./instruments.ts";
+import { expBuckets, type Family, HistogramValue, histogramFamily, type Labels } from "./instruments.ts";
 
-const seconds = doubling(0.001, 14);
+const latencyBuckets = expBuckets(0.001, 14);
 
-/** Adds its families to `families`. */
+/** Creates the metrics that are new in etcd 3.7, and appends their families to `families`. */
 export function metricsOf37(families: Family[]): MetricsOf37 {
   const requests = new Map<string, readonly [Labels, HistogramValue]>();
   families.push(
@@ -14,7 +14,7 @@ export function metricsOf37(families: Family[]): MetricsOf37 {
     ),
   );
   const watchSend = (name: string, help: string): Histogram => {
-    const value = new HistogramValue(seconds);
+    const value = new HistogramValue(latencyBuckets);
     const family = `etcd_debugging_server_watch_send_loop_${name}_seconds`;
     families.push(histogramFamily(family, help, () => [[{}, value]]));
     return value;
@@ -24,7 +24,7 @@ export function metricsOf37(families: Family[]): MetricsOf37 {
       const key = isSuccess ? type : `${type} failed`;
       let child = requests.get(key);
       if (child === undefined) {
-        child = [{ type, success: String(isSuccess) }, new HistogramValue(seconds)];
+        child = [{ type, success: String(isSuccess) }, new HistogramValue(latencyBuckets)];
         requests.set(key, child);
       }
       child[1].observe(tookSeconds);

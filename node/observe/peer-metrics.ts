@@ -3,15 +3,15 @@
 import { hexId, type NodeId } from "../lib/ids.ts";
 import type { PeerMetrics } from "../network/peer/port.ts";
 import type { MetricFactory } from "./families.ts";
-import { CounterValue, doubling, HistogramValue, histogramFamily, type Labels } from "./instruments.ts";
+import { CounterValue, expBuckets, HistogramValue, histogramFamily, type Labels } from "./instruments.ts";
 
 type LabelName = "To" | "From" | "Remote";
 
-/** At most this many peers get separate series. Further peers share one, because a sender can claim any ID. */
+/** The maximum number of peers with their own time series, as a sender can claim any ID. The rest share one series. */
 const peersMax = 64;
-const others = "others";
+const otherPeersLabel = "others";
 
-/** The instruments of one metric by peer. Each is created when the peer is first reported. */
+/** Holds one counter or histogram per peer for a metric, and creates it on first use. */
 class ByPeer<T> {
   readonly #children = new Map<string, readonly [Labels, T]>();
   readonly #labelsOf: (peer: string) => Labels;
@@ -25,7 +25,7 @@ class ByPeer<T> {
   of(peer: string): T {
     const known = this.#children.get(peer);
     if (known !== undefined) return known[1];
-    if (this.#children.size >= peersMax && peer !== others) return this.of(others);
+    if (this.#children.size >= peersMax && peer !== otherPeersLabel) return this.of(otherPeersLabel);
     const created = this.#create();
     this.#children.set(peer, [this.#labelsOf(peer), created]);
     return created;
@@ -43,7 +43,7 @@ export function peerMetrics({ families }: Pick<MetricFactory, "families">, local
     (label: LabelName) =>
     (peer: string): Labels =>
       label === "Remote" ? { Local: localId, Remote: peer } : { [label]: peer };
-  const counted = (
+  const counter = (
     name: string,
     help: string,
     label: LabelName,
@@ -54,7 +54,7 @@ export function peerMetrics({ families }: Pick<MetricFactory, "families">, local
     families.push({ name: `etcd_network_${name}`, help, type, samples });
     return children;
   };
-  const timed = (
+  const histogram = (
     name: string,
     help: string,
     label: LabelName,
@@ -65,14 +65,14 @@ export function peerMetrics({ families }: Pick<MetricFactory, "families">, local
     return children;
   };
   const snapshots = (kind: "send" | "receive", label: "To" | "From") => ({
-    inFlight: counted(`snapshot_${kind}_inflights_total`, "Snapshots under way.", label, "gauge"),
-    successes: counted(`snapshot_${kind}_success`, "Snapshots that arrived.", label),
-    failures: counted(`snapshot_${kind}_failures`, "Snapshots that failed.", label),
-    seconds: timed(
+    inFlight: counter(`snapshot_${kind}_inflights_total`, "Snapshots under way.", label, "gauge"),
+    successes: counter(`snapshot_${kind}_success`, "Snapshots that arrived.", label),
+    failures: counter(`snapshot_${kind}_failures`, "Snapshots that failed.", label),
+    seconds: histogram(
       `snapshot_${kind}_total_duration_seconds`,
       "Time of a snapshot.",
       label,
-      doubling(0.1, 10),
+      expBuckets(0.1, 10),
     ),
   });
   const end = (of: ReturnType<typeof snapshots>, peer: string, seconds: number | undefined): void => {
@@ -84,17 +84,17 @@ export function peerMetrics({ families }: Pick<MetricFactory, "families">, local
     of.seconds.of(peer).observe(seconds);
   };
 
-  const active = counted("active_peers", "Peers within reach.", "Remote", "gauge");
-  const disconnected = counted("disconnected_peers_total", "Losses of a peer.", "Remote");
-  const sentBytes = counted("peer_sent_bytes_total", "Bytes sent to peers.", "To");
-  const receivedBytes = counted("peer_received_bytes_total", "Bytes received from peers.", "From");
-  const sentFailures = counted("peer_sent_failures_total", "Failures to send to peers.", "To");
-  const receivedFailures = counted("peer_received_failures_total", "Failures to receive from peers.", "From");
-  const roundTrips = timed(
+  const active = counter("active_peers", "Peers within reach.", "Remote", "gauge");
+  const disconnected = counter("disconnected_peers_total", "Losses of a peer.", "Remote");
+  const sentBytes = counter("peer_sent_bytes_total", "Bytes sent to peers.", "To");
+  const receivedBytes = counter("peer_received_bytes_total", "Bytes received from peers.", "From");
+  const sentFailures = counter("peer_sent_failures_total", "Failures to send to peers.", "To");
+  const receivedFailures = counter("peer_received_failures_total", "Failures to receive from peers.", "From");
+  const roundTrips = histogram(
     "peer_round_trip_time_seconds",
     "Round trips to peers.",
     "To",
-    doubling(0.0001, 16),
+    expBuckets(0.0001, 16),
   );
   const sends = snapshots("send", "To");
   const receives = snapshots("receive", "From");

@@ -25,7 +25,7 @@ import {
 import { metricsOf37 } from "./metrics-37.ts";
 import { peerMetrics } from "./peer-metrics.ts";
 import { runtimeFamilies } from "./runtime-metrics.ts";
-import { oncePerTurn, type StatusReading, statusFamilies } from "./status.ts";
+import { cachePerScrape, type StatusReading, statusFamilies } from "./status.ts";
 
 export interface RegistryOptions {
   /** Adds histograms of RPC durations. */
@@ -34,7 +34,7 @@ export interface RegistryOptions {
     readonly name: string;
     readonly stage: string;
     readonly isOn: boolean;
-    readonly isOf37?: boolean;
+    readonly isAddedIn37?: boolean;
   }[];
 }
 
@@ -82,7 +82,7 @@ export function createMetrics({ isExtensive, features }: RegistryOptions): Membe
     }),
     gaugeFamily("etcd_server_feature_enabled", "Feature gates, one where on.", () =>
       features
-        .filter(({ isOf37 }) => isOf37 !== true || isAt37())
+        .filter(({ isAddedIn37 }) => isAddedIn37 !== true || isAt37())
         .map(({ name, stage, isOn }) => ({ labels: { name, stage }, value: Number(isOn) })),
     ),
     gaugeFamily("os_fd_used", "Open file descriptors.", () => [{ labels: {}, value: openDescriptors() }]),
@@ -111,7 +111,7 @@ export function createMetrics({ isExtensive, features }: RegistryOptions): Membe
     health,
     internalErrors,
     attachStatus(read) {
-      const latest = oncePerTurn(read);
+      const latest = cachePerScrape(read);
       isAt37 = () => latest().clusterVersion === "3.7";
       for (const family of statusFamilies(latest)) registry.registerMetric(promMetric(family));
     },

@@ -20,9 +20,9 @@ import type { LogOutput } from "./log-output.ts";
 
 export interface Rotation {
   readonly fileBytesMax: number;
-  /** Zero means that old files are kept whatever their age. */
+  /** The maximum age of rotated files, in days. Zero means no limit. */
   readonly keepDays: number;
-  /** Zero means that any number of old files is kept. */
+  /** The maximum number of rotated files. Zero means no limit. */
   readonly keepFiles: number;
   readonly usesLocalTime: boolean;
   readonly compresses: boolean;
@@ -30,7 +30,7 @@ export interface Rotation {
 
 const dayMs = 24 * 3_600_000;
 const modeDefault = 0o600;
-const compressed = ".gz";
+const gzipSuffix = ".gz";
 
 export class RotatingFile implements LogOutput {
   readonly #path: string;
@@ -78,7 +78,7 @@ export class RotatingFile implements LogOutput {
       closeSync(this.#descriptor);
       this.#descriptor = next;
     } catch {
-      // Keep writing to the open file, and retry after another `fileBytesMax` bytes.
+      // The rotation failed. Keep writing to the open file, and retry after another `fileBytesMax` bytes.
     }
     this.#bytes = 0;
     this.#startCleanup();
@@ -104,16 +104,16 @@ export class RotatingFile implements LogOutput {
       const path = join(dir, name);
       if ((keepFiles > 0 && at >= keepFiles) || (keepDays > 0 && time < oldest))
         rmSync(path, { force: true });
-      else if (compresses && !name.endsWith(compressed)) await compress(path);
+      else if (compresses && !name.endsWith(gzipSuffix)) await compress(path);
     }
   }
 
-  /** The newest first. */
+  /** Lists the rotated log files, newest first. */
   #oldFiles(): readonly { readonly name: string; readonly time: string }[] {
     const { prefix, extension } = partsOf(this.#path);
     return readdirSync(dirname(this.#path))
       .flatMap((name) => {
-        const plain = name.endsWith(compressed) ? name.slice(0, -compressed.length) : name;
+        const plain = name.endsWith(gzipSuffix) ? name.slice(0, -gzipSuffix.length) : name;
         if (!plain.startsWith(prefix) || !plain.endsWith(extension)) return [];
         const time = plain.slice(prefix.length, plain.length - extension.length);
         return /^\d{4}-\d\d-\d\dT\d\d-\d\d-\d\d\.\d{3}$/.test(time) ? [{ name, time }] : [];
@@ -138,7 +138,7 @@ async function compress(path: string): Promise<void> {
   await pipeline(
     createReadStream(path),
     createGzip(),
-    createWriteStream(`${path}${compressed}`, { mode: modeDefault }),
+    createWriteStream(`${path}${gzipSuffix}`, { mode: modeDefault }),
   );
   rmSync(path);
 }

@@ -11,15 +11,15 @@ import type { Family, NamedSample, Sample } from "./instruments.ts";
 /** As in Go, the quantiles cover this many recent GC pauses. */
 const pausesMax = 256;
 const quantiles = [0, 0.25, 0.5, 0.75, 1];
-/** Go's library reports this for a limit that is not set. */
+/** The value that Go's Prometheus library reports for an unlimited resource. */
 const unlimited = 2 ** 64;
 
 /** Measures the garbage collections of the main thread. */
-class Collections {
-  readonly #lastSeconds: number[] = [];
+class GcStats {
+  readonly #pauseSeconds: number[] = [];
   count = 0;
   sumSeconds = 0;
-  /** Unix time, or zero before the first GC. */
+  /** The Unix time at which the last GC ended, or zero before the first GC. */
   lastEndSeconds = 0;
 
   constructor() {
@@ -30,14 +30,14 @@ class Collections {
   }
 
   #add(startMs: number, durationMs: number): void {
-    this.#lastSeconds[this.count % pausesMax] = durationMs / 1000;
+    this.#pauseSeconds[this.count % pausesMax] = durationMs / 1000;
     this.count += 1;
     this.sumSeconds += durationMs / 1000;
     this.lastEndSeconds = (performance.timeOrigin + startMs + durationMs) / 1000;
   }
 
   samples(name: string): readonly (Sample | NamedSample)[] {
-    const sorted = this.#lastSeconds.toSorted((a, b) => a - b);
+    const sorted = this.#pauseSeconds.toSorted((a, b) => a - b);
     return [
       ...quantiles.map((quantile) => ({
         labels: { quantile: String(quantile) },
@@ -50,7 +50,7 @@ class Collections {
 }
 
 export function runtimeFamilies(): readonly Family[] {
-  const collections = new Collections();
+  const gcStats = new GcStats();
   const family = (type: Family["type"], name: string, help: string, value: () => number): Family => ({
     name,
     help,
@@ -63,7 +63,7 @@ export function runtimeFamilies(): readonly Family[] {
       name: pauses,
       help: "Pauses of garbage collection.",
       type: "summary",
-      samples: () => collections.samples(pauses),
+      samples: () => gcStats.samples(pauses),
     },
     {
       name: "go_info",
@@ -71,7 +71,7 @@ export function runtimeFamilies(): readonly Family[] {
       type: "gauge",
       samples: () => [{ labels: { version: `node${process.version}` }, value: 1 }],
     },
-    ...gauges(collections).map(([name, help, value]) => family("gauge", name, help, value)),
+    ...gauges(gcStats).map(([name, help, value]) => family("gauge", name, help, value)),
     ...["go_memstats_alloc_bytes_total", "go_memstats_frees_total", "go_memstats_mallocs_total"].map((name) =>
       family("counter", name, "Not counted by V8.", () => 0),
     ),
@@ -92,8 +92,8 @@ export function runtimeFamilies(): readonly Family[] {
 
 type Gauge = readonly [name: string, help: string, value: () => number];
 
-/** As in Go, the heap figures include buffers, although V8 keeps them outside of its heap. */
-function gauges(collections: Collections): readonly Gauge[] {
+/** Returns the go_* gauges. As in Go, the heap sizes include buffers, although V8 keeps those outside of its heap. */
+function gauges(gcStats: GcStats): readonly Gauge[] {
   const used = (): number => {
     const { used_heap_size, external_memory } = getHeapStatistics();
     return used_heap_size + external_memory;
@@ -124,7 +124,7 @@ function gauges(collections: Collections): readonly Gauge[] {
       "Part of the heap that has no memory.",
       () => Math.max(0, getHeapStatistics().total_heap_size - getHeapStatistics().total_physical_size),
     ],
-    ["go_memstats_last_gc_time_seconds", "End of the last collection.", () => collections.lastEndSeconds],
+    ["go_memstats_last_gc_time_seconds", "End of the last collection.", () => gcStats.lastEndSeconds],
     ["go_memstats_stack_inuse_bytes", "Stack of the main thread.", stack],
     ["go_memstats_stack_sys_bytes", "Stack of the main thread.", stack],
     ["go_memstats_other_sys_bytes", "Memory that V8 uses for itself.", native],

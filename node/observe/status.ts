@@ -9,9 +9,9 @@ export interface StatusReading {
   readonly memberIds: readonly NodeId[];
   readonly removedIds: readonly NodeId[];
   readonly alarms: readonly { readonly memberId: NodeId; readonly alarm: string }[];
-  /** For example "3.6.14". */
+  /** The etcd version that this member reports, such as "3.6.14". */
   readonly serverVersion: string;
-  /** For example "3.6"; undefined until the cluster has agreed on a version. */
+  /** The cluster version, such as "3.6"; undefined until the members have agreed on it. */
   readonly clusterVersion: string | undefined;
   readonly hasLeader: boolean;
   readonly isLeader: boolean;
@@ -31,7 +31,7 @@ export interface StatusReading {
 
   readonly currentRevision: number;
   readonly compactRevision: number;
-  /** Undefined while the keys are being counted. */
+  /** The number of keys; undefined while they are still being counted. */
   readonly keyCount: number | undefined;
   readonly watchStreams: number;
   readonly watchers: number;
@@ -40,7 +40,6 @@ export interface StatusReading {
   readonly authRevision: number;
 }
 
-/** Returns the gauges, which read their values from `latest`. */
 export function statusFamilies(latest: () => StatusReading): readonly Family[] {
   const unlabelled: readonly (readonly [string, string, (status: StatusReading) => number])[] = [
     ["etcd_server_has_leader", "Whether the member knows a leader.", (s) => Number(s.hasLeader)],
@@ -111,7 +110,7 @@ function knownPeers({ memberId, memberIds, removedIds }: StatusReading): readonl
   return [...memberIds.map((id) => sample(id, 1)), ...removedIds.map((id) => sample(id, 0))];
 }
 
-/** At most this many alarms keep their series after being disarmed, since clients may raise alarms for any member ID. */
+/** The limit on disarmed alarms that keep their time series, since clients may raise alarms for any member ID. */
 const disarmedAlarmsMax = 100;
 
 /** The alarm gauge: 1 while an alarm is active, and 0 once it is disarmed. */
@@ -132,8 +131,8 @@ function alarmFamily(latest: () => StatusReading): Family {
   });
 }
 
-/** Calls `read` at most once until the next microtask. A scrape reads all its families before that. */
-export function oncePerTurn<T>(read: () => T): () => T {
+/** Caches the result of `read` until the next microtask, so that all metrics of one scrape share one reading. */
+export function cachePerScrape<T>(read: () => T): () => T {
   let current: { readonly value: T } | undefined;
   return () => {
     if (current === undefined) {

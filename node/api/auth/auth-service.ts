@@ -64,7 +64,7 @@ const rootPermission: Permission = {
  */
 const loginAttemptsMax = 8;
 
-/** Replacing a permission needs a retry only if another client concurrently grants another type for the same range. */
+/** The retry limit for replacing a permission, which conflicts only with a concurrent grant for the same range. */
 const replaceAttemptsMax = 3;
 
 type Request = Partial<Omit<InternalRaftRequest, "header" | "ID">>;
@@ -101,14 +101,14 @@ export class AuthService {
     });
     const { tokens } = this.#api.options;
     for (let attempt = 0; attempt < loginAttemptsMax; attempt++) {
-      const checked = await this.#checkPassword(name, password, call);
+      const checkedRevision = await this.#checkPassword(name, password, call);
       const login = { name, password: "", simpleToken: tokens.newPrefix() };
       const { revision, applied } = await this.#api.propose(
         { authenticate: login },
         "authenticate",
         anonymous,
       );
-      if (applied.authRevision !== checked) continue;
+      if (applied.authRevision !== checkedRevision) continue;
       return { header: this.#api.header(revision), token: tokens.issue({ ...applied, username: name }) };
     }
     throw apiError("authOldRevision");
@@ -125,9 +125,9 @@ export class AuthService {
   async userAdd(request: AuthUserAddRequest, call: Call): Promise<AuthUserAddResponse> {
     checkName(request);
     const hasPassword = request.options?.noPassword !== true;
-    // An unused password stays out of the Raft log: it is a secret, and members of release 0.1.0 exit on such an entry.
+    // A noPassword user's password is not proposed: it is a secret, and release 0.1.0 crashes on such an entry.
     const hashed = hasPassword
-      ? await this.#hashed(request, { authUserAdd: request }, call)
+      ? await this.#hashPassword(request, { authUserAdd: request }, call)
       : { password: "", hashedPassword: "" };
     return this.#change({ authUserAdd: { ...request, ...hashed } }, call);
   }
@@ -155,7 +155,7 @@ export class AuthService {
     const hashed =
       request.password === ""
         ? request
-        : await this.#hashed(request, { authUserChangePassword: request }, call);
+        : await this.#hashPassword(request, { authUserChangePassword: request }, call);
     return this.#change({ authUserChangePassword: { ...request, ...hashed } }, call);
   }
 
@@ -256,7 +256,7 @@ export class AuthService {
   /**
    * Hashes a password. The caller's permission is checked first, because a hash costs far more than any other request.
    */
-  async #hashed(
+  async #hashPassword(
     { password }: { readonly password: string },
     request: Request,
     call: Call,

@@ -20,7 +20,7 @@ export type Caller = Pick<Call, "metadata" | "commonName">;
 export interface CallersOptions {
   readonly replica: Pick<Replica, "applier" | "appliedIndex">;
   readonly tokens: Tokens;
-  /** `--client-cert-auth`: the common name of a client's certificate is a user. */
+  /** The value of `--client-cert-auth`. If true, the common name of a client's certificate is its user name. */
   readonly usesCertificates: boolean;
 }
 
@@ -61,7 +61,7 @@ export class Callers {
   }
 
   /** Returns the same user at the current auth revision, for cleaning up after a request whose token may have expired. */
-  forCleanup({ username }: Requester): Requester {
+  cleanupUser({ username }: Requester): Requester {
     return username === "" ? anonymous : { username, authRevision: this.#auth.revision };
   }
 
@@ -87,7 +87,7 @@ export class Callers {
     return who;
   }
 
-  /** Returns the caller, and the keys that it may read. Throws ApiError if the caller is not a user. */
+  /** Returns the caller, and the keys that it may read. Throws ApiError if the caller is not authenticated. */
   requireReader(caller: Caller): { readonly who: Requester; readonly readable: KeyRanges } {
     const who = this.userOf(caller);
     const readable = this.#auth.readableBy(who);
@@ -98,8 +98,8 @@ export class Callers {
   /** Throws ApiError if the caller lacks permission for a request that is served directly from this member's state. */
   require(request: Partial<InternalRaftRequest>, caller: Caller): Requester {
     const who = this.requirePermission(request, caller);
-    // A token from before a restore can have an auth revision above the store's, and would survive a password change.
-    if (request.range !== undefined || request.txn !== undefined) this.requireUnchanged(who);
+    // A token issued before a restore can have a higher auth revision than the store. It must not stay valid.
+    if (request.range !== undefined || request.txn !== undefined) this.requireSameAuthRevision(who);
     return who;
   }
 
@@ -122,8 +122,8 @@ export class Callers {
   }
 
   /**
-   * Runs one slice of the work for `requireLease`, because the lease may have very many keys. Returns true after the
-   * last slice. Throws ApiError for an invalid token.
+   * Checks one batch of the lease's keys ahead of `requireLease`, because a lease may have very many keys. Returns true
+   * after the last batch. Throws ApiError for an invalid token.
    */
   prepareLease(id: LeaseId, action: "read" | "write", caller: Caller): boolean {
     return (
@@ -142,7 +142,7 @@ export class Callers {
    * Throws ApiError if users or roles have changed since the user was identified, because the user may have lost the
    * permission to see the response.
    */
-  requireUnchanged({ authRevision }: Requester): void {
+  requireSameAuthRevision({ authRevision }: Requester): void {
     if (authRevision !== 0 && authRevision !== this.#auth.revision) throw apiError("authOldRevision");
   }
 

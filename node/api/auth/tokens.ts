@@ -7,7 +7,7 @@ import type { Call } from "../call.ts";
 export interface Login {
   readonly username: string;
   readonly authRevision: number;
-  /** The simple token, which members learn from the Raft log. */
+  /** The simple token that this request created. Every member derives it from the Raft entry. */
   readonly token: string;
 }
 
@@ -20,8 +20,8 @@ export interface Tokens {
   /** Returns the token for the client. Throws ApiError if this member can only verify tokens. */
   issue(login: Login): string;
   /**
-   * Returns the user of a token, or undefined if the token is not valid. `authRevision` is the current one. This runs
-   * for every request.
+   * Returns the user of a token, or undefined if the token is not valid. `authRevision` is the current auth revision.
+   * This runs for every request.
    */
   read(token: string, authRevision: number): Requester | undefined;
   /** Returns the index of the log entry that created the token, or zero if none did. */
@@ -33,8 +33,8 @@ export interface Passwords {
   /** Returns the hash in bcrypt's text form. */
   hash(password: string): Promise<string>;
   /**
-   * Returns true if the password matches. Without a hash, it takes the same time and returns false. Rejects if the
-   * client cancels while the comparison is queued.
+   * Returns true if the password matches. If `hash` is undefined, returns false after the time of a real comparison.
+   * Rejects if the client cancels while the comparison is queued.
    */
   matches(
     password: string,

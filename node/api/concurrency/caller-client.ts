@@ -22,7 +22,7 @@ import type { KvService } from "../kv-service.ts";
 import type { LeaseService } from "../lease-service.ts";
 import { type MemberApi, readSlice } from "../member-api.ts";
 
-export interface CallerClientParts {
+export interface CallerClientOptions {
   readonly api: MemberApi;
   readonly kv: Pick<KvService, "txn" | "deleteRange">;
   readonly lease: Pick<LeaseService, "leaseGrant">;
@@ -37,25 +37,25 @@ export interface KeyRange {
   readonly rangeEnd?: Uint8Array;
 }
 
-export interface KeysRead {
+export interface RangeResult {
   readonly header: ResponseHeader;
   readonly kvs: readonly KeyValue[];
 }
 
-/** There is one client per Lock or Election RPC. */
+/** An in-process client with the caller's permissions. Each Lock or Election RPC has one. */
 export class CallerClient {
-  readonly #parts: CallerClientParts;
+  readonly #options: CallerClientOptions;
   readonly #call: Call;
   readonly #who: Requester;
-  /** Wakes the watch that waits for a response. */
+  /** Wakes the `watch` generator while it waits for its next response. */
   #wake = (): void => {};
   #isInterrupted = false;
 
   /** Throws ApiError for an invalid token. */
-  constructor(parts: CallerClientParts, call: Call) {
-    this.#parts = parts;
+  constructor(options: CallerClientOptions, call: Call) {
+    this.#options = options;
     this.#call = call;
-    this.#who = parts.api.callers.userOf(call);
+    this.#who = options.api.callers.userOf(call);
     call.onCancel(() => this.#wake());
   }
 
@@ -74,18 +74,18 @@ export class CallerClient {
     this.#call.abort(error);
   }
 
-  /** Returns the given lease. If it is 0, grants a new lease, which expires unless the client keeps it alive. */
-  async leaseOrGrant(named: LeaseId): Promise<LeaseId> {
-    if (named !== 0n) return named;
-    const { api, lease } = this.#parts;
+  /** Returns the given lease ID. If the ID is 0, grants a new lease, which expires unless the client keeps it alive. */
+  async leaseOrGrant(givenId: LeaseId): Promise<LeaseId> {
+    if (givenId !== 0n) return givenId;
+    const { api, lease } = this.#options;
     api.callers.requireUser(this.#call);
     const { ID } = await lease.leaseGrant({ ID: leaseId(0), TTL: leaseTtlSeconds }, this.#call);
     return ID;
   }
 
   /** Reads keys linearizably. Returns copies, because callers keep them while they wait. */
-  async range(fields: Partial<RangeRequest>): Promise<KeysRead> {
-    const { api } = this.#parts;
+  async range(fields: Partial<RangeRequest>): Promise<RangeResult> {
+    const { api } = this.#options;
     const request = codecs.RangeRequest.create(fields);
     await api.readBarrier();
     const who = api.callers.require({ range: request }, this.#call);
@@ -98,23 +98,23 @@ export class CallerClient {
       job.close();
       throw error;
     }
-    api.callers.requireUnchanged(who);
+    api.callers.requireSameAuthRevision(who);
     const { revision, kvs } = job.result();
     return { header: api.header(revision), kvs: kvs.map((kv) => codecs.KeyValue.decode(kv.slice())) };
   }
 
   async deleteRange(fields: Partial<DeleteRangeRequest>): Promise<DeleteRangeResponse> {
     const { request, response } = services.kv.deleteRange;
-    const bytes = await encoded(response, (reply) =>
-      this.#parts.kv.deleteRange(request.create(fields), this.#call, reply),
+    const bytes = await encodeReply(response, (reply) =>
+      this.#options.kv.deleteRange(request.create(fields), this.#call, reply),
     );
     return response.decode(bytes);
   }
 
   async txn(fields: Partial<TxnRequest>): Promise<TxnResponse> {
     const { request, response } = services.kv.txn;
-    const bytes = await encoded(response, (reply) =>
-      this.#parts.kv.txn(request.create(fields), this.#call, reply),
+    const bytes = await encodeReply(response, (reply) =>
+      this.#options.kv.txn(request.create(fields), this.#call, reply),
     );
     return response.decode(bytes);
   }
@@ -124,21 +124,21 @@ export class CallerClient {
    * are deleted when their lease expires.
    */
   cleanUp(fields: Partial<TxnRequest>): Promise<unknown> {
-    const { api } = this.#parts;
-    const who = api.callers.forCleanup(this.#who);
+    const { api } = this.#options;
+    const who = api.callers.cleanupUser(this.#who);
     return new Promise((done) => api.replica.propose({ txn: codecs.TxnRequest.create(fields) }, done, who));
   }
 
   /**
-   * Watches keys whose read permission was just checked. Returns when the call or the watch is cancelled, for example
-   * by a compaction; the keys must then be read again. A client runs one watch at a time.
+   * Watches keys without a permission check, so the caller must have just read them. Returns when the RPC or the watch
+   * is cancelled, for example by a compaction; the caller must then read again. Only one watch may run at a time.
    */
   async *watch(
     { key, rangeEnd = emptyBytes }: KeyRange,
     startRevision: number,
   ): AsyncGenerator<WatchResponse> {
-    const { hub } = this.#parts.api.replica;
-    const stream = hub.openStream(() => this.#wake(), this.#parts.api.options.clock.nowMs());
+    const { hub } = this.#options.api.replica;
+    const stream = hub.openStream(() => this.#wake(), this.#options.api.options.clock.nowMs());
     try {
       stream.create(codecs.WatchCreateRequest.create({ key, rangeEnd, startRevision }));
       while (!this.isCancelled) {
@@ -154,7 +154,7 @@ export class CallerClient {
 }
 
 /** Encodes the response as soon as it arrives, because its buffers may be freed afterwards. */
-function encoded<Response>(
+function encodeReply<Response>(
   { encode }: { readonly encode: (response: Response) => Uint8Array },
   begin: (reply: Reply<Response>) => void,
 ): Promise<Uint8Array> {
@@ -170,7 +170,7 @@ function encoded<Response>(
 }
 
 /** Replaces the gRPC code of etcd's errors with Unknown, as etcd's Lock and Election services do. */
-export async function withoutCodes<T>(work: Promise<T>): Promise<T> {
+export async function withUnknownCode<T>(work: Promise<T>): Promise<T> {
   try {
     return await work;
   } catch (error) {

@@ -19,8 +19,8 @@ import type {
 import { EventType } from "../../wire/rpc.ts";
 import type { Call } from "../call.ts";
 import { ApiError, apiError } from "../errors.ts";
-import { CallerClient, type CallerClientParts, withoutCodes } from "./caller-client.ts";
-import { createdAt, deleteTxn, firstIn, KeyQueue, putOp, rangeOp, revisionOf } from "./key-queue.ts";
+import { CallerClient, type CallerClientOptions, withUnknownCode } from "./caller-client.ts";
+import { deleteTxn, firstKvOf, ifCreatedAt, KeyQueue, putOp, rangeOp, revisionOf } from "./key-queue.ts";
 import { QueueWaiters } from "./queue-waiters.ts";
 
 interface Candidate {
@@ -29,34 +29,34 @@ interface Candidate {
 }
 
 export class ElectionService {
-  readonly #parts: CallerClientParts;
+  readonly #options: CallerClientOptions;
   readonly #waiters = new QueueWaiters();
 
-  constructor(parts: CallerClientParts) {
-    this.#parts = parts;
+  constructor(options: CallerClientOptions) {
+    this.#options = options;
   }
 
   campaign({ name, lease, value }: CampaignRequest, call: Call): Promise<CampaignResponse> {
     // The value is copied, so that the request can be freed while the candidate waits.
-    return withoutCodes(this.#campaign(new KeyQueue(name), { lease, value: value.slice() }, call));
+    return withUnknownCode(this.#campaign(new KeyQueue(name), { lease, value: value.slice() }, call));
   }
 
   proclaim(request: ProclaimRequest, call: Call): Promise<ProclaimResponse> {
-    return withoutCodes(this.#proclaim(request, call));
+    return withUnknownCode(this.#proclaim(request, call));
   }
 
   leader({ name }: LeaderRequest, call: Call): Promise<LeaderResponse> {
-    return withoutCodes(this.#leader(new KeyQueue(name), call));
+    return withUnknownCode(this.#leader(new KeyQueue(name), call));
   }
 
   resign(request: ResignRequest, call: Call): Promise<ResignResponse> {
-    return withoutCodes(this.#resign(request, call));
+    return withUnknownCode(this.#resign(request, call));
   }
 
-  /** Sends every leader and every value that it proclaims. An error ends the stream without a status, as in etcd. */
+  /** Streams each new leader and its proclaimed values. As in etcd, an ApiError ends the stream and is not reported. */
   async *observe({ name }: LeaderRequest, call: Call): AsyncGenerator<LeaderResponse> {
     try {
-      yield* this.#observe(new KeyQueue(name), new CallerClient(this.#parts, call));
+      yield* this.#observe(new KeyQueue(name), new CallerClient(this.#options, call));
     } catch (error) {
       if (!(error instanceof ApiError)) throw error;
     }
@@ -68,18 +68,18 @@ export class ElectionService {
   }
 
   async #campaign(queue: KeyQueue, { lease, value }: Candidate, call: Call): Promise<CampaignResponse> {
-    const client = new CallerClient(this.#parts, call);
+    const client = new CallerClient(this.#options, call);
     const id = await client.leaseOrGrant(lease);
     const key = queue.keyOf(id);
     const queued = await client.txn({
-      compare: [createdAt(key, 0)],
+      compare: [ifCreatedAt(key, 0)],
       success: [putOp(key, value, id)],
       failure: [rangeOp(codecs.RangeRequest.create({ key }))],
     });
-    const before = firstIn(queued.responses[0]);
-    const rev = before?.createRevision ?? revisionOf(queued);
+    const existing = firstKvOf(queued.responses[0]);
+    const rev = existing?.createRevision ?? revisionOf(queued);
     const leader: LeaderKey = { name: queue.name, key, rev, lease: id };
-    if (before !== undefined && !equalBytes(before.value, value)) await put(client, leader, value);
+    if (existing !== undefined && !equalBytes(existing.value, value)) await put(client, leader, value);
     const queuedKey = { queue, key, createRevision: rev, isNew: queued.succeeded };
     // etcd does not check the key again, and reports a candidate whose lease has expired as the leader.
     if ((await this.#waiters.wait(client, queuedKey)) === undefined) throw apiError("electionNotLeader");
@@ -88,21 +88,21 @@ export class ElectionService {
 
   async #proclaim({ leader, value }: ProclaimRequest, call: Call): Promise<ProclaimResponse> {
     if (leader === undefined) throw apiError("leaderKeyMissing");
-    const client = new CallerClient(this.#parts, call);
+    const client = new CallerClient(this.#options, call);
     const lease = await client.leaseOrGrant(leader.lease);
     const { header } = await put(client, { ...leader, lease }, value);
     return { header };
   }
 
   async #leader(queue: KeyQueue, call: Call): Promise<LeaderResponse> {
-    const { header, kvs } = await new CallerClient(this.#parts, call).range(queue.first);
+    const { header, kvs } = await new CallerClient(this.#options, call).range(queue.first);
     if (kvs[0] === undefined) throw apiError("electionNoLeader");
     return { header, kv: kvs[0] };
   }
 
   async #resign({ leader }: ResignRequest, call: Call): Promise<ResignResponse> {
     if (leader === undefined) throw apiError("leaderKeyMissing");
-    const { header } = await new CallerClient(this.#parts, call).txn(deleteTxn(leader.key, leader.rev));
+    const { header } = await new CallerClient(this.#options, call).txn(deleteTxn(leader.key, leader.rev));
     return { header };
   }
 
@@ -113,7 +113,7 @@ export class ElectionService {
         kvs[0] === undefined ? await this.#nextPut(client, queue, header.revision) : { header, kv: kvs[0] };
       if (leader === undefined) continue;
       yield leader;
-      yield* this.#proclaimed(client, leader.kv.key, leader.header.revision);
+      yield* this.#watchProclamations(client, leader.kv.key, leader.header.revision);
     }
   }
 
@@ -123,7 +123,7 @@ export class ElectionService {
       for (const event of events) {
         const { type, kv } = codecs.Event.decode(event);
         if (type === EventType.PUT && kv !== undefined) {
-          return { header: this.#parts.api.header(kv.modRevision), kv };
+          return { header: this.#options.api.header(kv.modRevision), kv };
         }
       }
     }
@@ -131,13 +131,13 @@ export class ElectionService {
   }
 
   /** Sends the values that the leader proclaims until its key is deleted. */
-  async *#proclaimed(
+  async *#watchProclamations(
     client: CallerClient,
     key: Uint8Array,
     revision: number,
   ): AsyncGenerator<LeaderResponse> {
     for await (const response of client.watch({ key }, revision + 1)) {
-      const header = this.#parts.api.header(response.revision);
+      const header = this.#options.api.header(response.revision);
       for (const event of response.events) {
         const { type, kv } = codecs.Event.decode(event);
         if (type === EventType.DELETE) return;
@@ -153,7 +153,7 @@ async function put(
   { key, rev, lease }: LeaderKey,
   value: Uint8Array,
 ): Promise<TxnResponse> {
-  const response = await client.txn({ compare: [createdAt(key, rev)], success: [putOp(key, value, lease)] });
-  if (!response.succeeded) throw apiError("electionNotLeader");
-  return response;
+  const result = await client.txn({ compare: [ifCreatedAt(key, rev)], success: [putOp(key, value, lease)] });
+  if (!result.succeeded) throw apiError("electionNotLeader");
+  return result;
 }

@@ -20,7 +20,7 @@ import {
   type TxnRequest,
 } from "../../wire/rpc.ts";
 import { apiError } from "../errors.ts";
-import type { CallerClient, KeysRead } from "./caller-client.ts";
+import type { CallerClient, RangeResult } from "./caller-client.ts";
 
 const slash = 0x2f;
 
@@ -29,7 +29,7 @@ export class KeyQueue {
   readonly #prefix: Uint8Array;
   readonly #rangeEnd: Uint8Array;
 
-  /** Copies `name`. */
+  /** `name` is the name of the lock or election. It is copied, so the caller may free its buffer. */
   constructor(name: Uint8Array) {
     this.#prefix = concatBytes([name, Uint8Array.of(slash)]);
     this.#rangeEnd = concatBytes([name, Uint8Array.of(slash + 1)]);
@@ -60,7 +60,7 @@ export class KeyQueue {
   /** Returns when no older key is left. Throws ApiError, also when the call is cancelled. */
   async waitForTurn(client: CallerClient, createRevision: number): Promise<void> {
     for (;;) {
-      const { header, kvs } = await this.#lastBefore(client, createRevision);
+      const { header, kvs } = await this.#readPredecessor(client, createRevision);
       const [kv] = kvs;
       if (kv === undefined) return;
       await untilDeleted(client, kv.key, header.revision + 1);
@@ -69,7 +69,7 @@ export class KeyQueue {
   }
 
   /** Reads the preceding key in the queue. If every client watched the first key, each unlock would wake them all. */
-  #lastBefore(client: CallerClient, createRevision: number): Promise<KeysRead> {
+  #readPredecessor(client: CallerClient, createRevision: number): Promise<RangeResult> {
     return client.range({
       ...this.range,
       limit: 1,
@@ -87,7 +87,7 @@ async function untilDeleted(client: CallerClient, key: Uint8Array, fromRevision:
 }
 
 /** Returns the first key that an operation of a transaction has read. */
-export function firstIn(op: ResponseOp | undefined): KeyValue | undefined {
+export function firstKvOf(op: ResponseOp | undefined): KeyValue | undefined {
   return op?.response?.case === "responseRange" ? op.response.value.kvs[0] : undefined;
 }
 
@@ -97,7 +97,7 @@ export function revisionOf({ header }: { readonly header: ResponseHeader | undef
 }
 
 /** Builds a compare that holds if the key was created at the revision, or, for revision 0, if it does not exist. */
-export function createdAt(key: Uint8Array, createRevision: number): Compare {
+export function ifCreatedAt(key: Uint8Array, createRevision: number): Compare {
   return codecs.Compare.create({
     key,
     target: CompareTarget.CREATE,
@@ -117,7 +117,7 @@ export function rangeOp(value: RangeRequest): RequestOp {
 export function deleteTxn(key: Uint8Array, createRevision: number): Partial<TxnRequest> {
   const deletion = codecs.DeleteRangeRequest.create({ key });
   return {
-    compare: [createdAt(key, createRevision)],
+    compare: [ifCreatedAt(key, createRevision)],
     success: [{ request: { case: "requestDeleteRange", value: deletion } }],
   };
 }

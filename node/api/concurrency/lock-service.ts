@@ -7,24 +7,24 @@ import { codecs } from "../../wire/codecs.ts";
 import type { LockRequest, LockResponse, UnlockRequest, UnlockResponse } from "../../wire/rpc.ts";
 import type { Call } from "../call.ts";
 import { apiError } from "../errors.ts";
-import { CallerClient, type CallerClientParts, withoutCodes } from "./caller-client.ts";
-import { createdAt, firstIn, KeyQueue, putOp, rangeOp, revisionOf } from "./key-queue.ts";
+import { CallerClient, type CallerClientOptions, withUnknownCode } from "./caller-client.ts";
+import { firstKvOf, ifCreatedAt, KeyQueue, putOp, rangeOp, revisionOf } from "./key-queue.ts";
 import { QueueWaiters } from "./queue-waiters.ts";
 
 export class LockService {
-  readonly #parts: CallerClientParts;
+  readonly #options: CallerClientOptions;
   readonly #waiters = new QueueWaiters();
 
-  constructor(parts: CallerClientParts) {
-    this.#parts = parts;
+  constructor(options: CallerClientOptions) {
+    this.#options = options;
   }
 
   lock({ name, lease }: LockRequest, call: Call): Promise<LockResponse> {
-    return withoutCodes(this.#lock(new KeyQueue(name), lease, call));
+    return withUnknownCode(this.#lock(new KeyQueue(name), lease, call));
   }
 
   unlock({ key }: UnlockRequest, call: Call): Promise<UnlockResponse> {
-    return withoutCodes(this.#unlock(key, call));
+    return withUnknownCode(this.#unlock(key, call));
   }
 
   /** Fails the waiting Lock requests after deleting their keys. */
@@ -33,19 +33,19 @@ export class LockService {
   }
 
   async #lock(queue: KeyQueue, lease: LeaseId, call: Call): Promise<LockResponse> {
-    const client = new CallerClient(this.#parts, call);
+    const client = new CallerClient(this.#options, call);
     const id = await client.leaseOrGrant(lease);
     const key = queue.keyOf(id);
-    const own = codecs.RangeRequest.create({ key });
+    const readOwnKey = codecs.RangeRequest.create({ key });
     const queued = await client.txn({
-      compare: [createdAt(key, 0)],
+      compare: [ifCreatedAt(key, 0)],
       success: [putOp(key, emptyBytes, id), rangeOp(queue.first)],
-      failure: [rangeOp(own), rangeOp(queue.first)],
+      failure: [rangeOp(readOwnKey), rangeOp(queue.first)],
     });
     const createRevision = queued.succeeded
       ? revisionOf(queued)
-      : (firstIn(queued.responses[0])?.createRevision ?? 0);
-    const isFirst = firstIn(queued.responses[1])?.createRevision === createRevision;
+      : (firstKvOf(queued.responses[0])?.createRevision ?? 0);
+    const isFirst = firstKvOf(queued.responses[1])?.createRevision === createRevision;
     if (isFirst && !client.isCancelled) return { header: queued.header, key };
     const header = await this.#waiters.wait(client, { queue, key, createRevision, isNew: queued.succeeded });
     if (header === undefined) throw apiError("lockSessionExpired");
@@ -53,7 +53,7 @@ export class LockService {
   }
 
   async #unlock(key: Uint8Array, call: Call): Promise<UnlockResponse> {
-    const { header } = await new CallerClient(this.#parts, call).deleteRange({ key });
+    const { header } = await new CallerClient(this.#options, call).deleteRange({ key });
     return { header };
   }
 }

@@ -6,12 +6,12 @@ import { apiError } from "../errors.ts";
 import type { CallerClient } from "./caller-client.ts";
 import { deleteTxn, type KeyQueue } from "./key-queue.ts";
 
-/** A key in a queue. */
+/** A client's key in the wait queue of a lock or election. */
 export interface QueuedKey {
   readonly queue: KeyQueue;
   readonly key: Uint8Array;
   readonly createRevision: number;
-  /** False if the key already existed. It then belongs to another request with the same lease, and is never deleted. */
+  /** False if another request with the same lease had already created the key. This request then never deletes it. */
   readonly isNew: boolean;
 }
 
@@ -31,13 +31,13 @@ export class QueueWaiters {
       await queue.waitForTurn(client, createRevision);
       const { header, kvs } = await client.range({ key });
       if (client.isCancelled) throw apiError("canceled");
-      // The key may have been deleted and recreated, which puts it behind other keys.
+      // A key that was deleted and recreated has lost its position in the queue, and counts as deleted.
       return kvs[0]?.createRevision === createRevision ? header : undefined;
     } catch (error) {
-      const left = isNew ? client.cleanUp(deleteTxn(key, createRevision)) : undefined;
+      const cleanup = isNew ? client.cleanUp(deleteTxn(key, createRevision)) : undefined;
       if (this.#isStopped) {
-        // Shutdown waits for open requests, so a client that retries on another member finds the key deleted.
-        await left;
+        // Delete the key before failing the request, so that a retry on another member does not find the old key.
+        await cleanup;
         client.abort(apiError("stopped"));
       }
       throw error;

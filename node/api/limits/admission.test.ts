@@ -40,13 +40,13 @@ function harness(limits: Partial<BudgetLimits> = {}) {
   const clock = new TurnClock();
   const admission = admissionOf(clock, {
     poolBytes: 100 * mebibyte,
-    loneBytesMax: 200 * mebibyte,
+    responseBytesMax: 200 * mebibyte,
     ...limits,
   });
   const send = (mebibytes: number, connection?: ClientConnection, requestBytes = 0): Request => {
     const call = new Request(connection);
     const attempt = (reply: Reply<void>): void =>
-      reply.succeed(undefined, admission.admitWhole(call, mebibytes * mebibyte));
+      reply.succeed(undefined, admission.admitResponse(call, mebibytes * mebibyte));
     admission.run(
       { call, attempt, requestBytes: () => requestBytes },
       {

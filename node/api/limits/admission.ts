@@ -20,7 +20,7 @@ import {
 import { UnreadResponses } from "./unread-responses.ts";
 
 /** A request that has no side effects until memory is reserved for its response, so it can be retried. */
-export interface Retryable<Response> {
+export interface RetryableRequest<Response> {
   readonly call: Call;
   /** Returns the encoded size of the request. */
   requestBytes(): number;
@@ -31,49 +31,49 @@ export interface Retryable<Response> {
 interface Waiter {
   readonly call: Call;
   readonly bytes: number;
-  /** Copied from the last attempt's OverBudget. Keeping the error would retain the read data through its stack trace. */
+  /** Returns true once memory is available. The OverBudget error is not kept: its stack trace retains the read data. */
   fits: () => boolean;
   attempt(): void;
 }
 
 /** The waiting requests of one connection, oldest first. */
-interface Lane {
+interface ClientQueue {
   readonly waiters: Set<Waiter>;
   bytes: number;
 }
 
-/** A call without a shared connection counts as a separate client. */
+/** The unit of fairness: a connection, or a single RPC if its transport does not multiplex requests. */
 type Client = ClientConnection | Call;
 
 /** The memory overhead of a queued call, in addition to its request. */
-const callBytes = 1024;
-/** The queue's size limit is well below the budget, because a decoded request can take many times its encoded size. */
-const queueBytes = { min: 8 * 1024 * 1024, max: 32 * 1024 * 1024 } as const;
-/** How long a stalled response may block other connections, or only its own connection, before it is evicted. */
-const stallSeconds = { others: 5, own: 30 } as const;
+const callOverheadBytes = 1024;
+/** Bounds for the queue's size in encoded bytes. They are low, because a decoded request can be many times larger. */
+const queueLimits = { min: 8 * 1024 * 1024, max: 32 * 1024 * 1024 } as const;
+/** How long an unread response may block requests of other connections, or of its own, before it is evicted. */
+const stallTimeoutSeconds = { others: 5, own: 30 } as const;
 
 export class Admission {
   readonly budgets: ResponseBudgets;
   readonly #clock: Clock;
   readonly #unread: UnreadResponses<Client>;
   readonly #queueBytesMax: number;
-  /** In round-robin order. No lane is empty. */
-  readonly #lanes = new Map<Client, Lane>();
+  /** The queued requests by connection, in round-robin order. Empty queues are removed. */
+  readonly #queues = new Map<Client, ClientQueue>();
   #queueBytes = 0;
   /** The queued request that is running. Only one runs at a time, because its response size is not known in advance. */
-  #serving: Waiter | undefined;
+  #running: Waiter | undefined;
 
   constructor(budgets: ResponseBudgets, { clock, log }: { readonly clock: Clock; readonly log: Logger }) {
     this.budgets = budgets;
     this.#clock = clock;
-    this.#unread = new UnreadResponses({ clock, log, onSecond: () => this.#evict() });
+    this.#unread = new UnreadResponses({ clock, log, onTick: () => this.#evict() });
     const { poolBytes } = budgets.encoded.limits;
-    this.#queueBytesMax = Math.min(queueBytes.max, Math.max(queueBytes.min, poolBytes / 2));
+    this.#queueBytesMax = Math.min(queueLimits.max, Math.max(queueLimits.min, poolBytes / 2));
     for (const budget of [budgets.encoded, budgets.objects]) budget.onFreed(() => this.wake());
   }
 
   /** Attempts the request now, and queues it if it is over the budget. */
-  run<Response>(work: Retryable<Response>, reply: Reply<Response>): void {
+  run<Response>(work: RetryableRequest<Response>, reply: Reply<Response>): void {
     attempt(work, {
       succeed: (response, release) => reply.succeed(response, release),
       fail: (error) => {
@@ -84,10 +84,10 @@ export class Admission {
   }
 
   /** Queues the request until its turn comes and `fits` returns true. A full queue fails it with "too many requests". */
-  enqueue<Response>(work: Retryable<Response>, reply: Reply<Response>, fits = always): void {
+  enqueue<Response>(work: RetryableRequest<Response>, reply: Reply<Response>, fits = always): void {
     const { call } = work;
-    const lane = this.#lanes.get(clientOf(call)) ?? { waiters: new Set(), bytes: 0 };
-    if (this.#queueBytes >= this.#queueBytesMax || lane.bytes >= this.#queueBytesMax / 2) {
+    const queue = this.#queues.get(clientOf(call)) ?? { waiters: new Set(), bytes: 0 };
+    if (this.#queueBytes >= this.#queueBytesMax || queue.bytes >= this.#queueBytesMax / 2) {
       reply.fail(apiError("tooManyRequests"));
       return;
     }
@@ -97,9 +97,9 @@ export class Admission {
         this.#remove(waiter);
       },
       fail: (error) => {
-        if (error instanceof OverBudget && this.#serving === waiter) {
+        if (error instanceof OverBudget && this.#running === waiter) {
           waiter.fits = error.fits;
-          this.#serving = undefined;
+          this.#running = undefined;
           this.wake();
           return;
         }
@@ -107,12 +107,12 @@ export class Admission {
         this.#remove(waiter);
       },
     };
-    const bytes = callBytes + work.requestBytes();
+    const bytes = callOverheadBytes + work.requestBytes();
     const waiter: Waiter = { call, bytes, fits, attempt: () => attempt(work, outcome) };
-    lane.waiters.add(waiter);
-    lane.bytes += bytes;
+    queue.waiters.add(waiter);
+    queue.bytes += bytes;
     this.#queueBytes += bytes;
-    this.#lanes.set(clientOf(call), lane);
+    this.#queues.set(clientOf(call), queue);
     call.onCancel(() => {
       // Deferred, so that a transport that cancels a call can send its own error to the client first.
       if (this.#remove(waiter)) this.#clock.defer(() => reply.fail(apiError("canceled")));
@@ -120,7 +120,7 @@ export class Admission {
     this.wake();
   }
 
-  /** Opens a reservation for the response to `calls`, which may change while a shared response is read. */
+  /** Opens a memory reservation for a response. `calls` are the RPCs that share it; the set may change later. */
   reserve(kind: keyof ResponseBudgets, calls: Iterable<Call>): Reservation {
     return this.budgets[kind].open((bytes) => {
       let best: Access = "none";
@@ -134,8 +134,8 @@ export class Admission {
   }
 
   /**
-   * Throws OverBudget unless the call may share a finished response. Otherwise a steady flow of new clients could keep
-   * that response in memory forever and starve the queued requests.
+   * Throws OverBudget if the RPC must queue instead of reusing a response that is being sent to other clients.
+   * Otherwise a steady flow of new clients could keep that response in memory forever and starve the queued requests.
    */
   checkSharing(call: Call, { bytes, isInPool }: Reservation): void {
     const access = this.#accessOf(call, bytes);
@@ -143,18 +143,18 @@ export class Admission {
       throw new OverBudget(this.budgets.encoded, 0);
   }
 
-  /** Tracks a finished response until its client has read it. Returns the `release` for `Reply.succeed`. */
+  /** Tracks a response until its client has read it. Returns the callback that frees it, for `Reply.succeed`. */
   track(call: Call, bytes: number, release: () => void): () => void {
-    const forget = this.#unread.add(clientOf(call), call, bytes);
+    const untrack = this.#unread.add(clientOf(call), call, bytes);
     return () => {
-      forget();
+      untrack();
       release();
       this.wake();
     };
   }
 
-  /** Reserves and tracks a response that was read in one step, unless it is small. Throws like `Reservation.resize`. */
-  admitWhole(call: Call, bytes: number): (() => void) | undefined {
+  /** Reserves memory for a complete response, unless it is small. Throws an ApiError if the response does not fit. */
+  admitResponse(call: Call, bytes: number): (() => void) | undefined {
     if (bytes <= smallResponseBytes) return undefined;
     const reservation = this.reserve("encoded", [call]);
     reservation.resize(bytes);
@@ -163,57 +163,57 @@ export class Admission {
 
   /** Starts the next queued request if it fits. Transports call this when a connection may no longer be overloaded. */
   wake(): void {
-    if (this.#lanes.size === 0 || this.#serving !== undefined) return;
+    if (this.#queues.size === 0 || this.#running !== undefined) return;
     const next = this.#next();
     if (next === undefined || !next.fits()) return;
-    this.#serving = next;
+    this.#running = next;
     this.#clock.defer(() => {
-      if (this.#serving === next) next.attempt();
+      if (this.#running === next) next.attempt();
     });
   }
 
   #next(): Waiter | undefined {
-    for (const { waiters } of this.#lanes.values()) {
+    for (const { waiters } of this.#queues.values()) {
       const first = must(waiters.values().next().value, "a lane of the admission queue is empty");
       if (!this.#isSaturated(first.call)) return first;
     }
     return undefined;
   }
 
-  /** A connection may fill half of the pool, so that one client with many requests leaves memory to the others. */
+  /** Limits a connection to half of the response memory pool, so that one client cannot starve the others. */
   #isSaturated(call: Call): boolean {
     if (call.connection?.isOverloaded === true) return true;
     return this.#unread.bytesOf(clientOf(call)) >= this.budgets.encoded.limits.poolBytes / 2;
   }
 
   #accessOf(call: Call, bytes: number): Access {
-    if (this.#serving?.call === call) return "all";
+    if (this.#running?.call === call) return "all";
     if (this.#isSaturated(call)) return bytes <= smallResponseBytes ? "reserve" : "none";
-    return this.#serving === undefined && this.#next() === undefined ? "all" : "reserve";
+    return this.#running === undefined && this.#next() === undefined ? "all" : "reserve";
   }
 
   /** Returns false if the request had already left the queue. */
   #remove(waiter: Waiter): boolean {
     const client = clientOf(waiter.call);
-    const lane = this.#lanes.get(client);
-    if (lane === undefined || !lane.waiters.delete(waiter)) return false;
-    lane.bytes -= waiter.bytes;
+    const queue = this.#queues.get(client);
+    if (queue === undefined || !queue.waiters.delete(waiter)) return false;
+    queue.bytes -= waiter.bytes;
     this.#queueBytes -= waiter.bytes;
-    const hadTurn = this.#serving === waiter;
-    if (hadTurn) this.#serving = undefined;
+    const wasRunning = this.#running === waiter;
+    if (wasRunning) this.#running = undefined;
     // A connection that was just served moves to the end of the round-robin order.
-    if (hadTurn || lane.waiters.size === 0) this.#lanes.delete(client);
-    if (lane.waiters.size > 0) this.#lanes.set(client, lane);
+    if (wasRunning || queue.waiters.size === 0) this.#queues.delete(client);
+    if (queue.waiters.size > 0) this.#queues.set(client, queue);
     this.wake();
     return true;
   }
 
   /** Evicts stalled responses, oldest first, as long as they block a queued request. */
   #evict(): void {
-    for (const { client, stalledSeconds, evict } of this.#unread.stalledFor(stallSeconds.others)) {
-      const isOwnWaiting = this.#lanes.has(client) && stalledSeconds >= stallSeconds.own;
-      const next = this.#serving === undefined ? this.#next() : undefined;
-      const hasOthers = this.#lanes.size > (this.#lanes.has(client) ? 1 : 0);
+    for (const { client, stalledSeconds, evict } of this.#unread.stalledFor(stallTimeoutSeconds.others)) {
+      const isOwnWaiting = this.#queues.has(client) && stalledSeconds >= stallTimeoutSeconds.own;
+      const next = this.#running === undefined ? this.#next() : undefined;
+      const hasOthers = this.#queues.size > (this.#queues.has(client) ? 1 : 0);
       const isOtherWaiting = hasOthers && next?.fits() === false;
       if (isOwnWaiting || isOtherWaiting) evict();
     }
@@ -225,7 +225,7 @@ function clientOf(call: Call): Client {
   return call.connection ?? call;
 }
 
-function attempt<Response>(work: Retryable<Response>, reply: Reply<Response>): void {
+function attempt<Response>(work: RetryableRequest<Response>, reply: Reply<Response>): void {
   try {
     work.attempt(reply);
   } catch (error) {

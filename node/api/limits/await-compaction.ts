@@ -5,15 +5,15 @@ import type { Call } from "../call.ts";
 import { apiError } from "../errors.ts";
 import type { MemberApi } from "../member-api.ts";
 
-const pollMs = 20;
+const pollIntervalMs = 20;
 
-/** Resolves when the caller may pause compactions. Rejects with an ApiError if the client cancels. */
+/** Waits until the compaction that is currently paused, if any, is done. Rejects if the client cancels. */
 export async function awaitCompaction(api: MemberApi, call: Pick<Call, "isCancelled">): Promise<void> {
   const { compaction } = api.replica.store;
   const { heldRevision } = compaction;
   if (heldRevision === undefined) return;
   while (compaction.heldRevision === heldRevision) {
-    await api.delay(pollMs);
+    await api.delay(pollIntervalMs);
     if (call.isCancelled) throw apiError("canceled");
   }
 }

@@ -10,7 +10,7 @@ import type { MemberApi } from "../member-api.ts";
 const putOverheadBytes = 256;
 export const leaseBytes = 64;
 
-/** Throws ApiError noSpace and raises the alarm if `bytes` more do not fit. */
+/** Raises the NOSPACE alarm and throws an ApiError if adding `bytes` to the store would exceed the quota. */
 export function checkQuota(api: MemberApi, bytes: number): void {
   const { quotaBytes } = api.options;
   if (quotaBytes <= 0 || bytes === 0 || api.replica.sizes.sizeBytes + bytes < quotaBytes) return;

@@ -5,7 +5,7 @@ import { type Access, OverBudget, ResponseBudget } from "./response-budget.ts";
 const all = (): Access => "all";
 
 test("the total size of responses is limited to the size of the memory pool, and released memory can be reused", () => {
-  const budget = new ResponseBudget({ poolBytes: 100, loneBytesMax: 1_000, reserveBytes: 0 });
+  const budget = new ResponseBudget({ poolBytes: 100, responseBytesMax: 1_000, reserveBytes: 0 });
   const [one, two] = [budget.open(all), budget.open(all)];
   one.resize(60);
   two.resize(40);
@@ -22,7 +22,7 @@ test("the total size of responses is limited to the size of the memory pool, and
 });
 
 test("a single response may exceed the pool size, up to a limit that the error message reports", () => {
-  const budget = new ResponseBudget({ poolBytes: 100, loneBytesMax: 2_000, reserveBytes: 0 });
+  const budget = new ResponseBudget({ poolBytes: 100, responseBytesMax: 2_000, reserveBytes: 0 });
   const alone = budget.open(all);
   alone.resize(1_000);
   assert.throws(() => budget.open(all).resize(1), OverBudget);
@@ -31,7 +31,7 @@ test("a single response may exceed the pool size, up to a limit that the error m
 });
 
 test("small responses use reserved memory, so they and an oversized response do not block each other", () => {
-  const budget = new ResponseBudget({ poolBytes: 100, loneBytesMax: 1_000, reserveBytes: 10 });
+  const budget = new ResponseBudget({ poolBytes: 100, responseBytesMax: 1_000, reserveBytes: 10 });
   const [large, small] = [budget.open(all), budget.open(() => "reserve")];
   large.resize(5);
   large.resize(500);
@@ -46,11 +46,11 @@ test("small responses use reserved memory, so they and an oversized response do 
 
 test("the response to an applied write may exceed the pool size, but only up to a limit", () => {
   const mebibyte = 1 << 20;
-  const budget = new ResponseBudget({ poolBytes: mebibyte, loneBytesMax: 3 * mebibyte, reserveBytes: 0 });
+  const budget = new ResponseBudget({ poolBytes: mebibyte, responseBytesMax: 3 * mebibyte, reserveBytes: 0 });
   budget.open(all).resize(mebibyte);
   const [one, two] = [budget.open(all), budget.open(all)];
-  assert.equal(one.overdraw(2 * mebibyte), true);
-  assert.equal(two.overdraw(mebibyte), false);
-  assert.equal(two.overdraw(100), true);
+  assert.equal(one.forceResize(2 * mebibyte), true);
+  assert.equal(two.forceResize(mebibyte), false);
+  assert.equal(two.forceResize(100), true);
   assert.equal(budget.bytes, 3 * mebibyte + 100);
 });

@@ -1,31 +1,31 @@
 // Accounts for the memory of a response, from its first record until its last byte is sent or its client stops waiting.
 // Without a limit, many concurrent large responses could exhaust the member's memory.
 //
-// Responses share a pool. A response that is alone in the pool may exceed it, up to `loneBytesMax`. Every response
-// starts in a separate reserve, so that small responses are served while large ones fill the pool or wait for it.
+// Responses share a memory pool. A response may exceed the pool's size, up to `responseBytesMax`, if no other
+// response uses the pool. Each response starts in a separate reserve, so that large responses cannot block small ones.
 
 import { assert } from "../../lib/assert.ts";
 import { ApiError, apiErrors } from "../errors.ts";
 
 /** Responses use two kinds of memory, each with a separate budget. */
 export interface ResponseBudgets {
-  /** Encoded bytes, which are outside of the heap. */
+  /** The budget for encoded responses, which are buffers outside of the JavaScript heap. */
   readonly encoded: ResponseBudget;
-  /** Records and keys as heap objects: the results of a transaction, and the input of a sort. */
+  /** The budget for records and keys on the JavaScript heap: the results of a transaction, and the input of a sort. */
   readonly objects: ResponseBudget;
 }
 
 export interface BudgetLimits {
   readonly poolBytes: number;
-  /** The limit of a response that is alone in the pool. */
-  readonly loneBytesMax: number;
+  /** The size limit of one response. It may exceed `poolBytes` while no other response uses the pool. */
+  readonly responseBytesMax: number;
   readonly reserveBytes: number;
 }
 
-/** The parts of the budget that a response may use. */
+/** The memory that a response may use: none, only the reserve for small responses, or also the shared pool. */
 export type Access = "none" | "reserve" | "all";
 
-/** The memory of one response. The caller that opened it releases it; further calls of `release` do nothing. */
+/** The memory reserved for one response. The owner must call `release`, which is idempotent. */
 export interface Reservation {
   readonly bytes: number;
   readonly isInPool: boolean;
@@ -34,12 +34,12 @@ export interface Reservation {
    * response can never fit. The response must then be dropped.
    */
   resize(bytes: number): void;
-  /** Like `resize`, for an applied write, which cannot wait. Returns false if the response must be dropped. */
-  overdraw(bytes: number): boolean;
+  /** Like `resize`, but may exceed the pool, as an applied write cannot wait. Returns false at the hard limit. */
+  forceResize(bytes: number): boolean;
   release(): void;
 }
 
-/** A response up to this size needs no reservation if it is read in one step. */
+/** The size up to which a response that is read synchronously needs no memory reservation. */
 export const smallResponseBytes = 64 * 1024;
 
 export class ResponseBudget {
@@ -48,9 +48,12 @@ export class ResponseBudget {
   #onFreed = (): void => {};
 
   constructor(limits: BudgetLimits) {
-    const { poolBytes, loneBytesMax } = limits;
+    const { poolBytes, responseBytesMax } = limits;
     assert(poolBytes > 0, "the pool for responses is empty", { poolBytes });
-    assert(loneBytesMax >= poolBytes, "a lone response may not fill the pool", { poolBytes, loneBytesMax });
+    assert(responseBytesMax >= poolBytes, "a lone response may not fill the pool", {
+      poolBytes,
+      responseBytesMax,
+    });
     this.limits = limits;
   }
 
@@ -69,42 +72,43 @@ export class ResponseBudget {
     return this.#fitsReserve(bytes) || this.#fitsPool(bytes, 0);
   }
 
-  /** `accessFor` is called whenever the response grows, until the response has moved to the pool. */
+  /** Opens an empty reservation. As it grows, `accessFor` decides whether it may use the reserve or the shared pool. */
   open(accessFor: (bytes: number) => Access): Reservation {
-    const { loneBytesMax, reserveBytes } = this.limits;
-    let held = 0;
+    const { responseBytesMax, reserveBytes } = this.limits;
+    let reservedBytes = 0;
     let part: "pool" | "reserve" = "reserve";
     const set = (bytes: number, to: typeof part): void => {
-      const isFreeing = bytes < held || (to !== part && held > 0);
-      this.#used[part] -= held;
+      const isFreeing = bytes < reservedBytes || (to !== part && reservedBytes > 0);
+      this.#used[part] -= reservedBytes;
       this.#used[to] += bytes;
-      held = bytes;
+      reservedBytes = bytes;
       part = to;
       if (isFreeing) this.#onFreed();
     };
     const partFor = (bytes: number): typeof part | undefined => {
-      if (bytes <= held) return part;
-      if (part === "pool") return this.#fitsPool(bytes, held) ? "pool" : undefined;
+      if (bytes <= reservedBytes) return part;
+      if (part === "pool") return this.#fitsPool(bytes, reservedBytes) ? "pool" : undefined;
       const access = accessFor(bytes);
-      if (access !== "none" && this.#fitsReserve(bytes - held)) return "reserve";
+      if (access !== "none" && this.#fitsReserve(bytes - reservedBytes)) return "reserve";
       return access === "all" && this.#fitsPool(bytes, 0) ? "pool" : undefined;
     };
     return {
       get bytes() {
-        return held;
+        return reservedBytes;
       },
       get isInPool() {
         return part === "pool";
       },
       resize: (bytes) => {
-        if (bytes > loneBytesMax) throw responseTooLarge(loneBytesMax);
+        if (bytes > responseBytesMax) throw responseTooLarge(responseBytesMax);
         const to = partFor(bytes);
         if (to === undefined) throw new OverBudget(this, bytes);
         set(bytes, to);
       },
-      overdraw: (bytes) => {
-        const growth = bytes - held;
-        if (growth > smallResponseBytes && this.bytes + growth > loneBytesMax + reserveBytes) return false;
+      forceResize: (bytes) => {
+        const growth = bytes - reservedBytes;
+        if (growth > smallResponseBytes && this.bytes + growth > responseBytesMax + reserveBytes)
+          return false;
         set(bytes, growth <= 0 || this.#fitsReserve(growth) ? part : "pool");
         return true;
       },
@@ -122,9 +126,9 @@ export class ResponseBudget {
   }
 }
 
-/** The request has to wait for memory. If it cannot be queued, the client receives "too many requests". */
+/** Thrown when a request must wait for memory. If it cannot be queued, the client receives "too many requests". */
 export class OverBudget extends ApiError {
-  /** Returns true once the budget has space for the part of the response that was read. The rest may need more. */
+  /** Returns true once the budget has space for the bytes that were requested. The whole response may need more. */
   readonly fits: () => boolean;
 
   constructor(budget: ResponseBudget, bytes: number) {

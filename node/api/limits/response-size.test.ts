@@ -8,7 +8,7 @@ import { noLease } from "../../lib/ids.ts";
 import { MemoryEngine } from "../../storage/testing/memory-engine.ts";
 import { codecs } from "../../wire/codecs.ts";
 import { type PutRequest, type RangeRequest, type RequestOp, SortOrder, SortTarget } from "../../wire/rpc.ts";
-import { opsOfDelete, opsOfTxn, ResponseSize, type SizedOp } from "./response-size.ts";
+import { opsOfDelete, opsOfTxn, type ResponseOperation, ResponseSizeEstimator } from "./response-size.ts";
 
 const all = { key: utf8("k"), rangeEnd: utf8("l") };
 const one = { key: utf8("k1"), rangeEnd: new Uint8Array() };
@@ -23,8 +23,8 @@ function newStore(): Store {
   return store;
 }
 
-function isTooLarge(ops: readonly SizedOp[], store = newStore()): boolean {
-  const size = new ResponseSize(store.openView(), ops);
+function isTooLarge(ops: readonly ResponseOperation[], store = newStore()): boolean {
+  const size = new ResponseSizeEstimator(store.openView(), ops);
   for (let i = 0; !size.step({ recordsMax: 7, bytesMax: 1 << 20 }); i++) assert.ok(i < 1000);
   return size.peakBytes > 100_000;
 }
@@ -42,7 +42,7 @@ function nested(...success: RequestOp[]): RequestOp {
 }
 
 /** The first operation is in one branch, and the others are in the other. */
-function txn(...ops: RequestOp[]): readonly SizedOp[] {
+function txn(...ops: RequestOp[]): readonly ResponseOperation[] {
   return opsOfTxn(codecs.TxnRequest.create({ success: ops.slice(0, 1), failure: ops.slice(1) }));
 }
 
@@ -101,8 +101,8 @@ test("a transaction that returns only a few individual keys needs no response si
 
 test("the size estimate takes one batch for many single-key reads, and several batches for long ranges", () => {
   const store = newStore();
-  const slices = (ops: readonly SizedOp[], recordsMax: number): number => {
-    const size = new ResponseSize(store.openView(), ops);
+  const slices = (ops: readonly ResponseOperation[], recordsMax: number): number => {
+    const size = new ResponseSizeEstimator(store.openView(), ops);
     let count = 1;
     while (!size.step({ recordsMax, bytesMax: 1 << 20 })) count++;
     return count;

@@ -1,6 +1,6 @@
-// Estimates the memory that a write needs for its response: the previous values of keys, and the ranges of a
-// transaction with the keys that they sort. It runs the same range jobs as the write will, and discards the results.
-// Other writes may change the result before the entry is applied, so the apply loop enforces a separate limit.
+// Estimates the memory that a write needs for its response: the previous values of keys, and a transaction's range
+// results and sort buffers. It runs the write's reads in advance, and discards the results. Other writes may change the
+// size before the entry is applied, so the apply loop enforces a separate limit.
 
 import type { FixedView } from "../../core/mvcc/range/fixed-view.ts";
 import { endOf, type RangeJob, recordOverheadBytes, type SliceLimits } from "../../core/mvcc/range/range.ts";
@@ -8,19 +8,19 @@ import { compareBytes } from "../../lib/bytes.ts";
 import { codecs } from "../../wire/codecs.ts";
 import type { DeleteRangeRequest, PutRequest, RangeRequest, RequestOp, TxnRequest } from "../../wire/rpc.ts";
 
-/** A read whose records the response holds, or a put that later reads of the same transaction may find. */
-export type SizedOp = { readonly range: RangeRequest } | { readonly put: PutRequest };
+/** An operation that affects the response size: a range, or a put that a later range in the transaction may return. */
+export type ResponseOperation = { readonly range: RangeRequest } | { readonly put: PutRequest };
 
-export function opsOfDelete({ key, rangeEnd, prevKv }: DeleteRangeRequest): readonly SizedOp[] {
+export function opsOfDelete({ key, rangeEnd, prevKv }: DeleteRangeRequest): readonly ResponseOperation[] {
   return prevKv ? [{ range: codecs.RangeRequest.create({ key, rangeEnd }) }] : [];
 }
 
-/** Returns the operations of both branches, because it is not known yet which one runs. */
-export function opsOfTxn({ success, failure }: TxnRequest): readonly SizedOp[] {
+/** Returns the operations of both branches of a transaction, because its compares have not been evaluated yet. */
+export function opsOfTxn({ success, failure }: TxnRequest): readonly ResponseOperation[] {
   return [...success, ...failure].flatMap(opsOf);
 }
 
-function opsOf({ request }: RequestOp): readonly SizedOp[] {
+function opsOf({ request }: RequestOp): readonly ResponseOperation[] {
   switch (request?.case) {
     case "requestTxn":
       return opsOfTxn(request.value);
@@ -37,9 +37,9 @@ function opsOf({ request }: RequestOp): readonly SizedOp[] {
   }
 }
 
-export class ResponseSize {
+export class ResponseSizeEstimator {
   readonly #view: FixedView;
-  readonly #ops: readonly SizedOp[];
+  readonly #ops: readonly ResponseOperation[];
   #next = 0;
   /** The transaction's puts that precede the next operation. */
   readonly #puts: PutRequest[] = [];
@@ -47,7 +47,7 @@ export class ResponseSize {
   #bytes = 0;
   #peakBytes = 0;
 
-  constructor(view: FixedView, ops: readonly SizedOp[]) {
+  constructor(view: FixedView, ops: readonly ResponseOperation[]) {
     this.#view = view;
     this.#ops = ops;
   }
@@ -57,12 +57,12 @@ export class ResponseSize {
     return this.#bytes;
   }
 
-  /** The peak memory so far, including the keys and values that a range sorts. */
+  /** The peak memory so far, including the temporary buffers of sorted ranges. */
   get peakBytes(): number {
     return this.#peakBytes;
   }
 
-  /** Runs one slice: many short ranges, or a part of a long range. Returns true after the last slice. */
+  /** Runs one bounded batch: many short ranges, or a part of a long range. Returns true after the last batch. */
   step(limits: SliceLimits): boolean {
     const bytesEnd = this.#bytes + limits.bytesMax;
     for (let records = 0; records < limits.recordsMax && this.#bytes < bytesEnd; ) {
@@ -84,15 +84,15 @@ export class ResponseSize {
     return this.#job === undefined && this.#next >= this.#ops.length;
   }
 
-  /** Starts an operation. Returns its cost, measured in records. */
-  #begin(op: SizedOp): number {
+  /** Starts an operation. Returns its CPU cost as the equivalent number of record reads. */
+  #begin(op: ResponseOperation): number {
     if ("put" in op) {
       this.#puts.push(op.put);
       return 0;
     }
     const { revision } = op.range;
     const { currentRevision, compactRevision } = this.#view;
-    // The transaction will be rejected if this range runs.
+    // A range at a future or compacted revision fails the transaction, so it adds nothing to the response.
     if (revision > currentRevision || (revision > 0 && revision < compactRevision)) return 0;
     this.#job = this.#view.startRange(op.range);
     if (revision > 0) return 0;

@@ -8,14 +8,14 @@ import { responseDropped } from "../errors.ts";
 import { type MemberApi, readSlice } from "../member-api.ts";
 import type { Admission } from "./admission.ts";
 import { type Reservation, responseTooLarge } from "./response-budget.ts";
-import { ResponseSize, type SizedOp } from "./response-size.ts";
+import { type ResponseOperation, ResponseSizeEstimator } from "./response-size.ts";
 
 export interface CheckedWrite<Response> {
   readonly request: Parameters<Callers["require"]>[0];
-  readonly ops: readonly SizedOp[];
+  readonly ops: readonly ResponseOperation[];
   readonly call: Call;
   propose(reply: Reply<Response>): void;
-  /** Returns the memory that the real response takes. */
+  /** Returns the actual size of the response in memory, once the write has been applied. */
   bytesOf(response: Response): number;
 }
 
@@ -49,16 +49,16 @@ export class SizeCheck {
     { request, ops, call }: CheckedWrite<Response>,
     reply: Reply<Reservation>,
   ): Promise<void> {
-    const { poolBytes, loneBytesMax } = this.#admission.budgets.objects.limits;
+    const { poolBytes, responseBytesMax } = this.#admission.budgets.objects.limits;
     const view = this.#api.replica.store.openView();
-    const size = new ResponseSize(view, ops);
+    const size = new ResponseSizeEstimator(view, ops);
     const reservation = this.#admission.reserve("objects", [call]);
     const step = (): boolean => {
       const isDone = size.step(readSlice);
-      if (size.bytes > poolBytes || size.peakBytes > loneBytesMax) {
+      if (size.bytes > poolBytes || size.peakBytes > responseBytesMax) {
         // The error reveals the size of the data, so the caller's read permission is checked first.
         this.#api.callers.require(request, call);
-        throw responseTooLarge(size.bytes > poolBytes ? poolBytes : loneBytesMax);
+        throw responseTooLarge(size.bytes > poolBytes ? poolBytes : responseBytesMax);
       }
       reservation.resize(size.peakBytes);
       return isDone;
@@ -86,7 +86,7 @@ export class SizeCheck {
     };
     const succeed = (response: Response): void => {
       // Writes that were applied since the check may have made the response larger.
-      if (!reservation.overdraw(bytesOf(response))) fail(responseDropped());
+      if (!reservation.forceResize(bytesOf(response))) fail(responseDropped());
       else reply.succeed(response, this.#admission.track(call, reservation.bytes, reservation.release));
     };
     try {

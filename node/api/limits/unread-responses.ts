@@ -9,7 +9,7 @@ export interface UnreadResponsesOptions {
   readonly clock: Clock;
   readonly log: Logger;
   /** Called once a second while there are unread responses. */
-  readonly onSecond: () => void;
+  readonly onTick: () => void;
 }
 
 export interface StalledResponse<Client> {
@@ -19,22 +19,22 @@ export interface StalledResponse<Client> {
   readonly evict: () => void;
 }
 
-interface Unread<Client> {
+interface UnreadResponse<Client> {
   readonly client: Client;
   readonly call: Call;
   readonly bytes: number;
-  /** The time since the client last made progress, and how much it has read since then. */
+  /** The time since the client last made progress in reading this response, and the bytes that it has read since. */
   stalledSeconds: number;
   readBytes: number;
 }
 
-/** The minimum read that counts as progress, so that a client cannot hold memory forever by reading very slowly. */
+/** The least that a client must read to reset its stall timer, so that a very slow reader cannot hold memory forever. */
 const progressMin = { bytes: 64 * 1024, share: 0.01 } as const;
 
 export class UnreadResponses<Client> {
   readonly #options: UnreadResponsesOptions;
-  /** Oldest first. */
-  readonly #responses = new Set<Unread<Client>>();
+  /** The unread responses, oldest first. */
+  readonly #responses = new Set<UnreadResponse<Client>>();
   readonly #bytesByClient = new Map<Client, number>();
   #isTicking = false;
 
@@ -57,7 +57,7 @@ export class UnreadResponses<Client> {
     return this.#bytesByClient.get(client) ?? 0;
   }
 
-  /** Yields the responses without progress for at least `seconds`, oldest first. */
+  /** Yields the responses whose clients have stalled for at least `seconds`, oldest first. */
   *stalledFor(seconds: number): Generator<StalledResponse<Client>> {
     for (const unread of this.#responses) {
       const { client, stalledSeconds } = unread;
@@ -65,7 +65,7 @@ export class UnreadResponses<Client> {
     }
   }
 
-  #evict({ call, bytes, stalledSeconds }: Unread<Client>): void {
+  #evict({ call, bytes, stalledSeconds }: UnreadResponse<Client>): void {
     const { delivery } = call;
     if (delivery === undefined) return;
     this.#options.log.warn("evicted a response that its client does not read, because other requests wait", {
@@ -96,7 +96,7 @@ export class UnreadResponses<Client> {
         unread.stalledSeconds++;
       } else unread.stalledSeconds = unread.readBytes = 0;
     }
-    this.#options.onSecond();
+    this.#options.onTick();
     this.#tickSoon();
   }
 }

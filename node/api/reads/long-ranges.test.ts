@@ -31,7 +31,7 @@ class Harness {
   readonly clock = new TurnClock();
   readonly #service: KvService;
 
-  constructor(poolBytes = 1 << 30, loneBytesMax = 1 << 30) {
+  constructor(poolBytes = 1 << 30, responseBytesMax = 1 << 30) {
     for (let i = 0; i < keyCount; i++) this.put(`k${String(i).padStart(6, "0")}`);
     const replica = {
       store: this.store,
@@ -40,7 +40,7 @@ class Harness {
       nodeId: 2n,
       term: 3,
     };
-    const admission = admissionOf(this.clock, { poolBytes, loneBytesMax });
+    const admission = admissionOf(this.clock, { poolBytes, responseBytesMax });
     this.encoded = admission.budgets.encoded;
     this.objects = admission.budgets.objects;
     this.#service = new KvService(memberApiOf(replica, this.clock), admission, () => {});

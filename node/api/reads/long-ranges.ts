@@ -1,6 +1,6 @@
-// Reads ranges that take more than one slice. Requests for the same range at the same revision share one response while
-// it is being read or sent. So however many clients list a prefix concurrently, the prefix is read and held in memory
-// only once. Such requests rarely arrive together, so the last response is cached briefly unless it is large.
+// Reads ranges that are too long for one batch (slice). Requests for the same range at the same revision share one
+// response while it is being read or sent, so a prefix that many clients list concurrently is in memory only once. The
+// last response is also cached briefly, unless it is large, for identical requests that arrive slightly later.
 
 import type { RangeJob, SliceLimits } from "../../core/mvcc/range/range.ts";
 import { equalBytes } from "../../lib/bytes.ts";
@@ -19,14 +19,14 @@ export interface Subscriber {
   fail(error: unknown): void;
 }
 
-const cacheMs = 1000;
+const cacheTtlMs = 1000;
 const smallSlice: SliceLimits = { recordsMax: 100, bytesMax: 64 * 1024 };
-/** Slices are smaller during writes, because a write waits for one slice in each of its 2 or 3 event loop iterations. */
+/** The smaller batch size used during writes. A write waits for one batch in each of its 2 or 3 event loop iterations. */
 const sliceDuringWrites: SliceLimits = { recordsMax: 400, bytesMax: 384 * 1024 };
-/** Slices return to their full size after this many slices without a write. */
+/** The number of consecutive batches without a write after which a read returns to the full batch size. */
 const quietSlicesMin = 16;
 
-interface Cached {
+interface CachedRange {
   readonly range: LongRange;
   readonly timer: Timer;
 }
@@ -35,9 +35,9 @@ export class LongRanges {
   readonly #api: MemberApi;
   readonly #admission: Admission;
   /** The ranges that are being read or sent. There is at most one per open request. */
-  readonly #live = new Set<LongRange>();
-  #cached: Cached | undefined;
-  #hasFullSlice = false;
+  readonly #activeRanges = new Set<LongRange>();
+  #cached: CachedRange | undefined;
+  #usedFullSlice = false;
 
   constructor(api: MemberApi, admission: Admission) {
     this.#api = api;
@@ -46,35 +46,34 @@ export class LongRanges {
 
   /** Returns the range that is being read, sent or cached for the same request at `revision`, if any. */
   find(request: RangeRequest, revision: number): LongRange | undefined {
-    for (const range of this.#live) if (range.isFor(request, revision)) return range;
+    for (const range of this.#activeRanges) if (range.isFor(request, revision)) return range;
     const range = this.#cached?.range;
     return range?.isFor(request, revision) === true ? range : undefined;
   }
 
   /**
-   * The limits of a range's first slice, which is read synchronously. Only the first long range of an event loop
-   * iteration reads a full slice, so that the iteration stays short. The others read a small slice, which completes
-   * most ranges.
+   * The size of a range's first batch, which is read synchronously. To keep event loop iterations short, only one long
+   * range per iteration gets a full batch. Later ranges get a small batch, which is still enough for most ranges.
    */
   get firstSlice(): SliceLimits {
-    return this.#hasFullSlice ? smallSlice : readSlice;
+    return this.#usedFullSlice ? smallSlice : readSlice;
   }
 
-  /** Continues a job whose first slice is done. The caller must `join` the range before any other code runs. */
+  /** Reads the rest of a range in the background. The caller must synchronously `join` the returned range. */
   read(job: RangeJob, request: RangeRequest): LongRange {
-    if (!this.#hasFullSlice) {
-      this.#hasFullSlice = true;
+    if (!this.#usedFullSlice) {
+      this.#usedFullSlice = true;
       this.#api.options.clock.defer(() => {
-        this.#hasFullSlice = false;
+        this.#usedFullSlice = false;
       });
     }
     const range = new LongRange(this.#api, {
       job,
       request,
       admission: this.#admission,
-      onUsed: () => this.#live.add(range),
+      onUsed: () => this.#activeRanges.add(range),
       onUnused: () => {
-        this.#live.delete(range);
+        this.#activeRanges.delete(range);
         if (range.shared?.isCacheable === true) this.#cache(range);
       },
     });
@@ -84,7 +83,7 @@ export class LongRanges {
   /** Caches a range briefly, replacing the previously cached range. */
   #cache(range: LongRange): void {
     this.#cached?.timer.cancel();
-    const timer = this.#api.options.clock.after(cacheMs, () => {
+    const timer = this.#api.options.clock.after(cacheTtlMs, () => {
       this.#cached = undefined;
     });
     this.#cached = { range, timer };
@@ -96,7 +95,7 @@ interface Reservations {
   readonly objects: Reservation;
 }
 
-interface LongRangeParts {
+interface LongRangeOptions {
   readonly job: RangeJob;
   readonly request: RangeRequest;
   readonly admission: Admission;
@@ -106,26 +105,26 @@ interface LongRangeParts {
   readonly onUnused: () => void;
 }
 
-interface Waiting extends Subscriber {
+interface WaitingSubscriber extends Subscriber {
   readonly leave: () => void;
 }
 
 export class LongRange {
   readonly #api: MemberApi;
-  readonly #parts: LongRangeParts;
-  readonly #replacements: number;
-  readonly #waiting = new Set<Waiting>();
-  /** The calls of the subscribers: those that wait, and those that have the response and have not left yet. */
+  readonly #options: LongRangeOptions;
+  readonly #storeReplacements: number;
+  readonly #waiting = new Set<WaitingSubscriber>();
+  /** The RPCs that wait for this range's response, or are still sending it to their clients. */
   readonly #calls = new Set<Call>();
-  /** Set while there are subscribers. */
+  /** The memory reserved for the response; undefined while the range has no subscribers. */
   #reservations: Reservations | undefined;
   readonly #kvs = new PackedKvs();
   #shared: SharedRange | undefined;
 
-  constructor(api: MemberApi, parts: LongRangeParts) {
+  constructor(api: MemberApi, options: LongRangeOptions) {
     this.#api = api;
-    this.#parts = parts;
-    this.#replacements = api.replica.store.replacements;
+    this.#options = options;
+    this.#storeReplacements = api.replica.store.replacements;
     this.#read().then(
       () => this.#succeed(),
       (error) => this.#fail(error),
@@ -134,8 +133,8 @@ export class LongRange {
 
   /** Returns true if this range is a valid response to `request` at `revision`. */
   isFor(request: RangeRequest, revision: number): boolean {
-    const { job, request: own } = this.#parts;
-    const isSameStore = this.#api.replica.store.replacements === this.#replacements;
+    const { job, request: own } = this.#options;
+    const isSameStore = this.#api.replica.store.replacements === this.#storeReplacements;
     return isSameStore && job.revision === revision && isSameRange(own, request);
   }
 
@@ -153,9 +152,9 @@ export class LongRange {
   join(call: Call, subscriber: Subscriber): void {
     this.#calls.add(call);
     try {
-      if (this.#reservations === undefined) this.#begin();
+      if (this.#reservations === undefined) this.#reserveMemory();
       else if (this.#shared !== undefined)
-        this.#parts.admission.checkSharing(call, this.#reservations.encoded);
+        this.#options.admission.checkSharing(call, this.#reservations.encoded);
     } catch (error) {
       this.#calls.delete(call);
       subscriber.fail(error);
@@ -166,7 +165,7 @@ export class LongRange {
       this.#calls.delete(call);
       if (this.#calls.size === 0) this.#end();
     });
-    const waiting: Waiting = { ...subscriber, leave };
+    const waiting: WaitingSubscriber = { ...subscriber, leave };
     if (this.#shared !== undefined) {
       subscriber.succeed(this.#shared, leave);
       return;
@@ -175,19 +174,19 @@ export class LongRange {
     call.onCancel(leave);
   }
 
-  /** Reads the remaining slices, as long as they fit the budget and a subscriber waits. */
+  /** Reads the rest of the range in batches. Rejects if it exceeds the memory budget, or if no subscriber is left. */
   async #read(): Promise<void> {
-    const { job } = this.#parts;
+    const { job } = this.#options;
     let revision = this.#api.currentRevision;
     let quietSlices = quietSlicesMin;
     const step = (): boolean => {
       quietSlices = revision === this.#api.currentRevision ? quietSlices + 1 : 0;
       revision = this.#api.currentRevision;
       const isDone = job.step(quietSlices < quietSlicesMin ? sliceDuringWrites : readSlice);
-      this.#hold();
+      this.#storeRecords();
       return isDone;
     };
-    const checkStore = this.#api.storeCheck();
+    const checkStore = this.#api.createStoreCheck();
     await this.#api.yieldToLoop();
     checkStore();
     if (this.isCancelled) throw apiError("canceled");
@@ -195,7 +194,7 @@ export class LongRange {
   }
 
   #succeed(): void {
-    const { more, count } = this.#parts.job.result();
+    const { more, count } = this.#options.job.result();
     const shared = new SharedRange(this.#kvs, more, count);
     this.#shared = shared;
     for (const subscriber of this.#waiting) subscriber.succeed(shared, subscriber.leave);
@@ -209,32 +208,32 @@ export class LongRange {
     }
   }
 
-  /** Reserves the memory. Throws an ApiError if the budget is exhausted. */
-  #begin(): void {
-    const { admission } = this.#parts;
+  /** Reserves memory for the records that were read so far. Throws an ApiError if the budget is exhausted. */
+  #reserveMemory(): void {
+    const { admission } = this.#options;
     this.#reservations = {
       encoded: admission.reserve("encoded", this.#calls),
       objects: admission.reserve("objects", this.#calls),
     };
     try {
-      this.#hold();
+      this.#storeRecords();
     } catch (error) {
       this.#release();
       throw error;
     }
-    this.#parts.onUsed();
+    this.#options.onUsed();
   }
 
-  /** Stores the records of the last slice. Throws an ApiError if they exceed the budget. */
-  #hold(): void {
-    const { job } = this.#parts;
+  /** Adds the last batch of records to the response. Throws an ApiError if they exceed the memory budget. */
+  #storeRecords(): void {
+    const { job } = this.#options;
     this.#kvs.add(job.takeKvs());
     this.#reservations?.encoded.resize(this.#kvs.bytes);
     this.#reservations?.objects.resize(job.sortedBytes);
   }
 
   #release(): void {
-    this.#parts.job.close();
+    this.#options.job.close();
     this.#reservations?.encoded.release();
     this.#reservations?.objects.release();
     this.#reservations = undefined;
@@ -242,11 +241,11 @@ export class LongRange {
 
   #end(): void {
     this.#release();
-    this.#parts.onUnused();
+    this.#options.onUnused();
   }
 }
 
-/** Wraps `fn` so that it runs once and is then released. Otherwise its closure would keep the read data in memory. */
+/** Wraps `fn` so that it runs at most once. The reference is then dropped, so that its closure can be collected. */
 function once(fn: (() => void) | undefined): () => void {
   return () => {
     const due = fn;
@@ -255,7 +254,7 @@ function once(fn: (() => void) | undefined): () => void {
   };
 }
 
-/** Says whether two requests have equal responses at equal revisions. */
+/** Says whether two range requests return the same result when they read the same revision. */
 function isSameRange(a: RangeRequest, b: RangeRequest): boolean {
   return (
     equalBytes(a.key, b.key) &&

@@ -19,10 +19,10 @@ import type { Reads } from "./reads.ts";
 /** A minor GC runs after this many streamed bytes. */
 const garbageBytesMax = 4 * 1024 * 1024;
 
-/** An open RangeStream blocks compactions from removing records, so it is aborted if its client stalls for this long. */
+/** How long a client may stop reading before its RangeStream is aborted, because an open stream blocks compaction. */
 const stallSeconds = 60;
 
-const noCustomOrder = "RangeStream does not support custom sort orders";
+const customSortError = "RangeStream does not support custom sort orders";
 
 interface StreamedRange {
   readonly request: RangeRequest;
@@ -39,7 +39,7 @@ export async function* streamRange(
   checkRange(request);
   const isByKey = request.sortTarget === SortTarget.KEY;
   if (request.sortOrder !== SortOrder.NONE && !(isByKey && request.sortOrder === SortOrder.ASCEND)) {
-    throw new ApiError("Unimplemented", noCustomOrder);
+    throw new ApiError("Unimplemented", customSortError);
   }
   if (hasRevisionFilter(request)) {
     throw new ApiError("Unimplemented", "RangeStream does not support revision filters");
@@ -55,14 +55,14 @@ export async function* streamRange(
   const started = store.startRangeStream(request, api.options.requestBytesMax);
   if (!started.ok) throw revisionError(started);
   const { job } = started;
-  const checkStore = api.storeCheck();
+  const checkStore = api.createStoreCheck();
   try {
     let garbageBytes = 0;
     while (!job.isDone && !call.isCancelled) {
       const chunk = await nextChunk(api, job, checkStore);
-      callers.requireUnchanged(who);
+      callers.requireSameAuthRevision(who);
       garbageBytes += chunkBytes(chunk);
-      const timer = api.options.clock.after(stallSeconds * 1000, () => call.abort(stalled()));
+      const timer = api.options.clock.after(stallSeconds * 1000, () => call.abort(stalledError()));
       try {
         yield chunk;
       } finally {
@@ -79,7 +79,7 @@ export async function* streamRange(
   }
 }
 
-/** etcd accepts a sort target without an order and sorts each chunk separately, which is correct only for one chunk. */
+/** Reads a sorted range as one chunk. etcd sorts each chunk separately, so its order is correct only in this case. */
 function sortedChunk(
   { options: { requestBytesMax } }: MemberApi,
   { request, call, reads }: Omit<StreamedRange, "minorGc">,
@@ -90,7 +90,7 @@ function sortedChunk(
       if (bytes <= requestBytesMax) resolve(encodeRangeResponse(response));
       else {
         const why = `for a response of ${bytes} bytes (at most ${requestBytesMax}); use Range`;
-        fail(new ApiError("Unimplemented", `${noCustomOrder} ${why}`));
+        fail(new ApiError("Unimplemented", `${customSortError} ${why}`));
       }
       release?.();
     };
@@ -118,7 +118,7 @@ async function nextChunk(
   return { rangeResponse: { header: api.header(revision), kvs, more, count } };
 }
 
-function stalled(): ApiError {
+function stalledError(): ApiError {
   return new ApiError("Aborted", `etcdserver: the client took nothing of the range for ${stallSeconds}s`);
 }
 

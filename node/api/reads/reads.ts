@@ -20,7 +20,7 @@ import type {
 } from "../../wire/rpc.ts";
 import type { Call, Reply } from "../call.ts";
 import { apiError, revisionError } from "../errors.ts";
-import type { Admission, Retryable } from "../limits/admission.ts";
+import type { Admission, RetryableRequest } from "../limits/admission.ts";
 import { OverBudget } from "../limits/response-budget.ts";
 import type { MemberApi } from "../member-api.ts";
 import { type LongRange, LongRanges } from "./long-ranges.ts";
@@ -31,21 +31,21 @@ interface Read {
   readonly request: RangeRequest;
   readonly call: Call;
   readonly reply: Reply<OutgoingRangeResponse | SharedRangeResponse>;
-  /** The arrival time, so the duration includes the wait for the read barrier. */
+  /** The arrival time of the request, so that its logged duration includes the wait for ReadIndex. */
   readonly startedMs: number;
 }
 
-const passed: ReadOutcome = { ok: true };
+const noBarrier: ReadOutcome = { ok: true };
 
-const firstKey = codecs.RangeRequest.create({ key: Uint8Array.of(0), limit: 1, keysOnly: true });
+const firstKeyRequest = codecs.RangeRequest.create({ key: Uint8Array.of(0), limit: 1, keysOnly: true });
 
-/** A minor GC runs after this many bytes of dropped responses. */
+/** A minor GC runs each time responses of this total size have been discarded for exceeding the memory budget. */
 const garbageBytesMax = 4 * 1024 * 1024;
 
 interface ReadsOptions {
   readonly minorGc: () => void;
-  /** A transaction that returns at most this many records always fits into memory, so it skips the size check. */
-  readonly keysUnchecked: number;
+  /** The record count up to which a transaction's response always fits into memory and needs no size check. */
+  readonly smallTxnKeysMax: number;
 }
 
 export class Reads {
@@ -54,7 +54,7 @@ export class Reads {
   readonly #options: ReadsOptions;
   readonly #longRanges: LongRanges;
   readonly #slowReads: SlowReads;
-  /** The size of the responses that were read in one step and then dropped, since the last minor GC. */
+  /** The total size of the responses that were discarded for exceeding the memory budget, since the last minor GC. */
   #droppedBytes = 0;
 
   constructor(api: MemberApi, admission: Admission, options: ReadsOptions) {
@@ -68,7 +68,7 @@ export class Reads {
   range(request: RangeRequest, call: Call, reply: Reply<OutgoingRangeResponse | SharedRangeResponse>): void {
     const startedMs = this.#api.options.clock.nowMs();
     const read = { request, call, reply: this.#api.timedRead("Range", reply), startedMs };
-    if (request.serializable) this.#range(read, passed);
+    if (request.serializable) this.#range(read, noBarrier);
     else this.#api.replica.readBarrier((barrier) => this.#range(read, barrier));
   }
 
@@ -80,13 +80,13 @@ export class Reads {
     const startedMs = this.#api.options.clock.nowMs();
     try {
       if (!isSerializable) await Promise.all([this.#api.readBarrier(), this.#api.walSynced()]);
-      const found = this.#readOne(firstKey);
+      const found = this.#readSingleKey(firstKeyRequest);
       if (this.#slowReads.isSlow(startedMs)) {
         const response = rangeResponse(this.#api.header(found.revision), found);
-        this.#slowReads.logRange(firstKey, startedMs, { response });
+        this.#slowReads.logRange(firstKeyRequest, startedMs, { response });
       }
     } catch (error) {
-      if (this.#slowReads.isSlow(startedMs)) this.#slowReads.logRange(firstKey, startedMs, { error });
+      if (this.#slowReads.isSlow(startedMs)) this.#slowReads.logRange(firstKeyRequest, startedMs, { error });
       throw error;
     }
   }
@@ -132,7 +132,7 @@ export class Reads {
     };
     try {
       await this.#api.inSlices(step, call);
-      this.#api.callers.requireUnchanged(who);
+      this.#api.callers.requireSameAuthRevision(who);
       if (outcome?.ok !== true) throw apiError(must(outcome, "the last slice has the outcome").rejection);
       const { succeeded, responses } = outcome.value;
       const release = this.#admission.track(call, reservation.bytes, reservation.release);
@@ -146,7 +146,7 @@ export class Reads {
   }
 
   #readTxn(request: TxnRequest, call: Call, reply: Reply<OutgoingTxnResponse>): void {
-    const isLong = hasLongOps(request) || !returnsFewRecords(request, this.#options.keysUnchecked);
+    const isLong = hasLongOps(request) || !returnsFewRecords(request, this.#options.smallTxnKeysMax);
     const attempt = (attempted: Reply<OutgoingTxnResponse>): void => {
       const who = this.#api.callers.require({ txn: request }, call);
       if (isLong) void this.#readLongTxn(request, { call, who }, attempted);
@@ -161,11 +161,11 @@ export class Reads {
     const outcome = this.#api.replica.applier.readTxn(request);
     if (!outcome.ok) throw apiError(outcome.rejection);
     const { succeeded, responses } = outcome.value;
-    const release = this.#admitWhole(call, txnRecordsBytes(outcome.value));
+    const release = this.#admitResponse(call, txnRecordsBytes(outcome.value));
     reply.succeed({ header, succeeded, responses }, release);
   }
 
-  /** Serves a range after its read barrier. Single-key reads are frequent, so their first attempt creates no closure. */
+  /** Serves a range after ReadIndex. Single-key reads are the hot path, so they allocate no closure unless queued. */
   #range(read: Read, barrier: ReadOutcome): void {
     try {
       if (!barrier.ok) throw apiError(barrier.reason);
@@ -177,7 +177,7 @@ export class Reads {
     }
   }
 
-  #retryable(read: Read): Retryable<OutgoingRangeResponse | SharedRangeResponse> {
+  #retryable(read: Read): RetryableRequest<OutgoingRangeResponse | SharedRangeResponse> {
     const attempt = (reply: Read["reply"]): void => {
       const attempted = { ...read, reply };
       try {
@@ -192,12 +192,12 @@ export class Reads {
   #attemptRange(read: Read): void {
     const { request, call } = read;
     const who = this.#api.callers.require({ range: request }, call);
-    if (request.rangeEnd.length === 0) this.#respond(read, this.#readOne(request));
-    else this.#readSeveral(read, who);
+    if (request.rangeEnd.length === 0) this.#respond(read, this.#readSingleKey(request));
+    else this.#readKeyRange(read, who);
   }
 
   /** Reads one key synchronously. Throws an ApiError when the revision cannot be read. */
-  #readOne(request: RangeRequest): RangeResult {
+  #readSingleKey(request: RangeRequest): RangeResult {
     const startedMs = this.#api.options.clock.nowMs();
     const outcome = this.#api.replica.store.range(request);
     this.#measureRange(startedMs, outcome.ok);
@@ -205,8 +205,8 @@ export class Reads {
     return outcome;
   }
 
-  /** Reads a range of keys. A range that takes more than one slice is shared with identical requests. */
-  #readSeveral(read: Read, who: Requester): void {
+  /** Reads a range of keys. If it takes more than one batch, identical requests share the response. */
+  #readKeyRange(read: Read, who: Requester): void {
     const { request } = read;
     const startedMs = this.#api.options.clock.nowMs();
     const started = this.#api.replica.store.startRange(request);
@@ -215,10 +215,10 @@ export class Reads {
       throw revisionError(started);
     }
     const { job } = started;
-    const same = this.#longRanges.find(request, job.revision);
-    if (same !== undefined) {
+    const sharedRange = this.#longRanges.find(request, job.revision);
+    if (sharedRange !== undefined) {
       job.close();
-      this.#respondShared(same, read, who);
+      this.#respondShared(sharedRange, read, who);
       return;
     }
     try {
@@ -233,10 +233,10 @@ export class Reads {
     if (!job.isDone) this.#respondShared(this.#longRanges.read(job, request), read, who);
   }
 
-  /** Admits a response. Dropped responses trigger minor GCs, since V8 lets them pile up within an event loop iteration. */
-  #admitWhole(call: Call, bytes: number): (() => void) | undefined {
+  /** Reserves memory for a response. Rejected responses trigger minor GCs, because V8 would free them too late. */
+  #admitResponse(call: Call, bytes: number): (() => void) | undefined {
     try {
-      return this.#admission.admitWhole(call, bytes);
+      return this.#admission.admitResponse(call, bytes);
     } catch (error) {
       this.#droppedBytes += bytes;
       if (this.#droppedBytes >= garbageBytesMax) {
@@ -247,16 +247,16 @@ export class Reads {
     }
   }
 
-  /** Throws OverBudget if the response has to wait. */
+  /** Sends a range response. Throws OverBudget if the request has to wait for memory. */
   #respond({ request, call, reply, startedMs }: Read, found: RangeResult): void {
-    const release = this.#admitWhole(call, recordsBytes(found.kvs));
+    const release = this.#admitResponse(call, recordsBytes(found.kvs));
     const response = rangeResponse(this.#api.header(found.revision), found);
     if (this.#slowReads.isSlow(startedMs)) this.#slowReads.logRange(request, startedMs, { response });
     reply.succeed(response, release);
   }
 
   #failRange({ request, reply, startedMs }: Read, error: unknown): void {
-    // A range that has to wait is read again, and is logged then.
+    // A request that is queued for memory is retried, and is logged after the retry.
     if (!(error instanceof OverBudget) && this.#slowReads.isSlow(startedMs)) {
       this.#slowReads.logRange(request, startedMs, { error });
     }
@@ -269,7 +269,7 @@ export class Reads {
     range.join(read.call, {
       succeed: (shared, leave) => {
         try {
-          this.#api.callers.requireUnchanged(who);
+          this.#api.callers.requireSameAuthRevision(who);
         } catch (error) {
           leave();
           this.#failRange(read, error);

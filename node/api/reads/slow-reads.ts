@@ -22,12 +22,12 @@ export interface SlowReadsOptions {
   readonly clock: Clock;
   readonly log: Logger;
   readonly metrics: Pick<Metrics, "slowApplies">;
-  /** `--warning-apply-duration`. */
+  /** The value of `--warning-apply-duration`. */
   readonly slowApplyMs: number;
 }
 
-/** How a read ended: with a response, or with an error. */
-export type ReadEnd<Response> = { readonly response: Response } | { readonly error: unknown };
+/** The outcome of a read: a response or an error. */
+export type ReadResult<Response> = { readonly response: Response } | { readonly error: unknown };
 
 export class SlowReads {
   readonly #options: SlowReadsOptions;
@@ -45,9 +45,9 @@ export class SlowReads {
   logRange(
     request: RangeRequest,
     startedMs: number,
-    end: ReadEnd<OutgoingRangeResponse | SharedRangeResponse>,
+    result: ReadResult<OutgoingRangeResponse | SharedRangeResponse>,
   ): void {
-    this.#log(startedMs, end, {
+    this.#log(startedMs, result, {
       prefix: "read-only range ",
       request: () => requestText(services.kv.range.requestType, codecs.RangeRequest.encode(request)),
       response: (response) => {
@@ -57,8 +57,8 @@ export class SlowReads {
     });
   }
 
-  logTxn(request: TxnRequest, startedMs: number, end: ReadEnd<OutgoingTxnResponse>): void {
-    this.#log(startedMs, end, {
+  logTxn(request: TxnRequest, startedMs: number, result: ReadResult<OutgoingTxnResponse>): void {
+    this.#log(startedMs, result, {
       prefix: "read-only txn ",
       request: () => requestText(services.kv.txn.requestType, codecs.TxnRequest.encode(request)),
       response: (response) => {
@@ -80,7 +80,7 @@ export class SlowReads {
 
   #log<Response>(
     startedMs: number,
-    end: ReadEnd<Response>,
+    result: ReadResult<Response>,
     texts: {
       readonly prefix: string;
       readonly request: () => string;
@@ -94,13 +94,13 @@ export class SlowReads {
       "expected-duration": formatDuration(slowApplyMs),
       prefix: texts.prefix,
       request: texts.request(),
-      response: "response" in end ? texts.response(end.response) : "",
-      ...("error" in end ? { error: end.error } : {}),
+      response: "response" in result ? texts.response(result.response) : "",
+      ...("error" in result ? { error: result.error } : {}),
     });
   }
 }
 
-/** etcd measures the size of a response while its header holds only the revision. */
+/** Keeps only the revision in the header, so that the logged response size matches the size that etcd logs. */
 function withShortHeader<Response extends { readonly header?: unknown }>(response: Response): Response {
   const header = response.header as ResponseHeader | undefined;
   return { ...response, header: codecs.ResponseHeader.create({ revision: header?.revision ?? 0 }) };

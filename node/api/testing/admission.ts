@@ -7,8 +7,8 @@ import { type BudgetLimits, ResponseBudget } from "../limits/response-budget.ts"
 
 /** Both budgets get the same limits. By default there is no reserve, and a lone response gets no more than the pool. */
 export function admissionOf(clock: Clock, wanted: Partial<BudgetLimits> = {}): Admission {
-  const { poolBytes = 1 << 30, loneBytesMax = poolBytes, reserveBytes = 0 } = wanted;
-  const limits = { poolBytes, loneBytesMax, reserveBytes };
+  const { poolBytes = 1 << 30, responseBytesMax = poolBytes, reserveBytes = 0 } = wanted;
+  const limits = { poolBytes, responseBytesMax, reserveBytes };
   const budgets = { encoded: new ResponseBudget(limits), objects: new ResponseBudget(limits) };
   return new Admission(budgets, { clock, log: silentLogger });
 }

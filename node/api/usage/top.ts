@@ -1,7 +1,7 @@
 // Builds the lists of a TopResponse from the member's counters, filtered by the viewer's permissions.
 //
-// A viewer without the root role gets the keys that it may read, and only its own traffic and watchers. Other users'
-// traffic on the viewer's prefixes is omitted too, because a range or txn that starts there can cover other keys.
+// A viewer (the requesting user) without the root role sees only the keys that it may read, and its own traffic and
+// watchers. Other users' traffic is hidden even on readable prefixes, because their requests can also cover other keys.
 
 import type { KeyRanges } from "../../core/auth/key-ranges.ts";
 import { keptKeyBytes, type UsageRows } from "../../core/usage/recent-usage.ts";
@@ -11,18 +11,18 @@ import type { KeyLoad, SlowWatcher } from "../../wire/rpc.ts";
 import { mergeTop, type TopLists } from "../../wire/top-lists.ts";
 
 export interface Viewer {
-  /** Undefined for a viewer that sees all users. */
+  /** The user whose traffic is shown; undefined if the traffic of all users is shown. */
   readonly user: string | undefined;
   readonly readable: KeyRanges;
 }
 
-const noEnd = Uint8Array.of(0);
+const openRangeEnd = Uint8Array.of(0);
 
-export function topOf(rows: UsageRows, viewer: Viewer, limit: number): TopLists {
+export function buildTopLists(rows: UsageRows, viewer: Viewer, limit: number): TopLists {
   const isOwn = ({ user }: { readonly user: string }): boolean =>
     viewer.user === undefined || user === viewer.user;
   const isReadable = (prefix: Uint8Array): boolean =>
-    viewer.readable.covers(prefix, prefixEnd(prefix) ?? noEnd);
+    viewer.readable.covers(prefix, prefixEnd(prefix) ?? openRangeEnd);
   const keys = [...rows.keys]
     .map(
       ([key, row]): KeyLoad => ({
@@ -41,7 +41,7 @@ export function topOf(rows: UsageRows, viewer: Viewer, limit: number): TopLists 
       .filter(({ prefix }) => isReadable(prefix)),
     clients: rows.clients.filter(isOwn),
     slowWatchers: rows.watchers.filter(isOwn).map(({ range, ...row }): SlowWatcher => {
-      const end = range.end === undefined ? noEnd : bytesOfSortKey(range.end);
+      const end = range.end === undefined ? openRangeEnd : bytesOfSortKey(range.end);
       return { ...row, key: bytesOfSortKey(range.start), rangeEnd: range.isSingleKey ? emptyBytes : end };
     }),
   };

@@ -27,18 +27,18 @@ const writePaths: ReadonlySet<string> = new Set(
   ].map(({ path }) => path),
 );
 
-type KeyOf = (request: never) => Uint8Array | undefined;
+type KeyGetter = (request: never) => Uint8Array | undefined;
 
-const ownKey = ({ key }: { readonly key: Uint8Array }): Uint8Array => key;
-const ownName = ({ name }: { readonly name: Uint8Array }): Uint8Array => name;
+const requestKey = ({ key }: { readonly key: Uint8Array }): Uint8Array => key;
+const requestName = ({ name }: { readonly name: Uint8Array }): Uint8Array => name;
 
-/** For each method that names keys, the key to whose prefix the traffic is attributed. */
-const keyOfPath: ReadonlyMap<string, KeyOf> = new Map<string, KeyOf>([
+/** Maps an RPC's path to a function that returns the request's key. Traffic is counted for that key's prefix. */
+const keyGetters: ReadonlyMap<string, KeyGetter> = new Map<string, KeyGetter>([
   ...[kv.range, kv.rangeStream, kv.put, kv.deleteRange, lock.unlock].map(
-    ({ path }) => [path, ownKey] as const,
+    ({ path }) => [path, requestKey] as const,
   ),
   ...[lock.lock, election.campaign, election.leader, election.observe].map(
-    ({ path }) => [path, ownName] as const,
+    ({ path }) => [path, requestName] as const,
   ),
   [kv.txn.path, firstKeyOf],
   [
@@ -51,7 +51,7 @@ const keyOfPath: ReadonlyMap<string, KeyOf> = new Map<string, KeyOf>([
 export class TrafficMeter implements TrafficPort {
   readonly #usage: RecentUsage;
   readonly #callers: Callers;
-  /** A stream's user is looked up once: the stream can outlive its token, and each lookup resets the token's TTL. */
+  /** Caches the user of each stream, because a stream can outlive its token, and a lookup resets the token's TTL. */
   readonly #streamClients = new WeakMap<Call, StreamClient>();
 
   constructor(usage: RecentUsage, callers: Callers) {
@@ -81,7 +81,7 @@ export class TrafficMeter implements TrafficPort {
     if (key !== undefined) this.#usage.addToPrefix(client, key, traffic, weight);
   }
 
-  /** Counts events for the prefix of their watch, which the transport does not know. This runs for every watch response. */
+  /** Counts sent watch events for the watched prefix, which the transport does not know. This is a hot path. */
   events(stream: WatchStream, watchId: bigint, sentBytes: number): void {
     const weight = sentBytes === 0 ? 0 : this.#usage.weightOf(sentBytes);
     const start = weight === 0 ? undefined : stream.watchers.get(watchId)?.range.start;
@@ -102,7 +102,7 @@ export class TrafficMeter implements TrafficPort {
 }
 
 function keyOf(path: string, request: unknown): Uint8Array | undefined {
-  return request === undefined ? undefined : keyOfPath.get(path)?.(request as never);
+  return request === undefined ? undefined : keyGetters.get(path)?.(request as never);
 }
 
 function firstKeyOf({ compare, success, failure }: TxnRequest): Uint8Array | undefined {

@@ -24,35 +24,35 @@ import type { Call } from "../call.ts";
 import { ApiError, apiError } from "../errors.ts";
 import { Slots } from "../limits/slots.ts";
 import { type MemberApi, readSlice } from "../member-api.ts";
-import { topOf } from "./top.ts";
+import { buildTopLists } from "./top.ts";
 
 const pageLimits = { usual: 100, max: 1000 };
 const largestKeysMax = 20;
-/** The key bytes per result list. A list may exceed this by one key; two such lists nearly fit gRPC's 4 MiB limit. */
+/** The key bytes per result list, which may be exceeded by one key. Two such lists nearly fit gRPC's 4 MiB limit. */
 const keyBytesMax = 256 * 1024;
-/** Searching this many entries takes a few tenths of a second. */
+/** The maximum number of index entries that one search request visits, which takes a few tenths of a second. */
 const searchEntriesMax = 250_000;
-/** The most versions measured for one response. Their records are scattered, so each can cost a disk read. */
+/** The maximum number of key versions whose size is read for one response. Each can cost a random disk read. */
 const pageVersionsMax = 25_000;
-/** Matching the longest pattern with a key of a megabyte takes some tens of milliseconds. */
+/** The maximum length of a search pattern. Matching such a pattern against a 1 MB key takes tens of milliseconds. */
 const patternBytesMax = 256;
-/** A scan runs slices for this long before it yields to other work. */
-const turnMs = 2;
+/** How long a scan runs before it yields to the event loop. */
+const yieldAfterMs = 2;
 const otherRequestsMax = 16;
 const waitingMax = 64;
 const slash = 0x2f;
 
 export interface ScanLimits {
-  /** The memory limit of one size scan. */
+  /** The memory limit of one scan that measures storage by prefix. */
   readonly bytesMax: number;
-  /** The maximum number of concurrent size scans. */
+  /** The maximum number of concurrent scans that measure storage by prefix. */
   readonly countMax: number;
 }
 
 export class UsageService {
   readonly #api: MemberApi;
   readonly #batchVersionsMax: number;
-  /** Size scans have separate slots, so that other requests do not wait for scans of the whole store. */
+  /** Scans that measure storage may read the whole store, so they have a separate concurrency limit. */
   readonly #sizeSlots: Slots;
   readonly #otherSlots = new Slots({ runningMax: otherRequestsMax, waitingMax });
 
@@ -119,7 +119,7 @@ export class UsageService {
       return {
         header: this.#api.header(this.#api.currentRevision),
         windowMs: Math.ceil(options.clock.nowMs() - rows.startMs),
-        ...topOf(rows, { user: isRoot ? undefined : who.username, readable }, limit),
+        ...buildTopLists(rows, { user: isRoot ? undefined : who.username, readable }, limit),
       };
     } finally {
       release();
@@ -147,7 +147,7 @@ export class UsageService {
       const header = this.#api.header(view.currentRevision);
       const sliceEntries = readSlice.recordsMax;
       const result = await this.#finish(start({ view, spans, sliceEntries, limit, keyBytesMax }), call);
-      callers.requireUnchanged(who);
+      callers.requireSameAuthRevision(who);
       return { ...result, header };
     } finally {
       view.close();
@@ -157,13 +157,13 @@ export class UsageService {
 
   async #finish<Result>(scan: Scan<Result>, call: Call): Promise<Result> {
     const { clock } = this.#api.options;
-    const checkStore = this.#api.storeCheck();
+    const checkStore = this.#api.createStoreCheck();
     for (;;) {
       // Yield even before the first slice, so that many requests from one socket read do not block the event loop.
       await this.#api.yieldToLoop();
       checkStore();
       if (call.isCancelled) throw apiError("canceled");
-      const endMs = clock.nowMs() + turnMs;
+      const endMs = clock.nowMs() + yieldAfterMs;
       do {
         const slice = scan.next();
         if (slice.done === true) return slice.value;

@@ -1,21 +1,21 @@
 // Generates shell completion scripts. Each script lists, for every command, the words that may follow it.
 
-import { type Program, wordsAfter } from "./program.ts";
+import { type Program, subcommandsOf } from "./program.ts";
 
 export const shells = ["bash", "zsh", "fish", "powershell"] as const;
 export type Shell = (typeof shells)[number];
 
-/** `more` lists extra completions by command name. The key "" means the program itself. */
+/** Returns the completion script. `extra` lists extra completions by command name, where "" is the program itself. */
 export async function completionScript(
   program: Program,
   shell: Shell,
-  more: Readonly<Record<string, readonly string[]>>,
+  extra: Readonly<Record<string, readonly string[]>>,
 ): Promise<string> {
   const { name, commands } = program;
-  const topics = ["", ...new Set([...wordsAfter(program, ""), ...Object.keys(commands)])];
+  const topics = ["", ...new Set([...subcommandsOf(program, ""), ...Object.keys(commands)])];
   const entries = topics.map(async (topic) => {
     const flags = Object.keys((await commands[topic]?.())?.flags ?? {}).map((flag) => `--${flag}`);
-    return [topic, [...wordsAfter(program, topic), ...flags, ...(more[topic] ?? [])].join(" ")] as const;
+    return [topic, [...subcommandsOf(program, topic), ...flags, ...(extra[topic] ?? [])].join(" ")] as const;
   });
   const cases = await Promise.all(entries);
   switch (shell) {

@@ -36,7 +36,7 @@ export class Arguments {
     this.#flags = flags;
     this.#environment = environment;
     const positionals: string[] = [];
-    for (const token of tokensOf(argv, flags)) {
+    for (const token of tokenize(argv, flags)) {
       if (token.kind === "positional") positionals.push(token.value);
       if (token.kind === "option-terminator") {
         this.rest = argv.slice(token.index + 1);
@@ -91,7 +91,7 @@ export class Arguments {
     return text;
   }
 
-  /** Returns the value parsed by `parse`. If `parse` returns undefined, throws "--NAME must be `expected`". */
+  /** Parses the flag's value with `parse`. If that returns undefined, throws a UsageError that mentions `expected`. */
   parsed<T>(name: string, expected: string, parse: (text: string) => T | undefined): T | undefined {
     const text = this.value(name);
     if (text === undefined) return undefined;
@@ -119,17 +119,17 @@ export class Arguments {
 
   /** Parses a duration flag, which must have a default. `min` and `max` are durations such as "1s". */
   durationMs(name: string, min: string, max?: string): number {
-    const [leastMs = 0, mostMs = Number.POSITIVE_INFINITY] = [min, max ?? ""].map(parseDurationMs);
+    const [minMs = 0, maxMs = Number.POSITIVE_INFINITY] = [min, max ?? ""].map(parseDurationMs);
     const range = max === undefined ? `of at least ${min}` : `from ${min} to ${max}`;
     const ms = this.parsed(name, `a duration ${range}, such as 90s or "12 hours"`, (text) => {
       const parsed = parseDurationMs(text) ?? -1;
-      return parsed >= leastMs && parsed <= mostMs ? parsed : undefined;
+      return parsed >= minMs && parsed <= maxMs ? parsed : undefined;
     });
     if (ms === undefined) throw new UsageError(`--${name} is empty`);
     return ms;
   }
 
-  /** Returns Unix time in milliseconds. */
+  /** Parses a flag that holds an absolute or relative time, and returns Unix time in milliseconds. */
   timeMs(name: string, nowMs = Date.now()): number | undefined {
     const expected =
       'a time with a zone (without one it is ambiguous), such as 2026-03-10T02:00:00Z, or one such as "10m ago"';
@@ -143,7 +143,7 @@ export class Arguments {
     return given[0];
   }
 
-  /** Returns these flags as arguments for another program. */
+  /** Returns the named flags with their values, as arguments for another program. */
   toArgv(names: readonly string[]): readonly string[] {
     return names.flatMap((name) => this.list(name).map((value) => `--${name}=${value}`));
   }
@@ -157,7 +157,7 @@ export class Arguments {
 }
 
 /** Splits a command line into flags and other words without validating. An unknown flag counts as boolean. */
-export function tokensOf(argv: readonly string[], flags: Flags) {
+export function tokenize(argv: readonly string[], flags: Flags) {
   const options = Object.fromEntries(
     Object.entries(flags).map(([name, { value, short }]) => [
       name,

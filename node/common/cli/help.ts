@@ -4,7 +4,7 @@ import type { Flags } from "./flags.ts";
 import { namesIn, type Program } from "./program.ts";
 import { tableLines } from "./table.ts";
 
-/** `topic` is the name of a command or group, or "" for the program. */
+/** Returns the help text. `topic` is the name of a command or command group, or "" for the whole program. */
 export async function helpText(program: Program, topic: string): Promise<string> {
   const command = await program.commands[topic]?.();
   const hasGlobalFlags = Object.keys(program.flags).length > 0;

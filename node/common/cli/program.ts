@@ -3,7 +3,7 @@
 // through both programs, in node/tools/commands.test.ts and operator/plugin/plugin.test.ts.
 
 import { closest } from "../../lib/text/closest.ts";
-import { Arguments, type Environment, type Flags, tokensOf, UsageError } from "./flags.ts";
+import { Arguments, type Environment, type Flags, tokenize, UsageError } from "./flags.ts";
 
 export interface Declaration {
   /** The arguments shown in the command's usage line. */
@@ -52,7 +52,7 @@ export async function findCommand<Command extends Declaration>(
     if (!parts.every((part) => argv.includes(part))) continue;
     const command = await load();
     const flags = { ...command.ignores, ...helpFlag, ...program.flags, ...command.flags };
-    const tokens = tokensOf(argv, flags);
+    const tokens = tokenize(argv, flags);
     const words = tokens.filter((token) => token.kind === "positional").slice(0, parts.length);
     const before = tokens.filter(({ index }) => index < (words.at(-1)?.index ?? 0));
     const isNamed = words.map(({ value }) => value).join(" ") === name;
@@ -98,22 +98,22 @@ export function namesIn({ commands }: Program, group: string): readonly string[]
   return Object.keys(commands).filter((name) => group === "" || name.startsWith(`${group} `));
 }
 
-/** Returns the words that may follow a group, or the program's name for "". */
-export function wordsAfter(program: Program, group: string): readonly string[] {
+/** Returns the subcommands of a command group, or the top-level commands and groups if `group` is "". */
+export function subcommandsOf(program: Program, group: string): readonly string[] {
   return [...new Set(namesIn(program, group).map((name) => name.split(" ")[group === "" ? 0 : 1] as string))];
 }
 
 /**
- * Returns the help topic for a command line that names no command: a command, a group, or "" for the program. If the
- * command line names an unknown command, throws a UsageError that lists the valid commands.
+ * Returns the help topic for a command line that runs no command. The topic is a command, a group, or "" for the
+ * program. Throws a UsageError that lists the valid commands if the command line names an unknown command.
  */
 export function helpTopicOf(program: Program, argv: readonly string[]): string {
-  const tokens = tokensOf(argv, program.flags);
+  const tokens = tokenize(argv, program.flags);
   const words = tokens.flatMap((token) => (token.kind === "positional" ? [token.value] : []));
   const wantsHelp = words.includes("help");
   let topic = "";
   for (const word of words.filter((one) => one !== "help")) {
-    const known = wordsAfter(program, topic);
+    const known = subcommandsOf(program, topic);
     if (wantsHelp && !known.includes(word) && tokens.some(({ kind }) => kind === "option")) break;
     if (!known.includes(word)) {
       const nearest = closest(word, known);

@@ -4,7 +4,7 @@ import { plainLine } from "../../lib/text/plain-text.ts";
 
 type Cells = readonly (readonly (string | number | undefined)[])[];
 
-/** An undefined cell is printed as `-`. */
+/** Returns one aligned line per row. An undefined cell is printed as `-`. */
 export function tableLines(cells: Cells): readonly string[] {
   const rows = cells.map((row) => row.map((cell) => plainLine(String(cell ?? "-"))));
   const widths = (rows[0] ?? []).map((_, i) =>

@@ -10,7 +10,7 @@ import { readCertificates, secureContextOf } from "../../lib/pem-files.ts";
 import { RequestError } from "./request-error.ts";
 
 export interface MemberTls {
-  /** Without a CA here or in `pem`, Node's default CAs are trusted. */
+  /** The CA bundle's file. If neither this nor `pem.ca` is set, Node's default CAs are trusted. */
   readonly caFile?: string | undefined;
   /** The files of a client certificate and its key. Set both or neither. */
   readonly certFile?: string | undefined;
@@ -26,7 +26,7 @@ export interface MemberTls {
 }
 
 export interface ChannelSettings {
-  /** Applies to https endpoints only. */
+  /** The TLS settings, which apply only to https endpoints. */
   readonly tls: MemberTls | undefined;
   /** The time between pings (default 30 s), and how long a ping may wait for its response (default 20 s). */
   readonly keepalive?: { readonly timeMs: number; readonly timeoutMs: number };
@@ -45,14 +45,14 @@ export class Channel {
   readonly #endpoint: string;
   readonly #client: Client;
 
-  /** `endpoint` is http(s)://HOST:PORT. Throws an Error for another form, and when a certificate cannot be read. */
+  /** Throws if `endpoint` is not of the form http(s)://HOST:PORT, or if a certificate cannot be read. */
   constructor(endpoint: string, { tls, keepalive, options }: ChannelSettings) {
     const [, scheme, host = "", port] = /^(https?):\/\/([^/]+):(\d+)$/.exec(endpoint) ?? [];
     if (scheme === undefined)
       throw new Error(`invalid endpoint "${endpoint}": expected http://HOST:PORT or https://HOST:PORT`);
     const serverName = tls?.serverName ?? host.replace(/^\[(.*)\]$/, "$1");
-    // The library always sends a TLS server name, and RFC 6066 does not allow an IP address there.
-    const sentName = isIP(serverName) === 0 ? tls?.serverName : "address.invalid";
+    // grpc-js always sends a TLS server name (SNI). RFC 6066 forbids an IP address there, so a placeholder is sent.
+    const sniName = isIP(serverName) === 0 ? tls?.serverName : "address.invalid";
     const security =
       scheme === "http"
         ? credentials.createInsecure()
@@ -62,14 +62,14 @@ export class Channel {
           });
     this.#endpoint = endpoint;
     this.#client = new Client(`${host}:${port}`, security, {
-      ...(scheme === "https" && sentName !== undefined && { "grpc.ssl_target_name_override": sentName }),
+      ...(scheme === "https" && sniName !== undefined && { "grpc.ssl_target_name_override": sniName }),
       "grpc.keepalive_time_ms": keepalive?.timeMs ?? 30_000,
       "grpc.keepalive_timeout_ms": keepalive?.timeoutMs ?? 20_000,
       // Reconnect soon after a member recovers, however long it was down.
       "grpc.max_reconnect_backoff_ms": 3_000,
-      // A message can hold a request of any size that the member accepts.
+      // Responses have no size limit, because they can contain values of any size that the member accepts.
       "grpc.max_receive_message_length": -1,
-      // Behind a Service, a new client must get a new connection to have a chance of reaching another member.
+      // Clients do not share connections, so that a new client can reach another member behind a Kubernetes Service.
       "grpc.use_local_subchannel_pool": 1,
       ...options,
     });
@@ -154,7 +154,7 @@ export function contextOf(tls: MemberTls = {}): SecureContext {
       ? undefined
       : { certificate: { flag: cert, path: certFile }, key: { flag: key, path: keyFile } };
   const trusted = caFile === undefined ? pem?.ca : readCertificates({ flag: ca, path: caFile });
-  // As in Go, every CA certificate is a trust anchor, also an intermediate without its root.
+  // As in Go, every CA certificate is a trust anchor, even an intermediate CA whose root is not in the bundle.
   return secureContextOf(pair, { ...pem, ca: trusted, allowPartialTrustChain: true });
 }
 

@@ -5,7 +5,7 @@ import { codecs } from "../../wire/codecs.ts";
 import type { KeyValue, RangeRequest } from "../../wire/rpc.ts";
 
 const pageBytes = 4 << 20;
-/** etcd counts all remaining keys for each page, so small pages make a long read quadratic. */
+/** The maximum keys per page. It is high because etcd counts all remaining keys for every page, which is slow. */
 const pageKeysMax = 10_000;
 
 /** The keys in [start, end). Without `end`, the span goes up to the last key. */
@@ -30,7 +30,7 @@ export function rangeOf({ start, end }: Span): Pick<RangeRequest, "key" | "range
   return { key: start.length === 0 ? Uint8Array.of(0) : start, rangeEnd: end ?? Uint8Array.of(0) };
 }
 
-/** Yields the pages of a span in key order. Rejects as `read` does. */
+/** Yields the pages of a key range in key order. Errors from `read` are passed on. */
 export async function* pagesOf(
   read: (request: RangeRequest) => Promise<KeyPage>,
   span: Span,

@@ -10,7 +10,7 @@ export { contextOf, type MemberTls } from "./channel.ts";
 export { type Login, type MethodOf, RequestError };
 
 export interface MemberAccess extends ChannelSettings {
-  /** Hashes and snapshots require the root role. */
+  /** The user name and password, if any. Hashes and snapshots require a user with the root role. */
   readonly login: Login | undefined;
   /** The timeout for authentication, and for requests without an explicit timeout (default 10 s). */
   readonly timeoutMs?: number | undefined;
@@ -37,7 +37,7 @@ export interface KvHash {
   readonly compactRevision: number;
 }
 
-/** Hashes and snapshots take time proportional to the store's size. The caller's deadline is usually shorter. */
+/** The timeout for hashes and snapshots, whose duration grows with the store. Callers usually give up earlier. */
 export const wholeStoreTimeoutMs = 24 * 3_600_000;
 
 export class MemberClient {
@@ -46,7 +46,7 @@ export class MemberClient {
   readonly #session: Session;
   readonly #timeoutMs: number;
 
-  /** `endpoint` is http(s)://HOST:PORT. Throws an Error for another form, and when a certificate cannot be read. */
+  /** Throws if `endpoint` is not of the form http(s)://HOST:PORT, or if a certificate cannot be read. */
   constructor(endpoint: string, access: MemberAccess) {
     this.endpoint = endpoint;
     this.#channel = new Channel(endpoint, access);

@@ -2,7 +2,7 @@
 
 import { status } from "@grpc/grpc-js";
 
-/** The first pattern that matches the library's text gives the reason. */
+/** Maps the gRPC library's error messages to plain descriptions. The first matching pattern wins. */
 const connectionProblems: readonly (readonly [RegExp, string])[] = [
   [/ECONNREFUSED/, "connection refused"],
   [/ECONNRESET|EPIPE|^Connection dropped/, "the connection was closed"],
@@ -34,9 +34,9 @@ export class RequestError extends Error {
   constructor(method: string, endpoint: string, cause: unknown, timeoutMs?: number) {
     const { code = status.UNKNOWN, details, message } = Object(cause);
     const text: string = details || message || String(cause);
-    const isLate = timeoutMs !== undefined && text.startsWith("Deadline exceeded");
+    const isTimeout = timeoutMs !== undefined && text.startsWith("Deadline exceeded");
     const problem = code === status.UNAVAILABLE ? connectionProblemOf(text) : undefined;
-    const reason = isLate ? `no response within ${timeoutMs / 1000} s` : (problem ?? text);
+    const reason = isTimeout ? `no response within ${timeoutMs / 1000} s` : (problem ?? text);
     const action =
       method.endsWith("/Authenticate") && problem === undefined ? "authentication at" : "the request to";
     super(`${action} ${endpoint} failed: ${reason}`, { cause });
@@ -53,9 +53,9 @@ function connectionProblemOf(text: string): string | undefined {
     /^No connection established\. Last error: (?:Error(?: \[\w+\])?: )?(.*?)\. Resolution note/s.exec(
       text,
     )?.[1];
-  const isLibrary =
+  const isLibraryError =
     lastError !== undefined || /^(Name resolution|Connection dropped|(read|write|Write error:) )/.test(text);
-  if (!isLibrary) return undefined;
+  if (!isLibraryError) return undefined;
   const alert = /alert ([a-z ]+):/.exec(text)?.[1];
   if (alert !== undefined) return `the server rejected the TLS handshake: ${alert}`;
   const known = connectionProblems.find(([pattern]) => pattern.test(text))?.[1];

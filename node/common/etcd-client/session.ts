@@ -5,14 +5,14 @@ import { RequestError } from "./request-error.ts";
 
 export const notEnabled = "etcdserver: authentication is not enabled";
 export const authFailed = "etcdserver: authentication failed, invalid user ID or password";
-/** A member rejects a request with these errors before the request has any effect. */
-const staleTokenTexts = [
+/** The errors for a missing or stale token. The rejected request has had no effect, so it is safe to retry. */
+const staleTokenErrors = [
   "etcdserver: user name is empty",
   "etcdserver: invalid auth token",
   "etcdserver: revision of auth store is old",
 ];
-/** Without a token, a member uses the client certificate's common name as the user, and may reject that user. */
-const wrongCertificateTexts = ["etcdserver: user name not found", "etcdserver: permission denied"];
+/** The errors that a request without a token gets when the member rejects the user in the client certificate. */
+const certificateUserErrors = ["etcdserver: user name not found", "etcdserver: permission denied"];
 
 export interface Login {
   readonly name: string;
@@ -25,7 +25,7 @@ export type Authenticate = (login: Login) => Promise<{ readonly token: string }>
 export class Session {
   readonly #logins: readonly Login[];
   readonly #fallsBack: boolean;
-  /** Undefined until the member has responded to Authenticate. Contains no token while authentication is disabled. */
+  /** The auth headers: undefined before the first Authenticate response, and empty if authentication is disabled. */
   #headers: Headers | undefined;
   #user: string | undefined;
 
@@ -47,7 +47,7 @@ export class Session {
     return this.#headers?.["token"];
   }
 
-  /** The next request authenticates again. */
+  /** Drops the cached token, so that the next request authenticates again. */
   reset(): void {
     this.#headers = undefined;
     this.#user = undefined;
@@ -66,7 +66,7 @@ export class Session {
       return await send(headers);
     } catch (error) {
       const text = detailsOf(error);
-      if (!("token" in headers ? staleTokenTexts.includes(text) : needsToken(text))) throw error;
+      if (!("token" in headers ? staleTokenErrors.includes(text) : needsToken(text))) throw error;
     }
     this.reset();
     return this.headers(authenticate).then(send, (failure) => this.#withoutToken(send, failure));
@@ -95,9 +95,9 @@ export class Session {
   }
 }
 
-/** Whether a request that failed with this error while it had no token may succeed with a token. */
+/** Says whether a request that was sent without a token, and failed with this error, may succeed with a token. */
 export function needsToken(details: string): boolean {
-  return staleTokenTexts.includes(details) || wrongCertificateTexts.includes(details);
+  return staleTokenErrors.includes(details) || certificateUserErrors.includes(details);
 }
 
 function detailsOf(error: unknown): string {

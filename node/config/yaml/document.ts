@@ -53,7 +53,7 @@ export function readYaml(bytes: Uint8Array): YamlValue {
   for (let indented = 0; ; indented++) {
     const { document, lines, error } = parse(text);
     if (error === undefined) return new Reader(lines).read(document?.contents ?? null);
-    const at = indented < indentedMax ? underIndented(error, text) : undefined;
+    const at = indented < reindentLinesMax ? findUnderIndent(error, text) : undefined;
     if (at === undefined) throw new YamlError(`line ${lines.linePos(error.pos[0]).line}: ${error.message}`);
     text = text.slice(0, at) + deepIndent + text.slice(at);
   }
@@ -76,25 +76,24 @@ function parse(text: string): Parsed {
     lineCounter: lines,
   });
   const [document] = documents as readonly Document.Parsed[];
-  const error = document?.errors.find(({ message }) => !message.startsWith(closeComment));
+  const error = document?.errors.find(({ message }) => !message.startsWith(commentSpacingError));
   return { document, lines, error };
 }
 
 /**
- * Returns the start of a line that the package rejects as insufficiently indented. Such a line continues a quoted
- * string or a flow collection, where etcd allows any indentation and spaces have no meaning. So the caller indents the
- * line and parses again.
+ * Returns the offset of a line that the `yaml` package rejects as insufficiently indented. Such a line continues a
+ * quoted string or a flow collection, where etcd allows any indentation. The caller indents the line and parses again.
  */
-function underIndented({ code, message, pos }: YAMLError, text: string): number | undefined {
+function findUnderIndent({ code, message, pos }: YAMLError, text: string): number | undefined {
   if (code === "BAD_INDENT" && message.startsWith("Flow ")) return pos[0];
   const isOpenQuote = code === "MISSING_CHAR" && message.startsWith("Missing closing ");
   return isOpenQuote && text[pos[0]] === "\n" ? pos[0] + 1 : undefined;
 }
 
-/** Deeper than the indentation of any key in a realistic file. */
+/** The indentation added to an under-indented line. It is deeper than any key in a realistic file. */
 const deepIndent = " ".repeat(100);
-/** At most this many lines are indented, since each costs another parse of the file. */
-const indentedMax = 200;
+/** The maximum number of under-indented lines that are repaired, since each costs another parse of the file. */
+const reindentLinesMax = 200;
 
 function textOf(bytes: Uint8Array): string {
   try {
@@ -111,17 +110,17 @@ function textOf(bytes: Uint8Array): string {
  */
 const valuesMax = 1_000_000;
 
-/** The package's error for `'text'#comment`, which etcd accepts as a string followed by a comment. */
-const closeComment = "Comments must be separated";
+/** The start of the `yaml` package's error for `'text'#comment`. It is ignored, because etcd accepts that syntax. */
+const commentSpacingError = "Comments must be separated";
 
-const nothing: YamlScalar = { kind: "scalar", value: null, text: "", isAnchored: false };
+const nullScalar: YamlScalar = { kind: "scalar", value: null, text: "", isAnchored: false };
 
 /** Reads nodes in the order of the file, so that an alias refers to the last anchor of that name before it. */
 class Reader {
   readonly #lines: LineCounter;
   /** The values by anchor; undefined while the value is still being read. */
   readonly #anchors = new Map<string, { readonly value: YamlValue; readonly size: number } | undefined>();
-  /** The number of values so far. A value counts again for every alias of it. */
+  /** The number of values read so far, with aliases expanded. */
   #count = 0;
 
   constructor(lines: LineCounter) {
@@ -129,17 +128,17 @@ class Reader {
   }
 
   read(node: Node | null): YamlValue {
-    if (node === null) return nothing;
-    if (isAlias(node)) return this.#aliased(node.source, node);
+    if (node === null) return nullScalar;
+    if (isAlias(node)) return this.#resolveAlias(node.source, node);
     const { anchor } = node as { readonly anchor?: string };
     const before = this.#count++;
     if (anchor !== undefined) this.#anchors.set(anchor, undefined);
-    const value = this.#readOwn(node, anchor !== undefined);
+    const value = this.#readContent(node, anchor !== undefined);
     if (anchor !== undefined) this.#anchors.set(anchor, { value, size: this.#count - before });
     return value;
   }
 
-  #readOwn(node: Node, isAnchored: boolean): YamlValue {
+  #readContent(node: Node, isAnchored: boolean): YamlValue {
     if (isScalar(node)) {
       const text = String(node.value);
       return { kind: "scalar", text, value: this.#valueOf(node, text), isAnchored };
@@ -151,7 +150,7 @@ class Reader {
     throw this.#error(node, "expected a scalar, a list or a mapping");
   }
 
-  #aliased(anchor: string, node: Node): YamlValue {
+  #resolveAlias(anchor: string, node: Node): YamlValue {
     const found = this.#anchors.get(anchor);
     if (found !== undefined) {
       this.#count += found.size;
@@ -170,7 +169,7 @@ class Reader {
     const entries = new Map<string, YamlValue>();
     for (const pair of node.items as readonly Pair<Node | null, Node | null>[]) {
       if (isMerge(pair.key)) {
-        for (const merged of this.#merged(pair)) {
+        for (const merged of this.#mergedMappings(pair)) {
           for (const [key, value] of merged.entries) entries.set(key, value);
         }
       } else {
@@ -182,7 +181,7 @@ class Reader {
   }
 
   /** Returns the mappings that "<<" merges, in reverse order, so that the first mapping wins for a duplicate key. */
-  #merged({ key, value }: Pair<Node | null, Node | null>): readonly YamlMapping[] {
+  #mergedMappings({ key, value }: Pair<Node | null, Node | null>): readonly YamlMapping[] {
     const read = this.read(value);
     const mappings = read.kind === "list" && !isAlias(value) ? read.items.toReversed() : [read];
     return mappings.map((mapping) => {

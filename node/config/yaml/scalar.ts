@@ -1,7 +1,7 @@
 // Resolves a plain scalar by the rules of YAML 1.1, as etcd's parser does. For example, "yes" and "off" are booleans,
 // "012" is 10, and a number that is too large for any type is a string.
 
-/** Every integer is a bigint; a number has a fraction or an exponent. */
+/** A resolved YAML scalar. Integers are bigints, and floats are numbers. */
 export type ScalarValue = null | boolean | bigint | number | string;
 
 const words = new Map<string, ScalarValue>([

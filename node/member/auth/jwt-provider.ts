@@ -22,7 +22,7 @@ interface VerifiedToken {
 
 /** The size of the cache of verified tokens. Verifying a signature again would cost more than most requests. */
 const cacheSizeMax = 10_000;
-/** Longer tokens are rejected. A token is sent in a header, and a token with all supported claims is far shorter. */
+/** The maximum length of a token. A token with all supported claims is far shorter. */
 const tokenBytesMax = 16 * 1024;
 
 export class JwtProvider implements Tokens {
@@ -43,35 +43,35 @@ export class JwtProvider implements Tokens {
       throw new ApiError("Unknown", "auth: token signing attempted with verify-only key");
     }
     const exp = Math.floor((nowMs() + ttlMs) / 1000);
-    const head = encoded({ alg: signing.method, typ: "JWT" });
-    const text = `${head}.${encoded({ exp, revision: authRevision, username })}`;
+    const head = encodePart({ alg: signing.method, typ: "JWT" });
+    const text = `${head}.${encodePart({ exp, revision: authRevision, username })}`;
     return `${text}.${signing.sign(text).toString("base64url")}`;
   }
 
   read(token: string): Requester | undefined {
-    let known = this.#cache.get(token);
-    if (known === undefined) {
-      known = this.#verified(token);
-      if (known === undefined) return undefined;
+    let verified = this.#cache.get(token);
+    if (verified === undefined) {
+      verified = this.#verify(token);
+      if (verified === undefined) return undefined;
       if (this.#cache.size >= cacheSizeMax) this.#cache.clear();
-      this.#cache.set(token, known);
+      this.#cache.set(token, verified);
     }
     const now = this.#options.nowMs();
-    return known.notBeforeMs <= now && now < known.expiresMs ? known.who : undefined;
+    return verified.notBeforeMs <= now && now < verified.expiresMs ? verified.who : undefined;
   }
 
   indexOf(): number {
     return 0;
   }
 
-  #verified(token: string): VerifiedToken | undefined {
+  #verify(token: string): VerifiedToken | undefined {
     const { signing } = this.#options;
     const [head, body, signature, ...more] = token.split(".");
     if (head === undefined || body === undefined || signature === undefined || more.length > 0)
       return undefined;
-    if (token.length > tokenBytesMax || decoded(head)?.["alg"] !== signing.method) return undefined;
+    if (token.length > tokenBytesMax || decodePart(head)?.["alg"] !== signing.method) return undefined;
     if (!signing.verify(`${head}.${body}`, Buffer.from(signature, "base64url"))) return undefined;
-    const claims = decoded(body) ?? {};
+    const claims = decodePart(body) ?? {};
     const { username, revision, exp = Number.POSITIVE_INFINITY, nbf = 0 } = claims;
     if (typeof username !== "string" || typeof revision !== "number") return undefined;
     if (typeof exp !== "number" || typeof nbf !== "number" || !(revision >= 0)) return undefined;
@@ -80,7 +80,7 @@ export class JwtProvider implements Tokens {
   }
 }
 
-/** For an empty `--auth-token=`: password authentication always fails. */
+/** The token provider for an empty `--auth-token=`. With it, password authentication always fails. */
 export const noTokens: Tokens = {
   newPrefix: () => "",
   issue() {
@@ -90,12 +90,12 @@ export const noTokens: Tokens = {
   indexOf: () => 0,
 };
 
-function encoded(part: object): string {
+function encodePart(part: object): string {
   return Buffer.from(JSON.stringify(part)).toString("base64url");
 }
 
 /** Returns undefined when the text is not a JSON object. */
-function decoded(part: string): Readonly<Record<string, unknown>> | undefined {
+function decodePart(part: string): Readonly<Record<string, unknown>> | undefined {
   try {
     const value: unknown = JSON.parse(Buffer.from(part, "base64url").toString("utf8"));
     return typeof value === "object" && value !== null ? (value as Record<string, unknown>) : undefined;

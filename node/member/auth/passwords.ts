@@ -9,12 +9,12 @@ import { Slots } from "../../api/limits/slots.ts";
 import type { Logger } from "../../lib/log.ts";
 import { bytesOfString } from "../../lib/text/go-string.ts";
 
-/** bcrypt ignores bytes beyond this length, so two longer passwords could have the same hash. */
+/** The maximum password length. bcrypt ignores further bytes, so longer passwords could have the same hash. */
 const passwordBytesMax = 72;
 const costDefault = 10;
 const costMin = 4;
 const costMax = 31;
-/** The pool has 4 threads. At least one stays free, because the pool also serves file reads and DNS lookups. */
+/** The limit on concurrent hashes. One of libuv's 4 pool threads stays free for file reads and DNS lookups. */
 const runningMax = Math.max(1, Math.min(3, availableParallelism() - 1));
 /**
  * The limit of queued requests; further requests are rejected. At the default bcrypt cost, a full queue is about a
@@ -27,7 +27,7 @@ type Client = Pick<Call, "isCancelled" | "onCancel">;
 export class BcryptPasswords implements Passwords {
   readonly #cost: number;
   readonly #slots = new Slots({ runningMax, waitingMax });
-  /** The hash that a password is compared with when the user has none. */
+  /** The hash that is compared when the user is unknown or has no password, so that the check takes the usual time. */
   #dummyHash: Promise<string> | undefined;
 
   constructor(cost: number, log: Logger) {
@@ -52,9 +52,9 @@ export class BcryptPasswords implements Passwords {
     return text.replace(/^\$2[by]\$/, "$2a$");
   }
 
-  async matches(password: string, known: Uint8Array | undefined, client: Client): Promise<boolean> {
+  async matches(password: string, storedHash: Uint8Array | undefined, client: Client): Promise<boolean> {
     const bytes = bytesOfString(password);
-    if (known !== undefined) return this.#run(({ verify }) => verify(bytes, known), client);
+    if (storedHash !== undefined) return this.#run(({ verify }) => verify(bytes, storedHash), client);
     // Checking an unknown user takes as long as checking a known user, so timing does not reveal which names exist.
     this.#dummyHash ??= this.hash("");
     const dummyHash = await this.#dummyHash;

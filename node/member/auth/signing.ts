@@ -26,7 +26,7 @@ export interface KeyFiles {
   readonly privateKey: Buffer;
 }
 
-interface Kind {
+interface Algorithm {
   /** The type of key, in the terms of `KeyObject.asymmetricKeyType`. */
   readonly keyType: string;
   readonly curve?: string;
@@ -35,11 +35,11 @@ interface Kind {
   readonly forVerifying: object;
 }
 
-const raw = { dsaEncoding: "ieee-p1363" } as const;
+const ecdsa = { dsaEncoding: "ieee-p1363" } as const;
 const pss = { padding: constants.RSA_PKCS1_PSS_PADDING } as const;
 
-const kinds: ReadonlyMap<string, Kind> = new Map<string, Kind>([
-  ...["256", "384", "512"].flatMap((bits): [string, Kind][] => [
+const algorithms: ReadonlyMap<string, Algorithm> = new Map<string, Algorithm>([
+  ...["256", "384", "512"].flatMap((bits): [string, Algorithm][] => [
     [`RS${bits}`, { keyType: "rsa", hash: `sha${bits}`, forSigning: {}, forVerifying: {} }],
     [
       `PS${bits}`,
@@ -57,9 +57,9 @@ const kinds: ReadonlyMap<string, Kind> = new Map<string, Kind>([
       ["384", "secp384r1"],
       ["512", "secp521r1"],
     ] as const
-  ).map(([bits, curve]): [string, Kind] => [
+  ).map(([bits, curve]): [string, Algorithm] => [
     `ES${bits}`,
-    { keyType: "ec", curve, hash: `sha${bits}`, forSigning: raw, forVerifying: raw },
+    { keyType: "ec", curve, hash: `sha${bits}`, forSigning: ecdsa, forVerifying: ecdsa },
   ]),
   ["EdDSA", { keyType: "ed25519", hash: null, forSigning: {}, forVerifying: {} }],
 ]);
@@ -71,7 +71,7 @@ const kinds: ReadonlyMap<string, Kind> = new Map<string, Kind>([
 export function openSigning(method: string, files: KeyFiles): Signing {
   const bits = /^HS(256|384|512)$/.exec(method)?.[1];
   if (bits !== undefined) return secretSigning(method, `sha${bits}`, files.privateKey);
-  const kind = kinds.get(method);
+  const kind = algorithms.get(method);
   if (kind === undefined) throw new Error("auth: invalid auth signature method");
   return keySigning(method, kind, files);
 }
@@ -90,34 +90,34 @@ function secretSigning(method: string, hash: string, secret: Buffer): Signing {
   };
 }
 
-function keySigning(method: string, kind: Kind, { publicKey, privateKey }: KeyFiles): Signing {
-  const own =
+function keySigning(method: string, kind: Algorithm, { publicKey, privateKey }: KeyFiles): Signing {
+  const signKey =
     privateKey.length === 0
       ? undefined
       : privateKeyOf({ name: "the file of priv-key", bytes: privateKey, other: "pub-key" });
-  const named =
+  const givenKey =
     publicKey.length === 0 ? undefined : publicKeyOf({ name: "the file of pub-key", bytes: publicKey });
-  const known = own === undefined ? named : createPublicKey(own);
-  if (known === undefined) throw new Error("auth: missing key data");
-  if (named !== undefined && !named.equals(known)) {
+  const verifyKey = signKey === undefined ? givenKey : createPublicKey(signKey);
+  if (verifyKey === undefined) throw new Error("auth: missing key data");
+  if (givenKey !== undefined && !givenKey.equals(verifyKey)) {
     throw new Error("auth: public and private keys don't match");
   }
-  checkKey(method, kind, known);
-  if (own !== undefined) checkSize(method, kind, own);
+  checkKey(method, kind, verifyKey);
+  if (signKey !== undefined) checkSize(method, kind, signKey);
   return {
     method,
-    canSign: own !== undefined,
+    canSign: signKey !== undefined,
     sign(text) {
-      if (own === undefined) throw new Error("auth: a public key cannot sign tokens");
-      return sign(kind.hash, Buffer.from(text), { key: own, ...kind.forSigning });
+      if (signKey === undefined) throw new Error("auth: a public key cannot sign tokens");
+      return sign(kind.hash, Buffer.from(text), { key: signKey, ...kind.forSigning });
     },
     verify: (text, signature) =>
-      verify(kind.hash, Buffer.from(text), { key: known, ...kind.forVerifying }, signature),
+      verify(kind.hash, Buffer.from(text), { key: verifyKey, ...kind.forVerifying }, signature),
   };
 }
 
 /** An RSA key must be longer than the hash and its padding. Otherwise every login would fail. */
-function checkSize(method: string, { hash, forSigning }: Kind, key: KeyObject): void {
+function checkSize(method: string, { hash, forSigning }: Algorithm, key: KeyObject): void {
   try {
     sign(hash, Buffer.alloc(0), { key, ...forSigning });
   } catch (cause) {
@@ -126,7 +126,7 @@ function checkSize(method: string, { hash, forSigning }: Kind, key: KeyObject): 
   }
 }
 
-function checkKey(method: string, { keyType, curve }: Kind, key: KeyObject): void {
+function checkKey(method: string, { keyType, curve }: Algorithm, key: KeyObject): void {
   const { asymmetricKeyType: type, asymmetricKeyDetails: details } = key;
   if (type === keyType && (curve === undefined || details?.namedCurve === curve)) return;
   const wanted = curve ?? keyType;

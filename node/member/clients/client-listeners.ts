@@ -21,7 +21,7 @@ export interface ListenerServers {
   readonly overHttp2: { readonly http: GrpcServer; readonly metrics: GrpcServer };
   /** The credentials for https and unixs URLs; undefined without a certificate. */
   readonly tls: Credentials | undefined;
-  /** Limits the number of connections. Without it any number is accepted. */
+  /** Limits the number of open connections. If it is undefined, there is no limit. */
   readonly connections?: ConnectionLimit;
 }
 
@@ -48,14 +48,14 @@ export async function openListeners(
   { grpc, http, metrics, overHttp2, tls, connections }: ListenerServers,
   log: Logger,
 ): Promise<Listeners> {
-  const isSplit = config.listenClientHttpUrls.length > 0;
+  const hasHttpUrls = config.listenClientHttpUrls.length > 0;
   const serveHttp: ClientPortOptions["http1"] = (socket) => http.serve(socket);
   const client: Traffic = {
-    name: isSplit ? "grpc" : "grpc+http",
+    name: hasHttpUrls ? "grpc" : "grpc+http",
     http2: (socket) => grpc.serve(socket),
-    http1: isSplit ? undefined : serveHttp,
+    http1: hasHttpUrls ? undefined : serveHttp,
     // As in etcd, a listener that serves only gRPC accepts all cipher suites that the flags name.
-    allowsProhibitedSuites: isSplit && config.clientTls.cipherSuites.length > 0,
+    allowsProhibitedSuites: hasHttpUrls && config.clientTls.cipherSuites.length > 0,
   };
   const httpOnly: Traffic = {
     name: "http",
@@ -86,7 +86,7 @@ export async function openListeners(
         isPortReused: config.socketReusePort,
         prepareListener: (server) => connections?.watch(server, "client"),
         onAcceptError: (error) => log.warn("cannot accept a connection", { error }),
-        ...(isSecure && tls !== undefined ? secured(tls, traffic === metricsOnly && !isUnix(url), log) : {}),
+        ...(isSecure && tls !== undefined ? withTls(tls, traffic === metricsOnly && !isUnix(url), log) : {}),
         allowsPlaintext: !urls.every(hasTls),
       });
       open.push(port);
@@ -155,10 +155,10 @@ function addressOf({ host, port }: EndpointUrl): string {
 }
 
 /**
- * As in etcd, a client's IP address is checked against its certificate only on metrics listeners, and not on unix
- * sockets.
+ * Returns the TLS options of a listener. As in etcd, a client's IP address is checked against its certificate only on
+ * metrics listeners, and not on unix sockets.
  */
-function secured(
+function withTls(
   credentials: Credentials,
   servesMetrics: boolean,
   log: Logger,

@@ -43,7 +43,7 @@ export interface ClientServersOptions {
   readonly api: MemberApi;
   readonly services: MemberServices;
   readonly metrics: MemberMetrics;
-  /** The credentials for clients; undefined without a certificate. */
+  /** The TLS credentials of the client listeners; undefined if no certificate is configured. */
   readonly tls: Credentials | undefined;
   readonly connections: ConnectionLimit;
 }
@@ -58,7 +58,7 @@ export async function openClientServers(options: ClientServersOptions): Promise<
     exit: options.onUnexpected,
   });
   const health = new HealthService(log);
-  const profiler = config.hasProfiles ? await startProfiler(log) : undefined;
+  const profiler = config.enablePprof ? await startProfiler(log) : undefined;
   const http = (kind: "client" | "metrics", gateway?: Gateway): MemberHttpServer =>
     new MemberHttpServer({
       kind,
@@ -93,11 +93,11 @@ export async function openClientServers(options: ClientServersOptions): Promise<
     () => replica.isLearner,
   );
   const tracer = config.tracing === undefined ? undefined : await startTracer(config.tracing, log);
-  const isSplit = config.listenClientHttpUrls.length > 0;
+  const hasHttpUrls = config.listenClientHttpUrls.length > 0;
   const grpc = new GrpcServer({
     ...common,
     routes: tracer === undefined ? routes : traced(routes, tracer),
-    http: async (request) => (isSplit ? notGrpc() : clientHttp.inject(request)),
+    http: async (request) => (hasHttpUrls ? notGrpc() : clientHttp.inject(request)),
   });
   const { maxRequestBytes } = config;
   const gateway = config.enableGrpcGateway ? new Gateway({ calls: grpc.local, maxRequestBytes }) : undefined;

@@ -5,18 +5,18 @@
 import type { Server, Socket } from "node:net";
 import type { Logger } from "../../lib/log.ts";
 
-/** Who connects to a listener. Peers are still accepted after the limit for clients is reached. */
+/** The kind of a listener's connections. Peer connections are still accepted after the client limit is reached. */
 export type Caller = "client" | "member";
 
-/** Clients cannot use the last 150 descriptors, as in etcd, but can always use a quarter of the descriptor limit. */
+/** The file descriptors that clients cannot use, as in etcd. Clients still get at least a quarter of the limit. */
 const reservedFromClients = 150;
 /**
- * Clients and peers together cannot use the last 100 descriptors, but can always use half of the descriptor limit. An
+ * The file descriptors that neither clients nor peers can use. Together they still get at least half of the limit. An
  * idle member has 40 descriptors open, and 75 while it defragments and sends 4 snapshots. The rest of the reserve is
  * for outgoing peer connections.
  */
 const reservedFromAll = 100;
-/** The warning is logged again only after the connection count has fallen below this fraction of the limit. */
+/** The fraction of the limit below which the connection count must fall before rejections are logged again. */
 const lowWaterMark = 0.9;
 
 interface Listener {
@@ -26,7 +26,7 @@ interface Listener {
 }
 
 export interface ConnectionLimitOptions {
-  /** The process's file descriptor limit. Zero means that it is unknown, and no connection is rejected. */
+  /** The process's file descriptor limit. Zero means that the limit is unknown, and connections are not limited. */
   readonly descriptorLimit: number;
   readonly log: Logger;
 }

@@ -11,8 +11,8 @@ export interface RequestFailureOptions {
 }
 
 /**
- * Returns the function to which the client servers report such exceptions. If it returns, the member's state is intact,
- * and the server fails only the affected request or connection.
+ * Returns the handler for unexpected exceptions in client requests. The handler exits the process if the error is
+ * fatal. Otherwise it logs the error and returns, and the server fails only the affected request or connection.
  */
 export function reportRequestFailures({
   log,

@@ -6,12 +6,12 @@ import type { HashKv } from "../../core/mvcc/hash-kv.ts";
 import { FatalError } from "../../lib/fatal.ts";
 import { hexId, nodeId } from "../../lib/ids.ts";
 import { silentLogger } from "../../lib/log.ts";
-import { HashCheck, type OwnHash, type PeerHash } from "./hash-check.ts";
+import { HashCheck, type LocalHash, type PeerHash } from "./hash-check.ts";
 
 const good = 7;
 const bad = 8;
 
-const hashOf = (changes: Partial<OwnHash> = {}): OwnHash => ({
+const hashOf = (changes: Partial<LocalHash> = {}): LocalHash => ({
   ok: true,
   currentRevision: 20,
   hash: good,
@@ -21,7 +21,7 @@ const hashOf = (changes: Partial<OwnHash> = {}): OwnHash => ({
 });
 
 interface Scenario {
-  readonly own?: readonly OwnHash[];
+  readonly own?: readonly LocalHash[];
   /** The responses of members 2, 3 and so on. */
   readonly peers?: readonly PeerHash["result"][];
   readonly compactions?: readonly HashKv[];
@@ -36,7 +36,7 @@ function check({ own = [hashOf()], peers = [], compactions = [] }: Scenario) {
   const hashes = new HashCheck({
     memberId: nodeId(1n),
     log: { ...silentLogger, warn: record, error: record },
-    ownHash: async () => (owns.length > 1 ? owns.shift() : owns[0]) as OwnHash,
+    localHash: async () => (owns.length > 1 ? owns.shift() : owns[0]) as LocalHash,
     compactionHashes: () => compactions,
     peerHashes: async (revision) => {
       requested.push(revision);

@@ -11,23 +11,23 @@ import type { HashKvResult } from "../../network/peer/port.ts";
 export interface PeerHash {
   readonly id: NodeId;
   readonly peerUrls: readonly string[];
-  /** Undefined when none of the member's URLs responded. */
+  /** The peer's response to the hash request; undefined when none of its URLs responded. */
   readonly result: HashKvResult | { readonly ok: false; readonly reason: "clusterMismatch" } | undefined;
 }
 
-export type OwnHash = Extract<HashKvResult, { readonly ok: true }>;
+export type LocalHash = Extract<HashKvResult, { readonly ok: true }>;
 
 export interface HashCheckPorts {
   readonly memberId: NodeId;
   readonly log: Logger;
   /** Returns the hash of everything up to the current revision. */
-  ownHash(): Promise<OwnHash>;
+  localHash(): Promise<LocalHash>;
   /** Returns the hashes that finished compactions have computed. */
   compactionHashes(): readonly HashKv[];
   /** Returns the hashes of all other members at a revision. */
   peerHashes(revision: number): Promise<readonly PeerHash[]>;
   readBarrier(): Promise<void>;
-  /** `id` is `noNode` when the corrupted member cannot be identified. */
+  /** Raises the CORRUPT alarm for a member. `id` is `noNode` when the corrupted member cannot be identified. */
   raiseAlarm(id: NodeId): void;
 }
 
@@ -39,7 +39,7 @@ const failureMessages = {
 
 export class HashCheck {
   readonly #ports: HashCheckPorts;
-  /** Compactions up to this revision were checked. */
+  /** The highest compaction revision whose hash was already compared with the peers. */
   #checkedRevision = 0;
 
   constructor(ports: HashCheckPorts) {
@@ -51,12 +51,12 @@ export class HashCheck {
    * error is STORE_DAMAGED when a majority agrees on that hash.
    */
   async beforeServing(): Promise<void> {
-    const { memberId, log, ownHash, peerHashes } = this.#ports;
+    const { memberId, log, localHash, peerHashes } = this.#ports;
     const local = { "local-member-id": hexId(memberId) };
     log.info("starting initial corruption check", local);
-    const own = await ownHash();
+    const own = await localHash();
     const peers = await peerHashes(own.hashRevision);
-    const others = new Map<number, number>();
+    const mismatchCounts = new Map<number, number>();
     for (const { id, peerUrls, result } of peers) {
       if (result === undefined) continue;
       const fields = {
@@ -79,27 +79,27 @@ export class HashCheck {
         "remote-peer-compact-revision": result.compactRevision,
         "remote-peer-hash": result.hash,
       });
-      if (isComparable) others.set(result.hash, (others.get(result.hash) ?? 0) + 1);
+      if (isComparable) mismatchCounts.set(result.hash, (mismatchCounts.get(result.hash) ?? 0) + 1);
     }
-    if (others.size === 0) {
+    if (mismatchCounts.size === 0) {
       log.info("initial corruption checking passed; no corruption", local);
       return;
     }
     const text = `${hexId(memberId)} found data inconsistency with peers`;
     log.error("checkInitialHashKV failed", { error: text });
-    throw Math.max(...others.values()) >= quorumOf(peers)
+    throw Math.max(...mismatchCounts.values()) >= quorumOf(peers)
       ? new FatalError("STORE_DAMAGED", text)
       : new Error(text);
   }
 
   /** The periodic check, up to the current revision. Only the leader may call this. Rejects if it cannot run now. */
   async periodic(): Promise<void> {
-    const { log, ownHash, peerHashes, readBarrier, memberId } = this.#ports;
-    const own = await ownHash();
+    const { log, localHash, peerHashes, readBarrier, memberId } = this.#ports;
+    const own = await localHash();
     const peers = await peerHashes(own.hashRevision);
     // After the barrier, this member has applied everything that the peers had applied when they responded.
     await readBarrier();
-    const later = await ownHash();
+    const later = await localHash();
     const suspects: NodeId[] = [];
     const suspect = (id: NodeId, message: string, fields: LogFields): void => {
       log.warn(message, fields);
@@ -147,7 +147,7 @@ export class HashCheck {
     log.info("finished peer corruption check", { "number-of-peers-checked": checkedCount });
   }
 
-  /** Compares the newest compaction that all members have hashed. Only a leader may call this. */
+  /** Compares the hashes of the newest compaction that all members have finished. Only the leader may call this. */
   async compactions(): Promise<void> {
     const { memberId, log, compactionHashes, peerHashes } = this.#ports;
     log.info("starting compact hash check", { "local-member-id": hexId(memberId) });
@@ -176,12 +176,12 @@ export class HashCheck {
   }
 
   /**
-   * Compares one compaction. Returns true when older ones need no check, because all members were compared or an alarm
-   * was raised.
+   * Compares the members' hashes of one compaction. Returns true when older compactions need no check, because all
+   * members were compared or an alarm was raised.
    */
   #compareCompaction(own: HashKv, peers: readonly PeerHash[]): boolean {
     const { memberId, log } = this.#ports;
-    const holders = new Map<number, NodeId[]>([[own.hash, [memberId]]]);
+    const idsByHash = new Map<number, NodeId[]>([[own.hash, [memberId]]]);
     let checkedCount = 0;
     for (const { id, result } of peers) {
       const reason = skipReason(own, result);
@@ -195,12 +195,12 @@ export class HashCheck {
         continue;
       }
       checkedCount++;
-      const same = holders.get(result.hash);
-      if (same === undefined) holders.set(result.hash, [id]);
+      const same = idsByHash.get(result.hash);
+      if (same === undefined) idsByHash.set(result.hash, [id]);
       else same.push(id);
     }
-    if (holders.size > 1) {
-      this.#raiseAlarms(own, holders, quorumOf(peers));
+    if (idsByHash.size > 1) {
+      this.#raiseAlarms(own, idsByHash, quorumOf(peers));
       return true;
     }
     const fields = {
@@ -224,7 +224,7 @@ export class HashCheck {
    * Raises the alarm for the members that differ from the majority. Without a majority, any member may be corrupted, so
    * the alarm has the member ID 0.
    */
-  #raiseAlarms(own: HashKv, holders: ReadonlyMap<number, readonly NodeId[]>, quorum: number): void {
+  #raiseAlarms(own: HashKv, idsByHash: ReadonlyMap<number, readonly NodeId[]>, quorum: number): void {
     const { memberId, log, raiseAlarm } = this.#ports;
     const leader = {
       "leader-id": hexId(memberId),
@@ -232,7 +232,7 @@ export class HashCheck {
       "leader-compact-revision": own.compactRevision,
       "leader-hash": own.hash,
     };
-    const hasQuorum = [...holders.values()].some((ids) => ids.length >= quorum);
+    const hasQuorum = [...idsByHash.values()].some((ids) => ids.length >= quorum);
     if (!hasQuorum) {
       log.error(
         "Detected compaction hash mismatch but cannot identify the corrupted members, so intentionally set the memberID as 0",
@@ -240,7 +240,7 @@ export class HashCheck {
       );
       raiseAlarm(noNode);
     }
-    for (const [hash, ids] of holders) {
+    for (const [hash, ids] of idsByHash) {
       if (ids.length >= quorum) continue;
       if (hasQuorum) for (const id of ids) raiseAlarm(id);
       log.error("Detected compaction hash mismatch", {

@@ -11,7 +11,7 @@ import { formatDuration } from "../../lib/text/duration.ts";
 import type { PeerCalls } from "../../network/peer/peer-calls.ts";
 import { AlarmAction, AlarmType } from "../../wire/rpc.ts";
 import { untilStopped } from "../until-stopped.ts";
-import { HashCheck, type OwnHash, type PeerHash } from "./hash-check.ts";
+import { HashCheck, type LocalHash, type PeerHash } from "./hash-check.ts";
 
 export interface HashMonitorOptions {
   readonly api: MemberApi;
@@ -29,21 +29,21 @@ export class HashMonitor {
     this.#options = options;
   }
 
-  /** Rejects when this member must not serve. */
+  /** Runs the initial corruption check, if it is enabled. Rejects if this member's KV hash differs from a peer's. */
   async checkBeforeServing(): Promise<void> {
     // A peer that is slow to respond is skipped, so that it does not delay startup.
     if (this.#options.config.featureGates.InitialCorruptCheck)
-      await this.#check({ isPatient: false }).beforeServing();
+      await this.#createCheck({ isPatient: false }).beforeServing();
   }
 
-  /** Resolves after `stop`. */
+  /** Runs the periodic corruption checks until `stop` is called. */
   async run(): Promise<void> {
     const { config, api, log } = this.#options;
     const { corruptCheckTimeMs, compactHashCheckTimeMs, featureGates } = config;
-    const all = this.#check();
-    // Compaction hashes exist anyway, so they are always compared. Without the feature gate, a mismatch is only logged,
-    // because an alarm would block all writes.
-    const quiet = this.#check({ log: onlyErrors(log), raiseAlarm() {} });
+    const all = this.#createCheck();
+    // Every compaction computes a hash, so these hashes are always compared. Without the CompactHashCheck feature gate,
+    // a mismatch is only logged, because an alarm would block all writes.
+    const logOnlyCheck = this.#createCheck({ log: onlyErrors(log), raiseAlarm() {} });
     if (corruptCheckTimeMs > 0) {
       log.info("enabled corruption checking", {
         "local-member-id": hexId(api.replica.nodeId),
@@ -53,7 +53,7 @@ export class HashMonitor {
     await Promise.all([
       this.#repeat(corruptCheckTimeMs, () => all.periodic()),
       this.#repeat(compactHashCheckTimeMs, () =>
-        featureGates.CompactHashCheck ? all.compactions() : quiet.newestCompaction(),
+        featureGates.CompactHashCheck ? all.compactions() : logOnlyCheck.newestCompaction(),
       ),
     ]);
   }
@@ -74,7 +74,7 @@ export class HashMonitor {
     }
   }
 
-  #check({
+  #createCheck({
     log = this.#options.log,
     raiseAlarm = (id: NodeId) => this.#raiseAlarm(id),
     isPatient = true,
@@ -88,7 +88,7 @@ export class HashMonitor {
     return new HashCheck({
       memberId: replica.nodeId,
       log,
-      ownHash: () => this.#ownHash(),
+      localHash: () => this.#localHash(),
       compactionHashes: () => replica.store.compaction.hashes,
       peerHashes: (revision) => {
         const others = replica.members.list().filter(({ id }) => id !== replica.nodeId);
@@ -99,7 +99,7 @@ export class HashMonitor {
     });
   }
 
-  async #ownHash(): Promise<OwnHash> {
+  async #localHash(): Promise<LocalHash> {
     const { maintenance } = this.#options;
     const { signal } = this.#stopped;
     const call = {

@@ -28,7 +28,7 @@ const port = must(parentPort ?? undefined, "this file must run as a worker threa
 const { memory: buffer, address, terms } = workerData as FailpointWorkerData;
 const memory = new FailpointMemory(buffer);
 const registry = new FailpointRegistry(memory);
-/** HTTP responses that are not yet written. The request that enables a panic gets its response before the process dies. */
+/** The number of unfinished HTTP responses. A panic failpoint waits for them before it kills the process. */
 let openResponses = 0;
 let onAllWritten: (() => void) | undefined;
 

@@ -1,4 +1,4 @@
-// Holds the terms of every enabled failpoint, and handles the requests of gofail's HTTP API.
+// Holds the gofail terms (such as `sleep(100)`) of every enabled failpoint, and handles gofail's HTTP API.
 
 import { type FailpointMemory, type FailpointName, failpointNames } from "../../lib/failpoints.ts";
 import { type FailpointAction, Terms } from "./terms.ts";
@@ -8,13 +8,13 @@ export interface Reply {
   readonly body: string;
 }
 
-const missing = "failpoint: failpoint does not exist";
+const notFound = "failpoint: failpoint does not exist";
 const disabled = "failpoint: failpoint is disabled";
 const noContent: Reply = { status: 204, body: "" };
 
 export class FailpointRegistry {
   readonly #memory: FailpointMemory;
-  readonly #set = new Map<FailpointName, Terms>();
+  readonly #enabled = new Map<FailpointName, Terms>();
 
   constructor(memory: FailpointMemory) {
     this.#memory = memory;
@@ -22,17 +22,17 @@ export class FailpointRegistry {
 
   /** Throws if the failpoint does not exist or its terms are invalid. */
   enable(name: string, text: string): void {
-    if (!isFailpoint(name)) throw new Error(missing);
-    this.#set.set(name, new Terms(text));
+    if (!isFailpoint(name)) throw new Error(notFound);
+    this.#enabled.set(name, new Terms(text));
     this.#memory.flag(name, true);
   }
 
   /** Returns the action for a thread that has reached the failpoint. */
   next(name: FailpointName): FailpointAction {
-    return this.#set.get(name)?.next(Math.random) ?? { kind: "none" };
+    return this.#enabled.get(name)?.next(Math.random) ?? { kind: "none" };
   }
 
-  /** `path` begins with a slash. */
+  /** Handles one request of gofail's HTTP API. `path` begins with a slash. */
   handle(method: string, path: string, body: string): Reply {
     const name = path.slice(1);
     switch (method) {
@@ -49,13 +49,13 @@ export class FailpointRegistry {
 
   #get(name: string): Reply {
     if (name === "") {
-      const lines = failpointNames.map((one) => `${one}=${this.#set.get(one)?.text ?? ""}\n`);
+      const lines = failpointNames.map((one) => `${one}=${this.#enabled.get(one)?.text ?? ""}\n`);
       return { status: 200, body: lines.join("") };
     }
     const isCount = name.endsWith("/count");
     const point = isCount ? name.slice(0, -"/count".length) : name;
-    if (!isFailpoint(point)) return { status: 404, body: `failed to GET: ${missing}\n` };
-    const terms = this.#set.get(point);
+    if (!isFailpoint(point)) return { status: 404, body: `failed to GET: ${notFound}\n` };
+    const terms = this.#enabled.get(point);
     if (terms === undefined) return { status: isCount ? 500 : 404, body: `failed to GET: ${disabled}\n` };
     return { status: 200, body: isCount ? String(terms.count) : `${terms.text}\n` };
   }
@@ -71,7 +71,7 @@ export class FailpointRegistry {
   }
 
   #delete(name: string): Reply {
-    const problem = !isFailpoint(name) ? missing : this.#set.delete(name) ? undefined : disabled;
+    const problem = !isFailpoint(name) ? notFound : this.#enabled.delete(name) ? undefined : disabled;
     if (problem !== undefined) return { status: 400, body: `failed to delete failpoint ${problem}\n` };
     this.#memory.flag(name as FailpointName, false);
     return noContent;

@@ -1,4 +1,4 @@
-// The failpoints of the replica. They are injected, because the replica is deterministic and does not import them.
+// The failpoints in Raft and the apply loop. They are injected, because that code must stay deterministic.
 
 import type { FailpointHooks } from "../../core/replica/options.ts";
 import { failpoints } from "../../lib/failpoints.ts";
@@ -12,7 +12,7 @@ export function createFailpointHooks(): FailpointHooks | undefined {
     // A sleep pauses only the apply loop, since etcd members keep responding to heartbeats meanwhile.
     pauseBefore: (type) =>
       points.check(type === "EntryNormal" ? "beforeApplyOneEntryNormal" : "beforeApplyOneConfChange").sleepMs,
-    // etcd locks out all readers here, so a sleep blocks the whole member.
+    // etcd holds its read buffer's lock at this failpoint, so a sleep here blocks the whole member too.
     beforeVisible: () => void points.reach("beforeWritebackBuf"),
     afterVisible: () => void points.reach("afterWritebackBuf"),
     beforeCompactionSlice: () => void points.reach("compactAfterAcquiredBatchTxLock"),

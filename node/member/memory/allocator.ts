@@ -4,19 +4,19 @@
 import { loadKoffi } from "../../observe/system-library.ts";
 
 /** M_MMAP_THRESHOLD of mallopt(3), and its initial value. */
-const mapThresholdOption = -3;
-const mapThresholdBytes = 128 * 1024;
+const mmapThresholdOption = -3;
+const mmapThresholdBytes = 128 * 1024;
 
 /** MADV_RANDOM and MADV_DONTNEED of madvise(2). */
-const randomAccess = 1;
-const notNeeded = 4;
+const madvRandom = 1;
+const madvDontNeed = 4;
 
 let madvise: ((address: number, bytes: number, advice: number) => number) | undefined;
 let trim: ((keptBytes: number) => number) | undefined;
 
 /**
- * Returns the memory of freed buffers to the OS, which takes up to tens of milliseconds. Otherwise the allocator keeps
- * all free memory below a live buffer: half of its heap after a workload with values of a few kilobytes.
+ * Returns the memory of freed buffers to the OS, which takes up to tens of milliseconds. Otherwise malloc frees only
+ * the top of its heap, and fragmentation can waste half of the heap when values are a few kilobytes each.
  */
 export function returnFreedMemory(): void {
   trim ??= libraryFunction("int malloc_trim(size_t)");
@@ -24,11 +24,11 @@ export function returnFreedMemory(): void {
 }
 
 /**
- * Makes the allocator return large buffers to the OS as soon as they are freed, which slows down later allocations. By
- * default it keeps, for every thread, twice the size of the largest buffer so far.
+ * Makes malloc return large buffers to the OS as soon as they are freed, which slows down later allocations. By
+ * default, each thread's arena retains free memory of twice the size of the largest buffer so far.
  */
 export function unmapLargeBuffers(): void {
-  libraryFunction("int mallopt(int, int)")(mapThresholdOption, mapThresholdBytes);
+  libraryFunction("int mallopt(int, int)")(mmapThresholdOption, mmapThresholdBytes);
 }
 
 /**
@@ -36,12 +36,12 @@ export function unmapLargeBuffers(): void {
  * MADV_DONTNEED destroys the contents of any other memory.
  */
 export function dropPages(address: number, bytes: number): void {
-  advise(address, bytes, notNeeded);
+  advise(address, bytes, madvDontNeed);
 }
 
 /** Disables read-ahead for page faults in this mapping. */
 export function stopReadAhead(address: number, bytes: number): void {
-  advise(address, bytes, randomAccess);
+  advise(address, bytes, madvRandom);
 }
 
 function advise(address: number, bytes: number, advice: number): void {

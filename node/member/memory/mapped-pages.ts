@@ -10,54 +10,54 @@ import { exceedsMemory, mebibyte } from "../../lib/memory-limit.ts";
 import { dropPages, stopReadAhead } from "./allocator.ts";
 
 /**
- * A sweep of the file starts when the file-backed RSS has grown by this much since the last sweep. The threshold is
- * higher for a busy member, so that it does not fault the same pages in again every second.
+ * The growth of the file-backed RSS that starts a sweep, which drops all of the store's pages from the RSS. The
+ * threshold is higher for a busy member, so that it does not fault the same pages in again every second.
  */
-const newBytesMax = { idle: 16 * mebibyte, busy: 128 * mebibyte } as const;
-/** Dropping this much takes up to a millisecond. */
-const partBytes = 16 * mebibyte;
-/** The time limit of a step. Urgent steps are shorter, because they are frequent and delay many requests. */
-const stepMs = { seldom: 5, urgent: 1 } as const;
+const rssGrowthBytesMax = { idle: 16 * mebibyte, busy: 128 * mebibyte } as const;
+/** The size of the address range per madvise call. Dropping that many bytes of pages takes up to a millisecond. */
+const chunkBytes = 16 * mebibyte;
+/** The time limit of one sweep step. Steps are shorter when the RSS grows fast, because they then run frequently. */
+const stepMs = { normal: 5, urgent: 1 } as const;
 
 export class MappedPages {
-  #bytesAfterSweep = residentFileBytes();
+  #baselineRssBytes = residentFileBytes();
   /** The file offset at which the sweep continues; 0 between sweeps. */
   #offset = 0;
-  /** True if the RSS growth that started this sweep exceeded even `newBytesMax.busy`. */
+  /** True if the RSS grows so fast that the steps of this sweep must follow each other quickly. */
   #isUrgent = false;
 
-  readonly #isLarge: typeof exceedsMemory;
+  readonly #exceedsMemory: typeof exceedsMemory;
 
   constructor(isLarge = exceedsMemory) {
-    this.#isLarge = isLarge;
+    this.#exceedsMemory = isLarge;
   }
 
   /**
-   * Runs for a few milliseconds at most. Returns true while pages are mapped so fast that the next step should follow
-   * soon. This thread must have the store at `path` open: LMDB then keeps all its mappings, so their addresses cannot
-   * be reused for other memory meanwhile.
+   * Drops store pages from the RSS for a few milliseconds at most. Returns true if the RSS grows so fast that the next
+   * step should follow soon. This thread must have the store at `path` open: LMDB then keeps all its mappings, so their
+   * addresses cannot be reused for other memory meanwhile.
    */
-  step(path: string, load: keyof typeof newBytesMax): boolean {
+  step(path: string, load: keyof typeof rssGrowthBytesMax): boolean {
     if (this.#offset === 0) {
       const bytes = residentFileBytes();
-      this.#bytesAfterSweep = Math.min(this.#bytesAfterSweep, bytes);
-      this.#isUrgent = bytes - this.#bytesAfterSweep > newBytesMax.busy;
-      if (bytes - this.#bytesAfterSweep <= newBytesMax[load]) return false;
+      this.#baselineRssBytes = Math.min(this.#baselineRssBytes, bytes);
+      this.#isUrgent = bytes - this.#baselineRssBytes > rssGrowthBytesMax.busy;
+      if (bytes - this.#baselineRssBytes <= rssGrowthBytesMax[load]) return false;
     }
     const mappings = mappingsOf(path);
     for (const { address, bytes, mappedBytes } of mappings)
-      if (this.#isLarge(bytes)) stopReadAhead(address, mappedBytes);
-    const endMs = performance.now() + stepMs[this.#isUrgent ? "urgent" : "seldom"];
+      if (this.#exceedsMemory(bytes)) stopReadAhead(address, mappedBytes);
+    const endMs = performance.now() + stepMs[this.#isUrgent ? "urgent" : "normal"];
     while (mappings.some(({ bytes }) => bytes > this.#offset)) {
       if (performance.now() > endMs) return this.#isUrgent;
       for (const { address, bytes } of mappings) {
         if (bytes > this.#offset)
-          dropPages(address + this.#offset, Math.min(partBytes, bytes - this.#offset));
+          dropPages(address + this.#offset, Math.min(chunkBytes, bytes - this.#offset));
       }
-      this.#offset += partBytes;
+      this.#offset += chunkBytes;
     }
     this.#offset = 0;
-    this.#bytesAfterSweep = residentFileBytes();
+    this.#baselineRssBytes = residentFileBytes();
     return this.#isUrgent;
   }
 }
@@ -75,7 +75,7 @@ export function residentFileBytes(): number {
 
 interface Mapping {
   readonly address: number;
-  /** The length of the part of the mapping that the file covers. */
+  /** The length of the mapping up to the end of the file. LMDB maps more address space than the file's size. */
   readonly bytes: number;
   readonly mappedBytes: number;
 }

@@ -8,17 +8,17 @@ import type { ScanLimits } from "../../api/usage/usage-service.ts";
 import type { ReplicaOptions } from "../../core/replica/options.ts";
 import { fitToMemory, mebibyte, memoryLimitBytes } from "../../lib/memory-limit.ts";
 
-const memoryDivisor = 8;
-const bytesMin = 64 * mebibyte;
-const bytesMax = 512 * mebibyte;
-/** The only response in a pool may grow to the memory limit or the heap limit, divided by these numbers. */
-const loneMemoryDivisor = 4;
-const loneHeapDivisor = 2;
-const heapDivisor = 4;
+const poolMemoryDivisor = 8;
+const poolBytesMin = 64 * mebibyte;
+const poolBytesMax = 512 * mebibyte;
+/** A single response may use the memory limit (as buffers) or the heap limit (as objects) divided by these numbers. */
+const singleResponseMemoryDivisor = 4;
+const singleResponseHeapDivisor = 2;
+const poolHeapDivisor = 4;
 /** The memory that a busy member needs apart from responses. Responses get at most half of the remaining memory. */
-const memberBytes = 96 * mebibyte;
+const baselineBytes = 96 * mebibyte;
 const headroomBytesMin = 8 * mebibyte;
-/** Small responses have a reserve in addition to the pool. Its size is the pool's size divided by this number. */
+/** The memory reserved for small responses is the size of the shared response pool divided by this number. */
 const reserveDivisor = 8;
 
 export function responseBudgets(): ResponseBudgets {
@@ -29,21 +29,21 @@ export function responseBudgets(): ResponseBudgets {
 function responseLimits(): Record<keyof ResponseBudgets, BudgetLimits> {
   const memory = memoryLimitBytes();
   const heap = getHeapStatistics().heap_size_limit;
-  const headroom = Math.max(headroomBytesMin, (memory - memberBytes) / 2);
-  const fitted = (bytes: number): number => Math.floor(Math.min(bytes, headroom));
-  const limits = (pool: number, lone: number): BudgetLimits => ({
-    poolBytes: fitted(pool),
-    loneBytesMax: fitted(lone),
-    reserveBytes: Math.floor(fitted(pool) / reserveDivisor),
+  const headroom = Math.max(headroomBytesMin, (memory - baselineBytes) / 2);
+  const capToHeadroom = (bytes: number): number => Math.floor(Math.min(bytes, headroom));
+  const limits = (pool: number, singleResponse: number): BudgetLimits => ({
+    poolBytes: capToHeadroom(pool),
+    responseBytesMax: capToHeadroom(singleResponse),
+    reserveBytes: Math.floor(capToHeadroom(pool) / reserveDivisor),
   });
-  const together = Math.min(bytesMax, Math.max(bytesMin, memory / memoryDivisor));
+  const poolBytes = Math.min(poolBytesMax, Math.max(poolBytesMin, memory / poolMemoryDivisor));
   return {
-    encoded: limits(together, Math.max(together, memory / loneMemoryDivisor)),
-    objects: limits(Math.min(together, heap / heapDivisor), heap / loneHeapDivisor),
+    encoded: limits(poolBytes, Math.max(poolBytes, memory / singleResponseMemoryDivisor)),
+    objects: limits(Math.min(poolBytes, heap / poolHeapDivisor), heap / singleResponseHeapDivisor),
   };
 }
 
-/** With 32 MiB, a scan measures a million versions per pass. 1 scan may run at a 128 MiB limit, and 4 from 512 MiB. */
+/** The limits of usage scans. 32 MiB holds a million key versions. A 128 MiB member runs 1 scan, a 512 MiB member 4. */
 export function usageScanLimits(): ScanLimits {
   return { bytesMax: fitToMemory(32 * mebibyte), countMax: Math.min(4, fitToMemory(16)) };
 }
@@ -54,17 +54,17 @@ export function replicaSizes(): Pick<
 > {
   const { objects } = responseLimits();
   return {
-    // Slightly above the limit that is checked when a write is proposed, because other writes may be applied first.
-    responseBytesMax: objects.loneBytesMax + objects.reserveBytes,
-    // A quarter of Raft's limit for uncommitted entries.
+    // The apply loop's response limit is slightly above the limit at proposal time, as the data may grow in between.
+    responseBytesMax: objects.responseBytesMax + objects.reserveBytes,
+    // The entries that are kept for slow followers may use a quarter of Raft's limit for uncommitted entries.
     catchupBytesMax: fitToMemory(64 * mebibyte),
-    // This exceeds what the cluster writes while a snapshot of a few gigabytes is sent.
+    // The Raft log retained during a snapshot transfer. This covers the writes while a few gigabytes are sent.
     pinnedBytesMax: fitToMemory(512 * mebibyte),
-    // Handing over a flush of twice this size would block the main thread for 200 ms.
+    // The size of one backend commit. Passing twice as much to the writer would block the main thread for 200 ms.
     flushBytesMax: fitToMemory(16 * mebibyte),
-    // A round of 16 MiB postpones about 200,000 index updates of short keys: dozens per index page with a million keys,
-    // and several with 10 million. A longer round would save more page writes, but a stopping member must write all
-    // postponed updates before it is killed: 80 MB of pages with a million keys, 400 MB with 10 million.
+    // One merge round of the key index writes 16 MiB of buffered updates, or about 200,000 short keys: dozens per index
+    // page with a million keys, and several with 10 million. A longer round saves page writes, but shutdown must write
+    // all buffered updates in time: 80 MB of pages with a million keys, 400 MB with 10 million.
     postponing: { changesMin: 1000, roundBytes: fitToMemory(16 * mebibyte) },
   };
 }

@@ -55,8 +55,8 @@ function run(changes: Partial<typeof idle>) {
     aggressiveGc: () => note("all"),
     capGarbage: () => note("cap") ?? false,
     setHeapGrowth: () => note("spacing"),
-    boundYoung() {},
-    returnFreed: () => note("trim"),
+    limitYoungGeneration() {},
+    returnFreedMemory: () => note("trim"),
     unmapLargeBuffers() {},
     onThreadStart(listener) {
       threadListeners.add(listener);

@@ -19,47 +19,47 @@ import { quickHeapBytesMax } from "../../lib/memory/garbage.ts";
 import { mebibyte } from "../../lib/memory-limit.ts";
 import type { ProcessMemory } from "./process-memory.ts";
 
-/** Below this memory limit, V8's own GCs may run too late. */
-const lowLimitBytes = 1024 * mebibyte;
-/** Below this limit, freeing memory for a new thread is worth a pause of the main thread. */
-const tightLimitBytes = 256 * mebibyte;
+/** The memory limit below which the member caps unreferenced buffers itself, because V8's GCs may run too late. */
+const lowMemoryLimitBytes = 1024 * mebibyte;
+/** The memory limit below which the member runs a full GC to free memory for each new worker thread. */
+const veryLowMemoryLimitBytes = 256 * mebibyte;
 /** At or above this memory limit, the heap may hold tens of megabytes of garbage in exchange for fewer full GCs. */
 const heapGrowthLimitBytes = 512 * mebibyte;
-/** The main thread counts as busy from this utilization on. */
-const busyShareMin = 0.75;
+/** The event loop utilization at or above which the main thread counts as busy. */
+const busyUtilization = 0.75;
 
 /**
- * V8 runs a minor GC only when the young generation (up to 128 MiB) is full, so dead buffers stay until then. Once
- * buffers have grown by tens of megabytes, V8 runs a full GC instead, at about 50 times the cost.
+ * The thresholds for running a minor GC early. V8 waits until the young generation (up to 128 MiB) is full. If
+ * unreferenced buffers reach tens of megabytes before that, V8 runs a full GC instead, at about 50 times the cost.
  */
-const early = {
+const earlyGc = {
   newBufferBytesMax: 8 * mebibyte,
-  /** A minor GC at this young generation size saves memory but not CPU, so it runs only while the member is not busy. */
+  /** The young generation size that triggers a minor GC. This saves memory but not CPU, so a busy member skips it. */
   youngBytesMax: 4 * mebibyte,
-  /** A member that allocates less than this between two checks is idle. */
+  /** The member counts as idle if it allocates fewer bytes than this between two memory checks. */
   idleBytesMax: 256 * 1024,
   checkMs: { fast: 4, slow: 50, idle: 200 },
 } as const;
 
-/** A busy member discards a few megabytes of buffers between two checks. An idle member can afford slower checks. */
-const capped = { idleBytesMax: 128 * 1024, checkMs: { busy: 10, idle: 50 } } as const;
+/** The idle threshold and polling intervals under a low memory limit. A busy member discards megabytes per interval. */
+const garbageCap = { idleBytesMax: 128 * 1024, checkMs: { busy: 10, idle: 50 } } as const;
 
 const growthCheckMs = 500;
-/** Writes to random keys map hundreds of megabytes of store pages per second. The urgent interval applies then. */
-const pagesCheckMs = { usual: 1_000, urgent: 20 } as const;
+/** The intervals of dropping store pages from the RSS. `urgent` applies while random writes map pages very fast. */
+const pageDropMs = { usual: 1_000, urgent: 20 } as const;
 /** The interval of malloc_trim. The allocator would otherwise keep tens of megabytes from JIT compilation and peak load. */
-const trimMs = 3_000;
+const trimIntervalMs = 3_000;
 
-/** After a load, V8 keeps the young generation at its peak size, and frees dead buffers only when it allocates more. */
-const shrinking = {
+/** The settings for shrinking an idle member's heap. V8 itself keeps its peak young generation and dead buffers. */
+const idleGc = {
   checkMs: 10_000,
-  /** Shrinking blocks the main thread for tens of milliseconds, so it waits for this many quiet checks in a row. */
-  quietChecks: 2,
-  quietShare: 0.05,
-  /** A smaller young generation is left alone, because it will be needed again. */
+  /** The number of consecutive idle checks before shrinking, which blocks the main thread for tens of milliseconds. */
+  idleChecks: 2,
+  idleUtilization: 0.05,
+  /** The young generation size up to which the heap is not shrunk, because that memory will be needed again. */
   youngBytesKept: 8 * mebibyte,
   newBufferBytesMax: 64 * mebibyte,
-  pauseMs: 300_000,
+  cooldownMs: 300_000,
 } as const;
 
 export class MemoryPolicy {
@@ -71,12 +71,12 @@ export class MemoryPolicy {
   #lastBufferBytes = 0;
   #lastYoungBytes = 0;
   /** The lowest total size of buffers since the last minor GC. */
-  #leastBufferBytes = 0;
-  /** True if buffers have triggered a minor GC since the heap growth was last set. */
-  #dropsBuffersFast = false;
-  #pagesMs: number = pagesCheckMs.usual;
-  #quietChecks = 0;
-  #shrunk = { atMs: Number.NEGATIVE_INFINITY, bufferBytes: 0 };
+  #minBufferBytes = 0;
+  /** True if buffer growth has triggered a minor GC since V8's heap growth factor was last set. */
+  #hasBufferChurn = false;
+  #pageDropMs: number = pageDropMs.usual;
+  #idleChecks = 0;
+  #lastShrink = { atMs: Number.NEGATIVE_INFINITY, bufferBytes: 0 };
 
   /** Starts the timer. Call `stop` before the store is closed. */
   constructor(clock: Clock, memory: ProcessMemory) {
@@ -85,11 +85,11 @@ export class MemoryPolicy {
     const period = (): Period => new Period(clock, memory);
     this.#periods = { check: period(), growth: period(), pages: period(), trim: period(), shrink: period() };
     if (this.#hasLowLimit) memory.unmapLargeBuffers();
-    // A snapshot or a defragmentation needs 10 to 15 MiB for its thread, which the garbage of the last load may occupy.
+    // The worker thread of a snapshot or defragmentation needs 10 to 15 MiB, so garbage is collected first.
     this.#stopListening = memory.onThreadStart(() => {
-      if (memory.limitBytes < tightLimitBytes) this.#shrink();
+      if (memory.limitBytes < veryLowMemoryLimitBytes) this.#shrink();
     });
-    this.#timer = this.#checkAfter(this.#hasLowLimit ? capped.checkMs.busy : early.checkMs.slow);
+    this.#timer = this.#checkAfter(this.#hasLowLimit ? garbageCap.checkMs.busy : earlyGc.checkMs.slow);
   }
 
   stop(): void {
@@ -98,10 +98,10 @@ export class MemoryPolicy {
   }
 
   get #hasLowLimit(): boolean {
-    return this.#memory.limitBytes < lowLimitBytes;
+    return this.#memory.limitBytes < lowMemoryLimitBytes;
   }
 
-  /** The delay at most doubles from check to check, so that a short idle period does not hide the next burst. */
+  /** Schedules the next memory check. The delay at most doubles each time, so a burst after a short pause is noticed. */
   #checkAfter(delayMs: number): Timer {
     return this.#clock.after(delayMs, () => {
       this.#timer = this.#checkAfter(Math.min(2 * delayMs, this.#check()));
@@ -112,22 +112,22 @@ export class MemoryPolicy {
   #check(): number {
     const { growth, pages, trim, shrink } = this.#periods;
     const nextMs = this.#hasLowLimit ? this.#capGarbage() : this.#collectEarly();
-    if (growth.hasLasted(growthCheckMs)) this.#setGrowth(growth.end() >= busyShareMin);
-    if (pages.hasLasted(this.#pagesMs)) {
-      const isUrgent = this.#memory.dropStorePages(pages.end() >= busyShareMin ? "busy" : "idle");
-      this.#pagesMs = isUrgent ? pagesCheckMs.urgent : Math.min(2 * this.#pagesMs, pagesCheckMs.usual);
+    if (growth.hasElapsed(growthCheckMs)) this.#setGrowth(growth.end() >= busyUtilization);
+    if (pages.hasElapsed(this.#pageDropMs)) {
+      const isUrgent = this.#memory.dropStorePages(pages.end() >= busyUtilization ? "busy" : "idle");
+      this.#pageDropMs = isUrgent ? pageDropMs.urgent : Math.min(2 * this.#pageDropMs, pageDropMs.usual);
     }
-    if (trim.hasLasted(trimMs) && trim.end() < busyShareMin) this.#memory.returnFreed();
-    if (shrink.hasLasted(shrinking.checkMs)) this.#shrinkIfQuiet(shrink.end());
-    return Math.min(nextMs, this.#pagesMs);
+    if (trim.hasElapsed(trimIntervalMs) && trim.end() < busyUtilization) this.#memory.returnFreedMemory();
+    if (shrink.hasElapsed(idleGc.checkMs)) this.#shrinkIfIdle(shrink.end());
+    return Math.min(nextMs, this.#pageDropMs);
   }
 
   #capGarbage(): number {
     const bytes = this.#memory.bufferBytes();
-    const isIdle = Math.abs(bytes - this.#lastBufferBytes) < capped.idleBytesMax;
+    const isIdle = Math.abs(bytes - this.#lastBufferBytes) < garbageCap.idleBytesMax;
     this.#lastBufferBytes = bytes;
-    if (this.#memory.capGarbage()) this.#memory.returnFreed();
-    return isIdle ? capped.checkMs.idle : capped.checkMs.busy;
+    if (this.#memory.capGarbage()) this.#memory.returnFreedMemory();
+    return isIdle ? garbageCap.checkMs.idle : garbageCap.checkMs.busy;
   }
 
   #collectEarly(): number {
@@ -135,21 +135,21 @@ export class MemoryPolicy {
     const bytes = memory.bufferBytes();
     const youngBytes = memory.young().usedBytes;
     const grownBytes = bytes - this.#lastBufferBytes;
-    const isIdle = Math.abs(grownBytes) + Math.abs(youngBytes - this.#lastYoungBytes) < early.idleBytesMax;
-    const isBusy = this.#periods.check.end() >= busyShareMin;
+    const isIdle = Math.abs(grownBytes) + Math.abs(youngBytes - this.#lastYoungBytes) < earlyGc.idleBytesMax;
+    const isBusy = this.#periods.check.end() >= busyUtilization;
     this.#lastBufferBytes = bytes;
     this.#lastYoungBytes = youngBytes;
-    this.#leastBufferBytes = Math.min(this.#leastBufferBytes, bytes);
+    this.#minBufferBytes = Math.min(this.#minBufferBytes, bytes);
     // If objects are allocated faster than buffers, V8's own minor GC runs soon enough, and finds more dead objects.
-    const isForBuffers = bytes - this.#leastBufferBytes > Math.max(early.newBufferBytesMax, youngBytes);
-    if (isForBuffers || (!isBusy && youngBytes > early.youngBytesMax)) {
+    const hasBufferGrowth = bytes - this.#minBufferBytes > Math.max(earlyGc.newBufferBytesMax, youngBytes);
+    if (hasBufferGrowth || (!isBusy && youngBytes > earlyGc.youngBytesMax)) {
       memory.minorGc();
-      this.#dropsBuffersFast ||= isForBuffers;
-      this.#lastBufferBytes = this.#leastBufferBytes = memory.bufferBytes();
+      this.#hasBufferChurn ||= hasBufferGrowth;
+      this.#lastBufferBytes = this.#minBufferBytes = memory.bufferBytes();
       this.#lastYoungBytes = 0;
     }
-    if (grownBytes > early.newBufferBytesMax / 4) return early.checkMs.fast;
-    return isIdle ? early.checkMs.idle : early.checkMs.slow;
+    if (grownBytes > earlyGc.newBufferBytesMax / 4) return earlyGc.checkMs.fast;
+    return isIdle ? earlyGc.checkMs.idle : earlyGc.checkMs.slow;
   }
 
   #setGrowth(isBusy: boolean): void {
@@ -159,19 +159,19 @@ export class MemoryPolicy {
       return;
     }
     const load = isBusy ? "full" : "light";
-    memory.setHeapGrowth(this.#dropsBuffersFast ? "buffers" : load);
-    this.#dropsBuffersFast = false;
-    memory.boundYoung();
+    memory.setHeapGrowth(this.#hasBufferChurn ? "buffers" : load);
+    this.#hasBufferChurn = false;
+    memory.limitYoungGeneration();
   }
 
-  #shrinkIfQuiet(busyShare: number): void {
+  #shrinkIfIdle(utilization: number): void {
     const memory = this.#memory;
     const atMs = this.#clock.nowMs();
-    this.#quietChecks = busyShare < shrinking.quietShare ? this.#quietChecks + 1 : 0;
-    if (this.#quietChecks < shrinking.quietChecks || atMs - this.#shrunk.atMs < shrinking.pauseMs) return;
+    this.#idleChecks = utilization < idleGc.idleUtilization ? this.#idleChecks + 1 : 0;
+    if (this.#idleChecks < idleGc.idleChecks || atMs - this.#lastShrink.atMs < idleGc.cooldownMs) return;
     const isLarge =
-      memory.young().residentBytes > shrinking.youngBytesKept ||
-      memory.bufferBytes() - this.#shrunk.bufferBytes > shrinking.newBufferBytesMax;
+      memory.young().residentBytes > idleGc.youngBytesKept ||
+      memory.bufferBytes() - this.#lastShrink.bufferBytes > idleGc.newBufferBytesMax;
     if (isLarge) this.#shrink();
   }
 
@@ -179,12 +179,12 @@ export class MemoryPolicy {
     const memory = this.#memory;
     if (memory.heapBytes() > quickHeapBytesMax) return;
     memory.aggressiveGc();
-    memory.returnFreed();
-    this.#shrunk = { atMs: this.#clock.nowMs(), bufferBytes: memory.bufferBytes() };
+    memory.returnFreedMemory();
+    this.#lastShrink = { atMs: this.#clock.nowMs(), bufferBytes: memory.bufferBytes() };
   }
 }
 
-/** The time since a decision was last made. */
+/** Measures the elapsed time and the event loop utilization since a periodic memory task last ran. */
 class Period {
   readonly #clock: Clock;
   readonly #memory: ProcessMemory;
@@ -198,8 +198,8 @@ class Period {
     this.#startBusyMs = memory.busyMs();
   }
 
-  /** Timers have a resolution of a millisecond, so one may fire just before its time. */
-  hasLasted(ms: number): boolean {
+  /** Says whether `ms` have elapsed, with a tolerance of 1 ms, because a timer may fire slightly early. */
+  hasElapsed(ms: number): boolean {
     return this.#clock.nowMs() - this.#startMs > ms - 1;
   }
 

@@ -17,7 +17,7 @@ import { MappedPages } from "./mapped-pages.ts";
 
 export type ProcessMemory = ReturnType<typeof processMemory>;
 
-/** `storePath` returns the file of the live store. */
+/** Creates the adapter for the real process. `storePath` returns the path of the current LMDB file. */
 export function processMemory(storePath: () => string) {
   const garbage = new GarbageLimit();
   const pages = new MappedPages();
@@ -30,18 +30,18 @@ export function processMemory(storePath: () => string) {
     young: youngGeneration,
     minorGc: minorGc,
     aggressiveGc: aggressiveGc,
-    /** Returns true after a full GC. */
+    /** Runs a GC if unreferenced buffers exceed their limit. Returns true if it ran a full GC. */
     capGarbage: () => garbage.check(),
     setHeapGrowth,
-    boundYoung: boundYoungGeneration,
-    returnFreed: returnFreedMemory,
+    limitYoungGeneration: boundYoungGeneration,
+    returnFreedMemory,
     unmapLargeBuffers,
     /** Calls `listener` after each new worker thread is created. Returns a function that unsubscribes. */
     onThreadStart(listener: () => void): () => void {
       process.on("worker", listener);
       return () => process.off("worker", listener);
     },
-    /** Returns true while pages are mapped so fast that the next call should follow soon. */
+    /** Drops some store pages from the RSS. Returns true if the RSS grows so fast that the next call should follow soon. */
     dropStorePages: (load: "busy" | "idle") => pages.step(storePath(), load),
   };
 }

@@ -20,7 +20,7 @@ export class AutoPromoter {
     this.#log = log;
   }
 
-  /** Resolves after `stop`. */
+  /** Promotes learners that have caught up, until `stop` is called. */
   async run(): Promise<void> {
     const { signal } = this.#stopped;
     while (!signal.aborted) {
@@ -42,7 +42,7 @@ export class AutoPromoter {
       await this.#cluster.promoteAsLeader(id);
       this.#log.info("promoted a learner that has caught up", fields);
     } catch (error) {
-      // The next round tries again.
+      // The promotion is retried at the next interval.
       if (!(error instanceof ApiError)) throw error;
       this.#log.warn("failed to promote a learner that has caught up", { ...fields, error: error.message });
     }

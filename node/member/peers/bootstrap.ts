@@ -19,7 +19,7 @@ import { type Connect, Dialer } from "../../network/peer/dialer.ts";
 import type { PeerCalls } from "../../network/peer/peer-calls.ts";
 import type { Entry } from "../../wire/raft.ts";
 import { raftCodecs } from "../../wire/raft-codec.ts";
-import { anonymousCalls, clusterAt, describe } from "./running-cluster.ts";
+import { anonymousCalls, describe, fetchClusterFrom } from "./running-cluster.ts";
 
 export interface Bootstrap {
   readonly nodeId: NodeId;
@@ -28,7 +28,7 @@ export interface Bootstrap {
   readonly existing: readonly Member[];
 }
 
-/** Rejects with the text that etcd would log, or with a FatalError DATA_LOST or CLUSTER_MISMATCH. */
+/** Determines the IDs of a new member. Rejects with etcd's error messages, DATA_LOST or CLUSTER_MISMATCH. */
 export async function bootstrap(config: MemberConfig, connect: Connect, log: Logger): Promise<Bootstrap> {
   const sameUrls = new SameUrls(log);
   const isNew = config.initialClusterState === "new";
@@ -53,8 +53,8 @@ export function firstEntries(config: MemberConfig, contents: LogContents): reado
   if (isBootstrapped(contents)) return [];
   const { nodeId, clusterId } = contents;
   const initial = initialMembers(config);
-  const isFirst = initial.members.some(({ id }) => id === nodeId) && initial.clusterId === clusterId;
-  if (!isFirst || config.initialClusterState !== "new") return [];
+  const isInitialMember = initial.members.some(({ id }) => id === nodeId) && initial.clusterId === clusterId;
+  if (!isInitialMember || config.initialClusterState !== "new") return [];
   return initial.members.map((member, at) => {
     const context = utf8(encodeMember(member));
     const data = raftCodecs.ConfChange.encode({
@@ -67,12 +67,12 @@ export function firstEntries(config: MemberConfig, contents: LogContents): reado
   });
 }
 
-/** False while nothing depends on the WAL: it has neither a term nor a snapshot. */
+/** Returns true once the WAL has a term or a snapshot. Before that, bootstrapping can safely be repeated. */
 export function isBootstrapped({ hardState, snapshot }: LogContents): boolean {
   return hardState.term > 0 || snapshot.index > 0;
 }
 
-/** Returns the members that the flags name, by ascending id, and the id of their cluster. */
+/** Returns the members in --initial-cluster, sorted by ID, and the cluster ID that is derived from them. */
 function initialMembers({ initialCluster, initialClusterToken }: MemberConfig): {
   readonly members: readonly Member[];
   readonly clusterId: bigint;
@@ -91,16 +91,16 @@ async function newCluster(config: MemberConfig, calls: PeerCalls, log: Logger): 
   const own = members.find(({ name }) => name === config.name) as Member;
   const others = members.filter(({ id }) => id !== own.id).flatMap(({ peerUrls }) => peerUrls);
   // The other members of a new cluster are usually not up yet, which is no reason for a warning.
-  const running = await clusterAt(others, calls, silentLogger);
-  const isOther = running !== undefined && running.clusterId !== clusterId;
-  // A member of another cluster may have the same peer URLs. This member is taken to replace that member, unless
+  const running = await fetchClusterFrom(others, calls, silentLogger);
+  const isOtherCluster = running !== undefined && running.clusterId !== clusterId;
+  // If the peers belong to another cluster that lists this member's peer URLs, that is not treated as data loss, unless
   // --exit-on-cluster-mismatch is set.
-  const isReplacing = isOther && !config.exitOnClusterMismatch;
+  const isReplacing = isOtherCluster && !config.exitOnClusterMismatch;
   const known = running?.members.find(
     ({ id, peerUrls }) => id === own.id || (!isReplacing && isSameList(peerUrls, own.peerUrls)),
   );
   if (known !== undefined && known.clientUrls.length > 0) throw dataLost(known, config);
-  if (isOther) {
+  if (isOtherCluster) {
     const mismatch =
       `--initial-cluster and --initial-cluster-token describe the cluster ${hexId(clusterId)}, ` +
       `but ${running.url} belongs to the cluster ${describe(running)}`;
@@ -120,7 +120,7 @@ async function joinCluster(
 ): Promise<Bootstrap> {
   const byName = urlsByName(config.initialCluster);
   const others = [...byName].filter(([name]) => name !== config.name).flatMap(([, urls]) => urls);
-  const running = await clusterAt(others, calls, log);
+  const running = await fetchClusterFrom(others, calls, log);
   if (running === undefined) {
     throw new Error(
       "cannot fetch cluster info from peer urls: could not retrieve cluster information from the given URLs",
@@ -135,7 +135,7 @@ async function joinCluster(
   }
   let own: Member | undefined;
   for (const member of members) {
-    const name = await nameAt(member.peerUrls, byName, sameUrls);
+    const name = await nameByUrls(member.peerUrls, byName, sameUrls);
     if (name === undefined) {
       throw new Error(
         `error validating peerURLs ${describe(running)}: PeerURLs: no match found for existing member ` +
@@ -158,7 +158,7 @@ async function joinCluster(
  * Returns the configured name of the member with these URLs. Host names are resolved only if no URLs match literally,
  * because the names of members that are down may not resolve.
  */
-async function nameAt(
+async function nameByUrls(
   peerUrls: readonly string[],
   byName: ReadonlyMap<string, readonly string[]>,
   sameUrls: SameUrls,

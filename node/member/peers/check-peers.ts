@@ -34,7 +34,7 @@ export interface PeerCheckOptions {
   readonly tlsConfig: TlsConfig;
   /** The directory for a self-signed certificate. */
   readonly fixturesPath: string;
-  /** Attempts are repeated for this long, because DNS may not know a new host yet. */
+  /** How long a failed check is retried, because the DNS record of a new host may not exist yet. */
   readonly timeoutMs: number;
   readonly log: Logger;
 }
@@ -56,7 +56,7 @@ export async function checkPeers(options: PeerCheckOptions): Promise<readonly st
   });
   const dialer = new Dialer({ connect: connectWith(tls?.client) });
   try {
-    const problems = await Promise.all(peerUrls.map((url) => problemOf(url, dialer, connected, options)));
+    const problems = await Promise.all(peerUrls.map((url) => checkPeer(url, dialer, connected, options)));
     return problems.filter((problem) => problem !== undefined);
   } finally {
     dialer.close();
@@ -64,7 +64,7 @@ export async function checkPeers(options: PeerCheckOptions): Promise<readonly st
   }
 }
 
-/** Resolves with the function that closes the listener. */
+/** Listens on the peer URL, and resolves with a function that closes the listener. */
 async function listen(
   { listenUrl, log }: PeerCheckOptions,
   tls: TlsPair | undefined,
@@ -90,7 +90,7 @@ async function listen(
   };
 }
 
-async function problemOf(
+async function checkPeer(
   url: string,
   dialer: Dialer,
   connected: ReadonlySet<string>,
@@ -115,7 +115,7 @@ async function sendPreVote(url: string, advertiseUrl: string, dialer: Dialer, lo
   const { clusterId, membersJson } = await anonymousCalls(dialer, log, requestMs).members(new URL(url));
   const member = decodeMembers(membersJson).find(({ peerUrls }) => peerUrls.includes(url));
   if (member === undefined) throw new Error(`no member of cluster ${hexId(clusterId)} has this peer URL`);
-  // A member remembers one URL for each sender until it restarts, so repeated checks use the same id.
+  // The sender ID is derived from the URL, because a member caches one URL per sender ID until it restarts.
   const nodeId = bootstrapMemberId([advertiseUrl], "check-peers", sha1);
   const message = newMessage({ type: "MsgPreVote", from: nodeId, to: member.id, term: 1 });
   const body = raftCodecs.Message.encode(message);

@@ -17,7 +17,7 @@ export interface PeerHandlersOptions {
   readonly maintenance: MaintenanceService;
 }
 
-/** A peer's request cannot be cancelled. */
+/** The RPC context for requests from peers, which have no metadata and cannot be cancelled. */
 const peerCall = {
   metadata: new Map<string, string>(),
   isCancelled: false,
@@ -110,7 +110,7 @@ function promoteFailure(error: unknown): PromoteResult {
   return { ok: false, reason: "other", text: message };
 }
 
-/** Any other error is a bug, and is rethrown so that the process exits. */
+/** Returns the error if it is an ApiError. Any other error is a bug, and is rethrown so that the process exits. */
 function asApiError(error: unknown): ApiError {
   if (error instanceof ApiError) return error;
   throw error;

@@ -40,8 +40,8 @@ import type { Message, Snapshot } from "../../wire/raft.ts";
  * The Raft log is kept for this long after a transfer, so that the receiver can install the snapshot and then request
  * the following entries.
  */
-const pinnedAfterMs = 30_000;
-/** A flush may contain only part of a large transaction, so it is retried up to this many times. */
+const logRetentionMs = 30_000;
+/** The retry limit for the flush that ends a snapshot transfer. It is retried if it splits a large transaction. */
 const flushAttemptsMax = 100;
 
 export interface PeerSnapshotsOptions {
@@ -51,20 +51,20 @@ export interface PeerSnapshotsOptions {
   readonly files: StoreFiles;
   readonly v2Policy: V2Policy;
   readonly metrics: Pick<Metrics, "backendSnapshotSeconds" | "snapDbSyncSeconds" | "snapDbSaveTotalSeconds">;
-  /** Called when receiving a store fails fatally. Neither that store nor the entries after it may be served then. */
+  /** Called on a fatal error while receiving a snapshot. The member must not serve that snapshot or later entries. */
   readonly onFatal: (error: FatalError) => void;
 }
 
-/** A store that is being received, in either format. */
+/** A snapshot that is being received, as a bbolt file or as LMDB pages. */
 interface IncomingStore {
   write(chunks: readonly Uint8Array[]): Promise<void>;
-  /** Cleans up before it rejects. */
-  finish(snapshot: Snapshot): Promise<Received>;
+  /** Completes the received store. On failure, removes its files and rejects. */
+  finish(snapshot: Snapshot): Promise<ReceivedStore>;
   abort(): Promise<void>;
 }
 
 /** A completely received store directory. */
-interface Received {
+interface ReceivedStore {
   readonly dir: string;
   readonly hasPostponed: boolean;
 }
@@ -76,8 +76,8 @@ export class PeerSnapshots implements SnapshotPort {
   /** Resolves when the files of the last aborted transfer are removed. */
   #cleanedUp: Promise<void> | undefined;
   #count = 0;
-  /** The received store for the snapshot message that Raft gets next. */
-  #ready: { readonly message: Message; readonly generation: StoreGeneration } | undefined;
+  /** The last received snapshot: its MsgSnap, which is passed to Raft next, and its store directory. */
+  #received: { readonly message: Message; readonly generation: StoreGeneration } | undefined;
 
   constructor(options: PeerSnapshotsOptions) {
     this.#options = options;
@@ -91,7 +91,7 @@ export class PeerSnapshots implements SnapshotPort {
   async open(message: Message, format: Promise<SnapshotFormat>): Promise<OutgoingSnapshot> {
     const api = must(this.#api, "a snapshot was requested before the member had started");
     const { replica } = api;
-    const checkStore = api.storeCheck();
+    const checkStore = api.createStoreCheck();
     let first: AppliedState | undefined;
     const openFile = async (source: SnapshotSource): Promise<SnapshotFile | undefined> => {
       first = source.state;
@@ -114,12 +114,12 @@ export class PeerSnapshots implements SnapshotPort {
       ...contentOf(opened.file),
       close() {
         opened.close();
-        realClock.after(pinnedAfterMs, unpin);
+        realClock.after(logRetentionMs, unpin);
       },
     };
   }
 
-  /** The page stream catches up with concurrent writes, so the Raft log is pinned only from the end of the transfer on. */
+  /** Opens a snapshot as LMDB pages. It includes writes made during the transfer, so the Raft log is pinned at its end. */
   #openPages(replica: Replica, first: Message): OutgoingSnapshot {
     const { engine, files, metrics } = this.#options;
     const startMs = realClock.nowMs();
@@ -151,7 +151,7 @@ export class PeerSnapshots implements SnapshotPort {
       close() {
         file.close();
         metrics.backendSnapshotSeconds.observe((realClock.nowMs() - startMs) / 1000);
-        realClock.after(pinnedAfterMs, unpin);
+        realClock.after(logRetentionMs, unpin);
       },
     };
   }
@@ -163,7 +163,7 @@ export class PeerSnapshots implements SnapshotPort {
   ): Promise<IncomingSnapshot> {
     await this.#cleanedUp;
     if (this.#isReceiving) throw new Error("another snapshot is being received");
-    this.#checkDocument(message);
+    this.#rejectV2Data(message);
     this.#isReceiving = true;
     const end = (): void => {
       this.#isReceiving = false;
@@ -183,7 +183,7 @@ export class PeerSnapshots implements SnapshotPort {
           const syncStartMs = realClock.nowMs();
           const received = await incoming.finish(snapshotOf(last));
           this.#options.metrics.snapDbSyncSeconds.observe((realClock.nowMs() - syncStartMs) / 1000);
-          this.#ready = { message: last, generation: await this.#announce(last, received) };
+          this.#received = { message: last, generation: await this.#announce(last, received) };
           this.#options.metrics.snapDbSaveTotalSeconds.observe((realClock.nowMs() - startMs) / 1000);
         } finally {
           end();
@@ -197,14 +197,14 @@ export class PeerSnapshots implements SnapshotPort {
 
   /** Returns the store that was received with this message. */
   take(message: Message): StoreGeneration {
-    const ready = this.#ready;
-    this.#ready = undefined;
+    const ready = this.#received;
+    this.#received = undefined;
     if (ready?.message !== message) throw new Error("a snapshot message arrived without its store");
     return ready.generation;
   }
 
   async #receiveFile(sizeBytes: number | undefined): Promise<IncomingStore> {
-    // The next start removes leftover files with this suffix.
+    // If the member crashes, the next startup removes files with the suffix .snap.tmp.
     const name = `received-${process.pid}-${this.#count++}.snap.tmp`;
     const file = await ReceivedFile.create(this.#options.snapPath, name, sizeBytes);
     return {
@@ -215,7 +215,7 @@ export class PeerSnapshots implements SnapshotPort {
         try {
           await file.finish();
           const dir = await this.#options.engine.beginGeneration();
-          await this.#orDiscard(dir, () =>
+          await this.#discardOnError(dir, () =>
             buildReceivedStore({ file: file.path, generation: dir, state: metadata }),
           );
           return { dir, hasPostponed: false };
@@ -230,14 +230,14 @@ export class PeerSnapshots implements SnapshotPort {
   async #receivePages(sizeBytes: number): Promise<IncomingStore> {
     const { engine } = this.#options;
     const dir = await engine.beginGeneration();
-    const pages = await this.#orDiscard(dir, () => ReceivedPages.create(dir, sizeBytes));
+    const pages = await this.#discardOnError(dir, () => ReceivedPages.create(dir, sizeBytes));
     return {
       write: (chunks) => pages.write(chunks),
       finish: ({ metadata }) =>
-        this.#orDiscard(dir, async () => {
+        this.#discardOnError(dir, async () => {
           await pages.finish();
           return readStoreFile(nodeDisk, pages.path, (reader) => {
-            checkReceived(factsOf(reader), metadata.index);
+            checkReceived(storeMetadataOf(reader), metadata.index);
             return { dir, hasPostponed: hasPostponedChanges(reader) };
           });
         }),
@@ -246,12 +246,12 @@ export class PeerSnapshots implements SnapshotPort {
   }
 
   /** Rejects a snapshot with v2 data. The member keeps running, and accepts a later snapshot without that data. */
-  #checkDocument(message: Message): void {
+  #rejectV2Data(message: Message): void {
     checkV2Snapshot(snapshotOf(message).data, "the leader's snapshot", this.#options.v2Policy);
   }
 
   /** Removes the store directory if `work` fails. */
-  async #orDiscard<T>(dir: string, work: () => Promise<T>): Promise<T> {
+  async #discardOnError<T>(dir: string, work: () => Promise<T>): Promise<T> {
     try {
       return await work();
     } catch (error) {
@@ -262,11 +262,11 @@ export class PeerSnapshots implements SnapshotPort {
     }
   }
 
-  /** Raft gets the MsgSnap right after this method, so no other snapshot installation can begin in between. */
-  async #announce(message: Message, { dir, hasPostponed }: Received): Promise<StoreGeneration> {
+  /** Marks the received store as ready to install. Raft gets its MsgSnap next, before another snapshot can start. */
+  async #announce(message: Message, { dir, hasPostponed }: ReceivedStore): Promise<StoreGeneration> {
     const { engine } = this.#options;
     try {
-      this.#checkDocument(message);
+      this.#rejectV2Data(message);
       if (this.#api?.replica.isInstalling === true) throw new Error("another snapshot is being installed");
       const injected = failpoints.active?.reach("snapDBDirSyncError");
       if (injected !== undefined) throw new Error(String(injected));
@@ -294,7 +294,7 @@ function contentOf(file: SnapshotFile): Pick<OutgoingSnapshot, "sizeBytes" | "by
   return { sizeBytes: file.bytes, bytes: piecesOf(file), digest: () => file.digest };
 }
 
-function factsOf(reader: BackendReader): Parameters<typeof checkReceived>[0] {
+function storeMetadataOf(reader: BackendReader): Parameters<typeof checkReceived>[0] {
   const textAt = (bucket: Bucket, name: string): string | undefined => {
     const value = reader.get(bucket, utf8(name));
     return value === undefined ? undefined : textOf(value);
@@ -307,7 +307,7 @@ function factsOf(reader: BackendReader): Parameters<typeof checkReceived>[0] {
   };
 }
 
-/** Yields the pieces of a file. A piece has been sent when the next is requested, so its buffer is reused. */
+/** Yields the chunks of a file. Their buffer is reused, because each chunk is sent before the next is requested. */
 async function* piecesOf(file: SnapshotFile): AsyncGenerator<Uint8Array> {
   for (let piece = await file.next(); piece !== undefined; piece = await file.next(true)) yield piece;
 }

@@ -1,4 +1,4 @@
-// Opens the credentials for peer traffic, and chooses between the primary and the secondary ones for each connection.
+// Loads the primary and secondary peer TLS credentials, and chooses between them for each outgoing connection.
 
 import type { MemberConfig } from "../../config/member-config.ts";
 import { isSecondaryPeer } from "../../config/secondary-peers.ts";
@@ -7,13 +7,13 @@ import type { Connect } from "../../network/peer/dialer.ts";
 import { type ConnectOptions, connectWith } from "../../network/tls/connect.ts";
 import { openTls, type TlsPair } from "../../network/tls/open.ts";
 
-/** A field is undefined if no certificate is configured for it. */
+/** The two sets of peer TLS credentials. A set is undefined if it has no certificate configured. */
 export interface PeerTls {
   readonly primary: TlsPair | undefined;
   readonly secondary: TlsPair | undefined;
 }
 
-/** Rejects when a certificate cannot be used. */
+/** Loads the peer TLS credentials. Rejects when a certificate cannot be used. */
 export async function openPeerTls(config: MemberConfig, log: Logger): Promise<PeerTls> {
   const fixtures = `${config.dataDir}/fixtures`;
   const { listenUrls, tls } = config.secondaryPeers;

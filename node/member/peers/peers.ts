@@ -24,7 +24,7 @@ import { bindAddress, hasTls, isUnix, listenError, listenUrlsOf } from "../liste
 import type { PeerSnapshots } from "./peer-snapshots.ts";
 import type { PeerTls } from "./peer-tls.ts";
 
-/** A Raft message may exceed the size of the request that it carries by this much. */
+/** The allowance for Raft's overhead: a peer message may be this much larger than --max-request-bytes. */
 const raftOverheadBytes = 1024 * 1024;
 
 export interface PeersOptions {
@@ -42,8 +42,8 @@ export interface PeersOptions {
 }
 
 /**
- * The parts of the member that handle incoming peer traffic. They are created after `Peers`, because the replica sends
- * through its transport.
+ * The parts of the member that handle incoming peer traffic. They are passed to `listen` instead of the constructor,
+ * because creating the replica requires the peer transport.
  */
 export interface PeerReceivers {
   readonly replica: Replica;

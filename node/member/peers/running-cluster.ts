@@ -19,7 +19,7 @@ export interface RunningCluster {
 
 /** The timeout for a member's response. It is the same as etcd's. */
 const fetchTimeoutMs = 5000;
-/** A member with data does not depend on the response, so an unreachable peer should not delay its start much. */
+/** The timeout of the cluster ID check at restart. It is short, so that an unreachable peer barely delays startup. */
 const checkTimeoutMs = 1000;
 
 /** Returns a peer client for a member that has no ID yet. The requests that it sends need no member ID. */
@@ -42,7 +42,7 @@ export function anonymousCalls(dialer: Dialer, logger: Logger, timeoutMs = fetch
 }
 
 /** Returns the cluster as reported by the first member that responds, or undefined if none responds. */
-export async function clusterAt(
+export async function fetchClusterFrom(
   urls: readonly string[],
   calls: PeerCalls,
   log: Logger,
@@ -57,7 +57,7 @@ export async function clusterAt(
   return undefined;
 }
 
-export interface OwnCluster {
+export interface LocalMember {
   readonly clusterId: bigint;
   /** The peer URLs that this member advertises. */
   readonly peerUrls: readonly string[];
@@ -65,13 +65,12 @@ export interface OwnCluster {
 }
 
 /**
- * Checks that this member's data belongs to the cluster of the members at `urls`. The check fails if one of them
- * belongs to another cluster that has a member at this member's URLs: the data is then another member's, or predates a
- * recreation of the cluster. Rejects with a FatalError CLUSTER_MISMATCH. Members that do not respond quickly are
- * skipped.
+ * Checks that this member's data belongs to the same cluster as the peers at `urls`. Rejects with CLUSTER_MISMATCH if a
+ * peer has another cluster ID and lists a member with this member's URLs. The data directory then came from another
+ * member, or the cluster was recreated. Peers that do not respond quickly are skipped.
  */
-export async function checkOwnCluster(
-  { clusterId, peerUrls, dataDir }: OwnCluster,
+export async function checkClusterId(
+  { clusterId, peerUrls, dataDir }: LocalMember,
   urls: readonly string[],
   connect: Connect,
 ): Promise<void> {

@@ -16,10 +16,10 @@ import type { Logger } from "../../lib/log.ts";
 import type { PeerCalls } from "../../network/peer/peer-calls.ts";
 import { untilStopped } from "../until-stopped.ts";
 
-/** The same polling interval as etcd's. */
+/** The interval at which the leader polls the members' versions, as in etcd. */
 const intervalMs = 4000;
-/** The leader polls more often until a version is decided, because starting members wait for it. */
-const undecidedIntervalMs = 200;
+/** The shorter polling interval while the cluster has no version yet, because starting members wait for it. */
+const initialIntervalMs = 200;
 
 export interface VersionMonitorOptions {
   readonly replica: Replica;
@@ -35,13 +35,13 @@ export class VersionMonitor {
     this.#options = options;
   }
 
-  /** Resolves after `stop`. */
+  /** Keeps the cluster version up to date while this member is the leader, until `stop` is called. */
   async run(): Promise<void> {
     const { replica } = this.#options;
     const { signal } = this.#stopped;
     while (!signal.aborted) {
       if (replica.isLeader) await untilStopped(this.#decide(), signal);
-      const pauseMs = replica.members.clusterVersion === undefined ? undecidedIntervalMs : intervalMs;
+      const pauseMs = replica.members.clusterVersion === undefined ? initialIntervalMs : intervalMs;
       await delay(pauseMs, undefined, { signal, ref: false }).catch(() => {});
     }
   }

@@ -1,6 +1,6 @@
 // Creates the services that locks and elections need, for tests with one member.
 
-import type { CallerClientParts } from "../../api/concurrency/caller-client.ts";
+import type { CallerClientOptions } from "../../api/concurrency/caller-client.ts";
 import { KvService } from "../../api/kv-service.ts";
 import { LeaderClient } from "../../api/leader-calls.ts";
 import { LeaseService } from "../../api/lease-service.ts";
@@ -11,7 +11,7 @@ import { realClock } from "../../observe/real-clock.ts";
 /** Server-chosen lease IDs start at 101. */
 export function callerParts(
   api: MemberApi,
-): CallerClientParts & { readonly kv: KvService; readonly lease: LeaseService } {
+): CallerClientOptions & { readonly kv: KvService; readonly lease: LeaseService } {
   let granted = 100;
   const leader = new LeaderClient({ replica: api.replica, clock: realClock });
   return {

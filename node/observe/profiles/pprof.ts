@@ -11,7 +11,7 @@ export interface Frame {
 }
 
 export interface Sample {
-  /** The innermost frame first. */
+  /** The call stack, innermost frame first. */
   readonly stack: readonly Frame[];
   /** One value per sample type of the profile. */
   readonly values: readonly number[];
@@ -34,11 +34,11 @@ export interface Profile {
 const nanosPerMs = 1e6;
 
 export function encodeProfile(profile: Profile): Uint8Array {
-  const texts = new IndexTable<string>((one) => one);
-  texts.of("");
+  const strings = new IndexTable<string>((one) => one);
+  strings.of("");
   const frames = new IndexTable<Frame>(({ functionName, file, line }) => `${functionName} ${file} ${line}`);
   const typeOf = ({ type, unit }: ValueType): Uint8Array =>
-    message([integer(1, texts.of(type)), integer(2, texts.of(unit))]);
+    message([integer(1, strings.of(type)), integer(2, strings.of(unit))]);
   const fields: Field[] = [
     ...profile.types.map((type) => bytes(1, typeOf(type))),
     // Location IDs start at 1.
@@ -58,7 +58,7 @@ export function encodeProfile(profile: Profile): Uint8Array {
   for (const [at, { functionName, file, line }] of frames.all.entries()) {
     const id = at + 1;
     const place = message([integer(1, id), integer(2, line)]);
-    const name = texts.of(functionName);
+    const name = strings.of(functionName);
     fields.push(bytes(4, message([integer(1, id), bytes(4, place)])));
     fields.push(
       bytes(
@@ -67,7 +67,7 @@ export function encodeProfile(profile: Profile): Uint8Array {
           integer(1, id),
           integer(2, name),
           integer(3, name),
-          integer(4, texts.of(file)),
+          integer(4, strings.of(file)),
           integer(5, line),
         ]),
       ),
@@ -80,7 +80,7 @@ export function encodeProfile(profile: Profile): Uint8Array {
     integer(12, profile.period),
   );
   // The string table must start with the empty string.
-  fields.push(...texts.all.map((one) => (one === "" ? bytes(6, new Uint8Array()) : text(6, one))));
+  fields.push(...strings.all.map((one) => (one === "" ? bytes(6, new Uint8Array()) : text(6, one))));
   return gzipSync(message(fields));
 }
 

@@ -5,17 +5,17 @@ import { setTimeout as delay } from "node:timers/promises";
 import { fileURLToPath } from "node:url";
 import { encodeProfile, type Frame, type Sample } from "./pprof.ts";
 
-/** The same sampling intervals as Go's. */
+/** The sampling intervals of the CPU and heap profiles, which match Go's defaults. */
 const cpuIntervalMicros = 10_000;
 const heapIntervalBytes = 512 * 1024;
-/** False for idle samples, and for those of starting or stopping the profiler itself. */
+/** Returns false for CPU samples of an idle thread, or of the profiler itself. */
 function isWork({ functionName, url }: V8.Profile["nodes"][number]["callFrame"]): boolean {
   return functionName !== "(idle)" && !url.startsWith("node:inspector");
 }
 
 export class Profiler {
   readonly #session = new Session();
-  #isTakingCpu = false;
+  #isProfilingCpu = false;
 
   /** Starts heap sampling immediately, since a heap profile covers only later allocations. */
   static async start(): Promise<Profiler> {
@@ -33,8 +33,8 @@ export class Profiler {
    * CPU profile is running.
    */
   async cpu(seconds: number, signal: AbortSignal): Promise<Uint8Array | undefined> {
-    if (this.#isTakingCpu) return undefined;
-    this.#isTakingCpu = true;
+    if (this.#isProfilingCpu) return undefined;
+    this.#isProfilingCpu = true;
     const startMs = Date.now();
     try {
       await this.#session.post("Profiler.enable");
@@ -55,7 +55,7 @@ export class Profiler {
         durationMs: Date.now() - startMs,
       });
     } finally {
-      this.#isTakingCpu = false;
+      this.#isProfilingCpu = false;
     }
   }
 

@@ -14,16 +14,16 @@ import {
 
 export interface Resource {
   readonly serviceName: string;
-  /** Empty if not configured. */
+  /** The service instance ID; empty if not configured. */
   readonly instanceId: string;
 }
 
 export interface Span {
-  /** Such as "etcdserverpb.KV/Range". */
+  /** The name of the RPC, such as "etcdserverpb.KV/Range". */
   readonly method: string;
   readonly traceId: Uint8Array;
   readonly spanId: Uint8Array;
-  /** Undefined for a root span. */
+  /** The ID of the parent span; undefined for a root span. */
   readonly parentSpanId: Uint8Array | undefined;
   readonly startNanos: bigint;
   readonly endNanos: bigint;
@@ -37,11 +37,11 @@ export interface Span {
 const scope = "etcdlike";
 const kindServer = 2;
 const statusError = 2;
-/** Span flags that say whether the parent span is remote. A parent is always remote here. */
+/** The OTLP span flags with and without a parent. A parent span always comes from the client, so it is remote. */
 const remoteParent = 0x300;
 const noParent = 0x100;
-/** Unknown, DeadlineExceeded, Unimplemented, Internal, Unavailable and DataLoss: the server's own failures. */
-const failures: readonly number[] = [2, 4, 12, 13, 14, 15];
+/** The gRPC codes of server errors: Unknown, DeadlineExceeded, Unimplemented, Internal, Unavailable and DataLoss. */
+const serverErrorCodes: readonly number[] = [2, 4, 12, 13, 14, 15];
 
 export function encodeSpans({ serviceName, instanceId }: Resource, spans: readonly Span[]): Uint8Array {
   const resource = message([
@@ -54,7 +54,7 @@ export function encodeSpans({ serviceName, instanceId }: Resource, spans: readon
 
 function encodeSpan(span: Span): Uint8Array {
   const [service = "", method = ""] = span.method.split("/");
-  const isFailure = failures.includes(span.code);
+  const isFailure = serverErrorCodes.includes(span.code);
   const status = isFailure ? message([text(2, span.message), integer(3, statusError)]) : message([]);
   return message([
     bytes(1, span.traceId),
@@ -79,7 +79,7 @@ function encodeSpan(span: Span): Uint8Array {
   ]);
 }
 
-/** The value is a oneof, so an empty string and a zero are encoded too. */
+/** Encodes an OTLP attribute. Its value is a protobuf oneof, so an empty string or a zero must be encoded too. */
 function attribute(number: number, key: string, value: string | number): Field {
   const any = typeof value === "string" ? bytes(1, utf8(value)) : oneofInteger(3, value);
   return bytes(number, message([text(1, key), bytes(2, any)]));

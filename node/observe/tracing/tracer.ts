@@ -17,9 +17,9 @@ export interface TracerOptions extends Resource {
 }
 
 /** OpenTelemetry's default limits. Spans beyond the queue limit are dropped. */
-const waitingSpansMax = 2048;
+const queuedSpansMax = 2048;
 const batchSpansMax = 512;
-const batchMs = 5_000;
+const exportIntervalMs = 5_000;
 const exportTimeoutMs = 10_000;
 /** A stopping member waits this long in total for the export of the remaining spans. */
 const stopTimeoutMs = 2_000;
@@ -45,7 +45,7 @@ export class Tracer implements CallTracer {
     this.#options = options;
     this.#log = log;
     this.#client = new Client(options.address, credentials.createInsecure());
-    this.#timer = setInterval(() => this.#send(), batchMs).unref();
+    this.#timer = setInterval(() => this.#send(), exportIntervalMs).unref();
   }
 
   begin(method: string, call: Call): EndSpan | undefined {
@@ -82,7 +82,7 @@ export class Tracer implements CallTracer {
   }
 
   #add(span: Span): void {
-    if (this.#waiting.length >= waitingSpansMax) {
+    if (this.#waiting.length >= queuedSpansMax) {
       this.#dropped++;
       return;
     }
@@ -97,7 +97,7 @@ export class Tracer implements CallTracer {
     });
   }
 
-  /** A failed export is not retried, so its spans are lost. */
+  /** Exports one batch of spans. A failed export is not retried, so its spans are lost. */
   async #sendBatch(): Promise<void> {
     const batch = this.#waiting.splice(0, batchSpansMax);
     const error = await this.#export(encodeSpans(this.#options, batch));
