@@ -37,10 +37,10 @@ const rootOperations: readonly Operation[] = [
   "authRoleList",
 ];
 
-/** The maximum number of a lease's keys that one slice checks. */
-export const sliceKeysMax = 1000;
-/** The check of a lease with fewer keys than this is not cached. */
-const cachedKeysMin = 10;
+/** The maximum number of a lease's keys whose permissions are checked in one batch. */
+export const keysPerCheckMax = 1000;
+/** The minimum number of keys that a lease must have for its permission check to be cached. */
+const cachedLeaseKeysMin = 10;
 const cacheSizeMax = 10_000;
 
 export class Access {
@@ -51,7 +51,7 @@ export class Access {
    * Caches how far a lease's key list has been checked for permission, by user, action, lease and auth revision. New
    * keys are attached at the end of the list, so each key of a large lease is checked only once.
    */
-  readonly #checked = new Map<string, Uint8Array>();
+  readonly #leaseCheckCache = new Map<string, Uint8Array>();
 
   constructor(auth: AuthStore, lessor: Lessor, members: Pick<Members, "isAt37">) {
     this.#members = members;
@@ -65,9 +65,9 @@ export class Access {
    */
   authorize(request: Request, requester: Requester): AuthRejection | undefined {
     if (!this.#auth.isEnabled) return undefined;
-    if (request.put !== undefined) return this.#put(request.put, requester);
-    if (request.txn !== undefined) return this.#txn(request.txn, requester);
-    if (request.deleteRange !== undefined) return this.#deleteRange(request.deleteRange, requester);
+    if (request.put !== undefined) return this.#authorizePut(request.put, requester);
+    if (request.txn !== undefined) return this.#authorizeTxn(request.txn, requester);
+    if (request.deleteRange !== undefined) return this.#authorizeDelete(request.deleteRange, requester);
     if (request.range !== undefined) {
       return this.#auth.authorize(requester, "read", request.range.key, request.range.rangeEnd);
     }
@@ -84,7 +84,7 @@ export class Access {
       return this.#auth.hasRole(requester.username, role) ? undefined : this.#auth.authorizeRoot(requester);
     }
     if (request.authStatus !== undefined && this.#members.isAt37) return undefined;
-    // The other operations were checked before they were proposed, or come from a member.
+    // The remaining operations need root, were authorized before they were proposed, or come from a member.
     return rootOperations.some((name) => request[name] !== undefined)
       ? this.#auth.authorizeRoot(requester)
       : undefined;
@@ -120,33 +120,33 @@ export class Access {
   #checkLease(id: LeaseId, action: Action, requester: Requester): AuthRejection | "unfinished" | undefined {
     if (id === noLease || this.#auth.authorizeRoot(requester) === undefined) return undefined;
     const name = `${this.#auth.revision} ${action} ${id} ${requester.username}`;
-    const checked = this.#checked.get(name);
+    const checked = this.#leaseCheckCache.get(name);
     if (checked !== undefined) {
       // Checking the first key again verifies that the user's credentials are still current.
       const [first] = this.#lessor.keysFrom(id, undefined, 1).keys;
       const rejection = first === undefined ? undefined : this.#auth.authorize(requester, action, first);
       if (first === undefined || rejection !== undefined) return rejection;
     }
-    const { keys, next, isLast } = this.#lessor.keysFrom(id, checked, sliceKeysMax);
+    const { keys, next, isLast } = this.#lessor.keysFrom(id, checked, keysPerCheckMax);
     for (const key of keys) {
       const rejection = this.#auth.authorize(requester, action, key);
       if (rejection !== undefined) return rejection;
     }
-    if (checked !== undefined || keys.length >= cachedKeysMin) this.#cache(name, next);
+    if (checked !== undefined || keys.length >= cachedLeaseKeysMin) this.#cache(name, next);
     return isLast ? undefined : "unfinished";
   }
 
   #cache(name: string, next: Uint8Array): void {
-    this.#checked.delete(name);
-    this.#checked.set(name, next);
-    if (this.#checked.size <= cacheSizeMax) return;
-    for (const oldest of this.#checked.keys()) {
-      this.#checked.delete(oldest);
+    this.#leaseCheckCache.delete(name);
+    this.#leaseCheckCache.set(name, next);
+    if (this.#leaseCheckCache.size <= cacheSizeMax) return;
+    for (const oldest of this.#leaseCheckCache.keys()) {
+      this.#leaseCheckCache.delete(oldest);
       return;
     }
   }
 
-  #put({ key, lease, prevKv }: PutRequest, requester: Requester): AuthRejection | undefined {
+  #authorizePut({ key, lease, prevKv }: PutRequest, requester: Requester): AuthRejection | undefined {
     return (
       this.#auth.authorize(requester, "write", key) ??
       // Attaching a key to a lease needs the same permissions as revoking that lease.
@@ -155,7 +155,7 @@ export class Access {
     );
   }
 
-  #deleteRange(
+  #authorizeDelete(
     { key, rangeEnd, prevKv }: DeleteRangeRequest,
     requester: Requester,
   ): AuthRejection | undefined {
@@ -166,32 +166,32 @@ export class Access {
   }
 
   /** Checks both branches. If only the chosen branch were checked, a denial would leak the result of the compares. */
-  #txn({ compare, success, failure }: TxnRequest, requester: Requester): AuthRejection | undefined {
+  #authorizeTxn({ compare, success, failure }: TxnRequest, requester: Requester): AuthRejection | undefined {
     for (const { key, rangeEnd } of compare) {
       const rejection = this.#auth.authorize(requester, "read", key, rangeEnd);
       if (rejection !== undefined) return rejection;
     }
-    return this.#ops(success, requester) ?? this.#ops(failure, requester);
+    return this.#authorizeOps(success, requester) ?? this.#authorizeOps(failure, requester);
   }
 
-  #ops(ops: readonly RequestOp[], requester: Requester): AuthRejection | undefined {
+  #authorizeOps(ops: readonly RequestOp[], requester: Requester): AuthRejection | undefined {
     for (const { request: op } of ops) {
-      const rejection = this.#op(op, requester);
+      const rejection = this.#authorizeOp(op, requester);
       if (rejection !== undefined) return rejection;
     }
     return undefined;
   }
 
-  #op(op: RequestOp["request"], requester: Requester): AuthRejection | undefined {
+  #authorizeOp(op: RequestOp["request"], requester: Requester): AuthRejection | undefined {
     switch (op?.case) {
       case "requestRange":
         return this.#auth.authorize(requester, "read", op.value.key, op.value.rangeEnd);
       case "requestPut":
-        return this.#put(op.value, requester);
+        return this.#authorizePut(op.value, requester);
       case "requestDeleteRange":
-        return this.#deleteRange(op.value, requester);
+        return this.#authorizeDelete(op.value, requester);
       case "requestTxn":
-        return this.#txn(op.value, requester);
+        return this.#authorizeTxn(op.value, requester);
       case undefined:
         return undefined;
     }

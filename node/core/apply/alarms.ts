@@ -8,7 +8,7 @@ import { AlarmAction, type AlarmMember, type AlarmRequest, AlarmType } from "../
 
 export class Alarms {
   readonly #backend: Backend;
-  #raised: AlarmMember[] = [];
+  #active: AlarmMember[] = [];
 
   constructor(backend: Backend) {
     this.#backend = backend;
@@ -21,20 +21,20 @@ export class Alarms {
     const cursor = this.#backend.cursor("alarm", { start: emptyBytes });
     while (cursor.next()) raised.push(codecs.AlarmMember.decode(cursor.key));
     cursor.close();
-    this.#raised = raised;
+    this.#active = raised;
   }
 
   /** Returns the active alarms of one type, or all of them for NONE. */
   raised(alarm: number = AlarmType.NONE): readonly AlarmMember[] {
-    return alarm === AlarmType.NONE ? this.#raised : this.#raised.filter((one) => one.alarm === alarm);
+    return alarm === AlarmType.NONE ? this.#active : this.#active.filter((one) => one.alarm === alarm);
   }
 
   get isEmpty(): boolean {
-    return this.#raised.length === 0;
+    return this.#active.length === 0;
   }
 
   has(alarm: number): boolean {
-    return this.#raised.some((one) => one.alarm === alarm);
+    return this.#active.some((one) => one.alarm === alarm);
   }
 
   /** Applies a request, and returns the alarms that it activated, disarmed or listed. */
@@ -51,7 +51,7 @@ export class Alarms {
     const known = this.#find(memberID, alarm);
     if (known !== undefined) return known;
     const raised = codecs.AlarmMember.create({ memberID, alarm });
-    this.#raised = [...this.#raised, raised];
+    this.#active = [...this.#active, raised];
     this.#backend.put("alarm", codecs.AlarmMember.encode(raised), emptyBytes);
     return raised;
   }
@@ -63,12 +63,12 @@ export class Alarms {
   #disarm(memberID: NodeId, alarm: number): readonly AlarmMember[] {
     const known = this.#find(memberID, alarm);
     if (known === undefined) return [];
-    this.#raised = this.#raised.filter((one) => one !== known);
+    this.#active = this.#active.filter((one) => one !== known);
     this.#backend.delete("alarm", codecs.AlarmMember.encode(known));
     return [known];
   }
 
   #find(memberID: NodeId, alarm: number): AlarmMember | undefined {
-    return this.#raised.find((one) => one.memberID === memberID && one.alarm === alarm);
+    return this.#active.find((one) => one.memberID === memberID && one.alarm === alarm);
   }
 }

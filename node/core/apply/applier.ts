@@ -39,14 +39,14 @@ import type { Members } from "../membership/members.ts";
 import type { Store } from "../mvcc/store.ts";
 import type { WriteTxn } from "../mvcc/write-txn.ts";
 import type { WatchHub } from "../watch/watch-hub.ts";
-import { Access, sliceKeysMax } from "./access.ts";
+import { Access, keysPerCheckMax } from "./access.ts";
 import { Alarms } from "./alarms.ts";
 import { applyAuthRequest } from "./auth-requests.ts";
 import type { ReadTxnOutcome } from "./long-reads.ts";
 import { hasLongChecks, isLongTxn, LongRequests, type Work } from "./long-requests.ts";
 import { countDeletes, countOps, countPut } from "./op-counts.ts";
 import { type Applied, type Outcome, type Rejection, rejected } from "./outcome.ts";
-import { TurnBudget, turnRecordsDefault } from "./turn-budget.ts";
+import { defaultRecordsPerTurn, TurnBudget } from "./turn-budget.ts";
 import {
   deleteRange,
   opsTaken,
@@ -62,7 +62,7 @@ import {
 /** The operation of an entry: exactly one field is set. The applier does not use the request ID. */
 export type Operations = Partial<EntryHead & Omit<InternalRaftRequest, "header" | "ID">>;
 
-export interface ApplierParts {
+export interface ApplierDependencies {
   readonly store: Store;
   readonly lessor: Lessor;
   readonly members: Members;
@@ -74,7 +74,7 @@ export interface ApplierParts {
    */
   readonly nowMs: () => number;
   readonly metrics: Metrics;
-  /** The number of records that may be touched before control returns to the event loop. */
+  /** The maximum number of records that applying may read or write before it yields to the event loop. */
   readonly turnRecordsMax?: number;
   /** The memory limit for one entry's response. It affects no state, so it may differ between members. */
   readonly responseBytesMax?: number | undefined;
@@ -91,22 +91,22 @@ export class Applier {
   readonly alarms: Alarms;
   readonly auth: AuthStore;
   readonly access: Access;
-  readonly #parts: ApplierParts;
+  readonly #deps: ApplierDependencies;
   /** Limits how much is applied in one event loop iteration. */
   readonly budget: TurnBudget;
   readonly #view: TxnView;
-  readonly #long: LongRequests;
+  readonly #longRequests: LongRequests;
 
-  constructor(parts: ApplierParts) {
-    this.#parts = parts;
-    this.budget = new TurnBudget(parts.turnRecordsMax ?? turnRecordsDefault);
-    this.alarms = new Alarms(parts.backend);
-    const { store, lessor, tokens } = parts;
-    this.auth = new AuthStore(parts.backend, (username) => {
+  constructor(deps: ApplierDependencies) {
+    this.#deps = deps;
+    this.budget = new TurnBudget(deps.turnRecordsMax ?? defaultRecordsPerTurn);
+    this.alarms = new Alarms(deps.backend);
+    const { store, lessor, tokens } = deps;
+    this.auth = new AuthStore(deps.backend, (username) => {
       if (username === undefined) tokens?.clear();
       else tokens?.revoke(username);
     });
-    this.access = new Access(this.auth, lessor, parts.members);
+    this.access = new Access(this.auth, lessor, deps.members);
     this.#view = {
       get currentRevision() {
         return store.currentRevision;
@@ -118,8 +118,8 @@ export class Applier {
       versionOf: (key) => store.versionOf(key),
       hasLease: (id) => lessor.has(id),
     };
-    this.#long = new LongRequests({
-      ...parts,
+    this.#longRequests = new LongRequests({
+      ...deps,
       budget: this.budget,
       view: this.#view,
       commit: (txn, applied) => this.#commit(txn, applied),
@@ -128,22 +128,22 @@ export class Applier {
 
   /** The storage version. A store that records none has the 3.5 layout, because 3.5 does not record it. */
   get storageVersion(): string {
-    const stored = this.#parts.backend.get("meta", storageVersionKey);
+    const stored = this.#deps.backend.get("meta", storageVersionKey);
     return stored === undefined ? implicitStorageVersion : textOf(stored);
   }
 
-  /** The version at which the store is written and served; see `dataVersionOf`. */
+  /** The etcd version whose storage format and behaviour this member follows; see `dataVersionOf`. */
   get dataVersion(): DataVersion {
-    return dataVersionOf(this.#parts.members.clusterVersion, this.storageVersion);
+    return dataVersionOf(this.#deps.members.clusterVersion, this.storageVersion);
   }
 
   /** Applies the request of the entry at `index` synchronously, however long it takes. */
   apply(request: Operations, index = 0): Outcome {
-    const begun = this.begin(request, index, () => true);
-    if ("ok" in begun) return begun;
+    const started = this.begin(request, index, () => true);
+    if ("ok" in started) return started;
     for (;;) {
       this.budget.begin();
-      const { done, value } = begun.next();
+      const { done, value } = started.next();
       if (done === true) return value;
     }
   }
@@ -165,24 +165,25 @@ export class Applier {
     }
     if (request.put !== undefined) return this.#put(request.put);
     if (request.txn !== undefined) {
-      const isLong = this.#parts.store.isInterrupted || isLongTxn(request.txn);
-      return isLong ? this.#long.txn(request.txn, isAwaited) : this.#txn(request.txn);
+      const isLong = this.#deps.store.isInterrupted || isLongTxn(request.txn);
+      return isLong ? this.#longRequests.txn(request.txn, isAwaited) : this.#txn(request.txn);
     }
     if (request.deleteRange !== undefined) {
       const isLong = request.deleteRange.rangeEnd.length > 0;
       return isLong
-        ? this.#long.deleteRange(request.deleteRange, isAwaited)
+        ? this.#longRequests.deleteRange(request.deleteRange, isAwaited)
         : this.#deleteRange(request.deleteRange);
     }
     if (request.leaseGrant !== undefined) return this.#leaseGrant(request.leaseGrant);
-    if (request.leaseRevoke !== undefined) return this.#long.leaseRevoke(leaseId(request.leaseRevoke.ID));
+    if (request.leaseRevoke !== undefined)
+      return this.#longRequests.leaseRevoke(leaseId(request.leaseRevoke.ID));
     if (request.leaseCheckpoint !== undefined) return this.#leaseCheckpoint(request.leaseCheckpoint);
     if (request.compaction !== undefined) return this.#compact(request.compaction);
     if (request.alarm !== undefined) return this.#alarm(request.alarm);
     if (request.clusterVersionSet !== undefined) return this.#setVersion(request.clusterVersionSet.ver);
     if (request.clusterMemberAttrSet !== undefined) return this.#publish(request.clusterMemberAttrSet);
     if (request.downgradeInfoSet !== undefined) return this.#setDowngrade(request.downgradeInfoSet);
-    const done = applyAuthRequest(request, index, { auth: this.auth, tokens: this.#parts.tokens });
+    const done = applyAuthRequest(request, index, { auth: this.auth, tokens: this.#deps.tokens });
     return "rejection" in done ? rejected(done.rejection) : this.#success(done.applied);
   }
 
@@ -190,11 +191,11 @@ export class Applier {
   *#checkThenApply(request: Operations, index: number, isAwaited: () => boolean): Work {
     const { username = "", authRevision = 0 } = request;
     do {
-      this.budget.spend(sliceKeysMax);
+      this.budget.spend(keysPerCheckMax);
       yield;
     } while (!this.access.prepare(request, { username, authRevision }));
-    const begun = this.begin(request, index, isAwaited);
-    return "ok" in begun ? begun : yield* begun;
+    const started = this.begin(request, index, isAwaited);
+    return "ok" in started ? started : yield* started;
   }
 
   /** Runs a read-only transaction on the current state, bypassing the Raft log. */
@@ -202,7 +203,7 @@ export class Applier {
     const path = pathOf(request, this.#view);
     const rejection = validateTxn(request, path, this.#view);
     if (rejection !== undefined) return { ok: false, rejection };
-    countOps(this.#parts.metrics, opsTaken(request, path));
+    countOps(this.#deps.metrics, opsTaken(request, path));
     return { ok: true, value: runReadOnlyTxn(request, path, this.#view) };
   }
 
@@ -234,19 +235,19 @@ export class Applier {
 
   #put(request: PutRequest): Outcome {
     // As in etcd, a plain put checks its lease first, while a put in a transaction checks its key first.
-    if (request.lease !== noLease && !this.#parts.lessor.has(request.lease)) return rejected("leaseNotFound");
+    if (request.lease !== noLease && !this.#deps.lessor.has(request.lease)) return rejected("leaseNotFound");
     const rejection = validatePut(request, this.#view);
     if (rejection !== undefined) return rejected(rejection);
-    const txn = this.#parts.store.beginWrite();
+    const txn = this.#deps.store.beginWrite();
     const value = put(request, txn);
-    countPut(this.#parts.metrics, request);
+    countPut(this.#deps.metrics, request);
     return this.#commit(txn, { case: "put", value });
   }
 
   #deleteRange(request: DeleteRangeRequest): Outcome {
-    const txn = this.#parts.store.beginWrite();
+    const txn = this.#deps.store.beginWrite();
     const value = deleteRange(request, txn);
-    countDeletes(this.#parts.metrics, 1);
+    countDeletes(this.#deps.metrics, 1);
     return this.#commit(txn, { case: "deleteRange", value });
   }
 
@@ -254,17 +255,17 @@ export class Applier {
     const path = pathOf(request, this.#view);
     const rejection = validateTxn(request, path, this.#view);
     if (rejection !== undefined) return rejected(rejection);
-    const txn = this.#parts.store.beginWrite();
+    const txn = this.#deps.store.beginWrite();
     const value = runTxn(request, path, txn);
     const ops = opsTaken(request, path);
-    countOps(this.#parts.metrics, ops);
+    countOps(this.#deps.metrics, ops);
     this.budget.spend(request.compare.length + ops.length);
     return this.#commit(txn, { case: "txn", value });
   }
 
-  /** Publishes the changes, reports them to the watchers, and returns the outcome with the new revision. */
+  /** Commits the transaction, notifies the watchers, and returns the outcome with the new revision. */
   #commit(txn: WriteTxn, applied: Applied): Outcome {
-    const { hub, store } = this.#parts;
+    const { hub, store } = this.#deps;
     const { isPartial } = txn;
     const before = store.currentRevision;
     if (isPartial) hub.touch(txn.takeEvents());
@@ -277,15 +278,15 @@ export class Applier {
   }
 
   #success(applied: Applied): Outcome {
-    return { ok: true, revision: this.#parts.store.currentRevision, applied };
+    return { ok: true, revision: this.#deps.store.currentRevision, applied };
   }
 
   #leaseGrant({ ID, TTL }: LeaseGrantRequest): Outcome {
     const id = leaseId(ID);
-    const outcome = this.#parts.lessor.grant(id, TTL, this.#parts.nowMs());
+    const outcome = this.#deps.lessor.grant(id, TTL, this.#deps.nowMs());
     if (outcome.ok) {
-      this.#parts.metrics.leasesGranted.increment();
-      this.#parts.metrics.leaseTtlSeconds.observe(outcome.ttlSeconds);
+      this.#deps.metrics.leasesGranted.increment();
+      this.#deps.metrics.leaseTtlSeconds.observe(outcome.ttlSeconds);
       return this.#success({ case: "leaseGrant", id, ttlSeconds: outcome.ttlSeconds });
     }
     switch (outcome.reason) {
@@ -302,19 +303,19 @@ export class Applier {
 
   #leaseCheckpoint({ checkpoints }: LeaseCheckpointRequest): Outcome {
     // From cluster version 3.6 on, checkpoints are persisted regardless of this member's flags.
-    const { clusterVersion } = this.#parts.members;
+    const { clusterVersion } = this.#deps.members;
     const isPersisted =
       clusterVersion !== undefined && compareVersions(versionOf(clusterVersion), firstStorageVersion) >= 0;
     for (const { ID, remainingTTL } of checkpoints) {
-      this.#parts.lessor.applyCheckpoint({ id: leaseId(ID), remainingTtlSeconds: remainingTTL }, isPersisted);
+      this.#deps.lessor.applyCheckpoint({ id: leaseId(ID), remainingTtlSeconds: remainingTTL }, isPersisted);
     }
     return this.#success({ case: "leaseCheckpoint" });
   }
 
   #compact({ revision }: CompactionRequest): Outcome {
-    const outcome = this.#parts.store.compact(revision);
+    const outcome = this.#deps.store.compact(revision);
     if (!outcome.ok) return rejected(outcome.reason === "compacted" ? "compacted" : "futureRevision");
-    this.#parts.hub.compacted();
+    this.#deps.hub.compacted();
     return this.#success({ case: "compaction", revision });
   }
 
@@ -323,7 +324,7 @@ export class Applier {
   }
 
   #setVersion(ver: string): Outcome {
-    const { members, backend } = this.#parts;
+    const { members, backend } = this.#deps;
     const version = versionOf(ver);
     members.setClusterVersion(formatVersion(version));
     // The storage version follows the cluster version, and 3.5 does not record it. etcd writes it slightly later.
@@ -337,12 +338,12 @@ export class Applier {
 
   #publish({ memberID, memberAttributes }: ClusterMemberAttrSetRequest): Outcome {
     const { name = "", clientUrls = [] } = memberAttributes ?? {};
-    this.#parts.members.updateAttributes(memberID, { name, clientUrls });
+    this.#deps.members.updateAttributes(memberID, { name, clientUrls });
     return this.#success({ case: "membership" });
   }
 
   #setDowngrade({ enabled, ver }: DowngradeInfoSetRequest): Outcome {
-    this.#parts.members.setDowngrade(enabled ? { isEnabled: true, target: ver } : { isEnabled: false });
+    this.#deps.members.setDowngrade(enabled ? { isEnabled: true, target: ver } : { isEnabled: false });
     return this.#success({ case: "membership" });
   }
 }

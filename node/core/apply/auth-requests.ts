@@ -8,7 +8,7 @@ import type { Applied } from "./outcome.ts";
 
 type Request = Partial<InternalRaftRequest>;
 
-const changes: readonly (keyof InternalRaftRequest)[] = [
+const authChangeFields: readonly (keyof InternalRaftRequest)[] = [
   "authEnable",
   "authDisable",
   "authUserAdd",
@@ -22,9 +22,9 @@ const changes: readonly (keyof InternalRaftRequest)[] = [
   "authRoleRevokePermission",
 ];
 
-export interface AuthRequestsParts {
+export interface AuthRequestOptions {
   readonly auth: AuthStore;
-  /** Undefined when another token type than simple tokens is configured. */
+  /** This member's simple tokens. Undefined when another token type is configured. */
   readonly tokens: SimpleTokens | undefined;
 }
 
@@ -32,7 +32,7 @@ export interface AuthRequestsParts {
 export function applyAuthRequest(
   request: Request,
   index: number,
-  { auth, tokens }: AuthRequestsParts,
+  { auth, tokens }: AuthRequestOptions,
 ): { readonly rejection: AuthRejection } | { readonly applied: Applied } {
   if (request.authenticate !== undefined) {
     const { name, simpleToken } = request.authenticate;
@@ -44,8 +44,8 @@ export function applyAuthRequest(
     tokens?.assign(token, name);
     return { applied: { case: "authenticate", token, authRevision: auth.revision } };
   }
-  // The remaining entries are reads that other members proposed, and an entry that etcd's tests use.
-  if (!changes.some((name) => request[name] !== undefined)) return { applied: { case: "nothing" } };
+  // All other entries change nothing: they are reads that other members proposed, or a request for etcd's tests.
+  if (!authChangeFields.some((name) => request[name] !== undefined)) return { applied: { case: "nothing" } };
   const rejection = auth.change(request);
   return rejection === undefined ? { applied: { case: "authChange" } } : { rejection };
 }

@@ -21,7 +21,7 @@ type Operation = Exclude<keyof InternalRaftRequest, "ID" | "header">;
 const v2AttributesPath = /^\/0\/members\/([0-9a-fA-F]{1,16})\/attributes$/;
 const v2VersionPath = "/0/version";
 
-/** An operation, with the fields of its header. Without a header, the id is zero and the user name is empty. */
+/** A decoded request with its header fields. Without a header, the request ID is zero and the user name is empty. */
 export type ReadEntry = EntryHead & Partial<InternalRaftRequest>;
 
 /**
@@ -30,7 +30,7 @@ export type ReadEntry = EntryHead & Partial<InternalRaftRequest>;
  */
 export function readEntry(entry: Pick<Entry, "index" | "data">): ReadEntry {
   const { index, data } = entry;
-  const known = orUndefined(decodeHotEntry, data);
+  const known = tryDecode(decodeHotEntry, data);
   if (known !== undefined) return known;
   const read = readRequest(data);
   if (read === undefined) {
@@ -53,25 +53,25 @@ export function unknownEntry(index: number, what: string): FatalError {
   return new FatalError("UNKNOWN_ENTRY", `entry ${index} ${what}`, { index });
 }
 
-type Read =
+type DecodedRequest =
   | { readonly request: InternalRaftRequest }
   | { readonly v2: Request }
   | { readonly unknownField: number };
 
 /** Returns undefined when the bytes are neither an InternalRaftRequest nor a v2 Request. */
-function readRequest(data: Uint8Array): Read | undefined {
-  const request = orUndefined(codecs.InternalRaftRequest.decode, data);
+function readRequest(data: Uint8Array): DecodedRequest | undefined {
+  const request = tryDecode(codecs.InternalRaftRequest.decode, data);
   if (request !== undefined) {
     const unknownField = codecs.InternalRaftRequest.unknownField(data);
     if (unknownField !== undefined) return { unknownField };
     return request.v2 === undefined ? { request } : { v2: request.v2 };
   }
   // A bare v2 Request does not decode as an InternalRaftRequest, because its Method field is not a message.
-  const v2 = orUndefined(codecs.Request.decode, data);
+  const v2 = tryDecode(codecs.Request.decode, data);
   return v2 === undefined ? undefined : { v2 };
 }
 
-function orUndefined<T>(decode: (bytes: Uint8Array) => T, data: Uint8Array): T | undefined {
+function tryDecode<T>(decode: (bytes: Uint8Array) => T, data: Uint8Array): T | undefined {
   try {
     return decode(data);
   } catch (error) {
@@ -107,7 +107,7 @@ function fromV2(v2: Request): InternalRaftRequest {
 /** Describes the part of a well-formed request that this version does not support, or returns undefined. */
 function unsupportedPart(request: InternalRaftRequest): string | undefined {
   const { clusterVersionSet, downgradeInfoSet, authUserAdd, authUserChangePassword } = request;
-  // Every member would compute a different hash of the password. For a user without a password, none is computed.
+  // A clear-text password would get a different hash on every member. A `noPassword` user needs no hash.
   const needsHash = authUserAdd?.options?.noPassword !== true && hasClearPassword(authUserAdd);
   if (needsHash || hasClearPassword(authUserChangePassword)) {
     return "holds a password in clear text, as etcd before 3.5 wrote it";

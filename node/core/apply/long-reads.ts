@@ -1,5 +1,5 @@
-// Runs read-only transactions that may read very many keys. They run in slices, and every slice sees the state at the
-// start.
+// Runs read-only transactions that may read very many keys. They run in slices (bounded batches), and every slice sees
+// the store as it was when the transaction began.
 
 import type { Metrics } from "../../lib/metrics.ts";
 import { decodeKeyValue } from "../../wire/hot-kv.ts";
@@ -8,9 +8,9 @@ import type { FixedView } from "../mvcc/range/fixed-view.ts";
 import type { SliceLimits } from "../mvcc/range/range.ts";
 import { comparesOf } from "./long-requests.ts";
 import { countOps } from "./op-counts.ts";
-import { TurnBudget, turnRecordsDefault } from "./turn-budget.ts";
+import { defaultRecordsPerTurn, TurnBudget } from "./turn-budget.ts";
 import {
-  holdsForAbsent,
+  evaluateForMissingKey,
   matches,
   opsTaken,
   pathOf,
@@ -25,22 +25,22 @@ export type ReadTxnOutcome =
   | { readonly ok: true; readonly value: OutgoingTxnResponse }
   | { readonly ok: false; readonly rejection: TxnRejection };
 
-export interface LongReadParts {
-  /** The caller closes it. */
+export interface LongReadOptions {
+  /** The point-in-time view of the store that the transaction reads. The caller must close it. */
   readonly view: FixedView;
   readonly metrics: Metrics;
   /** Called with the size of the response so far, in bytes. It may throw to abort the read. */
   readonly hold: (bytes: number) => void;
 }
 
-/** Runs the transaction. Yields when the budget is spent, and between the slices of a range. */
+/** Runs a read-only transaction. Yields when the work budget is spent, and between the batches of a range read. */
 export function* readLongTxn(
   request: TxnRequest,
-  { view, metrics, hold }: LongReadParts,
+  { view, metrics, hold }: LongReadOptions,
 ): Generator<undefined, ReadTxnOutcome, undefined> {
-  const budget = new TurnBudget(turnRecordsDefault);
+  const budget = new TurnBudget(defaultRecordsPerTurn);
   budget.begin();
-  function* inSlices(
+  function* runInSlices(
     job: { step(limits: SliceLimits): boolean },
     touched: () => { readonly records: number; readonly bytes: number },
   ) {
@@ -58,8 +58,8 @@ export function* readLongTxn(
   const compared = new Map<Compare, boolean>();
   for (const compare of comparesOf(request)) {
     const check = view.startCheck(compare, (record) => matches(compare, decodeKeyValue(record)));
-    yield* inSlices(check, () => ({ records: check.touched, bytes: check.readBytes }));
-    const holds = check.result === "empty" ? holdsForAbsent(compare) : check.result === "passed";
+    yield* runInSlices(check, () => ({ records: check.visitedCount, bytes: check.readBytes }));
+    const holds = check.result === "empty" ? evaluateForMissingKey(compare) : check.result === "passed";
     compared.set(compare, holds);
   }
   const { currentRevision, compactRevision } = view;
@@ -87,7 +87,7 @@ export function* readLongTxn(
         ? { records: job.result().kvs.length, bytes: job.heldBytes }
         : { records: 0, bytes: 0 };
     };
-    yield* inSlices(job, touched);
+    yield* runInSlices(job, touched);
     heldBytes += job.heldBytes;
     responses.push(rangeOp(job.result()));
   }

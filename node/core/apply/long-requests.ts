@@ -6,8 +6,8 @@
 // After a crash between two slices, the same entry is applied again, and the stored step number lets it skip the
 // completed steps. A partial range delete continues with the keys that still exist.
 //
-// Only the member whose client waits keeps records for the response, and only up to a limit. Beyond it the response is
-// dropped and the writes continue, so the changes are the same on every member, regardless of its memory.
+// Only the member whose client waits for the response collects its key-values, up to a memory limit. Above the limit
+// the response is dropped but the writes continue, so every member makes the same changes, regardless of its memory.
 
 import { emptyBytes } from "../../lib/bytes.ts";
 import type { LeaseId } from "../../lib/ids.ts";
@@ -36,55 +36,55 @@ import type { TurnBudget } from "./turn-budget.ts";
 import {
   checkOps,
   deleteRangeResponse,
-  holds,
-  holdsForAbsent,
+  evaluateCompare,
+  evaluateForMissingKey,
   matches,
   opsTaken,
   pathOf,
   rangeOp,
+  runSingleOp,
   type TxnRejection,
   type TxnView,
   txnResponse,
-  writeOrRead,
 } from "./txn.ts";
 
 /** A request that is applied in slices. It yields whenever the TurnBudget is spent, and returns the outcome. */
 export type Work = Generator<undefined, Outcome, undefined>;
 
-export interface LongRequestsParts {
+export interface LongRequestsDependencies {
   readonly store: Store;
   readonly lessor: Lessor;
   readonly hub: WatchHub;
   readonly metrics: Metrics;
   readonly budget: TurnBudget;
   readonly view: TxnView;
-  /** The memory limit for one entry's response; see ApplierParts. */
+  /** The memory limit for one entry's response; see ApplierDependencies. */
   readonly responseBytesMax?: number | undefined;
-  /** Publishes the changes, reports them to the watchers, and returns the outcome with the new revision. */
+  /** Commits the transaction, notifies the watchers, and returns the outcome with the new revision. */
   readonly commit: (txn: WriteTxn, applied: Applied) => Outcome;
 }
 
-/** A request's events stay in memory for this many event loop iterations. After that, watchers read them from history. */
+/** How many event loop iterations a request's watch events stay buffered. Later, watchers read them from the store. */
 const bufferedTurnsMax = 2;
 /**
  * A lease's keys are deleted in key order but stored in revision order, so they are sorted in batches. A batch has at
- * most this many times `recordsMax` keys, and at most `sortedBytesMax` bytes. Each batch rereads all remaining keys.
+ * most this many times `recordsMax` keys, and at most `sortBatchBytesMax` bytes. Each batch rereads all remaining keys.
  */
-const sortBatchTurns = 20;
-const sortedBytesMax = 4 * 1024 * 1024;
+const sortBatchFactor = 20;
+const sortBatchBytesMax = 4 * 1024 * 1024;
 /**
- * The limit on sort batches, and so on rereads of a lease's keys. A larger lease is revoked by scanning the key index,
- * which is already in key order but also contains every other key of the store.
+ * The maximum number of sort batches, each of which rereads the lease's keys. A lease that needs more is revoked by
+ * scanning the key index, which is already in key order but also contains every other key of the store.
  */
-const leaseReadsMax = 10;
-/** A transaction with more operations and compares than this may take too long for one event loop iteration. */
-const shortOpsMax = 1000;
-/** The most records that a short transaction may return. Every member reads them synchronously, with no memory limit. */
-const shortRecordsMax = 8;
+const sortBatchesMax = 10;
+/** The most operations and compares in a transaction that is applied within one event loop iteration. */
+const shortTxnOpsMax = 1000;
+/** The most key-values that a transaction may return if it is applied synchronously, without a memory limit. */
+const shortTxnRecordsMax = 8;
 
-/** Says whether a transaction has to be applied in slices. */
+/** Says whether a transaction is too large to apply synchronously, and must be applied in batches. */
 export function isLongTxn(request: TxnRequest): boolean {
-  return hasLongOps(request) || !returnsFewRecords(request, shortRecordsMax);
+  return hasLongOps(request) || !returnsFewRecords(request, shortTxnRecordsMax);
 }
 
 /**
@@ -92,12 +92,12 @@ export function isLongTxn(request: TxnRequest): boolean {
  * including nested ones.
  */
 export function hasLongOps(request: TxnRequest): boolean {
-  return shortOpsLeft(request, shortOpsMax, true) < 0;
+  return shortOpsLeft(request, shortTxnOpsMax, true) < 0;
 }
 
-/** Like `hasLongOps`, but only for choosing and validating the branches, where only a compare can touch many keys. */
+/** Like `hasLongOps`, but considers only the work before the branches run, where only compares can read many keys. */
 export function hasLongChecks(request: TxnRequest): boolean {
-  return shortOpsLeft(request, shortOpsMax, false) < 0;
+  return shortOpsLeft(request, shortTxnOpsMax, false) < 0;
 }
 
 /** Returns how many more operations a short transaction may have, or a negative number if the transaction is long. */
@@ -116,10 +116,10 @@ function shortOpsLeft({ compare, success, failure }: TxnRequest, opsMax: number,
   return left;
 }
 
-/** A part of a request that runs in slices. */
-interface Job {
+/** A range read, delete or compare that runs in slices (bounded batches). */
+interface SlicedJob {
   /** The number of index entries and records that the last slice visited. */
-  readonly touched: number;
+  readonly visitedCount: number;
   /** The total size of the records that the last slice read. */
   readonly readBytes: number;
   step(limits: TurnBudget["slice"]): boolean;
@@ -148,20 +148,20 @@ class ResponseMeter {
     this.#bytesLeft -= bytes;
   }
 
-  /** Drops the response if these temporary bytes exceed the remaining limit. */
+  /** Drops the response if `bytes` of temporary memory would exceed the rest of its memory limit. */
   check(bytes: number): void {
     if (bytes > this.#bytesLeft) this.add(bytes);
   }
 }
 
-const dropped: Applied = { case: "responseDropped" };
+const droppedResponse: Applied = { case: "responseDropped" };
 
 export class LongRequests {
-  readonly #parts: LongRequestsParts;
-  #turns = 0;
+  readonly #deps: LongRequestsDependencies;
+  #yieldCount = 0;
 
-  constructor(parts: LongRequestsParts) {
-    this.#parts = parts;
+  constructor(deps: LongRequestsDependencies) {
+    this.#deps = deps;
   }
 
   /**
@@ -170,17 +170,17 @@ export class LongRequests {
    */
   *deleteRange(request: DeleteRangeRequest, isAwaited: () => boolean): Work {
     const txn = this.#begin();
-    const meter = new ResponseMeter(isAwaited, this.#parts.responseBytesMax);
+    const meter = new ResponseMeter(isAwaited, this.#deps.responseBytesMax);
     const value = yield* this.#delete(txn, 0, request, meter);
-    countDeletes(this.#parts.metrics, 1);
-    return this.#parts.commit(txn, meter.isDropped ? dropped : { case: "deleteRange", value });
+    countDeletes(this.#deps.metrics, 1);
+    return this.#deps.commit(txn, meter.isDropped ? droppedResponse : { case: "deleteRange", value });
   }
 
   *txn(request: TxnRequest, isAwaited: () => boolean): Work {
-    const { metrics, view, commit } = this.#parts;
+    const { metrics, view, commit } = this.#deps;
     const compared = new Map<Compare, boolean>();
     for (const compare of comparesOf(request)) compared.set(compare, yield* this.#compare(compare));
-    const comparing: TxnView = {
+    const compareView: TxnView = {
       currentRevision: view.currentRevision,
       compactRevision: view.compactRevision,
       range: view.range,
@@ -188,25 +188,25 @@ export class LongRequests {
       hasLease: view.hasLease,
       compared,
     };
-    const path = pathOf(request, comparing);
+    const path = pathOf(request, compareView);
     const ops = opsTaken(request, path);
-    const rejection = yield* this.#check(ops, comparing);
+    const rejection = yield* this.#validateOps(ops, compareView);
     if (rejection !== undefined) return rejected(rejection);
     const txn = this.#begin();
-    const meter = new ResponseMeter(isAwaited, this.#parts.responseBytesMax);
+    const meter = new ResponseMeter(isAwaited, this.#deps.responseBytesMax);
     const responses: OutgoingResponseOp[] = [];
     for (const [step, op] of ops.entries()) {
-      if (step < txn.stepsBefore) responses.push(emptyResponse);
+      if (step < txn.completedSteps) responses.push(emptyResponse);
       else responses.push(yield* this.#run(txn, step, op, meter));
     }
     countOps(metrics, ops);
-    if (meter.isDropped) return commit(txn, dropped);
+    if (meter.isDropped) return commit(txn, droppedResponse);
     return commit(txn, { case: "txn", value: txnResponse(request, path, responses) });
   }
 
   /** Deletes the keys that are attached to a lease, in key order and as one revision, and then the lease. */
   *leaseRevoke(id: LeaseId): Work {
-    const { lessor, metrics, commit } = this.#parts;
+    const { lessor, metrics, commit } = this.#deps;
     if (!lessor.has(id)) return rejected("leaseNotFound");
     const txn = this.#begin();
     const deleted = yield* this.#deleteKeysOf(txn, id);
@@ -218,15 +218,15 @@ export class LongRequests {
 
   /** Returns the number of deleted keys. */
   *#deleteKeysOf(txn: WriteTxn, id: LeaseId): Generator<undefined, number, undefined> {
-    const { lessor, budget } = this.#parts;
+    const { lessor, budget } = this.#deps;
     for (let deleted = 0; ; ) {
       const lowest = yield* this.#lowestKeysOf(txn, id);
       const keys = lowest.keys();
-      if (lowest.count > leaseReadsMax * keys.length) {
+      if (lowest.count > sortBatchesMax * keys.length) {
         const deletion = txn.startDeleteRange({ key: emptyBytes, rangeEnd: allKeys }, [], (version) => {
           return version.lease === id && lessor.isAttached(id, recordKey(version.main, version.sub, false));
         });
-        yield* this.#inSlices(txn, 0, deletion);
+        yield* this.#runJob(txn, 0, deletion);
         return deleted + deletion.deleted;
       }
       for (const key of keys) {
@@ -240,10 +240,10 @@ export class LongRequests {
   }
 
   *#lowestKeysOf(txn: WriteTxn, id: LeaseId): Generator<undefined, LowestKeys, undefined> {
-    const { lessor, budget } = this.#parts;
+    const { lessor, budget } = this.#deps;
     const lowest = new LowestKeys({
-      countMax: sortBatchTurns * budget.recordsMax,
-      bytesMax: sortedBytesMax,
+      countMax: sortBatchFactor * budget.recordsMax,
+      bytesMax: sortBatchBytesMax,
     });
     let start: Uint8Array | undefined;
     for (;;) {
@@ -257,10 +257,10 @@ export class LongRequests {
   }
 
   #begin(): WriteTxn {
-    this.#turns = 0;
-    const txn = this.#parts.store.beginWrite();
-    // It is not known which keys were changed before a crash.
-    if (txn.isPartial) this.#parts.hub.touchAll();
+    this.#yieldCount = 0;
+    const txn = this.#deps.store.beginWrite();
+    // A transaction that resumes after a crash does not know which keys it already changed, so any watcher may match.
+    if (txn.isPartial) this.#deps.hub.touchAll();
     return txn;
   }
 
@@ -270,7 +270,7 @@ export class LongRequests {
     op: RequestOp,
     meter: ResponseMeter,
   ): Generator<undefined, OutgoingResponseOp, undefined> {
-    const { budget } = this.#parts;
+    const { budget } = this.#deps;
     const { request } = op;
     if (request?.case === "requestDeleteRange" && request.value.rangeEnd.length > 0) {
       const value = yield* this.#delete(txn, step, request.value, meter);
@@ -281,7 +281,7 @@ export class LongRequests {
       if (request.value.rangeEnd.length > 0) return yield* this.#range(txn, step, request.value, meter);
     }
     if (budget.isSpent) yield this.#pause(txn, step);
-    const done = writeOrRead(op, txn);
+    const done = runSingleOp(op, txn);
     const bytes = opRecordsBytes(done);
     budget.spend(1, bytes);
     if (bytes > 0 && !meter.isWanted) return emptyResponse;
@@ -298,9 +298,9 @@ export class LongRequests {
     const previous: Uint8Array[] = [];
     const { key, rangeEnd, prevKv } = request;
     const deletion = txn.startDeleteRange({ key, rangeEnd, prevKv: prevKv && meter.isWanted }, previous);
-    yield* this.#inSlices(txn, step, {
-      get touched() {
-        return deletion.touched;
+    yield* this.#runJob(txn, step, {
+      get visitedCount() {
+        return deletion.visitedCount;
       },
       get readBytes() {
         return deletion.readBytes;
@@ -323,10 +323,10 @@ export class LongRequests {
     meter: ResponseMeter,
   ): Generator<undefined, OutgoingResponseOp, undefined> {
     const job = txn.startRange(request);
-    yield* this.#inSlices(txn, step, {
-      // The work of a slice is unknown, because a range also counts and sorts keys that it does not return. So every
-      // slice but the last is charged the whole budget.
-      get touched() {
+    yield* this.#runJob(txn, step, {
+      // The cost of a batch is unknown, because a range read also counts and sorts keys that it does not return. So
+      // every batch but the last is charged the whole budget.
+      get visitedCount() {
         return job.isDone ? job.result().kvs.length : Number.POSITIVE_INFINITY;
       },
       get readBytes() {
@@ -347,14 +347,14 @@ export class LongRequests {
   *#compare(compare: Compare): Generator<undefined, boolean, undefined> {
     if (compare.rangeEnd.length === 0) {
       yield* this.#spend();
-      return holds(compare, this.#parts.view);
+      return evaluateCompare(compare, this.#deps.view);
     }
-    const check = this.#parts.store.startCheck(compare, (record) => matches(compare, decodeKeyValue(record)));
-    yield* this.#inSlices(undefined, 0, check);
-    return check.result === "empty" ? holdsForAbsent(compare) : check.result === "passed";
+    const check = this.#deps.store.startCheck(compare, (record) => matches(compare, decodeKeyValue(record)));
+    yield* this.#runJob(undefined, 0, check);
+    return check.result === "empty" ? evaluateForMissingKey(compare) : check.result === "passed";
   }
 
-  *#check(
+  *#validateOps(
     ops: readonly RequestOp[],
     view: TxnView,
   ): Generator<undefined, TxnRejection | undefined, undefined> {
@@ -366,29 +366,29 @@ export class LongRequests {
     }
   }
 
-  /** Charges the budget for one record that was read before the first write, and yields first if the budget is spent. */
+  /** Charges the budget for reading one record, and yields first if it is spent. Only for use before the first write. */
   *#spend(): Generator<undefined, void, undefined> {
-    const { budget } = this.#parts;
+    const { budget } = this.#deps;
     if (budget.isSpent) yield;
     budget.spend(1);
   }
 
-  *#inSlices(txn: WriteTxn | undefined, step: number, job: Job): Generator<undefined, void, undefined> {
-    const { budget } = this.#parts;
+  *#runJob(txn: WriteTxn | undefined, step: number, job: SlicedJob): Generator<undefined, void, undefined> {
+    const { budget } = this.#deps;
     for (;;) {
       if (budget.isSpent) yield this.#pause(txn, step);
       const isDone = job.step(budget.slice);
-      budget.spend(job.touched + 1, job.readBytes);
+      budget.spend(job.visitedCount + 1, job.readBytes);
       if (isDone) return;
     }
   }
 
-  /** Prepares to yield: stores the transaction's progress and, after a few slices, drops its buffered watch events. */
+  /** Prepares to yield: stores the transaction's progress and, after a few yields, drops its buffered watch events. */
   #pause(txn: WriteTxn | undefined, steps: number): undefined {
     // Watchers are only notified of a request that creates a revision.
     if (txn === undefined || txn.changes === 0) return;
     txn.pause(steps);
-    if (++this.#turns > bufferedTurnsMax || txn.isPartial) this.#parts.hub.touch(txn.takeEvents());
+    if (++this.#yieldCount > bufferedTurnsMax || txn.isPartial) this.#deps.hub.touch(txn.takeEvents());
   }
 }
 

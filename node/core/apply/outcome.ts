@@ -33,7 +33,7 @@ export type Rejection =
   | "timeoutLeaderFailure"
   | "tooManyRequests";
 
-/** The response to one kind of request, without cluster, member and term in the header. */
+/** The response to an applied request, by request type. Its header has no cluster ID, member ID or term yet. */
 export type Applied =
   | { readonly case: "put"; readonly value: OutgoingPutResponse }
   | { readonly case: "deleteRange"; readonly value: OutgoingDeleteRangeResponse }
@@ -46,13 +46,13 @@ export type Applied =
   | { readonly case: "leaseCheckpoint" }
   | { readonly case: "alarm"; readonly alarms: readonly AlarmMember[] }
   | { readonly case: "membership" }
-  /** A change of users or roles, or authentication was switched on or off. */
+  /** A user or role was changed, or authentication was enabled or disabled. */
   | { readonly case: "authChange" }
   /** A user authenticated. The token is empty when this member does not keep tokens. */
   | { readonly case: "authenticate"; readonly token: string; readonly authRevision: number }
   /** The members after the change, sorted by id. */
   | { readonly case: "confChange"; readonly members: readonly Member[] }
-  /** The request changes nothing, and no client of this member waits for what it reads. */
+  /** The request changes no state and needs no response, such as a read that another member proposed. */
   | { readonly case: "nothing" };
 
 export type Outcome =

@@ -4,34 +4,34 @@
 
 import type { SliceLimits } from "../mvcc/range/range.ts";
 
-/** Applying this many records takes a few milliseconds. */
-export const turnRecordsDefault = 1000;
-const turnBytes = 1024 * 1024;
+/** The default number of records per event loop iteration. Applying that many takes a few milliseconds. */
+export const defaultRecordsPerTurn = 1000;
+const bytesPerTurnMax = 1024 * 1024;
 
 export class TurnBudget {
   /** The maximum number of records per event loop iteration. */
   readonly recordsMax: number;
-  #records = 0;
+  #recordsLeft = 0;
 
   constructor(recordsMax: number) {
     this.recordsMax = recordsMax;
   }
 
   begin(): void {
-    this.#records = this.recordsMax;
+    this.#recordsLeft = this.recordsMax;
   }
 
   /** Charges the budget. A large record counts as several records. */
   spend(records: number, bytes = 0): void {
-    this.#records -= records + Math.floor((bytes * this.recordsMax) / turnBytes);
+    this.#recordsLeft -= records + Math.floor((bytes * this.recordsMax) / bytesPerTurnMax);
   }
 
   get isSpent(): boolean {
-    return this.#records <= 0;
+    return this.#recordsLeft <= 0;
   }
 
   /** The limits for the next slice of a long request: the rest of the budget, but at least one record. */
   get slice(): SliceLimits {
-    return { recordsMax: Math.max(1, this.#records), bytesMax: turnBytes };
+    return { recordsMax: Math.max(1, this.#recordsLeft), bytesMax: bytesPerTurnMax };
   }
 }

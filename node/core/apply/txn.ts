@@ -1,6 +1,6 @@
 // Runs transactions in three steps. First, the compares choose the branches, based on the state before the transaction.
-// Then every operation of these branches is checked. Only if all of them can run do they run, in order. So a
-// transaction runs as a whole or not at all.
+// Then every operation of these branches is validated. If all are valid, they run in order. So a transaction runs
+// completely or not at all.
 
 import { must, never } from "../../lib/assert.ts";
 import { compareBytes, emptyBytes } from "../../lib/bytes.ts";
@@ -29,7 +29,7 @@ import type { Version } from "../mvcc/index/version.ts";
 import { endOf, type RangeOutcome, type RangeRequest, type RangeResult } from "../mvcc/range/range.ts";
 import type { WriteTxn } from "../mvcc/write-txn.ts";
 
-/** The state that is checked before a transaction runs. */
+/** The read-only view of the store against which a transaction's compares and validation run. */
 export interface TxnView {
   readonly currentRevision: number;
   readonly compactRevision: number;
@@ -37,11 +37,11 @@ export interface TxnView {
   /** Returns a key's current version from the key index, or undefined if the key does not exist. */
   versionOf(key: Uint8Array): Version | undefined;
   hasLease(id: LeaseId): boolean;
-  /** The results of compares that were computed before, in slices. */
+  /** Precomputed compare results. Large transactions evaluate their compares in advance, in batches. */
   readonly compared?: ReadonlyMap<Compare, boolean>;
 }
 
-/** The branches that were chosen: for the transaction itself, and then for every nested one that runs, depth first. */
+/** The chosen branches (true for success): first of the transaction, then of each nested one that runs, depth first. */
 export type TxnPath = readonly boolean[];
 
 export type TxnRejection = "compacted" | "futureRevision" | "keyNotFound" | "leaseNotFound";
@@ -63,7 +63,7 @@ function isEveryOp({ success, failure }: TxnRequest, test: (op: RequestOp) => bo
 export function pathOf(request: TxnRequest, view: TxnView): TxnPath {
   const path: boolean[] = [];
   const walk = (txn: TxnRequest): void => {
-    const isSuccess = txn.compare.every((compare) => holds(compare, view));
+    const isSuccess = txn.compare.every((compare) => evaluateCompare(compare, view));
     path.push(isSuccess);
     for (const { request: op } of isSuccess ? txn.success : txn.failure) {
       if (op?.case === "requestTxn") walk(op.value);
@@ -73,7 +73,7 @@ export function pathOf(request: TxnRequest, view: TxnView): TxnPath {
   return path;
 }
 
-/** Returns why the chosen branches cannot run. Undefined when they can; none of their operations then fails. */
+/** Returns why the chosen branches cannot run, or undefined if none of their operations will fail. */
 export function validateTxn(request: TxnRequest, path: TxnPath, view: TxnView): TxnRejection | undefined {
   const check = checkOps(opsTaken(request, path), view);
   for (;;) {
@@ -88,9 +88,9 @@ export function* checkOps(
   view: TxnView,
 ): Generator<undefined, TxnRejection | undefined, undefined> {
   const deletes: DeleteRangeRequest[] = [];
-  /** The keys of the deletes so far. It is built only when a put depends on it. */
+  /** The keys that earlier deletes of this transaction remove. The set is filled only when a put needs it. */
   const deleted = new KeyRangeSet();
-  let deletesCovered = 0;
+  let deletesAdded = 0;
   for (const { request: op } of ops) {
     let rejection: TxnRejection | undefined;
     if (op?.case === "requestRange") rejection = validateRange(op.value, view);
@@ -98,7 +98,7 @@ export function* checkOps(
     else if (op?.case === "requestPut") {
       const needsExisting = op.value.ignoreValue || op.value.ignoreLease;
       if (needsExisting) {
-        while (deletesCovered < deletes.length) cover(deleted, deletes[deletesCovered++]);
+        while (deletesAdded < deletes.length) addDeletedRange(deleted, deletes[deletesAdded++]);
       }
       rejection = validatePut(op.value, view, needsExisting && deleted.has(sortKeyOf(op.value.key)));
       if (needsExisting) yield;
@@ -108,7 +108,7 @@ export function* checkOps(
   return undefined;
 }
 
-function cover(deleted: KeyRangeSet, request: DeleteRangeRequest | undefined): void {
+function addDeletedRange(deleted: KeyRangeSet, request: DeleteRangeRequest | undefined): void {
   if (request === undefined) return;
   const { key, rangeEnd } = request;
   const end = endOf(key, rangeEnd);
@@ -118,7 +118,7 @@ function cover(deleted: KeyRangeSet, request: DeleteRangeRequest | undefined): v
 
 /** Runs the chosen branches. `validateTxn` must have returned undefined before. */
 export function runTxn(request: TxnRequest, path: TxnPath, target: WriteTxn): OutgoingTxnResponse {
-  return run(request, { path, position: 0 }, (op) => writeOrRead(op, target));
+  return run(request, { path, position: 0 }, (op) => runSingleOp(op, target));
 }
 
 /** Builds the response of a transaction whose operations ran one by one, from their responses in the same order. */
@@ -176,7 +176,7 @@ function run(
   return { header: innerHeader(0), succeeded, responses };
 }
 
-export function writeOrRead({ request: op }: RequestOp, target: WriteTxn): OutgoingResponseOp {
+export function runSingleOp({ request: op }: RequestOp, target: WriteTxn): OutgoingResponseOp {
   switch (op?.case) {
     case "requestRange":
       return rangeOp(target.range(op.value));
@@ -221,7 +221,7 @@ export function rangeOp(outcome: RangeOutcome): OutgoingResponseOp {
   };
 }
 
-/** Returns the operations that run, with those of nested transactions in their place. */
+/** Returns the operations of the chosen branches in order, with nested transactions flattened. */
 export function opsTaken(
   request: TxnRequest,
   path: TxnPath,
@@ -262,7 +262,7 @@ export function validatePut(
   return lease !== noLease && !view.hasLease(lease) ? "leaseNotFound" : undefined;
 }
 
-const absent: KeyValue = {
+const missingKeyValue: KeyValue = {
   key: emptyBytes,
   createRevision: 0,
   modRevision: 0,
@@ -275,25 +275,25 @@ const absent: KeyValue = {
  * Evaluates a compare. A key that does not exist compares like one whose fields are zero. It has no value, so a compare
  * by value is false.
  */
-export function holds(compare: Compare, view: TxnView): boolean {
+export function evaluateCompare(compare: Compare, view: TxnView): boolean {
   const known = view.compared?.get(compare);
   if (known !== undefined) return known;
   const { key, rangeEnd, target } = compare;
-  // kube-apiserver compares a revision with every write, and that needs no value.
+  // kube-apiserver compares a revision in every write. The key index has the revisions, so the value is not read.
   if (rangeEnd.length === 0 && target !== CompareTarget.VALUE) {
     const found = view.versionOf(key);
-    if (found === undefined) return holdsForAbsent(compare);
+    if (found === undefined) return evaluateForMissingKey(compare);
     const { createRevision, main: modRevision, version, lease } = found;
     return matches(compare, { key, createRevision, modRevision, version, value: emptyBytes, lease });
   }
   const result = view.range({ ...defaultRange, key, rangeEnd });
   if (!result.ok) return false;
-  if (result.kvs.length === 0) return holdsForAbsent(compare);
+  if (result.kvs.length === 0) return evaluateForMissingKey(compare);
   return result.kvs.every((kv) => matches(compare, decodeKeyValue(kv)));
 }
 
-export function holdsForAbsent(compare: Compare): boolean {
-  return compare.target !== CompareTarget.VALUE && matches(compare, absent);
+export function evaluateForMissingKey(compare: Compare): boolean {
+  return compare.target !== CompareTarget.VALUE && matches(compare, missingKeyValue);
 }
 
 /** Says whether one key passes the compare. */
@@ -313,7 +313,7 @@ export function matches({ result, target, targetUnion }: Compare, kv: KeyValue):
   }
 }
 
-/** As in etcd, an operand whose kind does not match the target counts as zero. */
+/** Orders a key's field against the operand. As in etcd, an operand that does not match the target counts as zero. */
 function orderOf(target: number, operand: Compare["targetUnion"], kv: KeyValue): number {
   switch (target) {
     case CompareTarget.VALUE:

@@ -26,7 +26,7 @@ export class AuthRecords {
     this.#backend.put("auth", enabledKey, Uint8Array.of(isEnabled ? 1 : 0));
   }
 
-  /** Counts the changes of users and roles, starting at 1. It is 0 in a store that was never opened. */
+  /** The auth revision, which counts changes to users and roles from 1. It is 0 in a store that was never opened. */
   get revision(): number {
     const stored = this.#backend.get("auth", revisionKey);
     if (stored === undefined) return 0;

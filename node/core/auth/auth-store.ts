@@ -49,7 +49,7 @@ interface UserPermissions {
   readonly write: KeyRanges;
 }
 
-/** The permission cache is cleared above this size, so that many users with many permissions cannot fill the memory. */
+/** The maximum number of cached permissions. Above it the cache is cleared, to bound its memory. */
 const cacheSizeMax = 500_000;
 
 export type Action = "read" | "write";
@@ -91,7 +91,7 @@ export class AuthStore {
     return this.#revision;
   }
 
-  /** Applies a change. Returns undefined if it succeeded or was a no-op. */
+  /** Applies a change to users, roles or the enabled flag. Returns the reason if the change is rejected. */
   change(request: Partial<InternalRaftRequest>): AuthRejection | undefined {
     if (request.authEnable !== undefined) return this.#enable();
     if (request.authDisable !== undefined) return this.#disable();
@@ -170,7 +170,7 @@ export class AuthStore {
     return this.records.user(username)?.roles.includes(role) ?? false;
   }
 
-  /** Says whether the role has duplicate permissions for the granted range that allow more than `granted` does. */
+  /** Says whether the role has several permissions for the range of `granted`, of which one allows more than `granted`. */
   hasWiderDuplicate(role: string, granted: Permission): boolean {
     if (granted.permType === PermissionType.READWRITE) return false;
     const same = this.records.role(role)?.keyPermission.filter((one) => isSameRange(one, granted)) ?? [];
@@ -208,7 +208,7 @@ export class AuthStore {
       roles: [],
       options: options ?? { noPassword: false },
     });
-    this.#changed();
+    this.#recordChange();
     return undefined;
   }
 
@@ -216,7 +216,7 @@ export class AuthStore {
     if (this.#isEnabled && name === root) return "invalidAuthManagement";
     if (this.records.user(name) === undefined) return "userNotFound";
     this.records.deleteUser(name);
-    this.#changed();
+    this.#recordChange();
     this.#revokeTokens(name);
     return undefined;
   }
@@ -228,7 +228,7 @@ export class AuthStore {
     const password = hasPassword ? fromBase64(hashedPassword) : emptyBytes;
     if (password === undefined) return "noPasswordUser";
     this.records.putUser({ ...user, password });
-    this.#changed();
+    this.#recordChange();
     this.#revokeTokens(name);
     return undefined;
   }
@@ -240,7 +240,7 @@ export class AuthStore {
     if (user.roles.includes(role)) return undefined;
     const roles = [...user.roles, role].sort((a, b) => compareBytes(bytesOfString(a), bytesOfString(b)));
     this.records.putUser({ ...user, roles });
-    this.#changed();
+    this.#recordChange();
     return undefined;
   }
 
@@ -249,7 +249,7 @@ export class AuthStore {
     const user = this.records.user(name);
     if (user === undefined) return "userNotFound";
     if (!this.#removeRole(user, role)) return "roleNotGranted";
-    this.#changed();
+    this.#recordChange();
     return undefined;
   }
 
@@ -258,7 +258,7 @@ export class AuthStore {
     if (bytesOfString(name).length > nameBytesMax) return "nameTooLong";
     if (this.records.role(name) !== undefined) return "roleExists";
     this.records.putRole({ name: bytesOfString(name), keyPermission: [] });
-    this.#changed();
+    this.#recordChange();
     return undefined;
   }
 
@@ -267,7 +267,7 @@ export class AuthStore {
     if (this.records.role(name) === undefined) return "roleNotFound";
     this.records.deleteRole(name);
     for (const user of this.records.usersWith(name)) this.#removeRole(user, name);
-    this.#changed();
+    this.#recordChange();
     return undefined;
   }
 
@@ -287,7 +287,7 @@ export class AuthStore {
       new GoSort(permissions, (a, b) => compareBytes(a.key, b.key)).step(Number.POSITIVE_INFINITY);
     }
     this.records.putRole({ ...role, keyPermission: permissions });
-    this.#changed();
+    this.#recordChange();
     return undefined;
   }
 
@@ -297,7 +297,7 @@ export class AuthStore {
     const keyPermission = role.keyPermission.filter((one) => !isSameRange(one, revoked));
     if (keyPermission.length === role.keyPermission.length) return "permissionNotGranted";
     this.records.putRole({ ...role, keyPermission });
-    this.#changed();
+    this.#recordChange();
     return undefined;
   }
 
@@ -308,7 +308,7 @@ export class AuthStore {
     return true;
   }
 
-  #changed(): void {
+  #recordChange(): void {
     this.#bumpRevision();
     this.#cache.clear();
   }

@@ -2,15 +2,15 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { emptyBytes, utf8 } from "../../lib/bytes.ts";
 import { SeededRandom } from "../../lib/random.ts";
-import { KeyRanges, type NamedRange } from "./key-ranges.ts";
+import { KeyRanges, type RequestRange } from "./key-ranges.ts";
 
 const fromKey = "\0";
 
-function named(key: string, rangeEnd = ""): NamedRange {
+function named(key: string, rangeEnd = ""): RequestRange {
   return { key: utf8(key), rangeEnd: utf8(rangeEnd) };
 }
 
-function covers(granted: readonly NamedRange[], key: string, rangeEnd = ""): boolean {
+function covers(granted: readonly RequestRange[], key: string, rangeEnd = ""): boolean {
   return new KeyRanges(granted).covers(utf8(key), utf8(rangeEnd));
 }
 
@@ -56,7 +56,7 @@ test("adjacent grants cover a request together, but grants with a gap do not", (
 test("a range is permitted when every key in it is permitted", () => {
   const random = new SeededRandom(3);
   const letters = "abcdefgh";
-  const draw = (): NamedRange => {
+  const draw = (): RequestRange => {
     const start = random.below(letters.length);
     const kind = random.below(4);
     if (kind === 0) return named(letters.charAt(start));
@@ -65,7 +65,7 @@ test("a range is permitted when every key in it is permitted", () => {
   };
   // Add one key between each pair of letters, and one after the last letter.
   const keys = [...letters, "i", "j", "k", "l", "m"].flatMap((letter) => [letter, `${letter}m`]);
-  const has = ({ key, rangeEnd }: NamedRange, wanted: string): boolean => {
+  const has = ({ key, rangeEnd }: RequestRange, wanted: string): boolean => {
     const [start, end] = [Buffer.from(key).toString(), Buffer.from(rangeEnd).toString()];
     if (end === "") return wanted === start;
     return wanted >= start && (end === fromKey || wanted < end);

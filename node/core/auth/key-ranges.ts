@@ -12,10 +12,10 @@ interface Interval {
 }
 
 /**
- * A range as requests and permissions name it. An empty end means the key alone, a single zero byte means all keys from
- * `key` on.
+ * A key range in the format of requests and permissions. An empty `rangeEnd` means `key` alone, and a single zero byte
+ * means all keys from `key` on.
  */
-export interface NamedRange {
+export interface RequestRange {
   readonly key: Uint8Array;
   readonly rangeEnd: Uint8Array;
 }
@@ -24,7 +24,7 @@ export class KeyRanges {
   /** The granted ranges in ascending order. No two of them overlap or are adjacent. */
   readonly #intervals: readonly Interval[];
 
-  constructor(granted: readonly NamedRange[]) {
+  constructor(granted: readonly RequestRange[]) {
     const intervals: Interval[] = [];
     const ascending = granted
       .map(({ key, rangeEnd }) => ({ start: key, end: endOf(key, rangeEnd) }))
@@ -44,7 +44,7 @@ export class KeyRanges {
    * key. This runs for every key and range of a request.
    */
   covers(key: Uint8Array, rangeEnd: Uint8Array = emptyBytes): boolean {
-    const interval = this.#lastFrom(key);
+    const interval = this.#floorInterval(key);
     if (interval === undefined) return false;
     const { end } = interval;
     if (end === undefined) return true;
@@ -65,7 +65,7 @@ export class KeyRanges {
   }
 
   /** Returns the last interval that starts at or before the key. */
-  #lastFrom(key: Uint8Array): Interval | undefined {
+  #floorInterval(key: Uint8Array): Interval | undefined {
     const intervals = this.#intervals;
     let low = 0;
     let high = intervals.length;

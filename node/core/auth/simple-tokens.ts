@@ -20,7 +20,7 @@ export class SimpleTokens {
    * stays bounded without a full scan.
    */
   readonly #sessions = new Map<string, Session>();
-  /** The most recently used token. It is not moved in the map again, because each move adds 10% to the cost of a read. */
+  /** The most recently used session. Using it again skips the move to the end of the map, which slows a read by 10%. */
   #newest: Session | undefined;
 
   constructor(options: SimpleTokensOptions) {

@@ -1,9 +1,9 @@
-// A binary min-heap of deadlines. Each deadline knows its position, so it can be moved and removed. Deadlines at the
-// same time are returned in the order in which they were scheduled, so that runs can be repeated.
+// A binary min-heap of deadlines. Each deadline stores its heap position, so it can be moved and removed. Equal
+// deadlines are returned in the order in which they were scheduled, so that simulations are deterministic.
 
 import { assert } from "../../lib/assert.ts";
 
-/** A deadline. Its owner creates one for each item, and can schedule it any number of times. */
+/** A heap element. The caller creates one per item, and can reschedule it any number of times. */
 export interface Deadline<T> {
   readonly item: T;
   /** The time in milliseconds on the clock of the caller. */
@@ -19,7 +19,7 @@ export function newDeadline<T>(item: T): Deadline<T> {
 }
 
 export class DeadlineHeap<T> {
-  /** Invariant: no element is later than its children, and each one knows its position. */
+  /** Invariant: no deadline is due later than its children, and each deadline's `position` is its array index. */
   readonly #heap: Deadline<T>[] = [];
   #nextOrder = 0;
 

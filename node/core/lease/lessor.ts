@@ -19,7 +19,7 @@ import { attachmentKey, attachmentRange, decodeLease, encodeLease, leaseKey } fr
 const ttlMaxSeconds = 9_000_000_000;
 
 export interface LessorOptions {
-  /** A shorter TTL is raised to this one, because a lease must outlive an election. */
+  /** The minimum TTL. Shorter TTLs are raised to it, because a lease must outlive an election. */
   readonly minTtlSeconds: number;
   /** The time between two checkpoints of a lease. Leases with less time left get no checkpoint. */
   readonly checkpointIntervalMs: number;
@@ -41,7 +41,7 @@ interface Lease {
   readonly ttlSeconds: number;
   /** The remaining TTL at the last checkpoint, or zero if the full TTL applies. */
   remainingTtlSeconds: number;
-  /** Infinite unless this lessor is the primary. */
+  /** When the lease expires, on the lease clock. Infinite unless this lessor is the primary. */
   expiryMs: number;
   /**
    * Invariant: on the primary this deadline is scheduled no later than `expiryMs`, unless the lease was reported as
@@ -66,8 +66,8 @@ export type RenewOutcome =
       readonly hasCheckpoint: boolean;
     }
   /**
-   * "expired" means that the revocation is on its way. The caller responds "not found" when the lease is gone, or "not
-   * primary" if this member loses the leadership first.
+   * "expired" means that the lease is about to be revoked. The caller responds "not found" once the lease is gone, or
+   * "not primary" if this member loses the leadership first.
    */
   | { readonly ok: false; readonly reason: "not primary" | "not found" | "expired" };
 
@@ -98,7 +98,7 @@ export class Lessor {
   readonly #checkpoints = new DeadlineHeap<Lease>();
   #isPrimary = false;
 
-  /** Reads the leases from the backend. The time this takes depends on their number. */
+  /** Loads all leases from the backend, in time proportional to their number. */
   constructor(backend: Backend, options: Partial<LessorOptions> = {}) {
     this.#backend = backend;
     this.#options = { ...defaultLessorOptions, ...options };
@@ -117,7 +117,7 @@ export class Lessor {
     return this.#leases.has(id);
   }
 
-  /** Applies a grant. If the client left the id to the server, the caller has chosen one. */
+  /** Applies a LeaseGrant. If the client sent no lease ID, the caller must already have generated one. */
   grant(id: LeaseId, ttlSeconds: number, memberNowMs: number): GrantOutcome {
     if (id === noLease) return { ok: false, reason: "no id" };
     if (ttlSeconds > ttlMaxSeconds) return { ok: false, reason: "ttl too large" };

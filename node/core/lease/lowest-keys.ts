@@ -1,5 +1,5 @@
-// Finds the lowest of very many keys without keeping all of them. The keys of a lease are stored in the order of their
-// revisions, but a revocation deletes them in key order.
+// Finds the first N of very many keys in sort order, in bounded memory. The keys of a lease are stored in revision
+// order, but a revocation deletes them in key order.
 
 import { bytesOfSortKey, type SortKey, sortKeyOf } from "../../lib/collections/sort-key.ts";
 
@@ -12,8 +12,8 @@ export interface LowestKeysLimits {
 
 export class LowestKeys {
   readonly #limits: LowestKeysLimits;
-  #kept: SortKey[] = [];
-  #keptBytes = 0;
+  #candidates: SortKey[] = [];
+  #candidateBytes = 0;
   /** Keys at or above this key are dropped, because they cannot be among the lowest. */
   #end: SortKey | undefined;
   #count = 0;
@@ -31,21 +31,21 @@ export class LowestKeys {
     this.#count++;
     const sortKey = sortKeyOf(key);
     if (this.#end !== undefined && sortKey >= this.#end) return;
-    this.#kept.push(sortKey);
-    this.#keptBytes += sortKey.length;
+    this.#candidates.push(sortKey);
+    this.#candidateBytes += sortKey.length;
     const { countMax, bytesMax } = this.#limits;
-    if (this.#kept.length >= 2 * countMax || this.#keptBytes >= 2 * bytesMax) this.#trim();
+    if (this.#candidates.length >= 2 * countMax || this.#candidateBytes >= 2 * bytesMax) this.#trim();
   }
 
   /** Returns the lowest keys in order. If it returns fewer than `count`, higher keys were dropped. */
   keys(): readonly Uint8Array[] {
     this.#trim();
-    return this.#kept.map(bytesOfSortKey);
+    return this.#candidates.map(bytesOfSortKey);
   }
 
   #trim(): void {
     const { countMax, bytesMax } = this.#limits;
-    const sorted = this.#kept.sort((a, b) => (a < b ? -1 : 1));
+    const sorted = this.#candidates.sort((a, b) => (a < b ? -1 : 1));
     let bytes = 0;
     let count = 0;
     for (const { length } of sorted) {
@@ -55,6 +55,6 @@ export class LowestKeys {
     }
     this.#end = sorted[count] ?? this.#end;
     sorted.length = count;
-    this.#keptBytes = bytes;
+    this.#candidateBytes = bytes;
   }
 }

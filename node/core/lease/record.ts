@@ -3,7 +3,7 @@
 // The bucket `lease` is etcd's: 8 bytes id, big-endian -> leasepb.Lease { ID = 1, TTL = 2, RemainingTTL = 3 }.
 // The bucket `lease_keys` is our own: the same 8 bytes and the 17-byte revision of the put that attached the key -> the
 // key.
-// Neither holds a time of day, because only the leader tracks how long a lease still lives.
+// Neither bucket holds a timestamp, because only the leader tracks when a lease expires.
 
 import { assert } from "../../lib/assert.ts";
 import type { KeyRange } from "../../lib/backend.ts";
@@ -14,7 +14,7 @@ import { Writer } from "../../wire/writer.ts";
 export interface LeaseRecord {
   readonly id: LeaseId;
   readonly ttlSeconds: number;
-  /** The seconds that were left at the last checkpoint. Zero if there was none since the last renewal. */
+  /** The remaining TTL at the last checkpoint. Zero if there was no checkpoint since the last renewal. */
   readonly remainingTtlSeconds: number;
 }
 
@@ -50,7 +50,7 @@ export function partsOfAttachmentKey(key: Uint8Array): {
   return { id, revision: key.subarray(leaseKeyBytes) };
 }
 
-/** Returns the range of all attachments of a lease. */
+/** Returns the key range in the bucket `lease_keys` that lists the keys attached to a lease. */
 export function attachmentRange(id: LeaseId): KeyRange {
   const isLast = id === -1n;
   return isLast ? { start: leaseKey(id) } : { start: leaseKey(id), end: leaseKey(leaseId(id + 1n)) };

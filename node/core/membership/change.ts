@@ -46,7 +46,7 @@ export function validateChange(
     case "add": {
       const { member } = change;
       if (known !== undefined) return "memberExists";
-      if (hasUrlOf(members, id, member.peerUrls)) return "peerUrlExists";
+      if (isPeerUrlTaken(members, id, member.peerUrls)) return "peerUrlExists";
       const learners = members.list().filter((one) => one.isLearner).length;
       return member.isLearner && learners >= (change.learnersMax ?? learnersMax)
         ? "tooManyLearners"
@@ -59,14 +59,14 @@ export function validateChange(
       return known === undefined ? "memberNotFound" : undefined;
     case "update":
       if (known === undefined) return "memberNotFound";
-      return hasUrlOf(members, id, change.peerUrls) ? "peerUrlExists" : undefined;
+      return isPeerUrlTaken(members, id, change.peerUrls) ? "peerUrlExists" : undefined;
     default:
       return never(change);
   }
 }
 
 /** Says whether another member has one of these URLs. */
-function hasUrlOf(members: Members, id: NodeId, peerUrls: readonly string[]): boolean {
+function isPeerUrlTaken(members: Members, id: NodeId, peerUrls: readonly string[]): boolean {
   return members
     .list()
     .some((member) => member.id !== id && member.peerUrls.some((url) => peerUrls.includes(url)));
@@ -83,7 +83,7 @@ export function confChangeOf(change: MembershipChange, id: bigint): ConfChange {
       return { id, type, nodeId: member.id, context: contextOf(member, limit) };
     }
     case "promote": {
-      // etcd sends only the id here, and reads nothing else.
+      // For a promotion, etcd sends and reads only the member's ID.
       const member: Member = { id: change.id, name: "", peerUrls: [], clientUrls: [], isLearner: false };
       return {
         id,
@@ -118,7 +118,7 @@ export function changeOf({ type, nodeId, context }: ConfChange): MembershipChang
   return { kind: "add", member, ...(typeof maxLearners === "number" ? { learnersMax: maxLearners } : {}) };
 }
 
-/** `moreFields` is JSON text that begins with a comma, or is empty. */
+/** Builds a ConfChange context: the member's JSON plus `moreFields`, which is empty or begins with a comma. */
 function contextOf(member: Member, moreFields: string): Uint8Array {
   return utf8(`${encodeMember(member).slice(0, -1)}${moreFields}}`);
 }

@@ -1,5 +1,5 @@
-// The version of the cluster, whose features every member supports. The leader decides it, and it is stored. Only major
-// and minor count, so the text always ends in ".0".
+// The cluster version: the etcd version whose features every member supports. The leader decides it, and every member
+// stores it. Only major and minor matter, so the version string always ends in ".0".
 
 import { assert } from "../../lib/assert.ts";
 import { type DataVersion, defaultDataVersion, highestDataVersion } from "../../lib/version.ts";
@@ -18,7 +18,7 @@ export function parseVersion(text: string): ClusterVersion | undefined {
   return match === null ? undefined : { major: Number(match[1]), minor: Number(match[2]) };
 }
 
-/** Parses a text that was checked before, or is a constant. */
+/** Parses a version string that is known to be valid, because it is a constant or was validated before. */
 export function versionOf(text: string): ClusterVersion {
   const version = parseVersion(text);
   assert(version !== undefined, "a cluster version must have a form like 3.6.0", { text });
@@ -56,16 +56,16 @@ export function dataVersionOf(
     : defaultDataVersion;
 }
 
-/** Says whether a text such as "3.8.0" names a version whose data this program cannot serve. */
+/** Says whether a version string such as "3.8.0" is above the highest data version that etcdlike supports. */
 export function isAboveHighest(text: string | undefined): boolean {
   const [major = 0, minor = 0] = (text ?? "").split(".").map(Number);
   return compareVersions({ major, minor }, versionOf(highestDataVersion)) > 0;
 }
 
-/** The command that lowers a cluster of the next version to one that this program can serve. */
+/** The command that downgrades a cluster from the next etcd version to the highest version that etcdlike supports. */
 export const downgradeCommand = `etcdctl downgrade enable ${highestDataVersion.replace(/\.0$/, "")}`;
 
-/** Says whether `to` is one minor version below `from`. A downgrade can only go this far at a time. */
+/** Says whether `to` is exactly one minor version below `from`, which is the only downgrade allowed. */
 export function isDowngrade(from: ClusterVersion, to: ClusterVersion): boolean {
   return to.major === from.major && to.minor === from.minor - 1;
 }
@@ -76,7 +76,7 @@ export type Downgrade = { readonly isEnabled: false } | { readonly isEnabled: tr
 export interface VersionDecision {
   readonly current: ClusterVersion | undefined;
   readonly downgrade: Downgrade;
-  /** The releases of all members, with undefined for members that did not respond. There is at least one. */
+  /** The server version of each member, or undefined for a member that did not respond. The list is never empty. */
   readonly releases: readonly (string | undefined)[];
 }
 
@@ -106,7 +106,7 @@ export function isDowngradeOver(downgrade: Downgrade, releases: readonly (string
   });
 }
 
-/** Returns the lowest release of all members, or undefined when one of them is not known. */
+/** Returns the lowest server version of all members, or undefined if any member's version is unknown. */
 function lowestRelease(releases: readonly (string | undefined)[]): ClusterVersion | undefined {
   assert(releases.length > 0, "the cluster has no members");
   let lowest: ClusterVersion | undefined;

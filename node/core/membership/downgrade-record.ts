@@ -3,7 +3,7 @@
 import { type Downgrade, parseVersion } from "./cluster-version.ts";
 import { jsonString } from "./member.ts";
 
-/** Returns the same bytes as etcd. */
+/** Encodes the downgrade state as JSON, byte for byte as etcd does. */
 export function encodeDowngrade(downgrade: Downgrade): string {
   const target = downgrade.isEnabled ? downgrade.target : "";
   return `{"target-version":${jsonString(target)},"enabled":${downgrade.isEnabled}}`;

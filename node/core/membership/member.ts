@@ -46,12 +46,12 @@ export function encodeAttributes(attributes: MemberAttributes): string {
 /** Decodes what `encodeAttributes` writes. Throws an Error that quotes the text if it is invalid. */
 export function decodeAttributes(text: string): MemberAttributes {
   const raw: unknown = parseLossless(text);
-  if (typeof raw !== "object" || raw === null) throw notAMember(text, "an object");
+  if (typeof raw !== "object" || raw === null) throw invalidMemberError(text, "an object");
   const fields = raw as Readonly<Record<string, unknown>>;
   return { name: textField(fields["name"], text), clientUrls: textFields(fields["clientURLs"], text) };
 }
 
-/** A member in the context of a membership change, which also says whether a learner is promoted. */
+/** The member in a ConfChange's context, with the flag that marks the promotion of a learner. */
 export interface MemberChange extends Member {
   readonly isPromote: boolean;
 }
@@ -69,7 +69,7 @@ export function encodeMembers(members: readonly Member[]): string {
 /** Decodes what `encodeMembers` writes. Throws an Error that quotes the text if it is invalid. */
 export function decodeMembers(text: string): readonly Member[] {
   const raw = parseLossless(text);
-  if (!Array.isArray(raw)) throw notAMember(text, "a list");
+  if (!Array.isArray(raw)) throw invalidMemberError(text, "a list");
   return raw.map((one) => {
     const { isPromote: _, ...member } = memberOf(one, text);
     return member;
@@ -77,10 +77,10 @@ export function decodeMembers(text: string): readonly Member[] {
 }
 
 function memberOf(raw: unknown, text: string): MemberChange {
-  if (typeof raw !== "object" || raw === null) throw notAMember(text, "an object");
+  if (typeof raw !== "object" || raw === null) throw invalidMemberError(text, "an object");
   const fields = raw as Readonly<Record<string, unknown>>;
   const id = fields["id"];
-  if (typeof id !== "bigint") throw notAMember(text, "an integer id");
+  if (typeof id !== "bigint") throw invalidMemberError(text, "an integer id");
   return {
     id: nodeId(id),
     name: textField(fields["name"], text),
@@ -122,16 +122,16 @@ export function parseLossless(text: string): unknown {
 
 function textField(value: unknown, text: string): string {
   if (value === undefined || value === null) return "";
-  if (typeof value !== "string") throw notAMember(text, "a string");
+  if (typeof value !== "string") throw invalidMemberError(text, "a string");
   return value;
 }
 
 function textFields(value: unknown, text: string): readonly string[] {
   if (value === undefined || value === null) return [];
-  if (!Array.isArray(value)) throw notAMember(text, "a list of strings");
+  if (!Array.isArray(value)) throw invalidMemberError(text, "a list of strings");
   return value.map((one) => textField(one, text));
 }
 
-function notAMember(text: string, expected: string): Error {
+function invalidMemberError(text: string, expected: string): Error {
   return new Error(`not a member document, expected ${expected}: ${text}`);
 }

@@ -12,7 +12,7 @@ import { decodeMember, encodeMember, type Member, type MemberAttributes } from "
 const clusterVersionKey = utf8("clusterVersion");
 const downgradeKey = utf8("downgrade");
 const removedValue = utf8("removed");
-const lowest: Uint8Array = new Uint8Array(0);
+const firstKey: Uint8Array = new Uint8Array(0);
 
 export class Members {
   readonly #backend: Backend;
@@ -68,7 +68,7 @@ export class Members {
     return this.#removed.has(id);
   }
 
-  /** A text such as "3.6.0", or undefined before the leader has decided it. */
+  /** The cluster version, such as "3.6.0", or undefined before the leader has decided it. */
   get clusterVersion(): string | undefined {
     return this.#clusterVersion;
   }
@@ -145,7 +145,7 @@ export class Members {
 }
 
 function* records(backend: Backend, bucket: "members" | "members_removed"): Generator<[string, string]> {
-  const cursor = backend.cursor(bucket, { start: lowest });
+  const cursor = backend.cursor(bucket, { start: firstKey });
   while (cursor.next()) yield [textOf(cursor.key), textOf(cursor.value)];
   cursor.close();
 }

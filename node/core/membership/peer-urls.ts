@@ -15,11 +15,11 @@ export function parsePeerUrls(texts: readonly string[]): readonly string[] | und
   return urls.every((url) => tcpUrl.test(url) || unixUrl.test(url)) ? urls.sort() : undefined;
 }
 
-/** The host may be empty, or an IPv6 address with a zone. */
+/** Matches the user info and host of a URL. The host may be empty, or an IPv6 address with a zone. */
 const authority = String.raw`(?:[\w.~!$&'()*+,;=:%-]*@)?(?:\[[\da-fA-F:.]+(?:%25[\w.-]+)?\]|[\w.~!$&'()*+,;=-]*)`;
 /** An http or https URL needs a port and must not have a path. */
 const tcpUrl = new RegExp(String.raw`^https?://${authority}:\d*(?:[?#][!-~]*)?$`);
-/** Everything after the scheme is the path of a socket file. */
+/** Matches a unix or unixs URL, in which everything after the scheme is the path of a socket file. */
 const unixUrl = new RegExp(
   String.raw`^unixs?:(?://${authority}(?::\d*)?(?:[/?#]\P{Cc}*)?|(?!//)\P{Cc}*)$`,
   "u",

@@ -38,17 +38,17 @@ const finishedKey = utf8("finishedCompactRev");
 /** The compact revision before the first compaction. */
 const neverCompacted: Revision = -1;
 
-/** The number of hashes that are kept, which is the same as in etcd. */
+/** The maximum number of compaction hashes that are retained, as in etcd. */
 const hashesMax = 10;
 /**
  * The batch size for removing the versions that are older than a key's kept version. There is usually at most one such
  * version; only an interrupted compaction leaves more.
  */
-const olderMax = 16;
+const oldVersionBatchSize = 16;
 
 export type CompactionProgress =
   | "idle"
-  /** The step only read records. */
+  /** This step computed part of the compaction's hash, and removed nothing. */
   | "hashing"
   /** The step read and removed records. */
   | "removing"
@@ -57,9 +57,9 @@ export type CompactionProgress =
 interface CompactionRun {
   readonly target: Revision;
   readonly from: Revision;
-  /** Computes the hash before anything is removed. Undefined when it is finished or not wanted. */
+  /** The job that computes the KV hash before any removal. Undefined when it has finished or no hash is needed. */
   hash: HashKvJob | undefined;
-  /** The finished hash. It is published after all removals, and only then does the next compaction compute a hash. */
+  /** The computed KV hash, which is published after all removals. No later compaction computes a hash before that. */
   finishedHash: HashKv | undefined;
   next: Uint8Array;
   /** True once `hold` has paused the removals. */
@@ -76,10 +76,10 @@ export class Compaction {
   readonly #index: KeyIndex;
   readonly #pins: Pins;
   readonly #computesHashes: boolean;
-  #scheduled: Revision;
-  #finished: Revision;
+  #scheduledRev: Revision;
+  #finishedRev: Revision;
   #running: CompactionRun | undefined;
-  /** The next compaction. A later compaction replaces it, because the later one removes a superset of its records. */
+  /** The queued compaction. A newer compaction replaces it, because the newer one removes a superset of its records. */
   #pending: { readonly target: Revision; readonly hashFrom: Revision | undefined } | undefined;
   #hashes: HashKv[] = [];
   #waiters: Waiter[] = [];
@@ -94,9 +94,10 @@ export class Compaction {
     this.#index = index;
     this.#pins = pins;
     this.#computesHashes = computesHashes;
-    this.#finished = readRevision(backend, finishedKey);
-    this.#scheduled = Math.max(readRevision(backend, scheduledKey), this.#finished);
-    if (this.#scheduled > this.#finished) this.#pending = { target: this.#scheduled, hashFrom: undefined };
+    this.#finishedRev = readRevision(backend, finishedKey);
+    this.#scheduledRev = Math.max(readRevision(backend, scheduledKey), this.#finishedRev);
+    if (this.#scheduledRev > this.#finishedRev)
+      this.#pending = { target: this.#scheduledRev, hashFrom: undefined };
   }
 
   /** Resets the state after the store was replaced, and abandons any compaction of the previous store. */
@@ -104,23 +105,23 @@ export class Compaction {
     this.#running?.hash?.close();
     this.#running = undefined;
     this.#hashes = [];
-    this.#finished = readRevision(this.#backend, finishedKey);
-    this.#scheduled = Math.max(readRevision(this.#backend, scheduledKey), this.#finished);
-    const isUnfinished = this.#scheduled > this.#finished;
-    this.#pending = isUnfinished ? { target: this.#scheduled, hashFrom: undefined } : undefined;
-    const due = this.#waiters.filter(({ revision }) => revision <= this.#finished);
-    this.#waiters = this.#waiters.filter(({ revision }) => revision > this.#finished);
+    this.#finishedRev = readRevision(this.#backend, finishedKey);
+    this.#scheduledRev = Math.max(readRevision(this.#backend, scheduledKey), this.#finishedRev);
+    const isUnfinished = this.#scheduledRev > this.#finishedRev;
+    this.#pending = isUnfinished ? { target: this.#scheduledRev, hashFrom: undefined } : undefined;
+    const due = this.#waiters.filter(({ revision }) => revision <= this.#finishedRev);
+    this.#waiters = this.#waiters.filter(({ revision }) => revision > this.#finishedRev);
     for (const { done } of due) done();
   }
 
   /** The revision of the last scheduled compaction. Older revisions cannot be read. */
   get revision(): Revision {
-    return this.#scheduled;
+    return this.#scheduledRev;
   }
 
   /** The revision up to which all removals are done. */
   get finishedRevision(): Revision {
-    return this.#finished;
+    return this.#finishedRev;
   }
 
   /** The number of records removed since the store was opened. */
@@ -138,7 +139,7 @@ export class Compaction {
     return this.#holdCount;
   }
 
-  /** The running compaction's revision, if `hold` has paused it. Callers should let it finish before holding again. */
+  /** The running compaction's revision, if `hold` ever paused it. Callers should let it finish before the next `hold`. */
   get heldRevision(): Revision | undefined {
     return this.#running?.wasHeld === true ? this.#running.target : undefined;
   }
@@ -160,24 +161,25 @@ export class Compaction {
 
   /** Schedules a compaction. The revision must be above the last compact revision and at most the current revision. */
   schedule(revision: Revision): void {
-    assert(revision > this.#scheduled, "a compaction was scheduled at or below the last one", {
+    assert(revision > this.#scheduledRev, "a compaction was scheduled at or below the last one", {
       revision,
-      scheduled: this.#scheduled,
+      scheduled: this.#scheduledRev,
     });
     // The compaction computes a hash only if the previous compaction has finished.
-    const hashFrom = this.#computesHashes && this.#finished === this.#scheduled ? this.#scheduled : undefined;
-    this.#scheduled = revision;
+    const hashFrom =
+      this.#computesHashes && this.#finishedRev === this.#scheduledRev ? this.#scheduledRev : undefined;
+    this.#scheduledRev = revision;
     this.#backend.put("meta", scheduledKey, revisionValue(revision));
     this.#pending = { target: revision, hashFrom };
   }
 
   /** Calls `done` when all removals up to the revision are written, or immediately if they already are. */
   whenFinished(revision: Revision, done: () => void): void {
-    if (this.#finished >= revision) done();
+    if (this.#finishedRev >= revision) done();
     else this.#waiters.push({ revision, done });
   }
 
-  /** Does one slice of the work. */
+  /** Runs one bounded batch of the compaction. */
   step(limits: SliceLimits): CompactionProgress {
     this.#running ??= this.#begin();
     const run = this.#running;
@@ -209,7 +211,7 @@ export class Compaction {
             isForCompaction: true,
           });
     // The previous compaction kept the tombstones at exactly its revision, so this compaction starts at that revision.
-    const from = Math.max(this.#finished, 0);
+    const from = Math.max(this.#finishedRev, 0);
     return { target, from, hash, finishedHash: undefined, next: recordKey(from, 0, false), wasHeld: false };
   }
 
@@ -256,9 +258,9 @@ export class Compaction {
       return;
     }
     for (;;) {
-      const older = versionsBelow(this.#backend, location, kept, olderMax);
+      const older = versionsBelow(this.#backend, location, kept, oldVersionBatchSize);
       for (const version of older) this.#removeOlder(location, version);
-      if (older.length < olderMax) break;
+      if (older.length < oldVersionBatchSize) break;
     }
     if (!kept.isTombstone || main === target) return;
     if (kept !== head) {
@@ -280,7 +282,7 @@ export class Compaction {
   }
 
   #keepHash(hash: HashKv): void {
-    // In a request, revision 0 means the current one, so no hash may be stored under it.
+    // In a HashKV request, revision 0 means the current revision, so no hash may be stored for revision 0.
     if (hash.hashRevision === 0) return;
     this.#hashes.push(hash);
     if (this.#hashes.length > hashesMax) this.#hashes.shift();
@@ -288,7 +290,7 @@ export class Compaction {
 
   #finish(run: CompactionRun): void {
     this.#backend.put("meta", finishedKey, revisionValue(run.target));
-    this.#finished = run.target;
+    this.#finishedRev = run.target;
     this.#running = undefined;
     if (run.finishedHash !== undefined) this.#keepHash(run.finishedHash);
     const due = this.#waiters.filter(({ revision }) => revision <= run.target);

@@ -10,12 +10,12 @@ import { emptyBytes, equalBytes, utf8 } from "../../lib/bytes.ts";
 import { joinCrc32c, updateCrc32c } from "../../lib/crc32c.ts";
 import type { SliceLimits } from "./range/range.ts";
 import { mainOf, type Revision, recordKey, subOf } from "./revision.ts";
-import { SmallBuckets } from "./small-buckets.ts";
+import { SmallBucketScan } from "./small-buckets.ts";
 
 const skippedMetaKeys = ["consistent_index", "term", "storageVersion"].map(utf8);
 
 /** The checksum of one bucket, and the number of bytes that it covers. */
-class Sum {
+class BucketChecksum {
   crc = 0;
   bytes = 0;
 
@@ -38,10 +38,10 @@ export class HashAllJob {
   readonly #backend: Backend;
   readonly #end: Uint8Array;
   readonly #release: () => void;
-  readonly #sums: ReadonlyMap<Bucket, Sum> = new Map(
-    etcdBucketsByName.map((bucket) => [bucket, new Sum(bucket)]),
+  readonly #sums: ReadonlyMap<Bucket, BucketChecksum> = new Map(
+    etcdBucketsByName.map((bucket) => [bucket, new BucketChecksum(bucket)]),
   );
-  readonly #small: SmallBuckets;
+  readonly #smallBuckets: SmallBucketScan;
   #next: Uint8Array = emptyBytes;
   #isDone = false;
 
@@ -50,7 +50,7 @@ export class HashAllJob {
     this.#backend = backend;
     this.#release = release;
     this.#end = recordKey(revision + 1, 0, false);
-    this.#small = new SmallBuckets(backend, (bucket, key, value) => {
+    this.#smallBuckets = new SmallBucketScan(backend, (bucket, key, value) => {
       if (bucket === "meta" && skippedMetaKeys.some((skipped) => equalBytes(skipped, key))) return;
       this.#sumOf(bucket).addRecord(key, value);
     });
@@ -67,10 +67,10 @@ export class HashAllJob {
     return crc;
   }
 
-  /** Runs one slice. Returns true when the job is finished. */
+  /** Hashes one bounded batch of records. Returns true when the job is finished. */
   step(limits: SliceLimits): boolean {
     assert(!this.#isDone, "a slice ran after the hash was finished");
-    if (!this.#small.isDone) this.#small.step(limits);
+    if (!this.#smallBuckets.isDone) this.#smallBuckets.step(limits);
     else this.#isDone = this.#stepKeys(limits);
     if (this.#isDone) this.close();
     return this.#isDone;
@@ -78,7 +78,7 @@ export class HashAllJob {
 
   /** Lets compactions remove records again. The caller must call this if it abandons the job. */
   close(): void {
-    this.#small.close();
+    this.#smallBuckets.close();
     this.#release();
   }
 
@@ -97,7 +97,7 @@ export class HashAllJob {
     return recordsLeft > 0 && sum.bytes < bytesEnd;
   }
 
-  #sumOf(bucket: Bucket): Sum {
+  #sumOf(bucket: Bucket): BucketChecksum {
     return must(this.#sums.get(bucket), "every bucket has a checksum");
   }
 }

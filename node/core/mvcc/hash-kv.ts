@@ -19,7 +19,7 @@ import { assertRecordKey, isTombstoneKey, mainOf, type Revision, recordKey, subO
 
 export interface HashKv {
   readonly hash: number;
-  /** -1 before the first compaction. */
+  /** The compact revision, or -1 before the first compaction. */
   readonly compactRevision: Revision;
   readonly hashRevision: Revision;
 }
@@ -36,16 +36,16 @@ export interface HashKvSpan {
 }
 
 /** The hash of a bucket without records. */
-export const bucketCrc = updateCrc32c(0, utf8("key"));
+export const emptyBucketCrc = updateCrc32c(0, utf8("key"));
 
 export class HashKvJob {
   readonly #reader: BackendReader;
   readonly #span: HashKvSpan;
   readonly #release: (() => void) | undefined;
-  /** Searches for any live key. Undefined once the search has finished, or if none is needed. */
-  #search: VersionWalk | undefined;
-  #hasKept = false;
-  #crc = bucketCrc;
+  /** Searches for any key that exists at the hashed revision. Undefined when the search is finished or not needed. */
+  #keySearch: VersionWalk | undefined;
+  #hasLiveKey = false;
+  #crc = emptyBucketCrc;
   #next: Uint8Array = emptyBytes;
   #isDone = false;
 
@@ -59,9 +59,13 @@ export class HashKvJob {
     this.#release = release;
     // If the store was never compacted, all records are hashed.
     const needsSearch = span.compactRevision >= 0;
-    if (needsSearch && span.isForCompaction && this.#hasRecordAt(span.revision)) this.#hasKept = true;
+    if (needsSearch && span.isForCompaction && this.#hasRecordAt(span.revision)) this.#hasLiveKey = true;
     else if (needsSearch) {
-      this.#search = new VersionWalk(reader, { start: emptyBytes, end: undefined, revision: span.revision });
+      this.#keySearch = new VersionWalk(reader, {
+        start: emptyBytes,
+        end: undefined,
+        revision: span.revision,
+      });
     }
   }
 
@@ -75,10 +79,10 @@ export class HashKvJob {
     return { hash: this.#crc, compactRevision, hashRevision: revision };
   }
 
-  /** Runs one slice. Returns true when the job is finished. */
+  /** Runs one bounded batch of the hash computation. Returns true when the job is finished. */
   step(limits: SliceLimits): boolean {
     assert(!this.#isDone, "a slice ran after the hash was finished");
-    if (this.#search !== undefined) this.#stepSearch(this.#search, limits);
+    if (this.#keySearch !== undefined) this.#stepSearch(this.#keySearch, limits);
     else this.#crc = updateCrc32cWith(this.#crc, (add) => this.#stepHash(limits, add));
     if (this.#isDone) this.close();
     return this.#isDone;
@@ -86,17 +90,17 @@ export class HashKvJob {
 
   /** Unpins the revision. The caller must call this if it abandons the job. */
   close(): void {
-    this.#search?.finish();
+    this.#keySearch?.finish();
     this.#release?.();
   }
 
   #stepSearch(search: VersionWalk, { recordsMax }: SliceLimits): void {
     search.allow(recordsMax);
-    this.#hasKept = search.next();
-    const isKnown = this.#hasKept || search.isDone;
+    this.#hasLiveKey = search.next();
+    const isKnown = this.#hasLiveKey || search.isDone;
     if (!isKnown) return;
     search.finish();
-    this.#search = undefined;
+    this.#keySearch = undefined;
   }
 
   #stepHash({ recordsMax, bytesMax }: SliceLimits, add: (bytes: Uint8Array) => void): void {
@@ -126,15 +130,15 @@ export class HashKvJob {
     const main = mainOf(key);
     if (main > compactRevision) return true;
     if (isTombstoneKey(key)) return false;
-    // The record is hashed if it is the key's newest version at the hashed revision or, when `#hasKept` is false, at
-    // the compact revision.
+    // A superseded record is hashed only if it is the key's newest version at the hashed revision. If no key is live at
+    // that revision, the compact revision is used instead.
     const location = must(
       findLocation(this.#reader, keyOfRecord(value)),
       "a stored record is missing from the key index",
       { main },
     );
     if (!isSuperseded(this.#reader, location, main, subOf(key))) return true;
-    const newest = versionAt(this.#reader, location, this.#hasKept ? revision : compactRevision);
+    const newest = versionAt(this.#reader, location, this.#hasLiveKey ? revision : compactRevision);
     return newest !== undefined && newest.main === main && newest.sub === subOf(key);
   }
 

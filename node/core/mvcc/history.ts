@@ -7,7 +7,7 @@ import { Pins } from "./pins.ts";
 import { deleteEventKv, keyOfRecord, recordAt } from "./records.ts";
 import { assertRecordKey, isTombstoneKey, mainOf, type Revision, recordKey, subOf } from "./revision.ts";
 
-/** The store's current revisions. They are read again for each call. */
+/** A live view of the store's current revision and compact revision. */
 export interface HistoryState {
   readonly currentRevision: Revision;
   readonly compactRevision: Revision;
@@ -16,10 +16,10 @@ export interface HistoryState {
 export class StoreHistory implements WatchHistory {
   readonly #reader: BackendReader;
   readonly #state: HistoryState;
-  /** The pins of the whole store, which compaction waits for. */
+  /** All pinned revisions of the store. Compaction does not remove records that a pinned revision needs. */
   readonly #pins: Pins;
-  /** The subset of those pins that the watch hub requested. */
-  readonly #held = new Pins();
+  /** The revisions that the watch hub has pinned through `hold`, a subset of `#pins`. */
+  readonly #watchPins = new Pins();
 
   constructor(reader: BackendReader, state: HistoryState, pins: Pins) {
     this.#reader = reader;
@@ -110,13 +110,13 @@ export class StoreHistory implements WatchHistory {
   }
 
   keyValueAt(key: Uint8Array, revision: Revision): Uint8Array | undefined {
-    if (revision < this.#state.compactRevision && revision < this.#held.lowest()) return undefined;
+    if (revision < this.#state.compactRevision && revision < this.#watchPins.lowest()) return undefined;
     const version = liveVersionAt(this.#reader, key, revision);
     return version === undefined ? undefined : recordAt(this.#reader, version);
   }
 
   hold(revision: Revision): () => void {
-    const releases = [this.#pins.pin(revision), this.#held.pin(revision)];
+    const releases = [this.#pins.pin(revision), this.#watchPins.pin(revision)];
     return () => {
       for (const release of releases) release();
     };

@@ -88,7 +88,7 @@ export class RecordImport {
   }
 }
 
-/** Returns what the index stores for a record. The record's key must have been checked. */
+/** Returns the index entry for a record. `key` must have passed `checkRecordKey`. */
 export function versionOfRecord(key: Uint8Array, kv: KeyValueScan): Version {
   const isTombstone = isTombstoneKey(key);
   return {

@@ -51,7 +51,7 @@ function writeRecordKey(key: Uint8Array, main: Revision, sub: number, isTombston
   return key;
 }
 
-/** Returns the format in which the bucket `meta` stores compaction revisions. */
+/** Encodes a revision as the bucket `meta` stores compact revisions. */
 export function revisionValue(main: Revision): Uint8Array {
   return recordKey(main, 0, false);
 }

@@ -1,5 +1,5 @@
-// Visits all records of etcd's buckets other than `key` in slices, as they were when the walk began. There may be many
-// leases and users, and applied entries keep changing them between slices.
+// Visits all records of etcd's buckets other than `key` in bounded batches, as they were when the walk began. There may
+// be many leases and users, and applied entries keep changing them between batches.
 
 import { type Backend, type Bucket, type FrozenReader, smallBucketsByName } from "../../lib/backend.ts";
 import { emptyBytes, successor } from "../../lib/bytes.ts";
@@ -9,7 +9,7 @@ import type { SliceLimits } from "./range/range.ts";
 /** The visitor may retain `key` and `value`, but must not change them. */
 export type RecordVisitor = (bucket: Bucket, key: Uint8Array, value: Uint8Array) => void;
 
-export class SmallBuckets {
+export class SmallBucketScan {
   readonly #reader: FrozenReader;
   readonly #visit: RecordVisitor;
   /** The current bucket, as a position in `smallBucketsByName`, and the key at which to resume. */
@@ -25,7 +25,7 @@ export class SmallBuckets {
     return this.#position === smallBucketsByName.length;
   }
 
-  /** Runs one slice. Returns true when the walk is finished. */
+  /** Visits one bounded batch of records. Returns true when the walk is finished. */
   step({ recordsMax, bytesMax }: SliceLimits): boolean {
     let [recordsLeft, bytesLeft] = [recordsMax, bytesMax];
     for (const bucket of smallBucketsByName.slice(this.#position)) {
@@ -50,7 +50,7 @@ export class SmallBuckets {
     return true;
   }
 
-  /** The caller must call this if it abandons the walk. */
+  /** Releases the point-in-time view. The caller must call this if it abandons the walk. */
   close(): void {
     this.#reader.close();
   }

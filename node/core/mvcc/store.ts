@@ -11,7 +11,7 @@ import { emptyBytes } from "../../lib/bytes.ts";
 import type { WatchHistory } from "../watch/watch-event.ts";
 import { Compaction } from "./compaction.ts";
 import { HashAllJob } from "./hash-all.ts";
-import { bucketCrc, type HashKv, HashKvJob } from "./hash-kv.ts";
+import { emptyBucketCrc, type HashKv, HashKvJob } from "./hash-kv.ts";
 import { StoreHistory } from "./history.ts";
 import { KeyCounts } from "./index/key-counts.ts";
 import { KeyIndex, liveVersionAt } from "./index/key-index.ts";
@@ -31,15 +31,15 @@ import {
 } from "./range/range.ts";
 import { RangeCheck } from "./range/range-check.ts";
 import { RangeCount } from "./range/range-count.ts";
-import { rangeOne } from "./range/range-one.ts";
+import { readSingleKey } from "./range/range-one.ts";
 import { RangeStreamJob } from "./range/range-stream.ts";
 import { assertRecordKey, mainOf, type Revision, recordKey, subOf } from "./revision.ts";
-import { readUnfinished } from "./unfinished.ts";
+import { readUnfinishedTxn } from "./unfinished.ts";
 import {
   type LeaseAttachments,
   type TxnCounts,
   type TxnHost,
-  type TxnStart,
+  type TxnResumePoint,
   type WriteListener,
   WriteTxn,
 } from "./write-txn.ts";
@@ -47,7 +47,7 @@ import {
 export interface StoreOptions {
   readonly leases?: LeaseAttachments;
   readonly writes?: WriteListener;
-  /** Each compaction computes a hash, as etcd's do. This reads every record up to the compaction's revision. */
+  /** Whether each compaction computes a KV hash, as in etcd. That reads every record up to the compact revision. */
   readonly hashesCompactions?: boolean;
 }
 
@@ -63,8 +63,8 @@ export interface StoreCounters {
 
 /** The revision of a store that was never written to. */
 const firstRevision: Revision = 1;
-/** This many keys can be counted one by one within a millisecond. A store with more maintains KeyCounts. */
-const visitedKeysMax = 2_000;
+/** The key count above which a store caches counts (KeyCounts). Fewer keys are counted one by one within 1 ms. */
+const uncachedKeysMax = 2_000;
 
 export class Store {
   readonly #backend: Backend;
@@ -121,7 +121,7 @@ export class Store {
     this.#replacements++;
   }
 
-  /** How often the content was replaced since the store was opened. */
+  /** The number of times that a snapshot has replaced the store's content since it was opened. */
   get replacements(): number {
     return this.#replacements;
   }
@@ -130,12 +130,12 @@ export class Store {
     return this.#currentRevision;
   }
 
-  /** Reads below this revision fail. It is -1 before the first compaction. */
+  /** The compact revision, below which reads fail. It is -1 before the first compaction. */
   get compactRevision(): Revision {
     return this.compaction.revision;
   }
 
-  /** The number of keys. Undefined while `stepCounts` counts them, which takes more than one slice. */
+  /** The number of keys. Undefined while `stepCounts` is still counting them in the background. */
   get keyCount(): number | undefined {
     if (this.#total.count === undefined) this.stepCounts();
     return this.#total.count;
@@ -146,7 +146,7 @@ export class Store {
     if (!this.#isWriting && !this.#isInterrupted) this.#total.save(this.#currentRevision);
   }
 
-  /** The number of jobs and other pins that keep compactions from removing records. */
+  /** The number of pinned revisions and holds that currently keep compactions from removing records. */
   get pinCount(): number {
     return this.#pins.count + this.compaction.holdCount;
   }
@@ -195,20 +195,20 @@ export class Store {
   }
 
   /**
-   * Does one slice of counting the keys, which ranges with a limit and the metric need. Returns false when there is
-   * nothing more to do now.
+   * Counts one batch of keys, for ranges with a limit and for the key count metric. Returns false when there is nothing
+   * more to do now.
    */
   stepCounts(): boolean {
     if (this.#isWriting || this.#isInterrupted) return false;
     const job = [this.#total, this.#counts].find(({ hasWork }) => hasWork);
     job?.step(this.#currentRevision);
-    if ((this.#total.count ?? 0) > visitedKeysMax) this.#counts.enable();
+    if ((this.#total.count ?? 0) > uncachedKeysMax) this.#counts.enable();
     return this.#counts.hasWork || this.#total.hasWork;
   }
 
   /**
-   * Starts to check whether every key of a range passes a test at the current revision. The caller writes nothing until
-   * it is done.
+   * Starts a job that checks whether every key of a range satisfies `passes` at the current revision. The caller must
+   * not write until the job is done.
    */
   startCheck(
     { key, rangeEnd }: Pick<RangeRequest, "key" | "rangeEnd">,
@@ -261,9 +261,9 @@ export class Store {
     const known = this.compaction.hashAt(revision);
     if (known !== undefined) return { ok: true, known };
     const compactRevision = this.compactRevision;
-    // As in etcd, a negative revision is before all records, so the hash is that of no records.
+    // As in etcd, a negative revision is before all records, so the result is the hash of an empty bucket.
     if (revision < 0)
-      return { ok: true, known: { hash: bucketCrc, compactRevision, hashRevision: revision } };
+      return { ok: true, known: { hash: emptyBucketCrc, compactRevision, hashRevision: revision } };
     if (revision > 0 && revision < compactRevision) return this.#compacted();
     if (revision > this.#currentRevision) return this.#future();
     const span = {
@@ -292,11 +292,11 @@ export class Store {
     this.counters.deletes += deletes;
   }
 
-  #resumePoint(): TxnStart | undefined {
+  #resumePoint(): TxnResumePoint | undefined {
     if (!this.#isInterrupted) return undefined;
     this.#isInterrupted = false;
     const { revision, steps } = must(
-      readUnfinished(this.#backend),
+      readUnfinishedTxn(this.#backend),
       "the store has no note of its interrupted transaction",
     );
     const start = recordKey(revision, 0, false);
@@ -311,7 +311,7 @@ export class Store {
    * revision is at least as high as their revision.
    */
   #storedRevision(): Revision {
-    const unfinished = readUnfinished(this.#backend);
+    const unfinished = readUnfinishedTxn(this.#backend);
     this.#isInterrupted = unfinished !== undefined;
     const last = unfinished === undefined ? lastRecordRevision(this.#backend) : unfinished.revision - 1;
     return Math.max(firstRevision, last, this.compaction.revision);
@@ -322,7 +322,7 @@ export class Store {
     if (failure !== undefined) return failure;
     this.counters.ranges++;
     const view = this.#viewOf(request, newest, undefined);
-    if (request.rangeEnd.length === 0) return rangeOne(view, request);
+    if (request.rangeEnd.length === 0) return readSingleKey(view, request);
     const job = new RangeJob(view, request);
     while (!job.step(unlimited));
     return job.result();

@@ -7,17 +7,17 @@ import type { Backend, BackendReader, KeyRange } from "../../lib/backend.ts";
 import { emptyBytes } from "../../lib/bytes.ts";
 import { type Revision, readUint64, recordKey, writeUint64 } from "./revision.ts";
 
-export interface Unfinished {
-  /** The revision after the current one. */
+export interface UnfinishedTxn {
+  /** The partly written revision, which is the store's current revision + 1. */
   readonly revision: Revision;
-  /** The number of steps of the transaction that are done. The step after them may be done in part. */
+  /** The number of the transaction's operations that are complete. The next operation may be partly done. */
   readonly steps: number;
 }
 
 /** The key of the marker in `index_chunks`. It sorts before all tables and after the ID of the next table. */
 const markerKey = new Uint8Array([0, 0, 0, 0, 0, 0, 0, 0, 1]);
 
-export function readUnfinished(reader: BackendReader): Unfinished | undefined {
+export function readUnfinishedTxn(reader: BackendReader): UnfinishedTxn | undefined {
   const marker = reader.get("index_chunks", markerKey);
   return marker === undefined ? undefined : { revision: readUint64(marker, 0), steps: readUint64(marker, 8) };
 }
@@ -27,12 +27,12 @@ export function readUnfinished(reader: BackendReader): Unfinished | undefined {
  * of an unfinished revision are left out, because the WAL has the entry that creates them.
  */
 export function completeRecords(reader: BackendReader): KeyRange {
-  const unfinished = readUnfinished(reader);
+  const unfinished = readUnfinishedTxn(reader);
   if (unfinished === undefined) return { start: emptyBytes };
   return { start: emptyBytes, end: recordKey(unfinished.revision, 0, false) };
 }
 
-export function markUnfinished(backend: Backend, { revision, steps }: Unfinished): void {
+export function markUnfinished(backend: Backend, { revision, steps }: UnfinishedTxn): void {
   const marker = new Uint8Array(16);
   writeUint64(marker, 0, revision);
   writeUint64(marker, 8, steps);

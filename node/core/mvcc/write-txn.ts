@@ -29,7 +29,7 @@ export interface LeaseAttachments {
   detach(lease: LeaseId, key: Uint8Array, recordKey: Uint8Array): void;
 }
 
-/** Is notified of every put, and of every deleted key with a `valueBytes` of 0. It must not keep the key. */
+/** Is notified of every put and deleted key. `valueBytes` is 0 for a deletion. The listener must not retain `key`. */
 export interface WriteListener {
   noteWrite(key: Uint8Array, valueBytes: number): void;
 }
@@ -45,7 +45,7 @@ export interface PutRequest {
 }
 
 export type PutOutcome =
-  /** `previous` is the record before the put, if it was asked for and existed. */
+  /** `previous` is the key's record before the put, if the request has `prevKv` and the key existed. */
   | { readonly ok: true; readonly previous: Uint8Array | undefined }
   /** The request has ignoreValue or ignoreLease, but the key does not exist. Nothing was written. */
   | { readonly ok: false; readonly reason: "key-not-found" };
@@ -62,7 +62,7 @@ export interface DeleteRangeRequest {
 
 export interface DeleteRangeOutcome {
   readonly deleted: number;
-  /** The deleted records in key order, if they were asked for. */
+  /** The deleted records in key order, if the request has `prevKv`. */
   readonly previous: readonly Uint8Array[];
 }
 
@@ -76,14 +76,14 @@ export interface TxnResult {
   readonly events: readonly WatchEvent[];
 }
 
-/** The changes that a transaction made, without those made before a crash. */
+/** The numbers of puts and deletes in a transaction. After a crash, only those since it resumed are counted. */
 export interface TxnCounts {
   readonly puts: number;
   readonly deletes: number;
 }
 
 /** The point at which an interrupted transaction resumes. */
-export interface TxnStart {
+export interface TxnResumePoint {
   readonly changes: number;
   readonly steps: number;
 }
@@ -102,32 +102,35 @@ export interface TxnHost {
   end(revision: Revision, counts: TxnCounts): void;
 }
 
-const unchanged: { readonly ok: true; readonly previous: undefined } = { ok: true, previous: undefined };
+const okWithoutPrevKv: { readonly ok: true; readonly previous: undefined } = {
+  ok: true,
+  previous: undefined,
+};
 
 export class WriteTxn {
   readonly #host: TxnHost;
-  readonly #begin: Revision;
-  readonly #main: Revision;
-  /** The number of steps that were done before a crash. */
-  readonly stepsBefore: number;
+  readonly #baseRevision: Revision;
+  readonly #newRevision: Revision;
+  /** The number of operations that were completed before a crash interrupted this transaction, or 0. */
+  readonly completedSteps: number;
   #changes: number;
   #puts = 0;
   #deletes = 0;
   #events: WatchEvent[] = [];
   /** True when some events are no longer in `#events`. */
   #isPartial: boolean;
-  #hasMarker: boolean;
+  #hasResumeMarker: boolean;
   #isEnded = false;
 
-  constructor(host: TxnHost, begin: Revision, start: TxnStart | undefined) {
+  constructor(host: TxnHost, begin: Revision, start: TxnResumePoint | undefined) {
     assert(begin < revisionMax, "the revision reached the largest safe integer", { begin });
     this.#host = host;
-    this.#begin = begin;
-    this.#main = begin + 1;
+    this.#baseRevision = begin;
+    this.#newRevision = begin + 1;
     this.#changes = start?.changes ?? 0;
-    this.stepsBefore = start?.steps ?? 0;
+    this.completedSteps = start?.steps ?? 0;
     this.#isPartial = start !== undefined;
-    this.#hasMarker = start !== undefined;
+    this.#hasResumeMarker = start !== undefined;
   }
 
   /**
@@ -135,7 +138,7 @@ export class WriteTxn {
    * is the revision before it.
    */
   get revision(): Revision {
-    return this.#changes === 0 ? this.#begin : this.#main;
+    return this.#changes === 0 ? this.#baseRevision : this.#newRevision;
   }
 
   get changes(): number {
@@ -148,11 +151,11 @@ export class WriteTxn {
   }
 
   /** The number of events that are in memory. */
-  get heldEvents(): number {
+  get bufferedEventCount(): number {
     return this.#events.length;
   }
 
-  /** Returns the events since the last call, and releases them, so that they are not held until the end. */
+  /** Removes and returns the buffered watch events, so that a large transaction does not accumulate them in memory. */
   takeEvents(): readonly WatchEvent[] {
     const events = this.#events;
     this.#events = [];
@@ -167,8 +170,8 @@ export class WriteTxn {
   pause(steps: number): void {
     assert(!this.#isEnded, "a transaction was paused after it had ended");
     if (this.#changes === 0) return;
-    markUnfinished(this.#host.backend, { revision: this.#main, steps });
-    this.#hasMarker = true;
+    markUnfinished(this.#host.backend, { revision: this.#newRevision, steps });
+    this.#hasResumeMarker = true;
   }
 
   /** Puts a key. This runs for every put; test/bench measures it. */
@@ -189,13 +192,13 @@ export class WriteTxn {
       request.ignoreValue && previous !== undefined ? decodeKeyValue(previous).value : request.value;
     this.#write(location, head, {
       key,
-      createRevision: before?.createRevision ?? this.#main,
-      modRevision: this.#main,
+      createRevision: before?.createRevision ?? this.#newRevision,
+      modRevision: this.#newRevision,
       version: (before?.version ?? 0) + 1,
       value,
       lease: request.ignoreLease && before !== undefined ? before.lease : request.lease,
     });
-    return request.prevKv && previous !== undefined ? { ok: true, previous } : unchanged;
+    return request.prevKv && previous !== undefined ? { ok: true, previous } : okWithoutPrevKv;
   }
 
   deleteRange(request: DeleteRangeRequest): DeleteRangeOutcome {
@@ -228,7 +231,7 @@ export class WriteTxn {
     const { key: start, rangeEnd } = request;
     return new RangeDeletion({
       reader: backend,
-      range: { start, end: endOf(start, rangeEnd), revision: this.#main },
+      range: { start, end: endOf(start, rangeEnd), revision: this.#newRevision },
       filter,
       deleteKey: (key, head) => {
         const location = must(
@@ -247,8 +250,8 @@ export class WriteTxn {
   }
 
   /**
-   * Starts to read a range in slices. The request's revision must be readable. The caller writes nothing until the read
-   * is done.
+   * Starts a range read in batches. The request's revision must be neither compacted nor in the future. The caller must
+   * not write until the read is done.
    */
   startRange(request: RangeRequest): RangeJob {
     return this.#host.startRangeAt(request, this.revision);
@@ -258,14 +261,14 @@ export class WriteTxn {
   end(): TxnResult {
     assert(!this.#isEnded, "a transaction was ended twice");
     this.#isEnded = true;
-    if (this.#hasMarker) clearUnfinished(this.#host.backend);
+    if (this.#hasResumeMarker) clearUnfinished(this.#host.backend);
     const events = this.#isPartial ? [] : this.#events;
     this.#host.end(this.revision, { puts: this.#puts, deletes: this.#deletes });
     return { revision: this.revision, events };
   }
 
   #exists(key: Uint8Array): boolean {
-    return liveVersionAt(this.#host.backend, key, this.#main) !== undefined;
+    return liveVersionAt(this.#host.backend, key, this.#newRevision) !== undefined;
   }
 
   /** Deletes a key that exists. `head` is its newest version. */
@@ -284,7 +287,7 @@ export class WriteTxn {
    * that is replaced.
    */
   #write(location: KeyLocation, head: Version | undefined, kv: KeyValue): void {
-    const main = this.#main;
+    const main = this.#newRevision;
     const sub = this.#changes++;
     const isTombstone = kv.version === 0;
     const revision = scratchRecordKey(main, sub, isTombstone);

@@ -91,7 +91,7 @@ class Cluster {
       checkQuorum: this.#options.checkQuorum,
       stepDownOnRemoval: this.#options.stepDownOnRemoval,
       // Production members set both of these options.
-      repeatsProbesEmpty: this.#options.async,
+      retriesWithEmptyProbes: this.#options.async,
     });
   }
 

@@ -98,7 +98,7 @@ interface Field {
   readonly value: bigint | Uint8Array;
 }
 
-/** Returns all fields of a message in order, or undefined when the bytes end early or hold an unknown wire type. */
+/** Returns all fields of a protobuf message in order, or undefined if it is truncated or has an unknown wire type. */
 function readFields(bytes: Uint8Array): Field[] | undefined {
   const fields: Field[] = [];
   let at = 0;

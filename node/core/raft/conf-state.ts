@@ -19,7 +19,7 @@ export function isJoint(config: ConfState): boolean {
   return config.votersOutgoing.length > 0;
 }
 
-/** Returns the voters of both halves, sorted. */
+/** Returns the incoming and outgoing voters, sorted. */
 export function votersOf(config: ConfState): readonly NodeId[] {
   return isJoint(config) ? sortedIds([...config.voters, ...config.votersOutgoing]) : config.voters;
 }
@@ -29,10 +29,7 @@ export function membersOf(config: ConfState): readonly NodeId[] {
   return sortedIds([...config.voters, ...config.votersOutgoing, ...config.learners]);
 }
 
-/**
- * Returns the same membership with sorted lists, after checking it: `state` comes from disk or from a leader's
- * snapshot.
- */
+/** Validates a ConfState from disk or from a leader's snapshot, and returns it with sorted lists. */
 export function canonicalConfState(state: ConfState): ConfState {
   const config: ConfState = {
     voters: sortedIds(state.voters),

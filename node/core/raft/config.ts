@@ -26,7 +26,7 @@ export interface RaftConfig {
   readonly logger?: RaftLogger;
   /** The highest index that the state machine had applied before this start; zero when it starts from the snapshot. */
   readonly applied?: number;
-  /** Raft emits storage work as messages, and does not expect calls of `advance`. See Ready. */
+  /** If true, Raft emits storage work as messages, and does not expect calls of `advance`. See Ready. */
   readonly asyncStorageWrites?: boolean;
   /**
    * With async storage writes, committed entries may be applied before this member has them on its own disk. A quorum
@@ -50,10 +50,10 @@ export interface RaftConfig {
    */
   readonly inflightBytesMax?: number;
   /**
-   * When the leader repeats a probe, it omits the entries. etcd resends them after every heartbeat, so a slow link that
-   * takes seconds per message is clogged with copies for minutes.
+   * If true, the leader repeats a probe without its entries. etcd resends the entries after every heartbeat, so
+   * duplicates congest a slow link that takes seconds per message for minutes.
    */
-  readonly repeatsProbesEmpty?: boolean;
+  readonly retriesWithEmptyProbes?: boolean;
   /**
    * A leader steps down when it has not heard from a quorum for an election timeout. Followers that hear from a leader
    * ignore candidates.
@@ -86,7 +86,7 @@ export function completeConfig(config: RaftConfig): CompleteRaftConfig {
     applyingBytesMax: config.messageBytesMax,
     uncommittedBytesMax: noLimit,
     inflightBytesMax: noLimit,
-    repeatsProbesEmpty: false,
+    retriesWithEmptyProbes: false,
     checkQuorum: false,
     preVote: false,
     readOnlyOption: "ReadOnlySafe",

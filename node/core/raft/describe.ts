@@ -1,4 +1,4 @@
-// Formats configurations and their changes for Raft's log lines, which have the texts of etcd's.
+// Formats configurations and conf changes for Raft's log messages, in the same format as etcd.
 
 import type { NodeId } from "../../lib/ids.ts";
 import type { ConfChangeV2, ConfState } from "../../wire/raft.ts";

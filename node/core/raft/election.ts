@@ -22,7 +22,7 @@ export function isTransferRequest(message: Message): boolean {
   return equalBytes(message.context, transferContext);
 }
 
-/** Starts a campaign, unless this member leads already, may not lead, or has a conf change to apply first. */
+/** Starts a campaign, unless this member is already the leader, is not promotable, or has an unapplied conf change. */
 export function hup(raft: Raft, type: CampaignType): void {
   const { logger, name } = raft;
   if (raft.state === "StateLeader") {
@@ -43,7 +43,7 @@ export function hup(raft: Raft, type: CampaignType): void {
   campaign(raft, type);
 }
 
-/** Says whether a conf change is committed but not applied yet. This member would then count the wrong voters. */
+/** Says whether a conf change is committed but not yet applied. A campaign would then use an outdated voter set. */
 function hasUnappliedConfChange(raft: Raft): boolean {
   const { log } = raft;
   let start = log.applied + 1;
@@ -67,7 +67,7 @@ export function campaign(raft: Raft, type: CampaignType): void {
   const logTerm = raft.log.lastTerm();
   for (const id of votersOf(raft.tracker.config)) {
     if (id === raft.id) {
-      // The candidate's own vote counts once it is on disk, so it arrives as a message that waits for the disk.
+      // The candidate's own vote counts only once it is on disk, so it is sent as a message after the append.
       raft.send({ type: responseTo(request), to: id, term });
       continue;
     }

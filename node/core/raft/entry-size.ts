@@ -4,7 +4,7 @@
 
 import type { Entry } from "../../wire/raft.ts";
 
-/** Means "unlimited" in every byte limit. No sum of sizes ever reaches this integer. */
+/** The value that means "unlimited" in every byte limit. No sum of entry sizes ever reaches it. */
 export const noLimit = Number.MAX_SAFE_INTEGER;
 
 /** Returns the size of an encoded entry in bytes, without the tag and length that a containing message adds. */
@@ -49,8 +49,7 @@ export function countWithin(entries: readonly Entry[], start: number, end: numbe
 
 /** Returns the length of a non-negative safe integer as an unsigned LEB128 varint. */
 export function varintBytes(value: number): number {
-  // The length is the number of bits plus 6, divided by 7. A multiplication by 37 / 256 gives the same result in this
-  // range.
+  // The length is (bits + 6) / 7, rounded down. Below 2^28, multiplying by 37 / 256 equals that division.
   if (value < 0x1000_0000) return ((38 - Math.clz32(value | 1)) * 37) >>> 8;
   return 4 + varintBytes(Math.floor(value / 0x1000_0000));
 }

@@ -39,7 +39,7 @@ export function handleAppendEntries(raft: Raft, message: Message): void {
   });
 }
 
-/** Says whether the entries follow `index` without gaps and with non-decreasing terms. Others would corrupt the log. */
+/** Says whether the entries follow `index` without gaps or decreasing terms. Otherwise they would corrupt the log. */
 function isConsecutive(message: Message): boolean {
   let { index, logTerm } = message;
   for (const entry of message.entries) {
@@ -77,7 +77,7 @@ function restore(raft: Raft, snapshot: Snapshot): boolean {
   const { index, term, confState } = snapshot.metadata;
   if (index <= log.committed) return false;
   if (raft.state !== "StateFollower") {
-    // A leader never restores a snapshot. This guards against a caller that steps a MsgSnap without a role change.
+    // A leader never restores a snapshot. This guards against a caller that skipped `becomeFollower` for a MsgSnap.
     logger.warning(`${name} attempted to restore snapshot as leader; should never happen`);
     raft.becomeFollower(raft.term + 1, noNode);
     return false;
@@ -89,17 +89,17 @@ function restore(raft: Raft, snapshot: Snapshot): boolean {
     );
     return false;
   }
-  const marks = (): string =>
+  const logPrefix = (): string =>
     `${name} [commit: ${log.committed}, lastindex: ${log.lastIndex()}, lastterm: ${log.lastTerm()}]`;
   if (log.matches(index, term)) {
-    // The log has that entry, so it has all entries before it, and the snapshot shows that they are committed.
-    logger.info(`${marks()} fast-forwarded commit to snapshot [index: ${index}, term: ${term}]`);
+    // The log contains the snapshot's last entry, and so all earlier entries. Only the commit index must advance.
+    logger.info(`${logPrefix()} fast-forwarded commit to snapshot [index: ${index}, term: ${term}]`);
     log.commitTo(index);
     return false;
   }
   log.restore(snapshot);
   raft.tracker.restore(canonicalConfState(confState), log.lastIndex());
   raft.logConfig();
-  logger.info(`${marks()} restored snapshot [index: ${index}, term: ${term}]`);
+  logger.info(`${logPrefix()} restored snapshot [index: ${index}, term: ${term}]`);
   return true;
 }

@@ -21,7 +21,7 @@ export class RaftLog {
   #applied: number;
   readonly #applyingBytesMax: number;
   #applyingBytes = 0;
-  /** True while no more entries are passed to the driver, until it has applied some of the outstanding entries. */
+  /** True while the size limit for entries that are being applied holds back further committed entries. */
   #applyingPaused = false;
 
   constructor(storage: Storage, options: { readonly logger: RaftLogger; readonly applyingBytesMax: number }) {
@@ -60,7 +60,7 @@ export class RaftLog {
   term(index: number): number | undefined {
     const term = this.#unstable.term(index);
     if (term !== undefined) return term;
-    // The term of the entry before the first one is known, because a follower's log may have to match there.
+    // The term of entry `firstIndex() - 1` is retained, because log matching may need it.
     if (index + 1 < this.firstIndex() || index > this.lastIndex()) return undefined;
     return this.#storage.term(index);
   }

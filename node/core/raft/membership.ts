@@ -18,11 +18,11 @@ export function applyConfChange(raft: Raft, change: ConfChangeV2): ConfState {
   });
   tracker.switchTo(outcome.config, { fresh: outcome.fresh, lastIndex: raft.log.lastIndex() });
   raft.logConfig();
-  if (raft.state === "StateLeader") leadNewConfig(raft);
+  if (raft.state === "StateLeader") updateLeaderAfterConfChange(raft);
   return outcome.config;
 }
 
-function leadNewConfig(raft: Raft): void {
+function updateLeaderAfterConfChange(raft: Raft): void {
   const { config } = raft.tracker;
   const own = raft.tracker.progress(raft.id);
   if (own === undefined || own.isLearner) {

@@ -71,20 +71,20 @@ test("tracks the size of the retained entries across appends, overwrites and com
   };
   storage.append([sized(1, 10), sized(2, 20), sized(3, 30), sized(4, 40)]);
   assert.equal(storage.bytes, 100);
-  assert.equal(storage.indexBeforeLast(100), 0);
-  assert.equal(storage.indexBeforeLast(99), 1);
-  assert.equal(storage.indexBeforeLast(70), 2);
-  assert.equal(storage.indexBeforeLast(39), 4);
+  assert.equal(storage.compactIndexFor(100), 0);
+  assert.equal(storage.compactIndexFor(99), 1);
+  assert.equal(storage.compactIndexFor(70), 2);
+  assert.equal(storage.compactIndexFor(39), 4);
   storage.append([sized(3, 1)]);
   assert.equal(storage.bytes, 31);
   storage.compact(1);
   assert.equal(storage.bytes, 21);
-  assert.equal(storage.indexBeforeLast(21), 1);
-  assert.equal(storage.indexBeforeLast(0), 3);
+  assert.equal(storage.compactIndexFor(21), 1);
+  assert.equal(storage.compactIndexFor(0), 3);
   const metadata = { index: 9, term: 2, confState: emptyConfState };
   storage.applySnapshot({ data: utf8("x"), metadata });
   assert.equal(storage.bytes, 0);
-  assert.equal(storage.indexBeforeLast(0), 9);
+  assert.equal(storage.compactIndexFor(0), 9);
 });
 
 test("entries packed into memory blocks read back unchanged, even after the blocks are reused", () => {
@@ -119,7 +119,7 @@ test("entries packed into memory blocks read back unchanged, even after the bloc
       const bytesMax = random.below(2) === 0 ? noLimit : random.below(200_000);
       read.push([packing, plain].map((storage) => storage.entries(start, end, bytesMax)));
       const [actual, expected] = [packing, plain].map((storage) => [
-        ...[storage.firstIndex(), storage.lastIndex(), storage.bytes, storage.indexBeforeLast(bytesMax)],
+        ...[storage.firstIndex(), storage.lastIndex(), storage.bytes, storage.compactIndexFor(bytesMax)],
         ...[start - 1, start, end].map((index) => storage.term(index)),
       ]);
       assert.deepEqual(actual, expected, `seed ${seed}, term ${term}`);

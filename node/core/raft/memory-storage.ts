@@ -1,5 +1,5 @@
-// Keeps the stable Raft log in memory. After the WAL has made entries durable, the driver keeps here those that a
-// leader may still have to send. Tests and transcripts use it in place of a disk.
+// Keeps the stable Raft log in memory: the entries that the WAL has made durable and that a leader may still have to
+// send. Tests use it in place of a disk.
 
 import { assert } from "../../lib/assert.ts";
 import { emptyBytes } from "../../lib/bytes.ts";
@@ -64,7 +64,7 @@ export class MemoryStorage implements Storage {
   }
 
   /** Returns the lowest index after which the entries hold at most `bytesMax` bytes of data. */
-  indexBeforeLast(bytesMax: number): number {
+  compactIndexFor(bytesMax: number): number {
     if (this.#bytes <= bytesMax) return this.#compactedIndex;
     let bytes = 0;
     for (let index = this.lastIndex(); index > this.#compactedIndex; index--) {
@@ -78,9 +78,7 @@ export class MemoryStorage implements Storage {
     this.#hardState = hardState;
   }
 
-  /**
-   * Appends entries, in place of all entries from the first one's index on. Skips entries that are compacted or packed.
-   */
+  /** Appends entries, and overwrites the log from the first new index on. Skips compacted and packed entries. */
   append(entries: readonly Entry[]): void {
     const first = entries[0];
     if (first === undefined) return;

@@ -31,7 +31,7 @@ export function isLocalType(type: MessageType): boolean {
   }
 }
 
-/** Says whether messages of this type are responses. They are meaningless from a sender that is not a member. */
+/** Says whether messages of this type are responses, which Raft ignores when the sender is not a member. */
 export function isResponseType(type: MessageType): boolean {
   switch (type) {
     case "MsgAppResp":

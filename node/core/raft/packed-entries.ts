@@ -6,12 +6,12 @@ import { Slab } from "../../lib/collections/slab.ts";
 import type { Entry } from "../../wire/raft.ts";
 
 const blockBytes = 64 * 1024;
-/** This many unused blocks are kept for reuse, since flushes vary in size. */
+/** The maximum number of free blocks that are kept for reuse, since flushes vary in size. */
 const spareBlocksMax = 8;
-/** A larger entry is not packed: copying it would stall the thread, and briefly double its memory. */
-const packedBytesMax = 256 * 1024;
+/** The size of the largest entry that is copied into blocks. Larger copies would stall the thread and waste memory. */
+const packedEntryBytesMax = 256 * 1024;
 
-const copies = new Slab(128 * 1024);
+const dataSlab = new Slab(128 * 1024);
 
 /** A queue of entries, addressed by position. The oldest entry is at position 0. */
 export class PackedEntries {
@@ -23,7 +23,7 @@ export class PackedEntries {
   readonly #blocks: Uint8Array[] = [];
   /** The offset at which the first block begins. */
   #blocksStart = 0;
-  readonly #spare: Uint8Array[] = [];
+  readonly #spareBlocks: Uint8Array[] = [];
 
   get length(): number {
     return this.#terms.length;
@@ -41,7 +41,7 @@ export class PackedEntries {
   entryAt(i: number, index: number): Entry {
     const unpacked = this.#unpacked[i];
     if (unpacked !== undefined) return unpacked;
-    const data = copies.take(this.dataBytesAt(i));
+    const data = dataSlab.take(this.dataBytesAt(i));
     for (let done = 0; done < data.length; ) {
       const at = this.#offsetAt(i) + done - this.#blocksStart;
       const start = at % blockBytes;
@@ -57,13 +57,13 @@ export class PackedEntries {
   push(entries: readonly Entry[]): void {
     let end = this.#offsetAt(this.length);
     for (const entry of entries) {
-      const isPacked = entry.type === "EntryNormal" && entry.data.length <= packedBytesMax;
+      const isPacked = entry.type === "EntryNormal" && entry.data.length <= packedEntryBytesMax;
       if (isPacked) end = this.#write(end, entry.data);
       this.#terms.push(entry.term);
       this.#unpacked.push(isPacked ? undefined : entry);
       this.#offsets.push(end);
     }
-    this.#spare.splice(spareBlocksMax);
+    this.#spareBlocks.splice(spareBlocksMax);
   }
 
   /** Removes the oldest entries. The next `push` reuses their blocks. */
@@ -72,15 +72,15 @@ export class PackedEntries {
     this.#unpacked.splice(0, count);
     this.#offsets.splice(0, count);
     const freed = Math.floor((this.#offsetAt(0) - this.#blocksStart) / blockBytes);
-    for (const block of this.#blocks.splice(0, freed)) this.#spare.push(block);
+    for (const block of this.#blocks.splice(0, freed)) this.#spareBlocks.push(block);
     this.#blocksStart += freed * blockBytes;
   }
 
-  /** Returns the offset after the data. */
+  /** Copies `data` into the blocks at `offset`, and returns the offset after it. */
   #write(offset: number, data: Uint8Array): number {
     for (let done = 0; done < data.length; ) {
       const start = (offset + done) % blockBytes;
-      if (start === 0) this.#blocks.push(this.#spare.pop() ?? new Uint8Array(blockBytes));
+      if (start === 0) this.#blocks.push(this.#spareBlocks.pop() ?? new Uint8Array(blockBytes));
       const length = Math.min(blockBytes - start, data.length - done);
       const part = length === data.length ? data : data.subarray(done, done + length);
       (this.#blocks.at(-1) as Uint8Array).set(part, start);

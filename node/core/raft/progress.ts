@@ -41,7 +41,7 @@ export class Progress {
   /** The highest commit index that was sent to the member. */
   #sentCommit = 0;
   #pendingSnapshot = 0;
-  /** No append is sent until a response arrives. This is set after a probe, and while the window is full. */
+  /** True while the leader sends no appends until a response arrives: after a probe, or with a full inflight window. */
   #appendsPaused = false;
   #hasProbedWithEntries = false;
 
@@ -176,7 +176,7 @@ export class Progress {
     this.#appendsPaused = false;
   }
 
-  /** Records that the member got a snapshot of `index`, which may be later than the one that Raft had asked for. */
+  /** Records that the member received a snapshot at `index`, which may be newer than the snapshot that Raft requested. */
   snapshotArrived(index: number): void {
     this.#pendingSnapshot = Math.max(this.#pendingSnapshot, index);
   }

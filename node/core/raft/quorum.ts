@@ -1,6 +1,6 @@
-// Computes majorities. A majority config is a sorted list of voters without duplicates. An empty one commits everything
-// and wins every vote. So a joint config is the minimum of its two halves, and a config that is not joint needs no
-// special case.
+// Computes majorities. A majority config is a sorted list of voters without duplicates. An empty config commits every
+// index and wins every vote. So a joint config's commit index is the minimum over its two halves, and a config that is
+// not joint needs no special case.
 
 import { hexId, type NodeId } from "../../lib/ids.ts";
 

@@ -51,7 +51,7 @@ export class Raft {
    */
   electionElapsed = 0;
   heartbeatElapsed = 0;
-  /** Random in [electionTicks, 2 * electionTicks), chosen anew for every term so that candidates rarely collide. */
+  /** The election timeout: random in [electionTicks, 2 * electionTicks) for each term, to avoid split votes. */
   randomizedElectionTicks = 0;
 
   /** Messages that may be sent immediately. */
@@ -87,7 +87,7 @@ export class Raft {
     );
   }
 
-  /** The member's name in log lines. */
+  /** The member's ID in hexadecimal, for log messages. */
   get name(): string {
     return hexId(this.id);
   }
@@ -235,7 +235,7 @@ export class Raft {
     return this.log.matches(this.log.committed, this.term);
   }
 
-  /** Says whether this member may become leader: it is a voter, and has no pending snapshot, which could still be lost. */
+  /** Says whether this member may become leader: it must be a voter, with no received snapshot left to install. */
   isPromotable(): boolean {
     const own = this.tracker.progress(this.id);
     return own !== undefined && !own.isLearner && !this.log.hasSnapshot();

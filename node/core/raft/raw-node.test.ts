@@ -352,7 +352,7 @@ test("append messages respect the message size limit and the inflight window", (
 });
 
 test("a leader repeats an unacknowledged probe without entries, and sends the entries once the follower responds", () => {
-  const member = lead([one, two], { repeatsProbesEmpty: true });
+  const member = lead([one, two], { retriesWithEmptyProbes: true });
   const { term } = member.node.basicStatus().hardState;
   for (let beat = 0; beat < 2; beat++) {
     member.node.step(newMessage({ type: "MsgHeartbeatResp", to: one, from: two, term }));

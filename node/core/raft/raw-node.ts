@@ -56,7 +56,7 @@ const noReadStates: readonly ReadState[] = [];
 export class RawNode {
   readonly #raft: Raft;
   readonly #asyncStorageWrites: boolean;
-  /** The states that were last reported to the driver. */
+  /** The SoftState and HardState that were last reported in a Ready. */
   #softState: SoftState;
   #hardState: HardState;
   /** Messages from this member to itself. `advance` steps them after the driver has processed the Ready. */
@@ -185,8 +185,8 @@ export class RawNode {
 
   /**
    * Reports whether a MsgSnap was delivered. The driver must call this for each MsgSnap, or replication to the peer
-   * stops. `index` is that of the snapshot actually sent, if it was newer than the message named. Without it, the peer
-   * would be sent entries that it already has, with every heartbeat until its acknowledgement arrives.
+   * stops. `index` is the index of the snapshot actually sent, if it is newer than the one in the MsgSnap. Without
+   * `index`, every heartbeat would resend entries that the peer already has, until its acknowledgement arrives.
    */
   reportSnapshot(peer: NodeId, ok: boolean, index = 0): void {
     step(this.#raft, newMessage({ type: "MsgSnapStatus", to: noNode, from: peer, reject: !ok, index }));
@@ -196,7 +196,7 @@ export class RawNode {
    * Says whether each entry that this member appends is committed as soon as it is on disk. That is true while it leads
    * as the only voter, and the log holds no unapplied conf change.
    */
-  get commitsAlone(): boolean {
+  get isSoleCommitter(): boolean {
     const { id, state, tracker, log, pendingConfIndex } = this.#raft;
     return state === "StateLeader" && tracker.isAlone(id) && pendingConfIndex <= log.applied;
   }
@@ -216,7 +216,7 @@ export class RawNode {
     );
   }
 
-  /** Returns the pending work. The work is then in progress, and is not returned again. */
+  /** Returns the pending work as a Ready, and marks it as in progress so that it is not returned again. */
   ready(): Ready {
     assert(!this.#awaitsAdvance, "ready again before advance");
     const raft = this.#raft;
@@ -232,7 +232,7 @@ export class RawNode {
       hardState !== undefined ||
       snapshot !== undefined ||
       raft.messagesAfterAppend.length > 0;
-    const round: Round = { hardState, entries, snapshot, committedEntries };
+    const round: StorageWork = { hardState, entries, snapshot, committedEntries };
 
     let messagesAfterAppend = noMessages;
     let storageMessages = noMessages;
@@ -296,7 +296,7 @@ export class RawNode {
     return this.#raft.log.lastIndex();
   }
 
-  /** The entries in memory, whether they are on disk or not. */
+  /** Read access to the Raft log in memory, including entries that are not on disk yet. */
   get log(): Pick<RaftLog, "firstIndex" | "term" | "slice"> {
     return this.#raft.log;
   }
@@ -344,9 +344,9 @@ export class RawNode {
   }
 }
 
-type Round = Pick<Ready, "hardState" | "entries" | "snapshot" | "committedEntries">;
+type StorageWork = Pick<Ready, "hardState" | "entries" | "snapshot" | "committedEntries">;
 
-function storageAppend(raft: Raft, round: Round): Message {
+function storageAppend(raft: Raft, round: StorageWork): Message {
   const { hardState, entries, snapshot } = round;
   const responses = raft.messagesAfterAppend;
   return newMessage({
@@ -369,7 +369,7 @@ function storageAppend(raft: Raft, round: Round): Message {
  * carries no entries: responses from an older term are ignored, so after a term change the next response must
  * acknowledge those entries again.
  */
-function hasAppendResponse(raft: Raft, round: Round): boolean {
+function hasAppendResponse(raft: Raft, round: StorageWork): boolean {
   return raft.log.hasUnstable() || round.snapshot !== undefined;
 }
 
@@ -377,7 +377,7 @@ function hasAppendResponse(raft: Raft, round: Round): boolean {
  * Creates the response that says "everything up to this entry is on disk". It carries the current term, because the
  * entry (index, logTerm) may be overwritten and appended again later, but never within one term.
  */
-function storageAppendResponse(raft: Raft, round: Round): Message {
+function storageAppendResponse(raft: Raft, round: StorageWork): Message {
   const hasEntries = raft.log.hasUnstable();
   return newMessage({
     type: "MsgStorageAppendResp",

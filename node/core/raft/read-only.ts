@@ -16,7 +16,7 @@ export interface ReadRequest {
   readonly index: number;
 }
 
-/** At most this many requests wait for a round of heartbeats. Further requests are dropped, and their callers retry. */
+/** The maximum number of reads that wait for heartbeat responses. Further reads are dropped, and callers retry. */
 const pendingReadsMax = 65_536;
 
 export class ReadOnly implements AckedIndexer {

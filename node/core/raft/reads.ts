@@ -6,7 +6,7 @@ import type { Message } from "../../wire/raft.ts";
 import type { Raft } from "./raft.ts";
 import { broadcastHeartbeat } from "./replication.ts";
 
-/** At most this many reads wait for the leader's first commit. Further reads are dropped, and their callers retry. */
+/** The maximum number of reads that wait for the leader's first commit. Further reads are dropped and retried. */
 const waitingReadsMax = 65_536;
 
 export function requestRead(raft: Raft, request: Message): void {

@@ -33,14 +33,12 @@ export interface ReadState {
  * The driver then skips the entries at or below the index of the state machine, conf changes included.
  */
 export interface Ready {
-  /** Undefined when it did not change. */
+  /** The new SoftState, or undefined if it has not changed. */
   readonly softState: SoftState | undefined;
-  /** Undefined when it did not change. */
+  /** The new HardState, or undefined if it has not changed. */
   readonly hardState: HardState | undefined;
   readonly readStates: readonly ReadState[];
-  /**
-   * The driver appends these entries to the log on disk. They replace all entries there from the first one's index on.
-   */
+  /** The entries to append to the log on disk. They replace any existing entries from the first new index on. */
   readonly entries: readonly Entry[];
   /**
    * The driver installs this snapshot in place of the log and the state machine, and then appends `entries`: entries
@@ -50,7 +48,7 @@ export interface Ready {
   readonly committedEntries: readonly Entry[];
   /** The driver may send these messages immediately. */
   readonly messages: readonly Message[];
-  /** These messages acknowledge what this round writes, so the driver sends them after the write. */
+  /** Messages that acknowledge this Ready's writes. The driver must send them only after those writes. */
   readonly messagesAfterAppend: readonly Message[];
   /** With async storage writes, this holds at most one MsgStorageAppend, followed by at most one MsgStorageApply. */
   readonly storageMessages: readonly Message[];

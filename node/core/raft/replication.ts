@@ -8,7 +8,7 @@ import { payloadBytesOf } from "./entry-size.ts";
 import { describeProgress, type Progress } from "./progress.ts";
 import type { Raft } from "./raft.ts";
 
-/** Sends entries to a member, or only the commit index when there are none, unless the member is paused. */
+/** Sends a MsgApp with new entries, or with only the commit index, unless replication to the member is paused. */
 export function sendAppend(raft: Raft, to: Progress): void {
   maybeSendAppend(raft, to, true);
 }
@@ -28,7 +28,7 @@ export function maybeSendAppend(raft: Raft, to: Progress, sendIfEmpty: boolean):
   const canSendEntries =
     to.state === "StateReplicate"
       ? !to.windowIsFull
-      : !(to.hasProbedWithEntries && raft.config.repeatsProbesEmpty);
+      : !(to.hasProbedWithEntries && raft.config.retriesWithEmptyProbes);
   const entries = canSendEntries ? log.entriesFrom(to.next, raft.config.messageBytesMax) : noEntries;
   if (entries === undefined) return sendIfEmpty ? sendSnapshot(raft, to) : false;
   if (entries.length === 0 && !sendIfEmpty) return false;

@@ -13,7 +13,7 @@ export function stepCandidate(raft: Raft, message: Message): StepOutcome {
     case "MsgProp":
       raft.logger.info(`${raft.name} no leader at term ${raft.term}; dropping proposal`);
       return "proposalDropped";
-    // The next three types come from a leader of the current term, so another member won the election.
+    // MsgApp, MsgHeartbeat and MsgSnap come from a leader of the current term, so another member won the election.
     case "MsgApp":
       raft.becomeFollower(message.term, message.from);
       handleAppendEntries(raft, message);
@@ -27,7 +27,7 @@ export function stepCandidate(raft: Raft, message: Message): StepOutcome {
       handleSnapshot(raft, message);
       return "accepted";
     case "MsgVoteResp":
-      // Only a response to the current phase of the campaign counts. A late one from the other phase is ignored.
+      // A candidate counts only votes, and a pre-candidate only pre-votes. Other responses are stale.
       if (raft.state === "StateCandidate") onVote(raft, message);
       return "accepted";
     case "MsgPreVoteResp":
@@ -54,7 +54,7 @@ function onVote(raft: Raft, response: Message): void {
       }
       break;
     case "VoteLost":
-      // The term stays the same: a pre-vote names the next term, and no member has entered that term.
+      // The term stays the same: a pre-vote response carries the next term, which no member has entered.
       raft.becomeFollower(raft.term, noNode);
       break;
     case "VotePending":

@@ -88,7 +88,7 @@ function forwardToLeader(raft: Raft, message: Message): void {
  */
 function forgetLeader(raft: Raft): void {
   if (raft.config.readOnlyOption === "ReadOnlyLeaseBased") {
-    // A vote within the lease could elect a new leader that writes while the old one still serves reads.
+    // Voting during the leader's lease could elect a new leader that writes while the old leader still serves reads.
     raft.logger.error("ignoring MsgForgetLeader due to ReadOnlyLeaseBased");
     return;
   }

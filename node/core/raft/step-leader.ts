@@ -194,7 +194,7 @@ function onAppendAccepted(raft: Raft, message: Message, from: Progress): void {
     sendAppend(raft, from);
   }
   if (!isOther) return;
-  // An acknowledgement can free the window for several messages.
+  // One acknowledgement can free space for several messages in the inflight window.
   while (maybeSendAppend(raft, from, false));
   if (from.id === raft.leadTransferee && from.match === raft.log.lastIndex()) {
     raft.logger.info(`${raft.name} sent MsgTimeoutNow to ${hexId(from.id)} after received MsgAppResp`);

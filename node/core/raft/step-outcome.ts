@@ -9,7 +9,7 @@ export type StepOutcome =
   | "localMessage"
   /** The message is a response from a sender that is not a member. */
   | "unknownPeer"
-  /** The message names a commit index or acknowledges entries beyond the end of the log. */
+  /** The message's commit index or acknowledged index is beyond the end of this member's log. */
   | "beyondLog";
 
 /** The texts of the outcomes in log lines and error responses. */

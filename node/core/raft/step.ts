@@ -45,10 +45,10 @@ export function step(raft: Raft, message: Message): StepOutcome {
 }
 
 /**
- * Says whether a message refers to entries that this log does not have. A leader never tells a follower of a commit
- * index beyond what that follower acknowledged, and no follower acknowledges entries that the leader did not send. If a
- * message does, a log has lost entries or the sender lies. Nothing has changed yet at this point, so the caller can
- * decide what to do.
+ * Says whether a message refers to entries that this log does not have. A leader never sends a follower a commit index
+ * beyond what that follower acknowledged, and no follower acknowledges entries that the leader did not send. So such a
+ * message means that a log has lost entries or the sender is faulty. This check runs before any state changes, so the
+ * caller can decide what to do.
  */
 function isBeyondLog(raft: Raft, { type, term, commit, index, reject }: Message): boolean {
   switch (type) {
@@ -146,7 +146,7 @@ function handleVoteRequest(raft: Raft, message: Message): void {
     `${describeVoter(raft)} cast ${type} for ${hexId(from)} ` +
       `[logterm: ${message.logTerm}, index: ${message.index}] at term ${raft.term}`,
   );
-  // The response names the term of the request, because a pre-candidate ignores grants that name its current term.
+  // The response carries the request's term, because a pre-candidate ignores grants that carry its current term.
   raft.send({ type: responseTo(type), to: from, term: message.term });
   if (type === "MsgVote") {
     raft.electionElapsed = 0;

@@ -65,7 +65,7 @@ export class Tracker implements AckedIndexer {
     this.#members = [...progress.values()];
   }
 
-  /** Forgets all progress and switches to a configuration as if it were the first one. */
+  /** Discards all progress and votes, and switches to `config` with every member treated as new. */
   restore(config: ConfState, lastIndex: number): void {
     this.#votes.clear();
     this.switchTo(config, { fresh: new Set(membersOf(config)), lastIndex });

@@ -57,7 +57,7 @@ export class Unstable {
     return this.#snapshot?.metadata.index === index ? this.#snapshot.metadata.term : undefined;
   }
 
-  /** Returns the entries that are not in progress yet. */
+  /** Returns the entries that were not yet handed to the driver to be written. */
   nextEntries(): readonly Entry[] {
     return this.hasNextEntries() ? this.#entries.slice(this.#offsetInProgress - this.#offset) : noEntries;
   }
@@ -66,20 +66,18 @@ export class Unstable {
     return this.#offset + this.#entries.length > this.#offsetInProgress;
   }
 
-  /** Returns the snapshot, or undefined if it is already in progress. */
+  /** Returns the received snapshot, unless it was already handed to the driver to be installed. */
   nextSnapshot(): Snapshot | undefined {
     return this.#snapshotInProgress ? undefined : this.#snapshot;
   }
 
-  /** Marks all entries and the snapshot as in progress. */
+  /** Marks all entries and the snapshot as in progress, which means that the driver is writing them. */
   acceptInProgress(): void {
     this.#offsetInProgress = this.#offset + this.#entries.length;
     if (this.#snapshot !== undefined) this.#snapshotInProgress = true;
   }
 
-  /**
-   * Removes the entries up to `index`, which are on disk now. Does nothing if the entry there has another term by now.
-   */
+  /** Removes the entries up to `index`, which are now on disk, unless the entry at `index` was overwritten since. */
   stableTo(index: number, term: number): void {
     const known = this.term(index);
     if (known === undefined) {
@@ -140,7 +138,7 @@ export class Unstable {
     for (let i = 0; i < entries.length; i++) this.#entries.push(entries[i] as Entry);
   }
 
-  /** Returns the entries of [start, end), all of which must be here, up to `bytesMax` bytes but at least one. */
+  /** Returns the unstable entries of [start, end), up to `bytesMax` bytes but at least one entry. */
   slice(start: number, end: number, bytesMax: number): readonly Entry[] {
     assert(start <= end, "a slice ends before it starts", { start, end });
     assert(start >= this.#offset, "a slice starts before the unstable log", { start, offset: this.#offset });

@@ -4,12 +4,12 @@
 
 import type { Message } from "../../wire/raft.ts";
 
-export class Acknowledgements {
+export class AppendAcks {
   readonly #deliver: (responses: readonly Message[]) => void;
   #submittedCount = 0;
   #syncedCount = 0;
   /** The responses to deliver when the most recently submitted append is synced. */
-  #afterLast: { responses: readonly Message[] } = { responses: [] };
+  #lastAppend: { responses: readonly Message[] } = { responses: [] };
   /** The highest index acknowledged to this term's leader, including acknowledgements that still wait for a sync. */
   readonly #acknowledged = { term: 0, index: 0 };
 
@@ -17,10 +17,10 @@ export class Acknowledgements {
     this.#deliver = deliver;
   }
 
-  /** Registers an append that needs a sync. The caller calls the result after the sync, in the order of the appends. */
+  /** Registers an append that needs a WAL sync. The caller calls the returned function after the sync, in append order. */
   afterSync(responses: readonly Message[]): () => void {
     const waiting = { responses };
-    this.#afterLast = waiting;
+    this.#lastAppend = waiting;
     this.#submittedCount++;
     for (const response of responses) this.#recordIfNew(response);
     return () => {
@@ -35,13 +35,13 @@ export class Acknowledgements {
    * message after the next heartbeat, with the same commit index.
    */
   withoutSync(responses: readonly Message[], hasCommitMoved: boolean): void {
-    // MsgStorageAppendResp is dropped: the append that writes the unstable entries reports them as stable, in this term.
+    // MsgStorageAppendResp is dropped, because the append that writes the unstable entries reports them in this term.
     const due = responses.filter(
       (one) => one.type === "MsgAppResp" && (this.#recordIfNew(one) || !hasCommitMoved),
     );
     if (due.length === 0) return;
     if (this.#syncedCount === this.#submittedCount) this.#deliver(due);
-    else this.#afterLast.responses = [...this.#afterLast.responses, ...due];
+    else this.#lastAppend.responses = [...this.#lastAppend.responses, ...due];
   }
 
   /** Returns a function that says whether all appends up to now are durable. */
@@ -61,7 +61,7 @@ export class Acknowledgements {
   }
 }
 
-/** Says whether the responses can be sent without their own sync. Votes cannot, so a hung disk prevents voting. */
-export function areAcknowledgements(responses: readonly Message[]): boolean {
+/** Says whether all responses are append acknowledgements. Votes need their own sync, so a hung disk prevents voting. */
+export function areAppendAcks(responses: readonly Message[]): boolean {
   return responses.every(({ type }) => type === "MsgAppResp" || type === "MsgStorageAppendResp");
 }

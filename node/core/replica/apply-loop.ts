@@ -31,19 +31,19 @@ export interface ApplyLoopOptions {
   readonly onApplied: (idLow: number, idHigh: number, outcome: Outcome) => void;
   /** Applies a committed membership change. */
   readonly applyConfChange: (change: ConfChange) => AppliedConfChange;
-  /** Reports the outcome of a membership change. Its proposer gets the response after `onMessageDone`. */
+  /** Reports the outcome of a membership change. The client gets its response later, after `onMessageDone`. */
   readonly onConfChanged: (changeId: bigint, outcome: Outcome) => void;
   /** Called for the empty entry with which a leader's term begins. */
   readonly onTermBegins: () => void;
-  /** Called after every entry, and after every slice of a long entry. */
+  /** Called after every entry, and after every batch of an entry that is applied in several batches. */
   readonly afterEntry: () => void;
   /** Called when all entries of a MsgStorageApply were applied. */
   readonly onMessageDone: (message: Message) => void;
-  /** Called after each slice, with the applied index. */
+  /** Called after each batch of entries, with the applied index. */
   readonly onSliceDone: (index: number) => void;
 }
 
-/** An entry that takes several slices. */
+/** An entry that touches so many keys that it is applied in several batches. */
 interface LongEntry {
   readonly entry: Entry;
   readonly request: ReadEntry;
@@ -61,13 +61,13 @@ export class ApplyLoop {
   #queue: Message[] = [];
   /** The number of applied entries in the first message of the queue. */
   #offset = 0;
-  #long: LongEntry | undefined;
-  /** Callbacks that wait for the current long entry to finish. */
+  #longEntry: LongEntry | undefined;
+  /** Callbacks that wait until the partly applied entry is finished. */
   #waiters: (() => void)[] = [];
   #isRunning = false;
   #isDeferred = false;
   #isStopped = false;
-  #isHeld = false;
+  #isSuspended = false;
   /** The index of the last entry for which the `pauseBefore` failpoint was called. */
   #pausedIndex = 0;
 
@@ -78,7 +78,7 @@ export class ApplyLoop {
     this.#confState = state.confState;
   }
 
-  /** The applied state between two entries. */
+  /** The index, term and configuration after the last fully applied entry. */
   get state(): DurableState {
     return { index: this.#index, term: this.#term, confState: this.#confState };
   }
@@ -89,13 +89,13 @@ export class ApplyLoop {
   }
 
   /** The index of the last entry that is at least partly applied. */
-  get touchedIndex(): number {
-    return this.#long === undefined ? this.#index : this.#long.entry.index;
+  get lastStartedIndex(): number {
+    return this.#longEntry === undefined ? this.#index : this.#longEntry.entry.index;
   }
 
-  /** Runs `fn` between two entries: immediately, or when the current long entry has finished. */
+  /** Runs `fn` between two entries: immediately, or once the partly applied entry is finished. */
   betweenEntries(fn: () => void): void {
-    if (this.#long === undefined) fn();
+    if (this.#longEntry === undefined) fn();
     else this.#waiters.push(fn);
   }
 
@@ -110,7 +110,7 @@ export class ApplyLoop {
 
   /** Suspends applying until `restart`. */
   hold(): void {
-    this.#isHeld = true;
+    this.#isSuspended = true;
   }
 
   /** Resumes at `state` after a snapshot was installed. Returns the queued messages, which the snapshot supersedes. */
@@ -118,18 +118,18 @@ export class ApplyLoop {
     const replaced = this.#queue;
     this.#queue = [];
     this.#offset = 0;
-    this.#long = undefined;
+    this.#longEntry = undefined;
     this.#index = state.index;
     this.#term = state.term;
     this.#confState = state.confState;
-    this.#isHeld = false;
+    this.#isSuspended = false;
     this.#notifyWaiters();
     return replaced;
   }
 
-  /** Applies one slice of entries now, and schedules the rest. */
+  /** Applies one bounded batch of entries now, and schedules the rest. */
   run(): void {
-    if (this.#isRunning || this.#isDeferred || this.#isStopped || this.#isHeld) return;
+    if (this.#isRunning || this.#isDeferred || this.#isStopped || this.#isSuspended) return;
     this.#isRunning = true;
     this.#runSlice();
     this.#isRunning = false;
@@ -139,14 +139,14 @@ export class ApplyLoop {
   #runSlice(): void {
     const { budget } = this.#options.applier;
     budget.begin();
-    while (!this.#isHeld) {
-      if (this.#long !== undefined) {
+    while (!this.#isSuspended) {
+      if (this.#longEntry !== undefined) {
         if (this.#options.isStoreFull()) return;
         if (budget.isSpent) {
           this.#runLater();
           return;
         }
-        this.#resume(this.#long);
+        this.#resume(this.#longEntry);
         continue;
       }
       const message = this.#queue[0];
@@ -163,7 +163,8 @@ export class ApplyLoop {
         this.#runLater();
         return;
       }
-      if (this.#options.failpoints !== undefined && this.#pauses(entry, this.#options.failpoints)) return;
+      if (this.#options.failpoints !== undefined && this.#injectPause(entry, this.#options.failpoints))
+        return;
       budget.spend(1);
       this.#offset++;
       this.#apply(entry);
@@ -171,7 +172,7 @@ export class ApplyLoop {
   }
 
   /** Calls the `pauseBefore` failpoint once per entry. Returns true if applying is paused and resumes later. */
-  #pauses({ index, type }: Entry, { pauseBefore }: FailpointHooks): boolean {
+  #injectPause({ index, type }: Entry, { pauseBefore }: FailpointHooks): boolean {
     if (index === this.#pausedIndex) return false;
     this.#pausedIndex = index;
     const pauseMs = pauseBefore(type);
@@ -225,20 +226,20 @@ export class ApplyLoop {
 
   #applyRequest(entry: Entry, request: ReadEntry): void {
     const { applier, clock, isAwaited, logger } = this.#options;
-    if (request.v2 !== undefined && !v2Reads.includes(request.v2.Method)) {
+    if (request.v2 !== undefined && !v2NoOpMethods.includes(request.v2.Method)) {
       const { Method: method, Path: path } = request.v2;
       logger.warn("ignored a write to the v2 store, which this member does not have", { method, path });
     }
     const startedMs = clock.nowMs();
-    const begun = applier.begin(request, entry.index, () => isAwaited(request.idLow, request.idHigh));
-    if ("ok" in begun) this.#finish(entry, request, begun, clock.nowMs() - startedMs);
+    const started = applier.begin(request, entry.index, () => isAwaited(request.idLow, request.idHigh));
+    if ("ok" in started) this.#finish(entry, request, started, clock.nowMs() - startedMs);
     else {
-      this.#long = { entry, request, work: begun, tookMs: 0 };
-      this.#resume(this.#long);
+      this.#longEntry = { entry, request, work: started, tookMs: 0 };
+      this.#resume(this.#longEntry);
     }
   }
 
-  /** Runs one slice of a long entry, which may be its only slice. */
+  /** Applies the next batch of an entry that may touch many keys, and finishes the entry after its last batch. */
   #resume(long: LongEntry): void {
     const { clock, afterEntry } = this.#options;
     const startedMs = clock.nowMs();
@@ -248,7 +249,7 @@ export class ApplyLoop {
       afterEntry();
       return;
     }
-    this.#long = undefined;
+    this.#longEntry = undefined;
     this.#finish(long.entry, long.request, value, long.tookMs);
     this.#notifyWaiters();
   }
@@ -283,7 +284,7 @@ function operationOf(request: ReadEntry): string {
   if (request.put !== undefined) return "Put";
   if (request.txn !== undefined) return "Txn";
   for (const name in request) {
-    if (notOperations.has(name)) continue;
+    if (headerFields.has(name)) continue;
     if (request[name as keyof ReadEntry] !== undefined) {
       return name.charAt(0).toUpperCase() + name.slice(1);
     }
@@ -292,9 +293,9 @@ function operationOf(request: ReadEntry): string {
 }
 
 /** The v2 requests that store nothing: a quorum read, and the leader's tick for expiring keys. */
-const v2Reads: readonly string[] = ["QGET", "SYNC"];
+const v2NoOpMethods: readonly string[] = ["QGET", "SYNC"];
 
-const notOperations: ReadonlySet<string> = new Set([
+const headerFields: ReadonlySet<string> = new Set([
   "header",
   "ID",
   "idLow",

@@ -1,5 +1,5 @@
-// Background work, in slices with pauses: removing compacted records, catching up unsynced watchers, and periodic watch
-// progress notifications.
+// Runs background work in slices (bounded batches) with pauses: removing compacted records, catching up unsynced
+// watchers, and sending periodic watch progress notifications.
 
 import type { EngineSize } from "../../lib/backend.ts";
 import type { Clock } from "../../lib/clock.ts";
@@ -17,7 +17,7 @@ export interface BackgroundOptions {
   readonly store: Store;
   readonly hub: WatchHub;
   readonly usage: RecentUsage;
-  /** `--compaction-batch-limit` and `--compaction-sleep-interval`. Without the latter, pauses scale with slice time. */
+  /** `--compaction-batch-limit` and `--compaction-sleep-interval`. By default, a pause scales with the batch's duration. */
   readonly compactionBatchRecords: number;
   readonly compactionPauseMs: number | undefined;
   /** True while the write buffer is full. */
@@ -25,17 +25,17 @@ export interface BackgroundOptions {
   readonly sizes: () => EngineSize;
   readonly logger: Logger;
   readonly metrics: Metrics;
-  /** A failpoint that runs before each slice of a compaction. */
+  /** A failpoint that runs before each compaction batch. */
   readonly beforeCompactionSlice?: (() => void) | undefined;
 }
 
 const compactionBatchBytesMax = 4 * 1024 * 1024;
-/** etcd's default pause. */
+/** The longest default pause between compaction batches. It equals etcd's default. */
 const compactionPauseMsMax = 10;
-/** While there are no writes, a pause lasts this fraction of the preceding slice's time. */
-const quietPauseShare = 1 / 4;
-const hubIntervalMs = 100;
-/** How long a lagging watcher waits for the next round of catching up. */
+/** The pause between compaction batches while there are no writes, as a fraction of the last batch's duration. */
+const idlePauseFraction = 1 / 4;
+const tickIntervalMs = 100;
+/** The delay before the next catch-up round for unsynced watchers. */
 const watchSyncDelayMs = 10;
 
 export class Background {
@@ -45,11 +45,11 @@ export class Background {
   #isCounting = false;
   #isSyncing = false;
   #compactionStartMs = 0;
-  /** The revision of the store at the last slice of a compaction. */
-  #revisionAtSlice = 0;
-  /** The longest slice of the running compaction. */
+  /** The store's revision at the last compaction batch, used to detect client writes. */
+  #lastSliceRevision = 0;
+  /** The duration of the longest batch of the running compaction. */
   #longestSliceMs = 0;
-  /** The hub's count of events when the metrics were last updated. */
+  /** The watch hub's event count when the metrics were last updated. */
   #eventsReported = 0;
 
   constructor(options: BackgroundOptions) {
@@ -97,21 +97,21 @@ export class Background {
       return;
     }
     clock.after(this.#pauseAfter(progress, tookMs), () => this.#compactSlice());
-    this.#revisionAtSlice = store.currentRevision;
+    this.#lastSliceRevision = store.currentRevision;
   }
 
   /**
-   * Returns the pause after a slice. By default it is at most as long as the slice, which leaves half of the time to
-   * client writes. A configured pause always applies in full after removals, because it is meant to limit disk load.
+   * Returns the pause after a compaction batch. By default it is at most as long as the batch, which leaves half of the
+   * time to client writes. A configured pause applies in full after removals, because it is meant to limit disk load.
    */
   #pauseAfter(progress: CompactionProgress | "store full", tookMs: number): number {
     const { store, compactionPauseMs } = this.#options;
     const longestMs = compactionPauseMs ?? compactionPauseMsMax;
-    const followsWork =
+    const scalesWithSlice =
       progress === "hashing" || (progress === "removing" && compactionPauseMs === undefined);
-    if (!followsWork) return longestMs;
-    const isQuiet = store.currentRevision === this.#revisionAtSlice;
-    return Math.min(isQuiet ? tookMs * quietPauseShare : tookMs, longestMs);
+    if (!scalesWithSlice) return longestMs;
+    const isQuiet = store.currentRevision === this.#lastSliceRevision;
+    return Math.min(isQuiet ? tookMs * idlePauseFraction : tookMs, longestMs);
   }
 
   #reportFinished(): void {
@@ -119,7 +119,7 @@ export class Background {
     const { finishedRevision } = store.compaction;
     const nowMs = clock.nowMs();
     const tookMs = nowMs - this.#compactionStartMs;
-    // Another compaction may follow immediately.
+    // Restart the timing now, because a queued compaction may follow immediately.
     this.#compactionStartMs = nowMs;
     metrics.compactionEnded();
     metrics.compactionTotalMs.observe(tookMs);
@@ -135,7 +135,7 @@ export class Background {
 
   #tickLater(): void {
     const { clock, hub, metrics, store, usage } = this.#options;
-    clock.after(hubIntervalMs, () => {
+    clock.after(tickIntervalMs, () => {
       if (this.#isStopped) return;
       usage.tick(clock.nowMs(), hub.streams, store.currentRevision);
       hub.tick(clock.nowMs());
@@ -147,7 +147,7 @@ export class Background {
     });
   }
 
-  /** Counts the store's keys in slices, one loop at a time. If a transaction interrupts it, the next tick restarts it. */
+  /** Counts the store's keys in batches, unless a count is running. After a transaction, the next tick resumes it. */
   #countKeys(): void {
     if (this.#isStopped || this.#isCounting || !this.#options.store.stepCounts()) return;
     this.#isCounting = true;
@@ -157,7 +157,7 @@ export class Background {
     });
   }
 
-  /** Catches up unsynced watchers, one loop at a time. A loop may last minutes, so one per tick would pile up. */
+  /** Catches up unsynced watchers, unless a catch-up is already running. A catch-up may last for many ticks. */
   #syncWatchers(): void {
     if (this.#isStopped || this.#isSyncing || !this.#options.hub.syncStep()) return;
     this.#isSyncing = true;

@@ -28,23 +28,23 @@ export function readDurableState(backend: Pick<Backend, "get">): DurableState | 
 }
 
 export function writeDurableState(backend: Pick<Backend, "put">, state: DurableState): void {
-  backend.put("meta", appliedIndexKey, eightBytes(state.index));
-  backend.put("meta", termKey, eightBytes(state.term));
+  backend.put("meta", appliedIndexKey, encodeUint64(state.index));
+  backend.put("meta", termKey, encodeUint64(state.term));
   writeConfState(backend, state.confState);
 }
 
-/** Writes the configuration immediately instead of with the next flush, because hashes include it. */
+/** Writes the ConfState. Callers do so at each change instead of at the next flush, because hashes include it. */
 export function writeConfState(backend: Pick<Backend, "put">, confState: ConfState): void {
   backend.put("meta", confStateKey, utf8(encodeConfState(confState)));
 }
 
-function eightBytes(value: number): Uint8Array {
+function encodeUint64(value: number): Uint8Array {
   const bytes = new Uint8Array(8);
   new DataView(bytes.buffer).setBigUint64(0, BigInt(value));
   return bytes;
 }
 
-/** Decodes what `eightBytes` writes. Throws an Error for a wrong length or a value above 2^53. */
+/** Decodes what `encodeUint64` writes. Throws an Error for a wrong length or a value above 2^53. */
 export function counterOf(bytes: Uint8Array): number {
   if (bytes.length !== 8) throw new Error(`stored counter of ${bytes.length} bytes, expected 8`);
   const value = new DataView(bytes.buffer, bytes.byteOffset, bytes.length).getBigUint64(0);

@@ -16,7 +16,7 @@ export interface AppliedLog {
 }
 
 export type FeedStep =
-  /** The list is empty while the WAL is searched. */
+  /** The next entries. The list is empty while the feed is still searching the WAL for them. */
   | { readonly kind: "entries"; readonly entries: readonly Entry[] }
   | { readonly kind: "upToDate" }
   /** This member cannot provide the next entry, now or later. */
@@ -40,7 +40,7 @@ export class EntryFeed {
     return this.#nextIndex;
   }
 
-  /** Does a bounded amount of work. */
+  /** Returns the next batch of entries, or the reason why there is none. Each call does a bounded amount of work. */
   step(): FeedStep {
     if (this.#wal !== undefined) return this.#stepWal(this.#wal);
     const log = this.#log();
@@ -50,7 +50,7 @@ export class EntryFeed {
     if (entries !== undefined) return this.#deliver(entries);
     const lastIndex = log.firstIndex - 1;
     const lastTerm = log.term(lastIndex);
-    // A snapshot from the leader is being installed.
+    // While a snapshot from the leader is being installed, there are no entries to read.
     if (lastIndex > log.appliedIndex || lastTerm === undefined) return { kind: "upToDate" };
     this.#wal = this.#readWal({ start, lastIndex, lastTerm });
     return this.#stepWal(this.#wal);

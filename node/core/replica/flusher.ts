@@ -14,18 +14,18 @@ export interface FlusherOptions {
   readonly clock: Clock;
   /** etcd's `--backend-batch-interval`. */
   readonly intervalMs: number;
-  /** Above this size the active layer is flushed early. Applying pauses if it gets this large during a flush. */
+  /** The write buffer size that triggers an early flush. Applying pauses if the buffer gets this large during a flush. */
   readonly layerBytesMax: number;
   /** Returns the state after the last fully applied entry. */
   readonly appliedState: () => AppliedState;
-  /** Returns the last index that is at least partly applied: one above the applied index during a long entry. */
-  readonly touchedIndex: () => number;
+  /** Returns the index of the last entry that is at least partly applied, which may be the applied index + 1. */
+  readonly lastStartedIndex: () => number;
   /** Calls back when the WAL has synced all entries up to `index`, and a commit index that covers them. */
   readonly whenSynced: (index: number, done: () => void) => void;
   /** Called when a flush is durable. */
   readonly onFlushed: (state: AppliedState) => void;
   /** Called before the write buffer is sealed, so the flush includes what this callback writes. */
-  readonly beforeCut?: () => void;
+  readonly beforeSeal?: () => void;
   readonly observeSeconds?: (seconds: number) => void;
 }
 
@@ -35,9 +35,9 @@ export class Flusher {
   #flushedState: AppliedState | undefined;
   #isIdle = true;
   #isStopped = false;
-  #isHeld = false;
+  #isSuspended = false;
   #timer: Timer | undefined;
-  #whenIdle: (() => void)[] = [];
+  #idleCallbacks: (() => void)[] = [];
 
   constructor(options: FlusherOptions, durableIndex: number) {
     this.#options = options;
@@ -57,7 +57,7 @@ export class Flusher {
     return this.#durableIndex;
   }
 
-  /** The state that the last flush wrote. Undefined before the first flush, and if it included part of an entry. */
+  /** The applied state that the last flush wrote. Undefined before the first flush, or if it wrote part of an entry. */
   get flushedState(): AppliedState | undefined {
     return this.#flushedState;
   }
@@ -79,18 +79,18 @@ export class Flusher {
    */
   flushAll(done: () => void): void {
     if (!this.#isIdle) {
-      this.#whenIdle.push(() => this.flushAll(done));
+      this.#idleCallbacks.push(() => this.flushAll(done));
       return;
     }
     // While flushing is suspended, the unflushed changes are about to be replaced by a snapshot.
     const { overlay, appliedState } = this.#options;
     const isFlushed =
       appliedState().index <= this.#durableIndex && overlay.activeBytes === 0 && !overlay.hasMoreToMerge;
-    if (this.#isHeld || isFlushed) {
+    if (this.#isSuspended || isFlushed) {
       done();
       return;
     }
-    this.#whenIdle.push(() => {
+    this.#idleCallbacks.push(() => {
       if (overlay.hasMoreToMerge) this.flushAll(done);
       else done();
     });
@@ -99,9 +99,9 @@ export class Flusher {
 
   /** Suspends flushing until `restart`, and calls back when no flush is in progress. */
   hold(done: () => void): void {
-    this.#isHeld = true;
+    this.#isSuspended = true;
     if (this.#isIdle) done();
-    else this.#whenIdle.push(done);
+    else this.#idleCallbacks.push(done);
   }
 
   /** Resumes flushing after the store was replaced by a snapshot whose applied index is `durableIndex`. */
@@ -109,7 +109,7 @@ export class Flusher {
     assert(this.#isIdle, "no flush is under way");
     this.#durableIndex = durableIndex;
     this.#flushedState = undefined;
-    this.#isHeld = false;
+    this.#isSuspended = false;
   }
 
   /** Starts no further flush. A flush in progress still finishes. */
@@ -119,26 +119,26 @@ export class Flusher {
   }
 
   #flushIfIdle(): void {
-    if (!this.#isIdle || this.#isStopped || this.#isHeld) return;
+    if (!this.#isIdle || this.#isStopped || this.#isSuspended) return;
     const { overlay, clock } = this.#options;
     const state = this.#options.appliedState();
     if (state.index <= this.#durableIndex && overlay.activeBytes === 0 && !overlay.hasPostponed) return;
     this.#isIdle = false;
     writeDurableState(overlay, state);
-    this.#options.beforeCut?.();
-    overlay.cut();
-    const touchedIndex = this.#options.touchedIndex();
-    this.#options.whenSynced(touchedIndex, () => {
+    this.#options.beforeSeal?.();
+    overlay.seal();
+    const lastStartedIndex = this.#options.lastStartedIndex();
+    this.#options.whenSynced(lastStartedIndex, () => {
       const startedMs = clock.nowMs();
       overlay.flush(() => {
         assert(state.index >= this.#durableIndex, "a flush never goes back", { index: state.index });
         this.#options.observeSeconds?.((clock.nowMs() - startedMs) / 1000);
         this.#durableIndex = state.index;
-        this.#flushedState = touchedIndex === state.index ? state : undefined;
+        this.#flushedState = lastStartedIndex === state.index ? state : undefined;
         this.#isIdle = true;
         this.#options.onFlushed(state);
-        const waiting = this.#whenIdle;
-        this.#whenIdle = [];
+        const waiting = this.#idleCallbacks;
+        this.#idleCallbacks = [];
         for (const done of waiting) done();
       });
     });

@@ -7,7 +7,7 @@ import { hexId } from "../../lib/ids.ts";
 import type { Logger } from "../../lib/log.ts";
 import type { Message } from "../../wire/raft.ts";
 import type { RawNode } from "../raft/raw-node.ts";
-import { problemOfProposal } from "./proposals/proposal-check.ts";
+import { checkProposal } from "./proposals/proposal-check.ts";
 
 export interface InboxOptions {
   readonly rawNode: RawNode;
@@ -42,7 +42,7 @@ export class Inbox {
   receiveUnverified(message: Message): void {
     const { rawNode, logger } = this.#options;
     const { type, from, entries } = message;
-    const problem = type === "MsgProp" ? problemOfProposal(entries, rawNode.lastIndex() + 1) : undefined;
+    const problem = type === "MsgProp" ? checkProposal(entries, rawNode.lastIndex() + 1) : undefined;
     if (problem === undefined) this.#stepOrReject(message);
     else logger.warn("rejected a proposal", { from: hexId(from), error: problem });
   }

@@ -50,11 +50,11 @@ export interface LogContents {
    * object lives as long as the member and would keep compacted entries in memory.
    */
   readonly entries: Entry[];
-  /** Entries up to this index have only their term and index, because the store holds them and they are large. */
+  /** The last index whose entry was loaded without its data, because the store has applied it and the data is large. */
   readonly omittedIndex?: number;
 }
 
-/** The entries from `start` up to a committed entry that the WAL has synced. */
+/** A range of the WAL: the entries from `start` to `lastIndex`, which must be committed and synced. */
 export interface WalSpan {
   readonly start: number;
   readonly lastIndex: number;

@@ -10,7 +10,7 @@ import { RecentUsage } from "../usage/recent-usage.ts";
 import { WatchHub } from "../watch/watch-hub.ts";
 import { minLeaseTtlSeconds, type ReplicaOptions } from "./options.ts";
 
-export interface Machines {
+export interface StateMachines {
   readonly members: Members;
   readonly lessor: Lessor;
   readonly store: Store;
@@ -19,15 +19,15 @@ export interface Machines {
   readonly usage: RecentUsage;
 }
 
-/** etcd allows a message this much above the request limit. */
+/** The bytes by which a gRPC message may exceed the request size limit, as in etcd. */
 const grpcOverheadBytes = 512 * 1024;
 
 /** Loads the state from the backend; see WatchHubPorts for `onSyncWanted`. Throws FatalError for an unsupported store. */
-export function createMachines(
+export function createStateMachines(
   backend: Backend,
   options: ReplicaOptions,
   onSyncWanted: () => void,
-): Machines {
+): StateMachines {
   const { turnRecordsMax, leaseCheckpointIntervalMs: checkpointIntervalMs } = options;
   checkStoreVersion(backend);
   const members = new Members(backend);

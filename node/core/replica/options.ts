@@ -1,4 +1,4 @@
-// Declares the ports and settings of a replica.
+// Declares the I/O interfaces and settings of a replica, which is a member's deterministic core.
 
 import type { Engine } from "../../lib/backend.ts";
 import type { Clock } from "../../lib/clock.ts";
@@ -34,7 +34,7 @@ export interface FailpointHooks {
   readonly beforeVisible: () => void;
   /** Called once the changes are visible to clients, before the response is sent. */
   readonly afterVisible: () => void;
-  /** A slice of a compaction is about to run. Time spent here counts as part of the slice. */
+  /** Called before each compaction batch. Time spent here counts as part of the batch. */
   readonly beforeCompactionSlice: () => void;
 }
 
@@ -43,53 +43,53 @@ export interface ReplicaOptions {
   readonly contents: LogContents;
   /** The initial entries of a cluster that is bootstrapped by this start; empty on a restart. */
   readonly bootstrap: readonly Entry[];
-  /** Attributes that the member publishes once it runs. */
+  /** The name and client URLs that the member publishes to the cluster after it has started. */
   readonly name: string;
   readonly clientUrls: readonly string[];
   readonly log: LogStore;
   readonly engine: Engine;
   readonly network: Network;
-  /** Called when the Raft log says that this member was removed, after the removal request got its response. */
+  /** Called after this member has applied its own removal from the cluster and responded to the removal request. */
   readonly onRemoved: () => void;
-  /** `--max-learners`. */
+  /** The maximum number of learners (`--max-learners`). */
   readonly learnersMax: number;
   readonly clock: Clock;
   /** The wall-clock time of the start in milliseconds. It is only used to generate request IDs. */
   readonly startMs: number;
-  /** Returns Unix time in milliseconds, only for TimeMarks. Without it, no time marks are recorded. */
+  /** Returns Unix time in milliseconds. Without it, apply times for point-in-time recovery are not recorded. */
   readonly wallMs?: () => number;
   readonly random: Random;
   readonly logger: Logger;
   readonly heartbeatIntervalMs: number;
   readonly electionTicks: number;
-  /** `--initial-election-tick-advance`. */
+  /** Whether to fast-forward the first election (`--initial-election-tick-advance`). */
   readonly advancesFirstElection: boolean;
   readonly preVote: boolean;
   readonly snapshotCount: number;
   readonly snapshotCatchupEntries: number;
-  /** See SnapshotterOptions. Without these two limits, the entries in memory are bounded only by their count. */
+  /** Byte limits on the Raft log in memory; see SnapshotterOptions. Without them, only the entry count is bounded. */
   readonly catchupBytesMax?: number;
   readonly pinnedBytesMax?: number;
   readonly flushIntervalMs: number;
   /** The write buffer is flushed when it reaches this size, even before the flush interval has passed. */
   readonly flushBytesMax: number;
-  /** Lets flushes postpone scattered key index changes. Disabled by default. */
+  /** Lets flushes store scattered key index updates as sequential batches, to be merged later. Disabled by default. */
   readonly postponing?: PostponingOptions;
-  /** The records that applying may touch per event loop iteration. The default is a few milliseconds of work. */
+  /** The most records that applying may touch per event loop iteration. The default is a few milliseconds of work. */
   readonly turnRecordsMax?: number;
   /** The memory limit for one entry's response. Unlimited by default. */
   readonly responseBytesMax?: number;
   readonly requestBytesMax: number;
   readonly compactionBatchRecords: number;
-  /** `--compaction-sleep-interval`; see BackgroundOptions. */
+  /** The pause between compaction batches (`--compaction-sleep-interval`); see BackgroundOptions. */
   readonly compactionPauseMs: number | undefined;
   readonly progressNotifyIntervalMs: number;
   /** `--compatible-version`: the member advertises this version even while its data has a lower version. */
   readonly wantedDataVersion?: DataVersion | undefined;
-  /** The feature gate PriorityRequest. */
+  /** The feature gate PriorityRequest: lease revocations are accepted at twice the usual apply lag. */
   readonly prioritizesRevocations?: boolean;
   readonly hasLeaseCheckpoints: boolean;
-  /** The lease time between two checkpoints of a lease; five minutes by default. */
+  /** The interval between two checkpoints of a lease; 5 minutes by default. */
   readonly leaseCheckpointIntervalMs?: number;
   /** Undefined disables automatic compaction. */
   readonly autoCompaction: AutoCompaction | undefined;
@@ -102,7 +102,7 @@ export interface ReplicaOptions {
 }
 
 /** Returns the highest cluster version that this member supports. The cluster uses the lowest among its members. */
-export function claimedDataVersion(
+export function offeredDataVersion(
   { wantedDataVersion }: ReplicaOptions,
   dataVersion: DataVersion,
 ): DataVersion {

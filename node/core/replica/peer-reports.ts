@@ -3,31 +3,31 @@
 
 import type { NodeId } from "../../lib/ids.ts";
 import type { ApplyLoop } from "./apply-loop.ts";
-import { GoneLeader } from "./leader/gone-leader.ts";
+import { FastFailover } from "./leader/gone-leader.ts";
 import type { ReplicaOptions } from "./options.ts";
 import type { RaftLoop } from "./raft-loop.ts";
 import { SnapshotReports } from "./snapshot/snapshot-reports.ts";
 
-export interface PeerReportsParts {
+export interface PeerReportsDependencies {
   readonly applyLoop: ApplyLoop;
   readonly loop: RaftLoop;
   readonly isRunning: () => boolean;
 }
 
 export class PeerReports {
-  readonly #parts: PeerReportsParts;
+  readonly #deps: PeerReportsDependencies;
   readonly #snapshots: SnapshotReports;
-  readonly #goneLeader: GoneLeader;
+  readonly #fastFailover: FastFailover;
 
-  constructor(options: ReplicaOptions, parts: PeerReportsParts) {
+  constructor(options: ReplicaOptions, deps: PeerReportsDependencies) {
     const { nodeId, clock, heartbeatIntervalMs, preVote } = options;
-    const { applyLoop, loop } = parts;
-    this.#parts = parts;
+    const { applyLoop, loop } = deps;
+    this.#deps = deps;
     this.#snapshots = new SnapshotReports({
       clock,
       report: (peer, ok, index) => this.#callRaft(() => loop.rawNode.reportSnapshot(peer, ok, index)),
     });
-    this.#goneLeader = new GoneLeader({
+    this.#fastFailover = new FastFailover({
       nodeId,
       clock,
       heartbeatIntervalMs,
@@ -40,19 +40,19 @@ export class PeerReports {
     });
   }
 
-  /** Messages to this peer were lost. */
+  /** Reports to Raft that messages to this peer were lost. */
   onUnreachable(id: NodeId): void {
-    this.#callRaft(() => this.#parts.loop.rawNode.reportUnreachable(id));
+    this.#callRaft(() => this.#deps.loop.rawNode.reportUnreachable(id));
   }
 
   /** Reports that the process of peer `id` has exited: its address refuses connections. */
   onGone(id: NodeId): void {
-    if (this.#parts.isRunning()) this.#goneLeader.onGone(id);
+    if (this.#deps.isRunning()) this.#fastFailover.onGone(id);
   }
 
   /** Reports whether the snapshot at `index` was delivered to this peer. */
   onSnapshotSent(id: NodeId, ok: boolean, index?: number): void {
-    if (!this.#parts.isRunning()) return;
+    if (!this.#deps.isRunning()) return;
     if (ok) this.#snapshots.succeeded(id, index);
     else this.#snapshots.failed(id);
   }
@@ -63,7 +63,7 @@ export class PeerReports {
   }
 
   #callRaft(call: () => void): void {
-    const { loop, isRunning } = this.#parts;
+    const { loop, isRunning } = this.#deps;
     if (!isRunning()) return;
     call();
     loop.driveSoon();

@@ -1,6 +1,6 @@
 // The loop that drives Raft and the WAL: it ticks Raft, takes each Ready, appends entries, sends messages, and notifies
 // Raft when the WAL has synced. Committed entries go to the apply loop, and a snapshot from the leader goes to
-// StoreInstallation. The loop must not know what an entry contains or who waits for it. Tested by the simulator.
+// SnapshotInstaller. The loop must not know what an entry contains or who waits for it. Tested by the simulator.
 
 import { assert } from "../../lib/assert.ts";
 import { markFatal } from "../../lib/broken-state.ts";
@@ -10,25 +10,25 @@ import type { Members } from "../membership/members.ts";
 import type { MemoryStorage } from "../raft/memory-storage.ts";
 import { RawNode } from "../raft/raw-node.ts";
 import type { Ready, SoftState } from "../raft/ready.ts";
-import { Acknowledgements, areAcknowledgements } from "./acknowledgements.ts";
+import { AppendAcks, areAppendAcks } from "./acknowledgements.ts";
 import type { ApplyLoop } from "./apply-loop.ts";
 import { advanceFirstElection } from "./leader/first-election.ts";
-import { LateHeartbeats } from "./leader/late-heartbeats.ts";
-import { StalledLeader } from "./leader/stalled-leader.ts";
+import { HeartbeatMonitor } from "./leader/late-heartbeats.ts";
+import { DiskStallMonitor } from "./leader/stalled-leader.ts";
 import { type ReplicaOptions, requestTimeoutMs } from "./options.ts";
 import type { RequestIds } from "./proposals/request-ids.ts";
 import { raftLogger } from "./raft-logger.ts";
 import { ReadBarrier, type ReadDone } from "./read-barrier.ts";
 import { readReports } from "./read-reports.ts";
-import type { Recovered } from "./recover.ts";
-import type { StoreInstallation } from "./snapshot/store-installation.ts";
+import type { RecoveredState } from "./recover.ts";
+import type { SnapshotInstaller } from "./snapshot/store-installation.ts";
 
-export interface RaftLoopParts {
-  readonly recovered: Recovered;
+export interface RaftLoopDependencies {
+  readonly recovered: RecoveredState;
   readonly requestIds: RequestIds;
   readonly members: Members;
   readonly applyLoop: ApplyLoop;
-  readonly installation: StoreInstallation;
+  readonly installation: SnapshotInstaller;
   readonly isRunning: () => boolean;
   /** Passes the queued requests to Raft. The loop calls this before it asks Raft for a Ready. */
   readonly proposeWaiting: () => void;
@@ -47,52 +47,52 @@ const inflightMessagesMax = 512;
  * stream's queue. With more, a member that is far behind would overflow that queue, and be sent everything again.
  */
 const inflightBytesMax = 32 * 1024 * 1024;
-/** Above this, Raft drops proposals and new requests are rejected. It is well below the size of the WAL's queue. */
+/** The limit on uncommitted bytes, above which Raft drops proposals. It is well below the size of the WAL's queue. */
 const uncommittedBytesMax = 256 * 1024 * 1024;
 const readRetryMs = 500;
-/** The maximum number of waiting reads, which is far above what the streams of a busy member hold. */
+/** The maximum number of waiting reads. It is far above the number of concurrent requests on a busy member. */
 const waitingReadsMax = 100_000;
 
 export class RaftLoop {
-  /** Code that changes Raft's state through this must call `driveSoon` afterwards. */
+  /** The Raft node. Code that changes its state directly must call `driveSoon` afterwards. */
   readonly rawNode: RawNode;
   readonly #options: ReplicaOptions;
-  readonly #parts: RaftLoopParts;
+  readonly #deps: RaftLoopDependencies;
   readonly #storage: MemoryStorage;
   readonly #applyLoop: ApplyLoop;
-  readonly #installation: StoreInstallation;
+  readonly #installation: SnapshotInstaller;
   readonly #barrier: ReadBarrier;
-  readonly #heartbeats: LateHeartbeats;
-  readonly #stalledLeader: StalledLeader;
-  readonly #acknowledgements = new Acknowledgements((responses) => this.#onAppendDone(responses));
+  readonly #heartbeats: HeartbeatMonitor;
+  readonly #diskStallMonitor: DiskStallMonitor;
+  readonly #acknowledgements = new AppendAcks((responses) => this.#onAppendDone(responses));
   #softState: SoftState = { lead: noNode, state: "StateFollower" };
   #leaderElectedMs = Number.NEGATIVE_INFINITY;
   // Invariant: the applied index is at most #hardState.commit.
   #hardState: HardState;
   /** The highest commit index that was submitted to the WAL. It may be ahead of Raft's; see `#stateForWal`. */
   #writtenCommit: number;
-  /** A HardState with this commit is durable, and so is every entry up to it. */
+  /** The highest commit index that the WAL has synced, together with every entry up to it. */
   #syncedCommit: number;
   #isDriving = false;
-  #isDriveDue = false;
-  #isReadRoundDue = false;
+  #isDriveScheduled = false;
+  #isReadRoundScheduled = false;
   #isStopped = false;
 
-  constructor(options: ReplicaOptions, parts: RaftLoopParts) {
-    const { storage, hardState, applied } = parts.recovered;
+  constructor(options: ReplicaOptions, deps: RaftLoopDependencies) {
+    const { storage, hardState, applied } = deps.recovered;
     this.#options = options;
-    this.#parts = parts;
+    this.#deps = deps;
     this.#storage = storage;
-    this.#applyLoop = parts.applyLoop;
-    this.#installation = parts.installation;
+    this.#applyLoop = deps.applyLoop;
+    this.#installation = deps.installation;
     this.#hardState = hardState;
     this.#syncedCommit = options.contents.hardState.commit;
     this.#writtenCommit = this.#syncedCommit;
     this.rawNode = createRawNode(options, storage, applied.index);
     this.#barrier = this.#createBarrier(applied.index);
     const { nodeId, electionTicks, heartbeatIntervalMs, clock, logger, metrics } = options;
-    this.#stalledLeader = new StalledLeader({ nodeId, rawNode: this.rawNode, electionTicks, logger });
-    this.#heartbeats = new LateHeartbeats({
+    this.#diskStallMonitor = new DiskStallMonitor({ nodeId, rawNode: this.rawNode, electionTicks, logger });
+    this.#heartbeats = new HeartbeatMonitor({
       ...{ heartbeatIntervalMs, logger, metrics },
       nowMs: () => clock.nowMs(),
     });
@@ -153,10 +153,10 @@ export class RaftLoop {
 
   /** Drives Raft at the end of this event loop iteration, so that all input of the iteration is handled as one batch. */
   driveSoon(): void {
-    if (this.#isDriveDue || this.#isDriving) return;
-    this.#isDriveDue = true;
+    if (this.#isDriveScheduled || this.#isDriving) return;
+    this.#isDriveScheduled = true;
     this.#options.clock.defer(() => {
-      this.#isDriveDue = false;
+      this.#isDriveScheduled = false;
       this.drive();
     });
   }
@@ -166,13 +166,13 @@ export class RaftLoop {
     if (this.#isDriving || this.#isStopped) return;
     this.#isDriving = true;
     try {
-      this.#parts.proposeWaiting();
+      this.#deps.proposeWaiting();
       while (this.rawNode.hasReady()) {
         this.#handle(this.rawNode.ready());
-        this.#parts.proposeWaiting();
+        this.#deps.proposeWaiting();
       }
     } catch (error) {
-      // The caller may be a request handler, which must not treat this as a failure of that request alone.
+      // Mark the error as fatal, so that a calling request handler does not treat it as a failure of one request.
       throw markFatal(error);
     }
     this.#isDriving = false;
@@ -189,7 +189,7 @@ export class RaftLoop {
     if (remote.length > 0) this.#options.network.send(remote);
   }
 
-  /** Calls `done` when a HardState whose commit is at least `index` is durable, and with it every entry up to there. */
+  /** Calls `done` once the WAL has synced all entries up to `index`, and a HardState that commits them. */
   whenSynced(index: number, done: () => void): void {
     assert(index <= this.committedIndex, "only committed entries are applied", { index });
     if (this.#syncedCommit >= index) {
@@ -213,7 +213,7 @@ export class RaftLoop {
     this.#barrier.onApplied(index);
   }
 
-  /** Calls back when a read may be served that reflects everything committed before this call. */
+  /** Calls `done` when a linearizable read may be served: everything committed before this call is applied. */
   read(done: ReadDone): void {
     this.#barrier.add(done);
     this.#beginReadsSoon();
@@ -234,13 +234,13 @@ export class RaftLoop {
   #tickLater(): void {
     const { clock, heartbeatIntervalMs } = this.#options;
     clock.after(heartbeatIntervalMs, () => {
-      if (!this.#parts.isRunning()) return;
+      if (!this.#deps.isRunning()) return;
       this.rawNode.tick();
-      this.#stalledLeader.onTick(this.isLeader, {
+      this.#diskStallMonitor.onTick(this.isLeader, {
         committed: this.committedIndex,
         synced: this.#storage.lastIndex(),
       });
-      this.#parts.onTick();
+      this.#deps.onTick();
       this.#barrier.onTick();
       this.drive();
       this.#tickLater();
@@ -249,7 +249,7 @@ export class RaftLoop {
 
   #advanceFirstElection(): void {
     const { nodeId, clock, electionTicks, logger, network } = this.#options;
-    const { members, isRunning } = this.#parts;
+    const { members, isRunning } = this.#deps;
     advanceFirstElection({
       nodeId,
       clock,
@@ -271,7 +271,7 @@ export class RaftLoop {
     if (ready.softState !== undefined) this.#onSoftState(ready.softState);
     for (const { context, index } of ready.readStates) this.#barrier.onReadState(context, index);
     this.#options.failpoints?.beforeSend(this.isLeader);
-    const { messages, votes } = withoutVotes(ready.messages);
+    const { messages, votes } = splitVoteRequests(ready.messages);
     if (messages.length > 0) {
       this.#heartbeats.observe(messages);
       this.#options.network.send(messages);
@@ -283,7 +283,7 @@ export class RaftLoop {
     this.#applyLoop.run();
   }
 
-  /** `votes` are a candidate's vote requests, which are sent once its term and its entries are on disk. */
+  /** Writes a MsgStorageAppend to the WAL. `votes` are a candidate's vote requests, which are sent after the sync. */
   #append(message: Message, ready: Ready, votes: readonly Message[]): void {
     if (message.snapshot !== undefined) {
       this.#installation.install(message, this.#hardState, votes);
@@ -291,13 +291,13 @@ export class RaftLoop {
     }
     const { entries } = message;
     const responses = votes.length === 0 ? message.responses : [...message.responses, ...votes];
-    if (!ready.mustSync && areAcknowledgements(responses)) {
+    if (!ready.mustSync && areAppendAcks(responses)) {
       if (this.#hardState.commit > this.#writtenCommit)
         this.#options.log.append({ hardState: this.#stateForWal(), entries });
       this.#acknowledgements.withoutSync(responses, ready.hardState !== undefined);
       return;
     }
-    const isCommitted = entries.length > 0 && this.rawNode.commitsAlone;
+    const isCommitted = entries.length > 0 && this.rawNode.isSoleCommitter;
     const hardState =
       isCommitted || ready.hardState !== undefined
         ? this.#stateForWal(isCommitted ? entries.at(-1)?.index : undefined)
@@ -333,12 +333,12 @@ export class RaftLoop {
     this.#softState = softState;
     this.#heartbeats.reset();
     this.#logLeader(before.lead, softState.lead);
-    if (before.state === "StateLeader" && softState.state !== "StateLeader") this.#parts.onDemoted();
+    if (before.state === "StateLeader" && softState.state !== "StateLeader") this.#deps.onDemoted();
     if (softState.lead === before.lead || softState.lead === noNode) return;
     this.#leaderElectedMs = this.#options.clock.nowMs();
     this.#options.metrics.leaderChanges.increment();
     this.#barrier.onLeaderChanged();
-    this.#parts.onLeaderFound();
+    this.#deps.onLeaderFound();
   }
 
   /** Logs leader changes with the messages that administrators and tools search for to find elections. */
@@ -354,21 +354,21 @@ export class RaftLoop {
 
   /** Starts one ReadIndex round for all reads of this event loop iteration. Later reads wait for the next round. */
   #beginReadsSoon(): void {
-    if (!this.#barrier.wantsRound || this.#isReadRoundDue) return;
-    this.#isReadRoundDue = true;
+    if (!this.#barrier.wantsRound || this.#isReadRoundScheduled) return;
+    this.#isReadRoundScheduled = true;
     this.#options.clock.defer(() => {
-      this.#isReadRoundDue = false;
+      this.#isReadRoundScheduled = false;
       this.#barrier.begin();
     });
   }
 
   #createBarrier(appliedIndex: number): ReadBarrier {
-    const { requestIds } = this.#parts;
+    const { requestIds } = this.#deps;
     const { logger, metrics } = this.#options;
     const timeoutMs = requestTimeoutMs(this.#options);
     return new ReadBarrier(
       {
-        nextId: () => requestIds.wide(requestIds.next()),
+        nextId: () => requestIds.fullId(requestIds.next()),
         startRound: (context) => {
           this.rawNode.readIndex(context);
           this.driveSoon();
@@ -401,7 +401,7 @@ function createRawNode(options: ReplicaOptions, storage: MemoryStorage, applied:
     uncommittedBytesMax,
     inflightMessagesMax,
     inflightBytesMax,
-    repeatsProbesEmpty: true,
+    retriesWithEmptyProbes: true,
     checkQuorum: true,
     preVote,
   });
@@ -412,7 +412,7 @@ function createRawNode(options: ReplicaOptions, storage: MemoryStorage, applied:
  * the candidate lost power then, after the votes of others had elected it, it would begin the same term again with
  * another log, and win it again.
  */
-function withoutVotes(messages: readonly Message[]): {
+function splitVoteRequests(messages: readonly Message[]): {
   readonly messages: readonly Message[];
   readonly votes: readonly Message[];
 } {

@@ -25,19 +25,19 @@ export interface ReadBarrierOptions {
   readonly startRound: (context: Uint8Array) => void;
   readonly nowMs: () => number;
   readonly timeoutMs: number;
-  /** After this long without a response, the round is retried with a new context. */
+  /** How long a ReadIndex round waits for its response before it is retried with a new context. */
   readonly retryMs: number;
   readonly countMax: number;
   readonly reports: ReadReports;
 }
 
-const served: ReadOutcome = { ok: true };
+const okOutcome: ReadOutcome = { ok: true };
 
 export class ReadBarrier {
   readonly #options: ReadBarrierOptions;
   #appliedIndex: number;
   #waiting: Read[] = [];
-  #inRound: Read[] = [];
+  #roundReads: Read[] = [];
   #roundContext: Uint8Array | undefined;
   #roundStartedMs = 0;
   /** Confirmed rounds whose read index is not applied yet, in index order. */
@@ -69,7 +69,7 @@ export class ReadBarrier {
 
   begin(): void {
     if (!this.wantsRound) return;
-    this.#inRound = this.#waiting;
+    this.#roundReads = this.#waiting;
     this.#waiting = [];
     this.#startRound();
   }
@@ -80,9 +80,9 @@ export class ReadBarrier {
       return;
     }
     this.#roundContext = undefined;
-    const reads = this.#inRound;
-    this.#inRound = [];
-    if (index <= this.#appliedIndex) this.#finish(reads, served);
+    const reads = this.#roundReads;
+    this.#roundReads = [];
+    if (index <= this.#appliedIndex) this.#finish(reads, okOutcome);
     else this.#confirmed.push({ index, reads });
   }
 
@@ -96,16 +96,16 @@ export class ReadBarrier {
       const first = this.#confirmed[0];
       if (first === undefined || first.index > index) return;
       this.#confirmed.shift();
-      this.#finish(first.reads, served);
+      this.#finish(first.reads, okOutcome);
     }
   }
 
-  /** Fails the reads of the current round, because a former leader's response is worthless. Clients may retry. */
+  /** Fails the reads of the current round, because a former leader's response cannot be trusted. Clients may retry. */
   onLeaderChanged(): void {
-    if (this.#inRound.length > 0) this.#options.reports.onLeaderChanged();
+    if (this.#roundReads.length > 0) this.#options.reports.onLeaderChanged();
     this.#roundContext = undefined;
-    const reads = this.#inRound;
-    this.#inRound = [];
+    const reads = this.#roundReads;
+    this.#roundReads = [];
     this.#finish(reads, { ok: false, reason: "leaderChanged" });
   }
 
@@ -113,13 +113,13 @@ export class ReadBarrier {
   onTick(): void {
     const nowMs = this.#options.nowMs();
     const timeout: ReadOutcome = { ok: false, reason: "timeout" };
-    this.#inRound = this.#expire(this.#inRound, nowMs, timeout);
+    this.#roundReads = this.#expire(this.#roundReads, nowMs, timeout);
     this.#waiting = this.#expire(this.#waiting, nowMs, timeout);
     this.#confirmed = this.#confirmed
       .map(({ index, reads }) => ({ index, reads: this.#expire(reads, nowMs, timeout) }))
       .filter(({ reads }) => reads.length > 0);
     if (this.#roundContext === undefined) return;
-    if (this.#inRound.length === 0) {
+    if (this.#roundReads.length === 0) {
       this.#roundContext = undefined;
       this.#options.reports.onTimeout();
     } else if (nowMs - this.#roundStartedMs >= this.#options.retryMs) {
@@ -129,9 +129,9 @@ export class ReadBarrier {
   }
 
   failAll(outcome: ReadOutcome): void {
-    const reads = [...this.#confirmed.flatMap(({ reads }) => reads), ...this.#inRound, ...this.#waiting];
+    const reads = [...this.#confirmed.flatMap(({ reads }) => reads), ...this.#roundReads, ...this.#waiting];
     this.#confirmed = [];
-    this.#inRound = [];
+    this.#roundReads = [];
     this.#waiting = [];
     this.#roundContext = undefined;
     this.#finish(reads, outcome);

@@ -5,13 +5,13 @@ import type { Metrics } from "../../lib/metrics.ts";
 import { formatDuration } from "../../lib/text/duration.ts";
 
 export interface ReadReports {
-  /** A round got no response in time and is retried. `id` identifies the attempt that got no response. */
+  /** Called when a ReadIndex request gets no response in time and is retried. `id` is the failed attempt's ID. */
   onRetry(id: bigint): void;
-  /** Reads timed out because their round got no response. */
+  /** Called when reads time out because their ReadIndex request got no response. */
   onTimeout(): void;
-  /** Reads failed because the leader changed. */
+  /** Called when reads fail because the leader changed. */
   onLeaderChanged(): void;
-  /** A response arrived for a round that was abandoned or retried. */
+  /** Called when a response arrives for a ReadIndex request that was abandoned or retried. */
   onLateResponse(id: bigint): void;
 }
 

@@ -8,7 +8,7 @@ import { MemoryStorage } from "../raft/memory-storage.ts";
 import type { DurableState } from "./durable-state.ts";
 import type { LogContents } from "./log-store.ts";
 
-export interface Recovered {
+export interface RecoveredState {
   /** Raft's log, from the newest snapshot on. */
   readonly storage: MemoryStorage;
   readonly hardState: HardState;
@@ -26,7 +26,7 @@ export function recover(
   contents: LogContents,
   bootstrap: readonly Entry[],
   stored: DurableState | undefined,
-): Recovered {
+): RecoveredState {
   const storage = new MemoryStorage();
   const { index, term, confState, data } = contents.snapshot;
   if (index > 0) storage.applySnapshot({ data, metadata: { index, term, confState } });

@@ -9,41 +9,41 @@ import { Defragmenter } from "./defragmenter.ts";
 import { type DurableState, readDurableState, writeConfState } from "./durable-state.ts";
 import { Flusher } from "./flusher.ts";
 import { Inbox } from "./inbox.ts";
-import { Renewals } from "./leader/renewals.ts";
-import { createMachines, type Machines } from "./machines.ts";
+import { LeaseRenewals } from "./leader/renewals.ts";
+import { createStateMachines, type StateMachines } from "./machines.ts";
 import type { ReplicaOptions } from "./options.ts";
 import { PeerReports } from "./peer-reports.ts";
-import { OwnProposals, type OwnProposalsParts } from "./proposals/own-proposals.ts";
+import { InternalProposer, type InternalProposerDependencies } from "./proposals/own-proposals.ts";
 import { Proposer } from "./proposals/proposer.ts";
 import { RequestIds } from "./proposals/request-ids.ts";
 import { RaftLoop } from "./raft-loop.ts";
 import type { ReadDone } from "./read-barrier.ts";
-import { type Recovered, recover } from "./recover.ts";
+import { type RecoveredState, recover } from "./recover.ts";
 import { type AppliedState, Snapshotter } from "./snapshot/snapshotter.ts";
-import { StoreInstallation } from "./snapshot/store-installation.ts";
+import { SnapshotInstaller } from "./snapshot/store-installation.ts";
 import { TimeMarks } from "./time-marks.ts";
 
 /** How long a removed member keeps running, so that the others learn that its removal is committed. */
 const removedLingerMs = 1000;
 
 /** The subset of Replica that its parts call. */
-type ReplicaView = OwnProposalsParts["replica"] & {
+type ReplicaView = InternalProposerDependencies["replica"] & {
   readonly isLeader: boolean;
   readBarrier(done: ReadDone): void;
 };
 
-export class ReplicaParts {
-  readonly machines: Machines;
-  readonly renewals: Renewals;
+export class ReplicaComponents {
+  readonly machines: StateMachines;
+  readonly renewals: LeaseRenewals;
   readonly overlay: Overlay;
   readonly storage: MemoryStorage;
   readonly applyLoop: ApplyLoop;
   readonly snapshotter: Snapshotter;
   readonly flusher: Flusher;
-  readonly installation: StoreInstallation;
+  readonly installation: SnapshotInstaller;
   readonly loop: RaftLoop;
   readonly proposer: Proposer;
-  readonly ownProposals: OwnProposals;
+  readonly internalProposer: InternalProposer;
   readonly peerReports: PeerReports;
   readonly inbox: Inbox;
   readonly background: Background;
@@ -62,11 +62,11 @@ export class ReplicaParts {
     const recovered = recover(options.contents, options.bootstrap, readDurableState(this.overlay));
     this.storage = recovered.storage;
 
-    const machines = createMachines(this.overlay, options, () => this.background.onSyncWanted());
+    const machines = createStateMachines(this.overlay, options, () => this.background.onSyncWanted());
     this.machines = machines;
 
-    // The parts call each other. Those created first reach the later ones through functions, which run only after `start`.
-    this.renewals = new Renewals(options, {
+    // The components call each other. Earlier ones reach later ones through closures, which run only after `start`.
+    this.renewals = new LeaseRenewals(options, {
       lessor: this.machines.lessor,
       isLeader: () => replica.isLeader,
       readBarrier: (done) => replica.readBarrier(done),
@@ -86,7 +86,7 @@ export class ReplicaParts {
       isRunning: this.#isRunning,
     };
     this.proposer = new Proposer(options, parts);
-    this.ownProposals = new OwnProposals(options, { ...parts, replica });
+    this.internalProposer = new InternalProposer(options, { ...parts, replica });
     this.peerReports = new PeerReports(options, parts);
     this.inbox = this.#createInbox();
     this.background = this.#createBackground();
@@ -119,7 +119,7 @@ export class ReplicaParts {
         onSliceDone: (index) => {
           if (wallMs !== undefined) this.timeMarks.note(index, this.machines.store.currentRevision);
           this.background.runCompaction();
-          this.ownProposals.publish();
+          this.internalProposer.publish();
           this.loop.onApplied(index);
           this.loop.driveSoon();
         },
@@ -169,22 +169,22 @@ export class ReplicaParts {
         intervalMs: flushIntervalMs,
         layerBytesMax: flushBytesMax,
         appliedState: () => this.appliedState(),
-        touchedIndex: () => this.applyLoop.touchedIndex,
+        lastStartedIndex: () => this.applyLoop.lastStartedIndex,
         whenSynced: (index, done) => this.loop.whenSynced(index, done),
         onFlushed: (flushed) => {
           this.snapshotter.onFlushed(flushed);
           this.applyLoop.run();
         },
-        beforeCut: () => this.machines.store.beforeFlush(),
+        beforeSeal: () => this.machines.store.beforeFlush(),
         observeSeconds: (seconds) => metrics.backendCommitSeconds.observe(seconds),
       },
       durableIndex,
     );
   }
 
-  #createInstallation(machines: Machines): StoreInstallation {
+  #createInstallation(machines: StateMachines): SnapshotInstaller {
     const { nodeId, log, engine, network, logger } = this.#options;
-    return new StoreInstallation({
+    return new SnapshotInstaller({
       ...{ nodeId, log, engine, network, logger },
       ...machines,
       overlay: this.overlay,
@@ -203,12 +203,12 @@ export class ReplicaParts {
       onRemoved: () => this.onRemoved(),
       onInstalled: (index) => {
         this.loop.onApplied(index);
-        this.ownProposals.publish();
+        this.internalProposer.publish();
       },
     });
   }
 
-  #createLoop(recovered: Recovered, requestIds: RequestIds): RaftLoop {
+  #createLoop(recovered: RecoveredState, requestIds: RequestIds): RaftLoop {
     return new RaftLoop(this.#options, {
       recovered,
       requestIds,
@@ -225,7 +225,7 @@ export class ReplicaParts {
         this.renewals.onDemoted();
         this.peerReports.onDemoted();
       },
-      onLeaderFound: () => this.ownProposals.publish(),
+      onLeaderFound: () => this.internalProposer.publish(),
     });
   }
 

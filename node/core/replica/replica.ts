@@ -22,12 +22,12 @@ import type { Status } from "../raft/raw-node.ts";
 import type { RecentUsage } from "../usage/recent-usage.ts";
 import type { WatchHub } from "../watch/watch-hub.ts";
 import type { AppliedLog } from "./entry-feed.ts";
-import type { Renewals } from "./leader/renewals.ts";
-import { claimedDataVersion, minLeaseTtlSeconds, type ReplicaOptions, requestTimeoutMs } from "./options.ts";
+import type { LeaseRenewals } from "./leader/renewals.ts";
+import { minLeaseTtlSeconds, offeredDataVersion, type ReplicaOptions, requestTimeoutMs } from "./options.ts";
 import type { ProposalDone } from "./proposals/proposals.ts";
 import type { Operation } from "./proposals/proposer.ts";
 import type { ReadDone } from "./read-barrier.ts";
-import { ReplicaParts } from "./replica-parts.ts";
+import { ReplicaComponents } from "./replica-parts.ts";
 import { SnapshotSource } from "./snapshot/snapshot-source.ts";
 import type { AppliedState } from "./snapshot/snapshotter.ts";
 import type { TimeMarks } from "./time-marks.ts";
@@ -37,19 +37,19 @@ type Lifecycle = "created" | "running" | "stopping" | "stopped";
 export class Replica {
   readonly store: Store;
   readonly lessor: Lessor;
-  readonly renewals: Renewals;
+  readonly renewals: LeaseRenewals;
   readonly members: Members;
   readonly hub: WatchHub;
   readonly applier: Applier;
   readonly usage: RecentUsage;
   readonly #options: ReplicaOptions;
-  readonly #parts: ReplicaParts;
+  readonly #parts: ReplicaComponents;
   #lifecycle: Lifecycle = "created";
 
   /** Throws FatalError STORE_DAMAGED when the store and the WAL do not match. */
   constructor(options: ReplicaOptions) {
     this.#options = options;
-    this.#parts = new ReplicaParts(options, this, () => this.#lifecycle === "running");
+    this.#parts = new ReplicaComponents(options, this, () => this.#lifecycle === "running");
     this.renewals = this.#parts.renewals;
     const { machines } = this.#parts;
     this.members = machines.members;
@@ -62,7 +62,7 @@ export class Replica {
 
   /** The etcd release that this member reports as its version, such as "3.6.14". */
   get compatibleVersion(): string {
-    return compatibleVersions[claimedDataVersion(this.#options, this.applier.dataVersion)];
+    return compatibleVersions[offeredDataVersion(this.#options, this.applier.dataVersion)];
   }
 
   /**
@@ -72,7 +72,7 @@ export class Replica {
   start(onReady: () => void): void {
     assert(this.#lifecycle === "created", "a replica starts once");
     this.#lifecycle = "running";
-    this.#parts.ownProposals.onPublished(() => {
+    this.#parts.internalProposer.onPublished(() => {
       // The entries so far came from replay or catch-up, so their apply times say nothing about their commit times.
       this.#parts.timeMarks.note(this.appliedIndex, this.store.currentRevision);
       this.#parts.timeMarks.reset();
@@ -83,7 +83,7 @@ export class Replica {
     if (this.members.isRemoved(this.nodeId)) this.#parts.onRemoved();
     this.#parts.loop.writeBootstrap(() => {
       this.#parts.flusher.start();
-      this.#parts.ownProposals.start();
+      this.#parts.internalProposer.start();
       this.#parts.background.start();
       this.#parts.loop.start();
     });
@@ -93,13 +93,13 @@ export class Replica {
   stop(done: () => void): void {
     assert(this.#lifecycle === "running", "a running replica is stopped", { lifecycle: this.#lifecycle });
     this.#lifecycle = "stopping";
-    this.#parts.ownProposals.stop();
+    this.#parts.internalProposer.stop();
     this.#parts.background.stop();
     this.#parts.proposer.stop();
     this.#parts.loop.stopReads();
     // Stop applying first. Otherwise another flush could start, and save a snapshot, after the final flush.
     this.#parts.applyLoop.stop();
-    // Merge the postponed index changes, so that an earlier version of this program can open the store.
+    // Merge all pending key index changes into the index, so that an earlier release can open the store.
     this.#parts.overlay.endPostponing();
     this.#parts.flusher.flushAll(() => {
       this.#lifecycle = "stopped";
@@ -118,7 +118,7 @@ export class Replica {
     return this.#parts.loop.leader;
   }
 
-  /** Based on the stored membership; false until this member has applied its own addition. */
+  /** Whether the stored membership lists this member as a learner. False until it has applied its own addition. */
   get isLearner(): boolean {
     return this.members.get(this.nodeId)?.isLearner ?? false;
   }
@@ -158,7 +158,7 @@ export class Replica {
     return this.#parts.timeMarks;
   }
 
-  /** Shorter TTLs are raised to this one. */
+  /** The minimum lease TTL. Shorter TTLs are raised to it. */
   get minLeaseTtlSeconds(): number {
     return minLeaseTtlSeconds(this.#options);
   }
@@ -194,7 +194,7 @@ export class Replica {
     return this.#options.network.activeSinceMs(id);
   }
 
-  /** `--max-learners`. */
+  /** The maximum number of learners (`--max-learners`). */
   get learnersMax(): number {
     return this.#options.learnersMax;
   }
@@ -221,12 +221,12 @@ export class Replica {
     this.#parts.flusher.flushAll(done);
   }
 
-  /** The state that the engine holds. Undefined before the first flush, and while the engine holds part of an entry. */
+  /** The applied state on disk. Undefined before the first flush, and while the disk holds a partly applied entry. */
   get flushedState(): AppliedState | undefined {
     return this.#parts.flusher.flushedState;
   }
 
-  /** Returns the free space in the store's file to the file system, while the member keeps serving. `done` runs once. */
+  /** Defragments the store, which releases free space to the file system. The member keeps serving. `done` runs once. */
   defragment(done: (outcome: DefragmentOutcome) => void): void {
     if (this.#lifecycle === "running") this.#parts.defragmenter.run(done);
     else done({ ok: false, reason: "interrupted" });
@@ -250,7 +250,7 @@ export class Replica {
     this.#parts.proposer.propose(operation, done, requester);
   }
 
-  /** Proposes a decision that only the current leader may take: Raft accepts it immediately or it fails. */
+  /** Proposes a request that only the current leader may issue: Raft accepts it immediately or it fails. */
   proposeAsLeader(operation: Operation, done: ProposalDone): void {
     this.#parts.proposer.proposeAsLeader(operation, done);
   }
@@ -270,13 +270,13 @@ export class Replica {
     this.#parts.loop.driveSoon();
   }
 
-  /** Calls back when a read may be served that reflects everything committed before this call. */
+  /** Calls `done` when a linearizable read may be served: everything committed before this call is applied. */
   readBarrier(done: ReadDone): void {
     if (this.#lifecycle === "running") this.#parts.loop.read(done);
     else done({ ok: false, reason: "stopped" });
   }
 
-  /** Takes a MsgSnap and the store built from it. The store is installed if it is ahead, and discarded otherwise. */
+  /** Handles a MsgSnap and the store built from it, which is installed if it is newer than this member's state. */
   receiveSnapshot(message: Message, generation: StoreGeneration): void {
     if (this.#lifecycle === "running") this.#parts.installation.receive(message, generation);
     else generation.discard();
@@ -297,7 +297,7 @@ export class Replica {
     this.#parts.inbox.receiveUnverified(message);
   }
 
-  /** Messages to this peer were lost. */
+  /** Reports to Raft that messages to this peer were lost. */
   reportUnreachable(id: NodeId): void {
     this.#parts.peerReports.onUnreachable(id);
   }
@@ -307,7 +307,7 @@ export class Replica {
     this.#parts.peerReports.onGone(id);
   }
 
-  /** Reports whether a snapshot (MsgSnap) was delivered to this peer. `index` is that of the store that was sent. */
+  /** Reports whether a snapshot (MsgSnap) was delivered to this peer. `index` is the sent snapshot's applied index. */
   reportSnapshot(id: NodeId, ok: boolean, index?: number): void {
     this.#parts.peerReports.onSnapshotSent(id, ok, index);
   }

@@ -14,7 +14,7 @@ export interface SlowApply {
   readonly data: Uint8Array;
   readonly outcome: Outcome;
   readonly tookMs: number;
-  /** `--warning-apply-duration`. */
+  /** The apply duration above which a warning is logged (`--warning-apply-duration`). */
   readonly expectedMs: number;
 }
 
@@ -46,7 +46,7 @@ function responseBytes({ revision, applied }: Extract<Outcome, { readonly ok: tr
   }
 }
 
-/** For example "lease not found" for `leaseNotFound`. */
+/** Converts a camelCase name to words, for example `leaseNotFound` to "lease not found". */
 function wordsOf(name: string): string {
   return name.replaceAll(/[A-Z]/g, (letter) => ` ${letter.toLowerCase()}`);
 }

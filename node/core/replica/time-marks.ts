@@ -5,16 +5,16 @@
 
 import type { TimeMark } from "../../wire/rpc.ts";
 
-/** Under constant writes, the fine marks cover 10 minutes and the coarse marks 4 hours, in about 500 kB. */
+/** The two sampling resolutions. Under constant writes, `fine` covers 10 minutes and `coarse` 4 hours, in 500 kB. */
 const fine = { intervalMs: 100, countMax: 6_000 };
 const coarse = { intervalMs: 1_000, countMax: 14_400 };
 
-/** The wall clock has jumped if it has moved this much more or less than the monotonic clock. */
+/** The smallest drift between the wall clock and the monotonic clock that counts as a clock jump. */
 export const jumpMsMin = 1_000;
 
 export class TimeMarks {
-  #fine = new Series(fine);
-  #coarse = new Series(coarse);
+  #fine = new TimeMarkSeries(fine);
+  #coarse = new TimeMarkSeries(coarse);
   readonly #clocks: { readonly wallMs: () => number; readonly monotonicMs: () => number };
   #offsetMs = Number.NaN;
   #index = 0;
@@ -30,13 +30,13 @@ export class TimeMarks {
     return this.#resetCount;
   }
 
-  /** The oldest mark. The apply times of the entries up to its index are unknown. */
+  /** The oldest recorded (time, index, revision) sample. The apply times of entries up to its index are unknown. */
   get oldest(): TimeMark | undefined {
     const [one, other] = [this.#fine.first, this.#coarse.first];
     return (one?.index ?? 0) <= (other?.index ?? 0) ? one : other;
   }
 
-  /** Returns Unix time. A clock jump discards all marks, because it is unknown whether the old or new time is correct. */
+  /** Returns Unix time. A clock jump discards all samples, because either the old or the new time may be wrong. */
   nowMs(): number {
     const timeMs = this.#clocks.wallMs();
     const offsetMs = timeMs - this.#clocks.monotonicMs();
@@ -45,10 +45,10 @@ export class TimeMarks {
     return timeMs;
   }
 
-  /** Keeps only the current state. */
+  /** Discards all samples, and records the current applied index and revision as the first sample. */
   reset(timeMs = this.nowMs()): void {
-    this.#fine = new Series(fine);
-    this.#coarse = new Series(coarse);
+    this.#fine = new TimeMarkSeries(fine);
+    this.#coarse = new TimeMarkSeries(coarse);
     this.#resetCount++;
     this.#add(timeMs);
   }
@@ -61,18 +61,18 @@ export class TimeMarks {
     this.#add(timeMs);
   }
 
-  /** Returns the marks of the indexes in `[start, end)`, in ascending order. */
+  /** Returns the samples whose index is in `[start, end)`, in ascending order. */
   within(start: number, end: number): readonly TimeMark[] {
     const older = this.#coarse.within(start, Math.min(end, this.#fine.first?.index ?? 0));
     return [...older, ...this.#fine.within(start, end)];
   }
 
-  /** Returns the last known state at a time, or undefined if the oldest mark is later. */
+  /** Returns the last sample at or before a time, or undefined if the oldest sample is later. */
   at(timeMs: number): TimeMark | undefined {
     return this.#fine.at(timeMs) ?? this.#coarse.at(timeMs);
   }
 
-  /** Returns the time of the first mark at or above a revision, or undefined if that is the oldest mark or none exists. */
+  /** Returns when a revision was first sampled or exceeded. Undefined if never, or already in the oldest sample. */
   timeOf(revision: number): number | undefined {
     return this.#fine.timeOf(revision) ?? this.#coarse.timeOf(revision);
   }
@@ -83,10 +83,10 @@ export class TimeMarks {
   }
 }
 
-class Series {
+class TimeMarkSeries {
   readonly #intervalMs: number;
   readonly #countMax: number;
-  // One element for each mark. Invariant: the indexes ascend. The times need not, because a clock can step back slightly.
+  // One element per sample. Invariant: the indexes ascend. The times need not, because a clock can step back slightly.
   readonly #timesMs: number[] = [];
   readonly #indexes: number[] = [];
   readonly #revisions: number[] = [];
@@ -101,12 +101,12 @@ class Series {
     return this.#indexes.length === 0 ? undefined : this.#markAt(0);
   }
 
-  /** This runs after every batch of applied entries, so it creates no object. */
+  /** Records a sample. This runs after every batch of applied entries, so it allocates no object. */
   note(timeMs: number, index: number, revision: number): void {
     const count = this.#indexes.length;
     if (count > 0 && this.#indexes[count - 1] === index) return;
     const interval = Math.ceil(timeMs / this.#intervalMs);
-    // The first mark is never replaced, so that the entries after it have known times.
+    // A sample replaces the last one of the same interval, except the very first, so later entries have known times.
     const position = interval === this.#lastInterval && count > 1 ? count - 1 : count;
     this.#lastInterval = interval;
     this.#timesMs[position] = timeMs;
@@ -119,7 +119,7 @@ class Series {
 
   within(start: number, end: number): readonly TimeMark[] {
     const marks: TimeMark[] = [];
-    // Readers are usually at the newest marks.
+    // Search from the end, because callers usually ask for the newest samples.
     const first = this.#indexes.findLastIndex((index) => index < start) + 1;
     for (let i = first; (this.#indexes[i] ?? end) < end; i++) marks.push(this.#markAt(i));
     return marks;

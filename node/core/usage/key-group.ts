@@ -11,14 +11,14 @@ import { type SortKey, sortKeyOf } from "../../lib/collections/sort-key.ts";
 
 export const groupBytesMax = 128;
 
-/** A Kubernetes API group is a segment with a dot. A segment of hexadecimal digits and dashes is an id. */
-const segments = /^\/?[^/]*\/(?:[^/.]*\.[^/]*\/(?:[^/]*\/)?|(?![a-f-]*\d[\da-f-]*\/)[^/]*\/)?/i;
-const firstWord = /^\D[^\d:._-]*[:._-]?/;
+/** Matches a key's leading path segments. One with a dot is a Kubernetes API group; hex digits and dashes are an ID. */
+const pathPrefixPattern = /^\/?[^/]*\/(?:[^/.]*\.[^/]*\/(?:[^/]*\/)?|(?![a-f-]*\d[\da-f-]*\/)[^/]*\/)?/i;
+const firstWordPattern = /^\D[^\d:._-]*[:._-]?/;
 
 /** Returns a prefix of the key, of at most 128 bytes. It is empty for the key "\0", which means the whole key space. */
 export function groupOf(key: Uint8Array): SortKey {
   if (key.length === 1 && key[0] === 0) return "";
   const text = sortKeyOf(key.length > groupBytesMax ? key.subarray(0, groupBytesMax) : key);
-  const path = segments.exec(text)?.[0] ?? "";
-  return path.length > 1 ? path : (firstWord.exec(text)?.[0] ?? text.slice(0, 1));
+  const path = pathPrefixPattern.exec(text)?.[0] ?? "";
+  return path.length > 1 ? path : (firstWordPattern.exec(text)?.[0] ?? text.slice(0, 1));
 }

@@ -15,10 +15,10 @@ import { Tally } from "./tally.ts";
 
 const windowMs = 60_000;
 const windowsMax = 5;
-const periodMs = 1000;
-/** Longer keys are truncated to this length. */
+const samplingPeriodMs = 1000;
+/** The maximum length of a key in the statistics. Longer keys are truncated. */
 export const keptKeyBytes = 512;
-/** Messages from this size on are always counted, because a few of them can make up most of the bytes. */
+/** The size from which a message bypasses sampling, because a few large messages can make up most of the bytes. */
 const largeMessageBytes = 32 * 1024;
 /** Values of this size or more bypass sampling for `largeWrites`. Checking every write would slow small puts by 3%. */
 const largeValueBytes = 4096;
@@ -48,7 +48,7 @@ class Window {
   readonly startMs: number;
   /** Samples of all writes, by key. */
   readonly writes = new Tally<KeyRow>((row) => row.writeCount);
-  /** The sampled or large writes whose value size exceeds `Tally.floor`, by key. */
+  /** The keys with the largest values. A sampled or large write is added if its value size exceeds `Tally.floor`. */
   readonly largeWrites = new Tally<KeyRow>((row) => row.largestValueBytes);
   readonly prefixes = new Tally<PrefixRow>((row) => loadOf(row.traffic));
   readonly clients = new Tally<ClientRow>((row) => loadOf(row.traffic));
@@ -59,7 +59,7 @@ class Window {
   }
 }
 
-/** The rows of all windows, in no order. A client, prefix or watcher can have several. */
+/** The unordered statistics of all one-minute windows. A client, prefix or watcher has one row per window. */
 export interface UsageRows {
   readonly startMs: number;
   readonly keys: ReadonlyMap<SortKey, Readonly<KeyRow>>;
@@ -101,21 +101,21 @@ export class RecentUsage {
   addToClient(client: StreamClient, traffic: Traffic, weight: number): void {
     const { clients } = this.#current;
     const { user, address } = client;
-    const name = nameOf(address, user);
-    clients.set(name, { user, address, traffic: added(clients.rows.get(name), traffic, weight) });
+    const name = rowKeyOf(address, user);
+    clients.set(name, { user, address, traffic: trafficSum(clients.rows.get(name), traffic, weight) });
   }
 
   /** Counts traffic for the prefix that `groupOf` gives the key. */
   addToPrefix({ user }: StreamClient, key: Uint8Array, traffic: Traffic, weight: number): void {
     const { prefixes } = this.#current;
     const prefix = groupOf(key);
-    const name = nameOf(prefix, user);
-    prefixes.set(name, { user, prefix, traffic: added(prefixes.rows.get(name), traffic, weight) });
+    const name = rowKeyOf(prefix, user);
+    prefixes.set(name, { user, prefix, traffic: trafficSum(prefixes.rows.get(name), traffic, weight) });
   }
 
   /** Advances the time, and looks for slow watchers once a second. Call it several times a second. */
   tick(nowMs: number, streams: Iterable<WatchStream>, currentRevision: number): void {
-    if (nowMs - this.#periodStartMs < periodMs) return;
+    if (nowMs - this.#periodStartMs < samplingPeriodMs) return;
     this.#periodStartMs = nowMs;
     this.#writeSampler.beginPeriod();
     this.#trafficSampler.beginPeriod();
@@ -127,7 +127,7 @@ export class RecentUsage {
   noteWatchers(streams: Iterable<WatchStream>, currentRevision: number): void {
     const { watchers } = this.#current;
     for (const stream of streams) {
-      const waiting = stream.oldestWaiting();
+      const waiting = stream.oldestUnsentEvent();
       if (waiting === undefined) continue;
       const lagRevisions = currentRevision - waiting.revision + 1;
       if (lagRevisions <= watchers.floor) continue;
@@ -145,9 +145,9 @@ export class RecentUsage {
     const keys = new Map<SortKey, KeyRow>();
     for (const { writes, largeWrites } of windows) {
       for (const key of new Set([...writes.rows.keys(), ...largeWrites.rows.keys()])) {
-        // A write can be in both tables.
-        const rows = [writes.rows.get(key) ?? unwritten, largeWrites.rows.get(key) ?? unwritten];
-        const before = keys.get(key) ?? unwritten;
+        // A write can be in both `writes` and `largeWrites`, so the larger count is used instead of the sum.
+        const rows = [writes.rows.get(key) ?? emptyKeyRow, largeWrites.rows.get(key) ?? emptyKeyRow];
+        const before = keys.get(key) ?? emptyKeyRow;
         keys.set(key, {
           writeCount: before.writeCount + Math.max(...rows.map((row) => row.writeCount)),
           largestValueBytes: Math.max(...[before, ...rows].map((row) => row.largestValueBytes)),
@@ -172,7 +172,7 @@ export class RecentUsage {
   }
 }
 
-const unwritten: Readonly<KeyRow> = { writeCount: 0, largestValueBytes: 0 };
+const emptyKeyRow: Readonly<KeyRow> = { writeCount: 0, largestValueBytes: 0 };
 
 // The first sample of a row counts once, whatever its weight. Otherwise, on a busy member, a key that was written a single
 // time would appear to have been written hundreds of times.
@@ -187,16 +187,20 @@ function addWrite(tally: Tally<KeyRow>, key: Uint8Array, valueBytes: number, wei
   }
 }
 
-function added(row: { readonly traffic: Traffic } | undefined, traffic: Traffic, weight: number): Traffic {
+function trafficSum(
+  row: { readonly traffic: Traffic } | undefined,
+  traffic: Traffic,
+  weight: number,
+): Traffic {
   return row === undefined ? traffic : sumOfTraffic(row.traffic, traffic, weight);
 }
 
 /** Joins two strings into an unambiguous map key. Both parts can contain any character. */
-function nameOf(first: string, second: string): string {
+function rowKeyOf(first: string, second: string): string {
   return `${first.length} ${first}${second}`;
 }
 
-/** Returns a copy, because a slice of a string would keep all of it in memory. */
+/** Truncates a long key. The result is a copy, because a substring would keep the whole key in memory. */
 function truncate(key: SortKey): SortKey {
   return key.length > keptKeyBytes ? [...key.slice(0, keptKeyBytes)].join("") : key;
 }

@@ -1,6 +1,6 @@
-// Chooses the events that are counted. In each period, it takes the first 256 events, then each with probability 1/2, after
-// 256 more samples with 1/4, and so on. So a quiet member counts exactly, and the work of a busy one grows only with the
-// logarithm of its load. The choice is pseudorandom, so it cannot fall into step with a client's pattern.
+// Samples the events that are counted. In each period, it takes the first 256 events, then each with probability 1/2,
+// after 256 more samples with 1/4, and so on. So a quiet member counts exactly, and a busy member's work grows only
+// with the logarithm of its load. The choice is pseudorandom, so periodic client behaviour cannot bias it.
 
 import { SeededRandom } from "../../lib/random.ts";
 

@@ -2,7 +2,7 @@
 // starts from zero, so a row's count never includes the events of other rows.
 
 /** The number of rows that survive a trim. The table holds at most twice as many. */
-const keptRows = 256;
+const rowsAfterTrim = 256;
 
 export class Tally<Row> {
   #rows = new Map<string, Row>();
@@ -20,15 +20,15 @@ export class Tally<Row> {
 
   set(name: string, row: Row): void {
     this.#rows.set(name, row);
-    if (this.#rows.size >= 2 * keptRows) this.trim();
+    if (this.#rows.size >= 2 * rowsAfterTrim) this.trim();
   }
 
   /** Drops all rows but the highest-ranking ones. */
   trim(): void {
-    if (this.#rows.size <= keptRows) return;
+    if (this.#rows.size <= rowsAfterTrim) return;
     const rank = this.#rank;
-    const kept = [...this.#rows].sort((a, b) => rank(b[1]) - rank(a[1])).slice(0, keptRows);
-    this.floor = rank((kept[keptRows - 1] as [string, Row])[1]);
+    const kept = [...this.#rows].sort((a, b) => rank(b[1]) - rank(a[1])).slice(0, rowsAfterTrim);
+    this.floor = rank((kept[rowsAfterTrim - 1] as [string, Row])[1]);
     this.#rows = new Map(kept);
   }
 }

@@ -2,28 +2,28 @@
 // its stream has budget left.
 
 import type { EventChain } from "./event-chain.ts";
-import { joined, wants } from "./interest.ts";
+import { concatEvents, wants } from "./interest.ts";
 import { type RevisionEvents, SharedEvent, type WatchHistory } from "./watch-event.ts";
 import { WatchIndex } from "./watch-index.ts";
 import type { Watcher } from "./watch-stream.ts";
 
-export interface CatchUpRoundParts {
+export interface CatchUpRoundOptions {
   readonly history: WatchHistory;
   /** The most bytes of one revision that are buffered for a watcher. A larger revision is sent in parts. */
   readonly revisionBytesMax: number;
-  /** A batch of several revisions is sent when it reaches this size. */
+  /** The size at which a watcher's batch of events from several revisions is sent. */
   readonly batchBytesMax: number;
   readonly push: (watcher: Watcher, batch: EventChain) => void;
 }
 
 export class CatchUpRound {
-  readonly #parts: CatchUpRoundParts;
+  readonly #options: CatchUpRoundOptions;
   readonly #index = new WatchIndex<Watcher>();
   readonly #groups: Set<Watcher>[] = [];
   readonly watchers: readonly Watcher[];
 
-  constructor(parts: CatchUpRoundParts, watchers: readonly Watcher[]) {
-    this.#parts = parts;
+  constructor(options: CatchUpRoundOptions, watchers: readonly Watcher[]) {
+    this.#options = options;
     this.watchers = watchers;
     for (const watcher of watchers) this.#index.add(watcher);
   }
@@ -36,8 +36,8 @@ export class CatchUpRound {
   /** Queues the remaining events for the watcher, and returns the revision that it needs next. */
   finish(watcher: Watcher, readUntil: number): number {
     if (watcher.batch !== undefined) this.#push(watcher, watcher.batch);
-    const nextRevision = watcher.stoppedAt === 0 ? readUntil : watcher.stoppedAt;
-    watcher.stoppedAt = 0;
+    const nextRevision = watcher.queueFullRevision === 0 ? readUntil : watcher.queueFullRevision;
+    watcher.queueFullRevision = 0;
     return nextRevision;
   }
 
@@ -47,12 +47,12 @@ export class CatchUpRound {
    */
   #addSingle(revision: number, events: RevisionEvents["events"]): void {
     for (const source of events) {
-      const event = new SharedEvent(source, this.#parts.history);
+      const event = new SharedEvent(source, this.#options.history);
       this.#index.findGroups(source.key, this.#groups);
       for (const group of this.#groups) {
         for (const watcher of group) {
-          if (watcher.stoppedAt !== 0 || !wants(watcher, event)) continue;
-          if (watcher.stream.isStagedFull) watcher.stoppedAt = revision;
+          if (watcher.queueFullRevision !== 0 || !wants(watcher, event)) continue;
+          if (watcher.stream.isFullWithStaged) watcher.queueFullRevision = revision;
           else this.#stage(watcher, event.encoded(watcher.hasPrevKv));
         }
       }
@@ -66,41 +66,41 @@ export class CatchUpRound {
   #addSeveral(revision: number, events: RevisionEvents["events"]): void {
     const touched = new Map<Watcher, EventChain>();
     for (const source of events) {
-      const event = new SharedEvent(source, this.#parts.history);
+      const event = new SharedEvent(source, this.#options.history);
       this.#index.findGroups(source.key, this.#groups);
       for (const group of this.#groups) {
         for (const watcher of group) {
-          if (watcher.stoppedAt !== 0 || !wants(watcher, event)) continue;
+          if (watcher.queueFullRevision !== 0 || !wants(watcher, event)) continue;
           const wanted = touched.get(watcher);
-          if (wanted === undefined && watcher.stream.isStagedFull) {
-            watcher.stoppedAt = revision;
+          if (wanted === undefined && watcher.stream.isFullWithStaged) {
+            watcher.queueFullRevision = revision;
             continue;
           }
-          const more = joined(wanted, event.encoded(watcher.hasPrevKv));
+          const more = concatEvents(wanted, event.encoded(watcher.hasPrevKv));
           touched.set(watcher, more);
-          if (more.cost <= this.#parts.revisionBytesMax) continue;
+          if (more.cost <= this.#options.revisionBytesMax) continue;
           touched.delete(watcher);
-          watcher.stoppedAt = revision;
-          watcher.isReadingLarge = true;
+          watcher.queueFullRevision = revision;
+          watcher.isInLargeRevision = true;
         }
       }
     }
     for (const [watcher, wanted] of touched) {
       // The budget is checked again, because other watchers of the same stream may have added this revision meanwhile.
-      if (watcher.stream.isStagedFull) watcher.stoppedAt = revision;
+      if (watcher.stream.isFullWithStaged) watcher.queueFullRevision = revision;
       else this.#stage(watcher, wanted);
     }
   }
 
   #stage(watcher: Watcher, events: EventChain): void {
-    const batch = joined(watcher.batch, events);
+    const batch = concatEvents(watcher.batch, events);
     watcher.batch = batch;
     watcher.stream.stagedBytes += events.cost;
-    if (batch.cost >= this.#parts.batchBytesMax) this.#push(watcher, batch);
+    if (batch.cost >= this.#options.batchBytesMax) this.#push(watcher, batch);
   }
 
   #push(watcher: Watcher, batch: EventChain): void {
     watcher.stream.stagedBytes -= batch.cost;
-    this.#parts.push(watcher, batch);
+    this.#options.push(watcher, batch);
   }
 }

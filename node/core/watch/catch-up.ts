@@ -4,7 +4,7 @@
 // because of a large revision (compaction-holds.ts). It is tested through the hub.
 
 import { assert } from "../../lib/assert.ts";
-import { CatchUpRound, type CatchUpRoundParts } from "./catch-up-round.ts";
+import { CatchUpRound, type CatchUpRoundOptions } from "./catch-up-round.ts";
 import { CompactionHolds } from "./compaction-holds.ts";
 import type { EventChain } from "./event-chain.ts";
 import { LaggingWatchers } from "./lagging-watchers.ts";
@@ -17,7 +17,7 @@ import type { Watcher } from "./watch-stream.ts";
 export interface CatchUpPorts {
   readonly history: WatchHistory;
   readonly onSyncWanted: () => void;
-  /** The last revision that was reported to the hub. */
+  /** Returns the last revision that the store reported to the watch hub. */
   readonly revision: () => number;
   readonly push: (watcher: Watcher, batch: EventChain) => void;
   /** Cancels a watch with the compact revision. */
@@ -25,38 +25,38 @@ export interface CatchUpPorts {
   readonly cancelTooLarge: (watcher: Watcher) => void;
 }
 
-/** One revision's events are buffered for a watcher up to this multiple of `roundEventsMax`. */
-const bufferedRoundsMax = 25;
+/** The most events of one revision that are buffered for a watcher, as a multiple of `roundEventsMax`. */
+const eventBufferFactor = 25;
 
 export class CatchUp {
   readonly #ports: CatchUpPorts;
   readonly #options: WatchHubOptions;
   readonly #lagging = new LaggingWatchers();
-  /** The last compact revision for which the compacted watchers were canceled. */
-  #canceledUpTo: number;
+  /** The last compact revision that was handled by canceling the watchers below it. */
+  #handledCompaction: number;
   #isSyncWanted = false;
   readonly holds: CompactionHolds;
-  readonly large: LargeRevisions;
-  readonly #roundParts: CatchUpRoundParts;
+  readonly largeRevisions: LargeRevisions;
+  readonly #roundOptions: CatchUpRoundOptions;
 
   constructor(ports: CatchUpPorts, options: WatchHubOptions) {
     this.#ports = ports;
     this.#options = options;
-    this.#canceledUpTo = ports.history.compactRevision();
+    this.#handledCompaction = ports.history.compactRevision();
     const { roundEventsMax, batchBytesMax, revisionBytesMax, fragmentBytesMax, messageBytesMax } =
       this.#options;
     const partBytesMax = Math.min(batchBytesMax, fragmentBytesMax - responseOverheadBytes);
-    this.#roundParts = {
+    this.#roundOptions = {
       history: ports.history,
       revisionBytesMax,
       batchBytesMax,
       push: ports.push,
     };
     this.holds = new CompactionHolds(ports.history, this.#lagging, this.#options);
-    this.large = new LargeRevisions({
+    this.largeRevisions = new LargeRevisions({
       history: ports.history,
       partLimits: { recordsMax: roundEventsMax, bytesMax: partBytesMax },
-      bufferLimits: { eventsMax: bufferedRoundsMax * roundEventsMax, bytesMax: revisionBytesMax },
+      bufferLimits: { eventsMax: eventBufferFactor * roundEventsMax, bytesMax: revisionBytesMax },
       messageBytesMax,
       holds: this.holds,
       isLagging: (watcher) => this.#lagging.has(watcher),
@@ -74,28 +74,28 @@ export class CatchUp {
     return this.#lagging.size;
   }
 
-  /** True when another `step` would have work. */
+  /** True if calling `step` again would make progress. */
   get hasWork(): boolean {
-    return this.large.hasWork || this.#nextReady() !== undefined;
+    return this.largeRevisions.hasWork || this.#nextReady() !== undefined;
   }
 
   /** Does one bounded round of catching up. */
   step(): void {
     this.#isSyncWanted = false;
-    if (this.#ports.history.compactRevision() !== this.#canceledUpTo) this.cancelAllCompacted();
-    this.large.stepPass();
+    if (this.#ports.history.compactRevision() !== this.#handledCompaction) this.cancelAllCompacted();
+    this.largeRevisions.stepPass();
     const first = this.#nextReady();
     if (first !== undefined) this.#catchUpFrom(first.nextRevision);
-    this.large.fillReader();
+    this.largeRevisions.fillReader();
   }
 
-  /** Cancels the watchers whose next revision was compacted, unless a compaction hold protects their stream. */
+  /** Cancels the watchers whose next revision was compacted, except on streams for which CompactionHolds keeps history. */
   compacted(): void {
-    this.holds.compacted(this.#canceledUpTo);
+    this.holds.compacted(this.#handledCompaction);
     this.cancelAllCompacted();
   }
 
-  /** Reads history once from `fromRevision` on, and serves the lagging watchers whose next revision is in that read. */
+  /** Reads one batch of history from `fromRevision` on, and serves the unsynced watchers whose next revision is in it. */
   #catchUpFrom(fromRevision: number): void {
     const { revisions, nextRevision, largeRevision } = this.#ports.history.readEvents(fromRevision, {
       revisionsMax: this.#options.roundRevisionsMax,
@@ -116,14 +116,14 @@ export class CatchUp {
       if (isInRead) chosen.push(watcher);
       if (chosen.length === this.#options.roundWatchersMax) break;
     }
-    const round = new CatchUpRound(this.#roundParts, chosen);
+    const round = new CatchUpRound(this.#roundOptions, chosen);
     for (const one of revisions) round.add(one);
     for (const watcher of chosen) this.#resumeAt(watcher, round.finish(watcher, nextRevision));
   }
 
   #resumeAt(watcher: Watcher, nextRevision: number): void {
-    if (watcher.isReadingLarge) {
-      this.large.readInParts(watcher, nextRevision);
+    if (watcher.isInLargeRevision) {
+      this.largeRevisions.readInParts(watcher, nextRevision);
       return;
     }
     this.markSynced(watcher, nextRevision);
@@ -135,25 +135,25 @@ export class CatchUp {
    * large revision has events.
    */
   #startLargePass(fromRevision: number, revision: number): void {
-    if (this.large.hasPass) return;
+    if (this.largeRevisions.hasPass) return;
     const watchers = new Set<Watcher>();
     for (const watcher of this.#lagging.ready()) {
       const isNext = fromRevision <= watcher.nextRevision && watcher.nextRevision <= revision;
       if (isNext) watchers.add(watcher);
     }
-    this.large.begin(revision, watchers);
+    this.largeRevisions.begin(revision, watchers);
   }
 
   /** Resumes a watcher that has received all events up to and including the revision. */
   resumeAfter(watcher: Watcher, revision: number): void {
-    watcher.isReadingLarge = false;
+    watcher.isInLargeRevision = false;
     this.markSynced(watcher, revision + 1);
     if (revision < this.#ports.revision()) this.markLagging(watcher, revision + 1);
   }
 
   markLagging(watcher: Watcher, nextRevision: number): void {
     watcher.nextRevision = nextRevision;
-    watcher.firstSub = 0;
+    watcher.firstSubRevision = 0;
     if (watcher.isSynced) {
       watcher.isSynced = false;
       watcher.stream.laggingCount++;
@@ -168,11 +168,11 @@ export class CatchUp {
     watcher.isSynced = true;
     watcher.stream.laggingCount--;
     this.#lagging.delete(watcher);
-    if (this.#lagging.size === 0) this.large.forget();
+    if (this.#lagging.size === 0) this.largeRevisions.forget();
   }
 
   cancelAllCompacted(): void {
-    this.#canceledUpTo = this.#ports.history.compactRevision();
+    this.#handledCompaction = this.#ports.history.compactRevision();
     for (const watcher of this.#lagging) {
       if (watcher.nextRevision < this.holds.readableFrom(watcher.stream))
         this.#ports.cancelCompacted(watcher);

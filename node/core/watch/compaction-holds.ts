@@ -10,17 +10,17 @@ import type { WatchHistory } from "./watch-event.ts";
 import type { WatchHubOptions } from "./watch-hub-options.ts";
 import type { WatchStream } from "./watch-stream.ts";
 
-interface Protection {
-  /** The stream's `takenCount` at the last tick. */
-  takenCount: number;
+interface ProtectedStream {
+  /** The stream's `consumedCount` at the last tick. */
+  consumedCount: number;
   /** How long the consumer has had queued responses without reading any. */
   idleMs: number;
-  /** Set while a compaction waits for the stream. */
-  hold: Hold | undefined;
+  /** The pin on the history that the stream needs. It is set only while a compaction waits for the stream. */
+  hold: HistoryPin | undefined;
 }
 
-interface Hold {
-  /** History is readable from this revision on. */
+interface HistoryPin {
+  /** The oldest revision that this hold keeps readable. */
   readonly revision: number;
   readonly release: () => void;
   heldMs: number;
@@ -28,14 +28,14 @@ interface Hold {
 
 type HoldLimits = Pick<WatchHubOptions, "holdIdleMsMax" | "holdMsMax">;
 
-/** A longer time between two ticks means that the member was stalled, which must not count against its clients. */
-const tickMsMax = 1_000;
+/** The most time that one tick counts. A longer gap means that the member stalled, which is not its clients' fault. */
+const tickGapMsMax = 1_000;
 
 export class CompactionHolds {
   readonly #history: WatchHistory;
   readonly #lagging: LaggingWatchers;
   readonly #limits: HoldLimits;
-  readonly #streams = new Map<WatchStream, Protection>();
+  readonly #streams = new Map<WatchStream, ProtectedStream>();
   #lastTickMs: number | undefined;
 
   constructor(history: WatchHistory, lagging: LaggingWatchers, limits: HoldLimits) {
@@ -44,10 +44,10 @@ export class CompactionHolds {
     this.#limits = limits;
   }
 
-  /** Protects the stream from now until it has caught up. */
+  /** Makes later compactions keep the history that the stream needs, until the stream has caught up. */
   protect(stream: WatchStream): void {
     if (this.#streams.has(stream)) return;
-    this.#streams.set(stream, { takenCount: stream.takenCount, idleMs: 0, hold: undefined });
+    this.#streams.set(stream, { consumedCount: stream.consumedCount, idleMs: 0, hold: undefined });
   }
 
   /** Returns the revision from which the watchers of the stream can read history. */
@@ -70,13 +70,13 @@ export class CompactionHolds {
 
   /** Releases the holds that are no longer needed or have expired. Returns true if one has expired. */
   tick(nowMs: number): boolean {
-    const elapsedMs = Math.min(nowMs - (this.#lastTickMs ?? nowMs), tickMsMax);
+    const elapsedMs = Math.min(nowMs - (this.#lastTickMs ?? nowMs), tickGapMsMax);
     this.#lastTickMs = nowMs;
     let hasExpired = false;
     for (const [stream, protection] of this.#streams) {
-      const isIdle = stream.isReadable && stream.takenCount === protection.takenCount;
+      const isIdle = stream.isReadable && stream.consumedCount === protection.consumedCount;
       protection.idleMs = isIdle ? protection.idleMs + elapsedMs : 0;
-      protection.takenCount = stream.takenCount;
+      protection.consumedCount = stream.consumedCount;
       const { hold } = protection;
       if (stream.laggingCount === 0 && !stream.isFull) this.drop(stream);
       else if (hold === undefined) continue;
@@ -93,13 +93,13 @@ export class CompactionHolds {
     return hasExpired;
   }
 
-  /** Ends the protection of a stream. */
+  /** Stops delaying compactions for a stream, and releases any history that it has pinned. */
   drop(stream: WatchStream): void {
     this.#streams.get(stream)?.hold?.release();
     this.#streams.delete(stream);
   }
 
-  /** Returns the oldest revision that the stream needs. A watcher with prev_kv also needs the revision before its next. */
+  /** Returns the oldest revision that the stream needs. A watcher with prev_kv also needs `nextRevision - 1`. */
   #oldestNeeded(stream: WatchStream): number {
     let oldest = Number.POSITIVE_INFINITY;
     for (const { nextRevision, hasPrevKv } of this.#lagging.of(stream)) {

@@ -1,18 +1,18 @@
-// Collects the events of one response. When the same event is added to the same chain again, the result is the same
-// object. So 1,000 watchers of one range share one chain, its list, and everything that is computed from that list.
+// An immutable linked list of the events in one watch response. Appending the same event to the same chain again
+// returns the same object. So 1,000 watchers of one range share one chain, its array, and everything derived from it.
 //
 //   first = new EventChain(a)      chains grow at their end and never change
 //   first.with(b) === first.with(b)
 
-/** The bytes of an event. Several watchers and responses share them. */
+/** An encoded mvccpb.Event. Several watchers and responses share these bytes. */
 export type EventBytes = Uint8Array;
 
 export class EventChain {
   readonly event: EventBytes;
   readonly length: number;
-  /** The bytes that the events count against a stream's budget. */
+  /** The size of the events in bytes, as counted against a watch stream's queue limit. */
   readonly cost: number;
-  readonly #before: EventChain | undefined;
+  readonly #previous: EventChain | undefined;
   /** The most recent chain that was created by appending one event to this chain. */
   #next: EventChain | undefined;
   #list: readonly EventBytes[] | undefined;
@@ -21,7 +21,7 @@ export class EventChain {
     this.event = event;
     this.length = (before?.length ?? 0) + 1;
     this.cost = (before?.cost ?? 0) + eventCost(event);
-    this.#before = before;
+    this.#previous = before;
   }
 
   /** Returns the chain with one more event. This runs for each watcher and event. */
@@ -35,7 +35,7 @@ export class EventChain {
     if (this.#list !== undefined) return this.#list;
     const list = new Array<EventBytes>(this.length);
     let chain: EventChain | undefined = this;
-    for (let i = this.length - 1; chain !== undefined; i--, chain = chain.#before) list[i] = chain.event;
+    for (let i = this.length - 1; chain !== undefined; i--, chain = chain.#previous) list[i] = chain.event;
     this.#list = list;
     return list;
   }

@@ -5,7 +5,7 @@ import type { SharedEvent } from "./watch-event.ts";
 import type { WatchRange } from "./watch-index.ts";
 
 /** A watcher's key range, filters and event format. */
-export interface Interest {
+export interface WatchSpec {
   readonly id: bigint;
   readonly range: WatchRange;
   readonly skipsPuts: boolean;
@@ -14,7 +14,7 @@ export interface Interest {
 }
 
 /** Says whether two watchers want the same events in the same form. */
-export function isEqualInterest(a: Interest, b: Interest): boolean {
+export function isSameWatchSpec(a: WatchSpec, b: WatchSpec): boolean {
   return (
     a.hasPrevKv === b.hasPrevKv &&
     a.skipsPuts === b.skipsPuts &&
@@ -25,18 +25,18 @@ export function isEqualInterest(a: Interest, b: Interest): boolean {
   );
 }
 
-export function wantsType({ skipsPuts, skipsDeletes }: Interest, { source }: SharedEvent): boolean {
+export function wantsType({ skipsPuts, skipsDeletes }: WatchSpec, { source }: SharedEvent): boolean {
   return source.type === "put" ? !skipsPuts : !skipsDeletes;
 }
 
 /** Returns the events of `batch`, followed by those of `more`. */
-export function joined(batch: EventChain | undefined, more: EventChain): EventChain {
+export function concatEvents(batch: EventChain | undefined, more: EventChain): EventChain {
   if (batch === undefined) return more;
   if (more.length === 1) return batch.with(more.event);
   return more.list.reduce((chain, event) => chain.with(event), batch);
 }
 
-/** Says whether a watcher wants an event. It wants none from before its `nextRevision`. */
-export function wants(watcher: Interest & { readonly nextRevision: number }, event: SharedEvent): boolean {
+/** Says whether a watcher wants an event: it must pass the type filters, and not be older than `nextRevision`. */
+export function wants(watcher: WatchSpec & { readonly nextRevision: number }, event: SharedEvent): boolean {
   return event.source.modRevision >= watcher.nextRevision && wantsType(watcher, event);
 }

@@ -1,6 +1,6 @@
 // A map from half-open intervals [start, end) of sort keys to values. It finds all intervals that contain a key in
-// O(log n + found). It is a treap ordered by (start, end), in which every node knows the largest end below it.
-// Priorities are drawn from a fixed seed, so equal histories give equal trees. Tests compare it with a plain list.
+// O(log n + found). It is a treap ordered by (start, end), in which every node stores the largest end of its subtree.
+// Priorities come from a fixed seed, so the same operations give the same tree. Tests compare it with a plain list.
 
 import type { SortKey } from "../../lib/collections/sort-key.ts";
 import { SeededRandom } from "../../lib/random.ts";

@@ -4,7 +4,7 @@
 import type { Watcher, WatchStream } from "./watch-stream.ts";
 
 export class LaggingWatchers {
-  /** Streams and watchers are in the order in which they are served. No set is empty. */
+  /** The unsynced watchers of each stream. Both the map and the sets are in serving order, and no set is empty. */
   readonly #streams = new Map<WatchStream, Set<Watcher>>();
   #size = 0;
 
@@ -45,7 +45,7 @@ export class LaggingWatchers {
   *ready(): Generator<Watcher> {
     for (const [stream, watchers] of this.#streams) {
       if (!stream.isWritable) continue;
-      for (const watcher of watchers) if (!watcher.isReadingLarge) yield watcher;
+      for (const watcher of watchers) if (!watcher.isInLargeRevision) yield watcher;
     }
   }
 }

@@ -9,14 +9,14 @@ import { type PartLimits, type ReadFailure, type ReadPart, RevisionReader } from
 import type { WatchHistory } from "./watch-event.ts";
 import type { Watcher } from "./watch-stream.ts";
 
-export interface LargeRevisionsParts {
+export interface LargeRevisionsOptions {
   readonly history: WatchHistory;
   readonly partLimits: PartLimits;
   readonly bufferLimits: BufferLimits;
   readonly messageBytesMax: number;
   readonly holds: CompactionHolds;
   readonly isLagging: (watcher: Watcher) => boolean;
-  /** Sends the events to the watcher, which then has everything up to the revision. */
+  /** Sends the events to the watcher, and marks it as caught up to and including `revision`. */
   readonly deliver: (watcher: Watcher, revision: number, events: EventChain | undefined) => void;
   /** Marks the watcher as lagging until the consumer has read all parts of the revision. */
   readonly beginParts: (watcher: Watcher, revision: number) => void;
@@ -24,49 +24,49 @@ export interface LargeRevisionsParts {
   readonly fail: (watcher: Watcher, failure: ReadFailure) => void;
 }
 
-/** This many recently read parts are cached for watchers that are slightly behind the others. */
-const recentPartsMax = 4;
-/** The maximum number of consumers that get a cached part in one step, since each of them sends it immediately. */
-const sharesPerStepMax = 16;
+/** The number of recently read parts of a large revision that are cached for watchers that are slightly behind. */
+const cachedPartsMax = 4;
+/** The most watchers that get a cached part in one step. It is limited because each stream sends it immediately. */
+const partsSharedPerStepMax = 16;
 
 export class LargeRevisions {
-  readonly #parts: LargeRevisionsParts;
-  /** The current pass; there is at most one. */
+  readonly #options: LargeRevisionsOptions;
+  /** The running scan of a large revision. At most one scan runs at a time. */
   #pass: RevisionPass | undefined;
-  /** The readers whose consumer waits for the next part. */
+  /** The readers whose watch stream is waiting for the next part of a large revision. */
   readonly #readers = new Map<RevisionReader, Watcher>();
-  #recent: readonly ReadPart[] = [];
+  #cachedParts: readonly ReadPart[] = [];
 
-  constructor(parts: LargeRevisionsParts) {
-    this.#parts = parts;
+  constructor(options: LargeRevisionsOptions) {
+    this.#options = options;
   }
 
   get hasWork(): boolean {
     return this.#pass !== undefined || this.#readers.size > 0;
   }
 
-  /** Starts a pass for all watchers that need the revision next. There must be no other pass. */
+  /** Starts scanning a large revision for all watchers that need it next. No other scan may be running. */
   begin(revision: number, watchers: ReadonlySet<Watcher>): void {
-    for (const { stream } of watchers) this.#parts.holds.protect(stream);
-    this.#pass = new RevisionPass(this.#parts.history, { revision, watchers }, this.#parts.bufferLimits);
+    for (const { stream } of watchers) this.#options.holds.protect(stream);
+    this.#pass = new RevisionPass(this.#options.history, { revision, watchers }, this.#options.bufferLimits);
   }
 
   get hasPass(): boolean {
     return this.#pass !== undefined;
   }
 
-  /** Sends the revision to the watcher in parts, as the consumer takes them. */
+  /** Sends a large revision to the watcher in parts, each of which is read when the client is ready for it. */
   readInParts(watcher: Watcher, revision: number): void {
-    const { history, holds, beginParts } = this.#parts;
+    const { history, holds, beginParts } = this.#options;
     holds.protect(watcher.stream);
     beginParts(watcher, revision);
     watcher.batch = undefined;
-    watcher.isReadingLarge = true;
-    const messageBytesMax = watcher.isFragmenting ? undefined : this.#parts.messageBytesMax;
+    watcher.isInLargeRevision = true;
+    const messageBytesMax = watcher.isFragmenting ? undefined : this.#options.messageBytesMax;
     watcher.stream.pushReader(watcher, new RevisionReader(history, watcher, { revision, messageBytesMax }));
   }
 
-  /** Records that the consumer waits for the next part. */
+  /** Records that the watcher's stream is waiting for the reader's next part. */
   want(reader: RevisionReader, watcher: Watcher): void {
     this.#readers.set(reader, watcher);
   }
@@ -74,13 +74,13 @@ export class LargeRevisions {
   stepPass(): void {
     const pass = this.#pass;
     if (pass === undefined) return;
-    const { partLimits, isLagging, deliver } = this.#parts;
-    // A compaction may have canceled all watchers of the pass, and removed its events.
+    const { partLimits, isLagging, deliver } = this.#options;
+    // A compaction may have canceled all watchers of this scan, and removed the revision's events.
     const isWanted = some(pass.watchers, isLagging);
     if (isWanted && !pass.step(partLimits)) return;
     this.#pass = undefined;
     for (const [watcher, events] of pass.results()) {
-      // A watcher that needs another pass stays lagging, and joins the next pass once its stream is writable.
+      // A watcher that was deferred stays unsynced, and joins the next scan once its stream is writable.
       if (!isLagging(watcher) || events === "later") continue;
       if (events === "parts") this.readInParts(watcher, pass.revision);
       else deliver(watcher, pass.revision, events);
@@ -88,33 +88,33 @@ export class LargeRevisions {
   }
 
   /**
-   * Gives cached parts to the consumers that wait for them. If there are none, it reads one slice for the consumer that
-   * has waited longest.
+   * Gives cached parts to the streams that wait for them. If no stream can use a cached part, it reads one batch from
+   * history for the stream that has waited longest.
    */
   fillReader(): void {
-    if (this.#shareRecent()) return;
+    if (this.#shareCachedParts()) return;
     for (const [reader, watcher] of this.#readers) {
-      const part = reader.fill(this.#parts.partLimits);
-      // Other consumers may want the same part, so it is read to its end first.
+      const part = reader.fill(this.#options.partLimits);
+      // The part is incomplete. This reader stays first in the queue, because other streams may want the same part.
       if (part === undefined) return;
-      this.#recent = [part, ...this.#recent.slice(0, recentPartsMax - 1)];
+      this.#cachedParts = [part, ...this.#cachedParts.slice(0, cachedPartsMax - 1)];
       this.#advance(reader, watcher);
       return;
     }
   }
 
-  /** Drops the cached parts, because no watcher is lagging. */
+  /** Drops the cached parts. Called when no watcher is unsynced any more. */
   forget(): void {
-    this.#recent = [];
+    this.#cachedParts = [];
   }
 
   /**
    * Gives cached parts to waiting consumers. Returns false if none was waiting for a cached part; all remaining readers
    * can then read from history.
    */
-  #shareRecent(): boolean {
-    const { isLagging, holds } = this.#parts;
-    let left = sharesPerStepMax;
+  #shareCachedParts(): boolean {
+    const { isLagging, holds } = this.#options;
+    let left = partsSharedPerStepMax;
     for (const [reader, watcher] of this.#readers) {
       // If the watch was canceled, the cancel response has already woken the consumer.
       if (!isLagging(watcher)) {
@@ -122,17 +122,17 @@ export class LargeRevisions {
         continue;
       }
       if (reader.revision <= holds.readableFrom(watcher.stream)) reader.dropPrevKv();
-      if (!this.#recent.some((part) => reader.share(part))) continue;
+      if (!this.#cachedParts.some((part) => reader.share(part))) continue;
       this.#advance(reader, watcher);
       if (--left === 0) break;
     }
-    return left < sharesPerStepMax;
+    return left < partsSharedPerStepMax;
   }
 
-  /** Continues after a reader got a part. A reader that is still measuring goes to the back of the queue. */
+  /** Continues after a reader got a part. A reader that is still computing the message size is queued again. */
   #advance(reader: RevisionReader, watcher: Watcher): void {
     this.#readers.delete(reader);
-    if (reader.failure !== undefined) this.#parts.fail(watcher, reader.failure);
+    if (reader.failure !== undefined) this.#options.fail(watcher, reader.failure);
     else if (reader.isReady) watcher.stream.partReady();
     else this.#readers.set(reader, watcher);
   }

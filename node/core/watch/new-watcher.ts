@@ -7,7 +7,7 @@ import type { WatchCreateRequest, Watcher, WatchStream } from "./watch-stream.ts
 const filterNoPut = 0;
 const filterNoDelete = 1;
 
-/** Returns a synced watcher with an id of the stream, or the reason why the request is rejected. */
+/** Returns a synced watcher with an ID that is unique in its stream, or the reason why the request is rejected. */
 export function newWatcher(
   stream: WatchStream,
   request: WatchCreateRequest,
@@ -37,9 +37,9 @@ export function newWatcher(
     isIdle: true,
     batch: undefined,
     open: undefined,
-    stoppedAt: 0,
-    isReadingLarge: false,
-    firstSub: 0,
+    queueFullRevision: 0,
+    isInLargeRevision: false,
+    firstSubRevision: 0,
   };
   return { ok: true, watcher };
 }

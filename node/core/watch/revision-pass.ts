@@ -10,14 +10,14 @@ import { SharedEvent, type WatchHistory } from "./watch-event.ts";
 import { WatchIndex } from "./watch-index.ts";
 import type { Watcher } from "./watch-stream.ts";
 
-/** The most events and bytes that one watcher may collect in a pass. */
+/** The most events and bytes that one watcher may buffer during one scan of a large revision. */
 export interface BufferLimits {
   readonly eventsMax: number;
   readonly bytesMax: number;
 }
 
-/** All watchers of a pass together may collect this multiple of the per-watcher limit. */
-const passLimitFactor = 4;
+/** The buffer limit of all watchers of a scan together, as a multiple of the per-watcher limit. */
+const totalLimitFactor = 4;
 
 export class RevisionPass {
   readonly revision: number;
@@ -27,9 +27,9 @@ export class RevisionPass {
   readonly #index = new WatchIndex<Watcher>();
   readonly #groups: Set<Watcher>[] = [];
   /** Watchers that match more events than the per-watcher limit. */
-  readonly #large = new Set<Watcher>();
-  /** Watchers that wait for the next pass. */
-  readonly #postponed = new Set<Watcher>();
+  readonly #oversizedWatchers = new Set<Watcher>();
+  /** Watchers that must wait for the next scan, because this scan reached its total buffer limit. */
+  readonly #deferredWatchers = new Set<Watcher>();
   #nextSub: number;
   #events = 0;
   #bytes = 0;
@@ -45,9 +45,9 @@ export class RevisionPass {
     this.#watchers = watchers;
     this.#nextSub = Number.POSITIVE_INFINITY;
     for (const watcher of watchers) {
-      watcher.isReadingLarge = true;
+      watcher.isInLargeRevision = true;
       this.#index.add(watcher);
-      this.#nextSub = Math.min(this.#nextSub, watcher.firstSub);
+      this.#nextSub = Math.min(this.#nextSub, watcher.firstSubRevision);
     }
   }
 
@@ -55,7 +55,7 @@ export class RevisionPass {
     return this.#watchers;
   }
 
-  /** Reads one slice. Returns true when the pass has nothing more to read. */
+  /** Reads one bounded batch of the revision's events. Returns true when there is nothing more to read. */
   step(limits: PartLimits): boolean {
     const { events, nextSub } = this.#history.readPart(
       { revision: this.revision, sub: this.#nextSub },
@@ -78,25 +78,25 @@ export class RevisionPass {
     for (const watcher of this.#watchers) {
       const { batch } = watcher;
       watcher.batch = undefined;
-      watcher.isReadingLarge = false;
-      if (this.#large.has(watcher)) yield [watcher, "parts"];
-      else yield [watcher, this.#postponed.has(watcher) ? "later" : batch];
+      watcher.isInLargeRevision = false;
+      if (this.#oversizedWatchers.has(watcher)) yield [watcher, "parts"];
+      else yield [watcher, this.#deferredWatchers.has(watcher) ? "later" : batch];
     }
   }
 
   #add(watcher: Watcher, event: SharedEvent, sub: number): void {
     if (!wantsType(watcher, event)) return;
     const bytes = event.encoded(watcher.hasPrevKv);
-    if (watcher.batch === undefined) watcher.firstSub = sub;
+    if (watcher.batch === undefined) watcher.firstSubRevision = sub;
     const batch = watcher.batch?.with(bytes.event) ?? bytes;
     watcher.batch = batch;
     this.#events++;
     this.#bytes += bytes.cost;
     const { eventsMax, bytesMax } = this.#limits;
     const isLarge = batch.length > eventsMax || batch.cost > bytesMax;
-    const isFull = this.#events > passLimitFactor * eventsMax || this.#bytes > passLimitFactor * bytesMax;
+    const isFull = this.#events > totalLimitFactor * eventsMax || this.#bytes > totalLimitFactor * bytesMax;
     if (!isLarge && !isFull) return;
-    (isLarge ? this.#large : this.#postponed).add(watcher);
+    (isLarge ? this.#oversizedWatchers : this.#deferredWatchers).add(watcher);
     this.#index.delete(watcher);
     this.#events -= batch.length;
     this.#bytes -= batch.cost;

@@ -7,27 +7,27 @@
 
 import { must } from "../../lib/assert.ts";
 import type { EventBytes, EventChain } from "./event-chain.ts";
-import { type Interest, isEqualInterest, wantsType } from "./interest.ts";
+import { isSameWatchSpec, type WatchSpec, wantsType } from "./interest.ts";
 import { SharedEvent, type WatchHistory } from "./watch-event.ts";
 import { WatchIndex } from "./watch-index.ts";
 import { eventsResponse, eventsSize, type WatchResponse } from "./watch-response.ts";
 
 export interface PartLimits {
-  /** The number of records that one slice reads. */
+  /** The maximum number of records that one read from history returns. */
   readonly recordsMax: number;
-  /** The bytes of records that one slice reads. A part is no larger, unless it has a single event. */
+  /** The maximum bytes of one read from history. It also limits a part's size, unless the part has a single event. */
   readonly bytesMax: number;
 }
 
-/** A part that was read for one watcher. Other watchers that match the same events share it. */
+/** A batch of a large revision's events, read for one watcher. Other watchers that match the same events share it. */
 export interface ReadPart {
-  readonly interest: Interest;
+  readonly spec: WatchSpec;
   readonly revision: number;
   /** The part has the events from this sub revision up to, but not including, `nextSub`. */
   readonly sub: number;
   readonly nextSub: number | undefined;
   readonly events: readonly EventBytes[];
-  /** The size of the events in a message. */
+  /** The encoded size of the events in a WatchResponse. */
   readonly bytes: number;
 }
 
@@ -39,13 +39,13 @@ export type ReadFailure = "too large" | "changed";
 
 /** The events of one revision for one watcher, as parts of a response. */
 export class RevisionReader {
-  #interest: Interest;
+  #spec: WatchSpec;
   readonly revision: number;
   readonly #history: WatchHistory;
   /** The maximum size of the events in the single message. Undefined when the parts are sent as fragments. */
   readonly #messageBytesMax: number | undefined;
-  readonly #index = new WatchIndex<Interest>();
-  readonly #groups: Set<Interest>[] = [];
+  readonly #index = new WatchIndex<WatchSpec>();
+  readonly #groups: Set<WatchSpec>[] = [];
   /** The sub revision at which the next part begins. */
   #partSub = 0;
   #nextSub: number | undefined = 0;
@@ -54,29 +54,29 @@ export class RevisionReader {
    * when it is known whether more events follow.
    */
   #events: EventChain | undefined;
-  /** The record limit of the next slice. It tracks the size of a part, because records past a part's end are reread. */
+  /** The record limit of the next read. It adapts to the part size, because records beyond a part's end are reread. */
   #recordsMax = Number.POSITIVE_INFINITY;
   #ready: ReadPart | undefined;
   #isBegun = false;
-  /** The total size of the parts so far. It is reset after the measuring pass. */
+  /** The total size of the parts so far. It is reset after the first read, which only computes the message size. */
   #readBytes = 0;
-  /** The size of all parts, once it is measured. */
+  /** The total size of all parts, once the first read of the revision has computed it. */
   #measuredBytes: number | undefined;
   #failure: ReadFailure | undefined;
 
   constructor(
     history: WatchHistory,
-    interest: Interest,
+    spec: WatchSpec,
     {
       revision,
       messageBytesMax,
     }: { readonly revision: number; readonly messageBytesMax: number | undefined },
   ) {
-    this.#interest = interest;
+    this.#spec = spec;
     this.revision = revision;
     this.#history = history;
     this.#messageBytesMax = messageBytesMax;
-    this.#index.add(interest);
+    this.#index.add(spec);
   }
 
   /** True once the consumer has taken a part. */
@@ -84,12 +84,12 @@ export class RevisionReader {
     return this.#isBegun;
   }
 
-  /** True when the last part was taken. */
+  /** True once the consumer has taken the last part. */
   get isOver(): boolean {
     return this.#nextSub === undefined && this.#ready === undefined;
   }
 
-  /** True when a part can be taken. */
+  /** True when `take` has a part to return. */
   get isReady(): boolean {
     return this.#ready !== undefined;
   }
@@ -98,18 +98,18 @@ export class RevisionReader {
     return this.#failure;
   }
 
-  /** Leaves the previous values out, because they are compacted. It has no effect once a part was taken. */
+  /** Stops including prev_kv, because the previous values are compacted. It has no effect once a part was sent. */
   dropPrevKv(): void {
-    if (!this.#interest.hasPrevKv || this.#isBegun) return;
-    const { id, range, skipsPuts, skipsDeletes } = this.#interest;
-    this.#interest = { id, range, skipsPuts, skipsDeletes, hasPrevKv: false };
+    if (!this.#spec.hasPrevKv || this.#isBegun) return;
+    const { id, range, skipsPuts, skipsDeletes } = this.#spec;
+    this.#spec = { id, range, skipsPuts, skipsDeletes, hasPrevKv: false };
     this.#measuredBytes = undefined;
     this.#rewind();
   }
 
-  /** Reads one slice, and returns the part if the slice completed it. Must not be called while a part is ready. */
+  /** Reads one batch of events, and returns the part if it is now complete. Must not be called while a part is ready. */
   fill(limits: PartLimits): ReadPart | undefined {
-    const interest = this.#interest;
+    const spec = this.#spec;
     const recordsMax = Math.min(this.#recordsMax, limits.recordsMax);
     const { events, nextSub } = this.#history.readPart(
       { revision: this.revision, sub: must(this.#nextSub, "a reading went on after its last part") },
@@ -118,8 +118,8 @@ export class RevisionReader {
     for (const [i, { sub, event: source }] of events.entries()) {
       this.#index.findGroups(source.key, this.#groups);
       const event = new SharedEvent(source, this.#history);
-      if (this.#groups.length === 0 || !wantsType(interest, event)) continue;
-      const bytes = event.encoded(interest.hasPrevKv);
+      if (this.#groups.length === 0 || !wantsType(spec, event)) continue;
+      const bytes = event.encoded(spec.hasPrevKv);
       if (this.#events !== undefined && this.#events.cost + bytes.cost > limits.bytesMax) {
         // This event and those after it are read again for the next part.
         this.#recordsMax = i + 1;
@@ -136,9 +136,7 @@ export class RevisionReader {
   /** Accepts a part that was read for another watcher. Returns false if this reader needs different events next. */
   share(part: ReadPart): boolean {
     const isNext =
-      part.revision === this.revision &&
-      part.sub === this.#partSub &&
-      isEqualInterest(part.interest, this.#interest);
+      part.revision === this.revision && part.sub === this.#partSub && isSameWatchSpec(part.spec, this.#spec);
     if (isNext) this.#accept(part);
     return isNext;
   }
@@ -149,12 +147,7 @@ export class RevisionReader {
     this.#ready = undefined;
     if (ready === undefined || ready.events.length === 0) return undefined;
     this.#isBegun = true;
-    const response = eventsResponse(
-      this.revision,
-      this.#interest.id,
-      ready.events,
-      ready.nextSub !== undefined,
-    );
+    const response = eventsResponse(this.revision, this.#spec.id, ready.events, ready.nextSub !== undefined);
     return { ...response, totalBytes: this.#measuredBytes ?? 0 };
   }
 
@@ -162,7 +155,7 @@ export class RevisionReader {
     const events = this.#events?.list ?? [];
     const { revision } = this;
     const bytes = eventsSize(events);
-    const part = { interest: this.#interest, revision, sub: this.#partSub, nextSub, events, bytes };
+    const part = { spec: this.#spec, revision, sub: this.#partSub, nextSub, events, bytes };
     this.#accept(part);
     return part;
   }

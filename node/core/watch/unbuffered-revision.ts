@@ -9,10 +9,10 @@ export class UnbufferedRevision {
   readonly #index: WatchIndex<Watcher>;
   /** The groups of watchers of the changed keys. */
   readonly #groups = new Set<ReadonlySet<Watcher>>();
-  /** Watchers that were created after the first changes. They may be missing in the groups. */
-  readonly #late: Watcher[] = [];
-  readonly #found: Set<Watcher>[] = [];
-  #isAnyKey = false;
+  /** Watchers that were created after the revision's first changes, and so may be missing from `#groups`. */
+  readonly #lateWatchers: Watcher[] = [];
+  readonly #scratchGroups: Set<Watcher>[] = [];
+  #affectsAllKeys = false;
 
   constructor(index: WatchIndex<Watcher>) {
     this.#index = index;
@@ -21,25 +21,25 @@ export class UnbufferedRevision {
   touch(events: readonly WatchEvent[]): void {
     if (this.#index.isEmpty) return;
     for (const { key } of events) {
-      this.#index.findGroups(key, this.#found);
-      for (const group of this.#found) this.#groups.add(group);
+      this.#index.findGroups(key, this.#scratchGroups);
+      for (const group of this.#scratchGroups) this.#groups.add(group);
     }
   }
 
-  /** Counts every key as changed, because it is not known which ones were. */
+  /** Treats every key as changed, for when the changed keys are unknown. */
   touchAll(): void {
-    this.#isAnyKey = true;
+    this.#affectsAllKeys = true;
   }
 
   /** Adds a watcher that was created while the revision is being written. */
   join(watcher: Watcher): void {
-    this.#late.push(watcher);
+    this.#lateWatchers.push(watcher);
   }
 
   /** Yields the watchers that may match some of the events. The result can include duplicates and canceled watchers. */
   *watchers(streams: Iterable<WatchStream>): Generator<Watcher> {
-    if (this.#isAnyKey) for (const stream of streams) yield* stream.watchers.values();
+    if (this.#affectsAllKeys) for (const stream of streams) yield* stream.watchers.values();
     for (const group of this.#groups) yield* group;
-    yield* this.#late;
+    yield* this.#lateWatchers;
   }
 }

@@ -28,7 +28,7 @@ export interface NumberedEvent {
   readonly event: WatchEvent;
 }
 
-/** The functions of the store that the hub reads from. */
+/** The store's history, as the watch hub reads it. */
 export interface WatchHistory {
   currentRevision(): number;
   /**

@@ -1,21 +1,21 @@
 // The limits on how much the watch hub queues, reads and sends at a time.
 
 export interface WatchHubOptions {
-  /** The time between periodic progress responses. Up to a tenth is added at random for each stream. */
+  /** The interval between periodic progress notifications. Each stream adds up to 10% of random jitter. */
   readonly progressIntervalMs: number;
-  /** The bytes of events that are queued for one stream before its watchers lag. At least one revision always fits. */
+  /** The most bytes of events queued for one stream before its watchers become unsynced. One revision always fits. */
   readonly streamBudgetBytes: number;
-  /** When all streams together queue more than this, each stream may use only an eighth of its budget. */
+  /** The limit on the bytes queued for all streams. Above it, each stream may use only 1/8 of `streamBudgetBytes`. */
   readonly queuedBytesMax: number;
   /**
-   * A response of this size is split for a watcher that asked for fragments. It is the request limit plus gRPC's
+   * The size at which a response is split for a watcher that asked for fragments: the request limit plus gRPC's
    * overhead.
    */
   readonly fragmentBytesMax: number;
   readonly watchersPerStreamMax: number;
-  /** The number of lagging watchers that one round of catching up serves. */
+  /** The maximum number of unsynced watchers that one catch-up round serves. */
   readonly roundWatchersMax: number;
-  /** The number of revisions that one round reads, which is also the most that one response can hold. */
+  /** The maximum number of revisions that one catch-up round reads, and so that one response can hold. */
   readonly roundRevisionsMax: number;
   readonly roundBytesMax: number;
   /**
@@ -27,13 +27,11 @@ export interface WatchHubOptions {
   readonly revisionBytesMax: number;
   /** The most bytes of events in one message. A watcher that needs more and did not ask for fragments is canceled. */
   readonly messageBytesMax: number;
-  /** A compaction stops waiting for a stream whose consumer has read nothing for this long. */
+  /** How long a compaction waits for a stream that needs old history while its client reads nothing. */
   readonly holdIdleMsMax: number;
-  /** The longest time that a compaction waits for a stream, however steadily its consumer reads. */
+  /** The longest time that a compaction waits for a stream that needs old history, even if its client keeps reading. */
   readonly holdMsMax: number;
-  /**
-   * A batch of several revisions is sent when it reaches this size, so that clients with small limits can receive it.
-   */
+  /** The size at which a batch of several revisions is sent, so that clients with small message limits can receive it. */
   readonly batchBytesMax: number;
 }
 
@@ -51,7 +49,7 @@ export const defaultWatchHubOptions: WatchHubOptions = {
   // gRPC's limit is 2 GiB less one byte, and the rest of the response needs less than 1 KiB.
   messageBytesMax: 2 ** 31 - 1024,
   holdIdleMsMax: 10_000,
-  // Kubernetes compacts this often, so its store keeps at most one more interval of history.
+  // This is Kubernetes' compaction interval, so the store retains at most one extra interval of history.
   holdMsMax: 300_000,
   batchBytesMax: 1024 * 1024,
 };

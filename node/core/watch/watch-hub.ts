@@ -16,7 +16,7 @@ import { assert, must } from "../../lib/assert.ts";
 import type { Random } from "../../lib/random.ts";
 import { CatchUp } from "./catch-up.ts";
 import type { EventChain } from "./event-chain.ts";
-import { joined, wants } from "./interest.ts";
+import { concatEvents, wants } from "./interest.ts";
 import { newWatcher } from "./new-watcher.ts";
 import { UnbufferedRevision } from "./unbuffered-revision.ts";
 import { type RevisionEvents, SharedEvent, type WatchEvent, type WatchHistory } from "./watch-event.ts";
@@ -57,12 +57,12 @@ export class WatchHub {
   readonly #streams = new Set<WatchStream>();
   /** All watchers, including lagging ones. */
   readonly #index = new WatchIndex<Watcher>();
-  /** The last revision that was reported. It equals the store's current revision whenever other code runs. */
+  /** The last revision that the store reported. Outside a write, it equals the store's current revision. */
   #revision: number;
   #watcherCount = 0;
   #eventCount = 0;
   /** Streams whose consumers are notified at the end of the current call. */
-  #readable: WatchStream[] = [];
+  #streamsToNotify: WatchStream[] = [];
   readonly #groups: Set<Watcher>[] = [];
   #unbuffered: UnbufferedRevision | undefined;
   readonly #catchUp: CatchUp;
@@ -79,10 +79,10 @@ export class WatchHub {
       cancel: (stream, watchId) => this.#cancel(stream, watchId),
       requestProgress: (stream) => this.#requestProgress(stream),
       close: (stream) => this.#close(stream),
-      becameReadable: (stream) => this.#readable.push(stream),
+      becameReadable: (stream) => this.#streamsToNotify.push(stream),
       becameWritable: () => this.#catchUp.wantSync(),
       wantsPart: (watcher, reader) => {
-        this.#catchUp.large.want(reader, watcher);
+        this.#catchUp.largeRevisions.want(reader, watcher);
         this.#catchUp.wantSync();
       },
       readerDone: (watcher, revision) => this.#catchUp.resumeAfter(watcher, revision),
@@ -121,7 +121,7 @@ export class WatchHub {
     if (this.#index.isEmpty) return;
     if (events.length === 1) this.#deliverSingle(revision, events);
     else this.#deliverSeveral(revision, events);
-    this.#announce();
+    this.#notifyConsumers();
   }
 
   /**
@@ -154,13 +154,13 @@ export class WatchHub {
       this.#catchUp.holds.protect(watcher.stream);
       this.#catchUp.markLagging(watcher, revision);
     }
-    this.#announce();
+    this.#notifyConsumers();
   }
 
   /** Cancels the watchers whose next revision was compacted. Called after every compaction, before it removes records. */
   compacted(): void {
     this.#catchUp.compacted();
-    this.#announce();
+    this.#notifyConsumers();
   }
 
   /** Continues after a snapshot replaced the store. Watchers read the revisions that they missed from the new store. */
@@ -177,7 +177,7 @@ export class WatchHub {
       }
     }
     this.#catchUp.cancelAllCompacted();
-    this.#announce();
+    this.#notifyConsumers();
   }
 
   /**
@@ -186,7 +186,7 @@ export class WatchHub {
    */
   syncStep(): boolean {
     this.#catchUp.step();
-    this.#announce();
+    this.#notifyConsumers();
     return this.#catchUp.hasWork;
   }
 
@@ -204,7 +204,7 @@ export class WatchHub {
         }
       }
     }
-    this.#announce();
+    this.#notifyConsumers();
   }
 
   get streams(): ReadonlySet<WatchStream> {
@@ -239,13 +239,13 @@ export class WatchHub {
     stream.push(createdResponse(this.#revision, watcher.id));
     if (watcher.nextRevision < this.#history.compactRevision()) this.#cancelCompacted(watcher);
     else if (watcher.nextRevision <= this.#revision) this.#catchUp.markLagging(watcher, watcher.nextRevision);
-    this.#announce();
+    this.#notifyConsumers();
     return { ok: true, watchId: watcher.id };
   }
 
   #reject(stream: WatchStream, reason: string): void {
     stream.push(rejectedResponse(this.#revision, reason));
-    this.#announce();
+    this.#notifyConsumers();
   }
 
   #cancel(stream: WatchStream, watchId: bigint): void {
@@ -253,13 +253,13 @@ export class WatchHub {
     if (watcher !== undefined) this.#remove(watcher);
     else if (!stream.compactedIds.delete(watchId)) return;
     stream.push(canceledResponse(this.#revision, watchId));
-    this.#announce();
+    this.#notifyConsumers();
   }
 
   #requestProgress(stream: WatchStream): void {
     if (stream.watchers.size === 0 || stream.isCongested || !stream.isCurrentAt(this.#revision)) return;
     stream.push(progressResponse(this.#revision, noWatchId));
-    this.#announce();
+    this.#notifyConsumers();
   }
 
   #close(stream: WatchStream): void {
@@ -306,14 +306,15 @@ export class WatchHub {
         for (const watcher of group) {
           if (!watcher.isSynced || !wants(watcher, event)) continue;
           if (watcher.batch === undefined) touched.push(watcher);
-          const batch = joined(watcher.batch, event.encoded(watcher.hasPrevKv));
+          const batch = concatEvents(watcher.batch, event.encoded(watcher.hasPrevKv));
           watcher.batch = batch;
-          if (batch.cost > this.#options.revisionBytesMax) this.#catchUp.large.readInParts(watcher, revision);
+          if (batch.cost > this.#options.revisionBytesMax)
+            this.#catchUp.largeRevisions.readInParts(watcher, revision);
         }
       }
     }
     for (const watcher of touched) {
-      if (watcher.isReadingLarge) continue;
+      if (watcher.isInLargeRevision) continue;
       if (watcher.stream.isFull) {
         watcher.batch = undefined;
         this.#catchUp.markLagging(watcher, revision);
@@ -346,11 +347,11 @@ export class WatchHub {
     return interval + this.#random.below(Math.floor(interval / 10) + 1);
   }
 
-  /** Notifies the consumers that can read. This comes last in every call, because a consumer may reenter the hub. */
-  #announce(): void {
-    if (this.#readable.length === 0) return;
-    const readable = this.#readable;
-    this.#readable = [];
+  /** Notifies the consumers of streams with new responses. It must run last, because a consumer may reenter the hub. */
+  #notifyConsumers(): void {
+    if (this.#streamsToNotify.length === 0) return;
+    const readable = this.#streamsToNotify;
+    this.#streamsToNotify = [];
     for (const stream of readable) stream.onReadable();
   }
 }

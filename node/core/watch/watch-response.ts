@@ -26,14 +26,14 @@ export interface WatchResponse {
 /** The watch ID in the response to a rejected create request, and to a progress request for the whole stream. */
 export const noWatchId = -1n;
 
-/** These are etcd's texts, which clients compare. */
+/** The `cancel_reason` texts. Those taken from etcd must match exactly, because clients compare them. */
 export const cancelReasons = {
   compacted: "etcdserver: mvcc: required revision has been compacted",
   emptyRange: "mvcc: watcher range is empty",
   duplicateId: "mvcc: duplicate watch ID provided on the WatchStream",
-  /** This text is our own, because etcd has no such limit. */
+  /** This text is specific to etcdlike, because etcd does not limit the watches per stream. */
   tooManyWatches: "etcdlike: too many watches on one stream",
-  /** This text is also our own. etcd fails to send such a message. */
+  /** This text is specific to etcdlike. etcd has no cancel reason for an oversized message, and fails to send it. */
   revisionTooLarge:
     "etcdlike: the events of one revision exceed the 2 GiB limit of a message; watch with fragment",
 } as const;
@@ -102,7 +102,7 @@ export function eventsResponse(
   };
 }
 
-/** The size of a header with two ids and a term of usual size, without the revision. */
+/** The typical size of a ResponseHeader with cluster ID, member ID and term, excluding the revision. */
 const headerBytes = 26;
 const fragmentFieldBytes = 2;
 

@@ -21,10 +21,10 @@ export interface WatchCreateRequest {
   readonly rangeEnd: Uint8Array;
   readonly startRevision: number;
   readonly progressNotify: boolean;
-  /** 0 is NOPUT and 1 is NODELETE. Other values are ignored. */
+  /** The event filters: 0 is NOPUT and 1 is NODELETE. Other values are ignored. */
   readonly filters: readonly number[];
   readonly prevKv: boolean;
-  /** Zero when the stream chooses the id. */
+  /** The watch ID that the client chose, or zero to let the server assign one. */
   readonly watchId: bigint;
   readonly fragment: boolean;
 }
@@ -57,12 +57,12 @@ export interface Watcher {
   batch: EventChain | undefined;
   /** The watcher's last response with events. While it is queued, more events may be added to it. */
   open: QueuedEvents | undefined;
-  /** The revision at which the current round of catching up ran out of budget, or zero if it did not. */
-  stoppedAt: number;
+  /** The revision at which the stream's queue became full during the current catch-up round, or zero. */
+  queueFullRevision: number;
   /** True while a large revision is being read for this watcher, which then joins no catch-up round. */
-  isReadingLarge: boolean;
-  /** The first sub revision of the next revision that a RevisionPass has to read for this watcher. */
-  firstSub: number;
+  isInLargeRevision: boolean;
+  /** The sub revision within `nextRevision` at which a RevisionPass must start reading for this watcher. */
+  firstSubRevision: number;
 }
 
 /** Events in the queue. They become a response when the consumer takes them. */
@@ -87,21 +87,21 @@ type Queued = QueuedEvents | QueuedReader | { readonly response: WatchResponse; 
 const eventsPerResponseMax = 256;
 
 /** The total size of the events queued on all streams. */
-interface EventPool {
+interface SharedBudget {
   bytes: number;
-  /** Above this, each stream may use only a fraction of its budget. */
+  /** The limit on `bytes`, above which each stream may use only a fraction of its queue budget. */
   readonly bytesMax: number;
 }
 
 /** The part of the hub that a stream uses. */
 export interface WatchStreamHost {
-  readonly pool: EventPool;
+  readonly pool: SharedBudget;
   create(stream: WatchStream, request: WatchCreateRequest): CreateOutcome;
   reject(stream: WatchStream, reason: string): void;
   cancel(stream: WatchStream, watchId: bigint): void;
   requestProgress(stream: WatchStream): void;
   close(stream: WatchStream): void;
-  /** Called when a response is queued and the consumer has not been notified yet. */
+  /** Called when a response is queued, unless the consumer was already notified. */
   becameReadable(stream: WatchStream): void;
   /** Called when the queue has free space again, so that lagging watchers can catch up. */
   becameWritable(stream: WatchStream): void;
@@ -111,8 +111,8 @@ export interface WatchStreamHost {
   readerDone(watcher: Watcher, revision: number): void;
 }
 
-/** While the pool is full, a stream may use this fraction of its budget. */
-const reducedShare = 1 / 8;
+/** The fraction of its queue budget that a stream may use while all streams together exceed their limit. */
+const lowMemoryShare = 1 / 8;
 
 export interface WatchStreamOptions {
   /** Called once when there is something to read, and then not again before `next()` has returned undefined. */
@@ -122,14 +122,14 @@ export interface WatchStreamOptions {
   readonly nextProgressMs: number;
 }
 
-/** The user is empty without authentication. The address has no port. */
+/** Identifies a stream's client. `user` is empty without authentication, and `address` has no port. */
 export interface StreamClient {
   readonly user: string;
   readonly address: string;
 }
 
-/** `oldestWaiting` inspects at most this many queue items, because it runs for all streams in one pass. */
-const waitingSearchMax = 16;
+/** The most queue items that `oldestUnsentEvent` inspects. It is small because the search runs for every stream. */
+const queueSearchMax = 16;
 
 export class WatchStream {
   /** The client that reads the stream. It is only used for usage statistics. */
@@ -145,14 +145,14 @@ export class WatchStream {
   laggingCount = 0;
   /** For the hub: the time of the next periodic progress response. */
   nextProgressMs: number;
-  /** For the hub: the total cost of the batches that are being built. */
+  /** For the hub: the total size of the event batches that a catch-up round is building and has not queued yet. */
   stagedBytes = 0;
   /** For the hub: the number of responses and parts that the consumer has taken. */
-  takenCount = 0;
+  consumedCount = 0;
   readonly onReadable: () => void;
   readonly #host: WatchStreamHost;
   readonly #budgetBytes: number;
-  readonly #pool: EventPool;
+  readonly #pool: SharedBudget;
   readonly #fragmentBytesMax: number;
   /** The queue. Items before #head were taken already. */
   #queue: (Queued | undefined)[] = [];
@@ -162,7 +162,7 @@ export class WatchStream {
   /** The share of `#queuedBytes` that is reserved for multi-part responses, which hold only one part at a time. */
   #readerBytes = 0;
   #nextId = 0n;
-  #isAnnounced = false;
+  #isNotified = false;
   #isClosed = false;
 
   constructor(host: WatchStreamHost, options: WatchStreamOptions) {
@@ -198,14 +198,14 @@ export class WatchStream {
   next(): WatchResponse | undefined {
     const next = this.#queue[this.#head];
     if (next === undefined) {
-      this.#isAnnounced = false;
+      this.#isNotified = false;
       return undefined;
     }
     if ("reader" in next) return this.#nextPart(next);
     this.#shift();
-    this.takenCount++;
-    const response = "events" in next ? this.#close(next) : next.response;
-    this.#count(-("events" in next ? costOf(next.events) : next.cost));
+    this.consumedCount++;
+    const response = "events" in next ? this.#toResponse(next) : next.response;
+    this.#addQueuedBytes(-("events" in next ? costOf(next.events) : next.cost));
     if (this.laggingCount > 0 && this.isWritable) this.#host.becameWritable(this);
     return response;
   }
@@ -219,12 +219,12 @@ export class WatchStream {
       this.#shift();
       this.#queuedBytes -= cost;
       this.#readerBytes -= cost;
-      if (reader.isBegun) this.#moveCancelUp(watcher.id);
+      if (reader.isBegun) this.#moveCancelToFront(watcher.id);
       if (this.laggingCount > 0 && this.isWritable) this.#host.becameWritable(this);
       return this.next();
     }
     const part = reader.take();
-    if (part !== undefined) this.takenCount++;
+    if (part !== undefined) this.consumedCount++;
     if (reader.isOver) {
       this.#shift();
       this.#queuedBytes -= cost;
@@ -234,7 +234,7 @@ export class WatchStream {
       return part ?? this.next();
     }
     if (part === undefined) {
-      this.#isAnnounced = false;
+      this.#isNotified = false;
       this.#host.wantsPart(watcher, reader);
     }
     return part;
@@ -244,7 +244,7 @@ export class WatchStream {
    * Moves a watch's cancel response to the front. A client that has received parts of a response treats the next
    * response as another part, unless it cancels the watch.
    */
-  #moveCancelUp(watchId: bigint): void {
+  #moveCancelToFront(watchId: bigint): void {
     const isCancel = (queued: Queued | undefined): boolean =>
       queued !== undefined &&
       "response" in queued &&
@@ -272,7 +272,7 @@ export class WatchStream {
     this.#isClosed = true;
     this.#queue = [];
     this.#head = 0;
-    this.#count(-this.#queuedBytes + this.#readerBytes);
+    this.#addQueuedBytes(-this.#queuedBytes + this.#readerBytes);
     this.#queuedBytes = 0;
     this.#host.close(this);
   }
@@ -287,7 +287,7 @@ export class WatchStream {
 
   /** For the hub: true when the consumer was notified of responses, and has not read all of them yet. */
   get isReadable(): boolean {
-    return this.#isAnnounced;
+    return this.#isNotified;
   }
 
   get queuedBytes(): number {
@@ -295,8 +295,8 @@ export class WatchStream {
   }
 
   /** Returns the watcher of the oldest queued events, and a revision that this watcher has not been sent yet. */
-  oldestWaiting(): { readonly watcher: Watcher; readonly revision: number } | undefined {
-    const end = Math.min(this.#queue.length, this.#head + waitingSearchMax);
+  oldestUnsentEvent(): { readonly watcher: Watcher; readonly revision: number } | undefined {
+    const end = Math.min(this.#queue.length, this.#head + queueSearchMax);
     for (let at = this.#head; at < end; at++) {
       const queued = this.#queue[at] as Queued;
       if ("response" in queued && queued.response.events.length === 0) continue;
@@ -310,7 +310,7 @@ export class WatchStream {
     return undefined;
   }
 
-  /** The number of events in the queue. It is counted at every call. */
+  /** The number of events in the queue. Each call scans the whole queue. */
   get pendingEventCount(): number {
     let count = 0;
     for (const queued of this.#queue) {
@@ -328,13 +328,13 @@ export class WatchStream {
     return this.#queuedBytes >= (this.laggingCount > 0 ? this.#budget / 4 : this.#budget);
   }
 
-  /** For the hub: whether lagging watchers may catch up. Half the budget must be free, so that a round pays off. */
+  /** For the hub: whether unsynced watchers may catch up. Half the queue must be free, to make a round worthwhile. */
   get isWritable(): boolean {
     return this.#queuedBytes <= this.#budget / 2;
   }
 
-  /** For the hub: whether a round of catching up has used the rest of the budget. */
-  get isStagedFull(): boolean {
+  /** For the hub: whether the queue and the batches of the current catch-up round together fill the byte budget. */
+  get isFullWithStaged(): boolean {
     return this.#queuedBytes + this.stagedBytes >= this.#budget;
   }
 
@@ -359,8 +359,8 @@ export class WatchStream {
   }
 
   /**
-   * For the hub: queues a response that comes in parts. Its cost is high enough to keep the hub from adding events
-   * after it, and low enough that the client's requests need not wait.
+   * For the hub: queues a response that is sent in parts. It counts as 3/4 of the byte budget: enough to keep the hub
+   * from adding events after it, but not enough to block the client's requests.
    */
   pushReader(watcher: Watcher, reader: RevisionReader): void {
     watcher.isIdle = false;
@@ -371,10 +371,10 @@ export class WatchStream {
     this.#push({ watcher, reader, cost }, cost);
   }
 
-  /** For the hub: tells the consumer that the part it waits for is ready. */
+  /** For the hub: notifies the consumer that the next part of a large revision is ready. */
   partReady(): void {
-    if (this.#isAnnounced || this.#isClosed) return;
-    this.#isAnnounced = true;
+    if (this.#isNotified || this.#isClosed) return;
+    this.#isNotified = true;
     this.#host.becameReadable(this);
   }
 
@@ -387,7 +387,7 @@ export class WatchStream {
     watcher.isIdle = false;
     if (watcher.isFragmenting && events.length > 1) {
       this.#pushFragments(watcher, revision, events);
-    } else if (events.length > 1 || !this.#grow(watcher, revision, events)) {
+    } else if (events.length > 1 || !this.#appendToLastResponse(watcher, revision, events)) {
       const queued = { watcher, revision, events, epoch: this.#epoch };
       watcher.open = queued;
       this.#push(queued, costOf(events));
@@ -403,7 +403,7 @@ export class WatchStream {
   }
 
   /** Adds one event to the watcher's last response. Returns false when that response may not grow. */
-  #grow(watcher: Watcher, revision: number, { event, cost }: EventChain): boolean {
+  #appendToLastResponse(watcher: Watcher, revision: number, { event, cost }: EventChain): boolean {
     const { open } = watcher;
     if (open === undefined || open.epoch !== this.#epoch || watcher.isFragmenting) return false;
     const { events } = open;
@@ -412,12 +412,12 @@ export class WatchStream {
     }
     open.revision = revision;
     open.events = events.with(event);
-    this.#count(cost);
+    this.#addQueuedBytes(cost);
     return true;
   }
 
   /** Builds the response for events that leave the queue. */
-  #close(queued: QueuedEvents): WatchResponse {
+  #toResponse(queued: QueuedEvents): WatchResponse {
     const { watcher, revision, events } = queued;
     if (watcher.open === queued) watcher.open = undefined;
     return eventsResponse(revision, watcher.id, events.list);
@@ -425,20 +425,20 @@ export class WatchStream {
 
   #push(queued: Queued, cost: number): void {
     this.#queue.push(queued);
-    this.#count(cost);
-    if (this.#isAnnounced) return;
-    this.#isAnnounced = true;
+    this.#addQueuedBytes(cost);
+    if (this.#isNotified) return;
+    this.#isNotified = true;
     this.#host.becameReadable(this);
   }
 
-  #count(bytes: number): void {
+  #addQueuedBytes(bytes: number): void {
     this.#queuedBytes += bytes;
     this.#pool.bytes += bytes;
   }
 
-  /** The queue's current byte budget. It shrinks when the pool is full, so that many slow consumers cannot fill memory. */
+  /** The queue's current byte budget. It shrinks while all streams together exceed their limit, to bound memory. */
   get #budget(): number {
-    return this.#pool.bytes > this.#pool.bytesMax ? this.#budgetBytes * reducedShare : this.#budgetBytes;
+    return this.#pool.bytes > this.#pool.bytesMax ? this.#budgetBytes * lowMemoryShare : this.#budgetBytes;
   }
 
   /** For the hub: whether every watch started at or before `revision` and has all events up to it. */

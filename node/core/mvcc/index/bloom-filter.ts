@@ -4,7 +4,7 @@
 export class BloomFilter {
   readonly #words: Int32Array;
 
-  /** At 1.6 bytes per key, the false positive rate is 2%. */
+  /** Creates a filter of this size. At 1.6 bytes per key, the false positive rate is 2%. */
   constructor(bytes: number) {
     this.#words = new Int32Array(Math.ceil(bytes / Int32Array.BYTES_PER_ELEMENT));
   }

@@ -1,8 +1,8 @@
 // A Bloom filter that avoids lookups of new keys in the bucket `index` during a bulk load in random order. Those
 // lookups take a sixth of the main thread's time in a store of a million keys, and more in a larger store.
 //
-// Stored keys are added by an incremental scan, and newly written keys by the overlay. Invariant: the filter contains
-// every key of the bucket below the scan position. It is tested with the overlay, and by the simulator.
+// An incremental scan adds the stored keys, and the write buffer (overlay) adds newly written keys. Invariant: the
+// filter contains every key of the bucket below the scan position. It is tested with the overlay, and by the simulator.
 
 import type { BackendReader } from "../../../lib/backend.ts";
 import { compareBytes, emptyBytes } from "../../../lib/bytes.ts";

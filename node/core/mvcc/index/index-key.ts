@@ -19,8 +19,8 @@ import { keySlab, Scratch } from "../../../lib/collections/slab.ts";
 import { writeUint32, writeUint64 } from "../revision.ts";
 
 /**
- * The longest chunk. Fully escaped, with table id and revision, it is below the 4,026 bytes that LMDB allows with pages
- * of 8 KiB.
+ * The maximum length of one chunk of a user key. Fully escaped, with table ID and revision, a chunk stays below LMDB's
+ * key limit of 4,026 bytes for pages of 8 KiB.
  */
 export const chunkBytesMax = 1900;
 
@@ -48,12 +48,12 @@ export function tableStart(table: Table): Uint8Array {
   return key;
 }
 
-/** Returns the key after all entries of a table, or undefined when they reach to the end of the bucket. */
+/** Returns the exclusive end key of an index table, or undefined for the root table, which has its own bucket. */
 export function tableEnd(table: Table): Uint8Array | undefined {
   return table === rootTable ? undefined : tableStart(table + 1);
 }
 
-/** Returns a table's key for the bytes in the span. */
+/** Returns the index key, within `table`, for the part of `bytes` that `span` selects. */
 export function indexKey(
   table: Table,
   bytes: Uint8Array,
@@ -63,7 +63,7 @@ export function indexKey(
   return wholeKey(table, bytes.subarray(span.start, span.end), ending);
 }
 
-/** Returns a table's key for all the bytes. This runs for every lookup, so a key without zero bytes is copied in bulk. */
+/** Returns the index key, within `table`, for all of `bytes`. Hot path: a key without zero bytes is copied in bulk. */
 export function wholeKey(table: Table, bytes: Uint8Array, ending: Ending): Uint8Array {
   const offset = table === rootTable ? 0 : tableIdBytes;
   let zeros = 0;
@@ -91,9 +91,7 @@ export interface KeyLocation {
   readonly headKey: Uint8Array;
 }
 
-/**
- * Returns the key of an older version. As the start of a range, it finds the newest version at or below (main, sub).
- */
+/** Returns a version's key in `index_history`. Seeking to it finds the newest version at or below (main, sub). */
 export function historyKey(location: KeyLocation, main: number, sub: number): Uint8Array {
   return writeHistoryKey(keySlab.take(historyKeyBytes(location)), location, main, sub);
 }
@@ -125,7 +123,7 @@ function writeHistoryKey(
   return key;
 }
 
-/** Returns the head's key within the key of an older version, as a view. */
+/** Extracts a key's `headKey` (the index key of its newest version) from an `index_history` key, without copying. */
 export function headKeyOf(historyKey: Uint8Array): Uint8Array {
   return historyKey.subarray(1, historyKey.length - historySuffixBytes);
 }
@@ -138,7 +136,7 @@ export function isHistoryOf(location: KeyLocation, key: Uint8Array): boolean {
   return true;
 }
 
-/** Returns the key after all older versions of a user key. */
+/** Returns the exclusive end of a user key's range in `index_history`. */
 export function historyEnd({ bucket, headKey }: KeyLocation): Uint8Array {
   const key = new Uint8Array(1 + headKey.length);
   key[0] = bucket === "index" ? 0 : 1;
@@ -147,7 +145,7 @@ export function historyEnd({ bucket, headKey }: KeyLocation): Uint8Array {
   return key;
 }
 
-/** Returns the offset in a table's key at which the escaped user key ends and the two-byte terminator starts. */
+/** Returns the offset in an index key at which the escaped user key ends and the two-byte terminator starts. */
 export function textEnd(table: Table, key: Uint8Array): number {
   let at = key.indexOf(0, table === rootTable ? 0 : tableIdBytes);
   while (at >= 0 && key[at + 1] === 0xff) at = key.indexOf(0, at + 2);
@@ -155,7 +153,7 @@ export function textEnd(table: Table, key: Uint8Array): number {
   return at;
 }
 
-/** Returns the user key's bytes in a table's key, without escapes. */
+/** Returns the unescaped bytes of the user key that an index key contains. */
 export function textOf(table: Table, key: Uint8Array, end: number): Uint8Array {
   const start = table === rootTable ? 0 : tableIdBytes;
   const text = key.slice(start, end);

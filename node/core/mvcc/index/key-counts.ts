@@ -18,8 +18,8 @@ interface Segment {
   readonly start: SortKey;
   count: number;
   /** The pending change to the count from the revision that is being written. */
-  staged: number;
-  isTouched: boolean;
+  pendingDelta: number;
+  isDirty: boolean;
 }
 
 /** A part of the key space with the number of its keys at one revision. */
@@ -39,19 +39,19 @@ export class KeyCounts {
   readonly #segmentKeys: number;
   /** The segments in key order. The first one starts before every key. */
   #segments: Segment[] = [];
-  #touched: Segment[] = [];
+  #dirtySegments: Segment[] = [];
   readonly #oversized = new Set<Segment>();
   /** The key at which counting resumes. Undefined when all keys are in segments, and before counting has started. */
   #next: SortKey | undefined;
   /** The number of segments after sparse segments were last merged. */
-  #joinedLength = 0;
+  #lengthAfterMerge = 0;
 
   constructor(reader: BackendReader, segmentKeys = segmentKeysDefault) {
     this.#reader = reader;
     this.#segmentKeys = segmentKeys;
   }
 
-  /** True when there is work for `step`. */
+  /** True while segments remain to be built or split by `step`. */
   get hasWork(): boolean {
     return this.#next !== undefined || this.#oversized.size > 0;
   }
@@ -68,10 +68,10 @@ export class KeyCounts {
   /** Forgets all segments, because the store was replaced. */
   reset(): void {
     this.#segments = [];
-    this.#touched = [];
+    this.#dirtySegments = [];
     this.#oversized.clear();
     this.#next = undefined;
-    this.#joinedLength = 0;
+    this.#lengthAfterMerge = 0;
   }
 
   /** Records that a key was created or deleted. This runs for every such change. */
@@ -80,23 +80,23 @@ export class KeyCounts {
     const sortKey = sortKeyOf(key);
     if (this.#next !== undefined && sortKey >= this.#next) return;
     const segment = this.#segments[this.#indexOf(sortKey)] as Segment;
-    segment.staged += difference;
-    if (segment.isTouched) return;
-    segment.isTouched = true;
-    this.#touched.push(segment);
+    segment.pendingDelta += difference;
+    if (segment.isDirty) return;
+    segment.isDirty = true;
+    this.#dirtySegments.push(segment);
   }
 
   /** Adds the pending changes to the counts, because their revision has become the current revision. */
   publish(): void {
-    if (this.#touched.length === 0) return;
-    for (const segment of this.#touched) {
-      segment.count += segment.staged;
+    if (this.#dirtySegments.length === 0) return;
+    for (const segment of this.#dirtySegments) {
+      segment.count += segment.pendingDelta;
       assert(segment.count >= 0, "the count of keys fell below zero", { count: segment.count });
-      segment.staged = 0;
-      segment.isTouched = false;
+      segment.pendingDelta = 0;
+      segment.isDirty = false;
       if (segment.count > splitFactor * this.#segmentKeys) this.#oversized.add(segment);
     }
-    this.#touched = [];
+    this.#dirtySegments = [];
   }
 
   /**
@@ -119,13 +119,13 @@ export class KeyCounts {
     };
   }
 
-  /** Runs one slice of the work. It must not run while a transaction is in progress. */
+  /** Builds or splits one segment. This must not run while a transaction is in progress. */
   step(revision: Revision): void {
-    assert(this.#touched.length === 0, "keys were counted during a write transaction");
+    assert(this.#dirtySegments.length === 0, "keys were counted during a write transaction");
     if (this.#next !== undefined) {
       const start = this.#next;
       const { count, next } = this.#walk(start, revision);
-      this.#segments.push({ start, count, staged: 0, isTouched: false });
+      this.#segments.push({ start, count, pendingDelta: 0, isDirty: false });
       this.#next = next;
       return;
     }
@@ -135,22 +135,22 @@ export class KeyCounts {
     }
   }
 
-  /** Splits a segment: it keeps the keys that one slice counts, and the remaining keys form a new segment. */
+  /** Splits an oversized segment: it keeps up to the target number of keys, and the rest form a new segment. */
   #split(segment: Segment, revision: Revision): void {
     this.#oversized.delete(segment);
     const at = this.#indexOf(segment.start);
     const { count, next } = this.#walk(segment.start, revision);
     const after = this.#segments[at + 1]?.start;
     if (next === undefined || (after !== undefined && next >= after)) return;
-    const rest = { start: next, count: segment.count - count, staged: 0, isTouched: false };
+    const rest = { start: next, count: segment.count - count, pendingDelta: 0, isDirty: false };
     segment.count = count;
     this.#segments.splice(at + 1, 0, rest);
     if (rest.count > splitFactor * this.#segmentKeys) this.#oversized.add(rest);
-    if (this.#segments.length > 2 * this.#joinedLength) this.#joinSparse();
+    if (this.#segments.length > 2 * this.#lengthAfterMerge) this.#mergeSparse();
   }
 
   /** Merges adjacent sparse segments. Otherwise key churn would add segments without bound. */
-  #joinSparse(): void {
+  #mergeSparse(): void {
     const kept: Segment[] = [];
     for (const segment of this.#segments) {
       const before = kept.at(-1);
@@ -161,7 +161,7 @@ export class KeyCounts {
       }
     }
     this.#segments = kept;
-    this.#joinedLength = kept.length;
+    this.#lengthAfterMerge = kept.length;
   }
 
   /**

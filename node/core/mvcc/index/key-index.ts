@@ -26,7 +26,7 @@ import {
 } from "./index-key.ts";
 import { decodeVersion, type RecordId, scratchVersion, type Version } from "./version.ts";
 
-/** Holds the id of the next table, in `index_chunks` before all tables. Ids are never used twice. */
+/** The key in `index_chunks` that stores the next table ID. It sorts before all tables. IDs are never reused. */
 const nextTableKey = new Uint8Array(8);
 const tableIdBytes = 8;
 
@@ -49,9 +49,7 @@ export function findLocation(reader: BackendReader, key: Uint8Array): KeyLocatio
   };
 }
 
-/**
- * Returns the newest version, which may be a tombstone. Undefined for a key that never existed or was compacted away.
- */
+/** Returns a key's newest version, which may be a tombstone. Undefined if the key never existed or was compacted. */
 export function headOf(reader: BackendReader, location: KeyLocation): Version | undefined {
   const bytes = reader.get(location.bucket, location.headKey);
   return bytes === undefined ? undefined : decodeVersion(bytes);
@@ -138,7 +136,7 @@ export function versionsBelow(
   return older;
 }
 
-/** Writes the index. The functions above read it. */
+/** Writes the key index. Reads use the standalone functions of this file. */
 export class KeyIndex {
   readonly #backend: Backend;
 
@@ -187,7 +185,7 @@ export class KeyIndex {
     this.#backend.delete("index_history", historyKey(location, version.main, version.sub));
   }
 
-  /** Removes the newest version when all older ones are gone, and the tables that only this long key needed. */
+  /** Removes a key's only remaining version, and any index tables that become empty. */
   removeLast(key: Uint8Array, location: KeyLocation, version: Version): void {
     assert(
       versionsBelow(this.#backend, location, version, 1).length === 0,

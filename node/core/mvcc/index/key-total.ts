@@ -1,6 +1,6 @@
-// Counts the live keys, for the metric and for KeyCounts. The count follows every change, and each flush stores it with
-// its revision. If a store has no count for its current revision, because it came from a snapshot or from a version
-// that stored no count, its keys are recounted in slices.
+// Counts the live keys, for the key count metric and for KeyCounts. Every change updates the count, and each flush
+// stores it with its revision. If a store has no count for its current revision, because it came from a snapshot or
+// from a release that stored no count, its keys are recounted in batches.
 
 import type { Backend } from "../../../lib/backend.ts";
 import { emptyBytes } from "../../../lib/bytes.ts";
@@ -8,15 +8,15 @@ import { bytesOfSortKey, type SortKey, sortKeyOf } from "../../../lib/collection
 import { type Revision, readUint64, writeUint64 } from "../revision.ts";
 import { VersionWalk } from "./version-walk.ts";
 
-/** The key of the stored count in `index_chunks`. It sorts after the postponed batches and before all index tables. */
+/** The key of the stored count in `index_chunks`. It sorts after postponed-index.ts's batches and before all tables. */
 const countKey = new Uint8Array([0, 0, 0, 0, 0, 0, 0, 0, 3]);
-/** The index entries that one slice visits. */
-const sliceEntries = 1000;
+/** The number of index entries that one call of `step` visits. */
+const entriesPerStep = 1000;
 
 export class KeyTotal {
   readonly #backend: Backend;
   #count = 0;
-  /** The first key that is not counted yet. Undefined when all are. */
+  /** The first key that is not counted yet. Undefined when all keys are counted. */
   #next: SortKey | undefined = "";
   #savedRevision: Revision | undefined;
 
@@ -53,16 +53,16 @@ export class KeyTotal {
     this.#savedRevision = revision;
   }
 
-  /** True when there is work for `step`. */
+  /** True while keys remain to be counted by `step`. */
   get hasWork(): boolean {
     return this.#next !== undefined;
   }
 
-  /** Counts one slice of keys. This must not run while a transaction is in progress. */
+  /** Counts the next batch of keys. This must not run while a transaction is in progress. */
   step(revision: Revision): void {
     const start = bytesOfSortKey(this.#next ?? "");
     const walk = new VersionWalk(this.#backend, { start, end: undefined, revision });
-    walk.allow(sliceEntries);
+    walk.allow(entriesPerStep);
     while (walk.next()) this.#count++;
     this.#next = walk.isDone ? undefined : sortKeyOf(walk.pause() ?? emptyBytes);
     walk.finish();

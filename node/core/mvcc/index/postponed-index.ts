@@ -16,7 +16,7 @@
 //   these batches has its newest change. So as long as there are batches, every change is written to one, and only the
 //   oldest batch is ever deleted.
 // - The batches total at most twice `roundBytes`, or the size of this flush's changes if that is larger. Above that,
-//   each flush shrinks them by at least `surplusBytes`. The changes in memory are a subset of those in the batches.
+//   each flush shrinks them by at least `shrinkBytesMin`. The changes in memory are a subset of those in the batches.
 //
 // A store with batches has a different format version, because a release that ignores them would read stale data.
 // This file is tested with the overlay, and by the simulator, which crashes members between any two flushes.
@@ -31,46 +31,46 @@ import { writeUint64 } from "../revision.ts";
 import { BloomFilter } from "./bloom-filter.ts";
 
 export interface PostponingOptions {
-  /** Postponing starts only with a flush that has at least this many index changes. */
+  /** The minimum number of index changes that a flush must have before they are postponed instead of written in place. */
   readonly changesMin: number;
   /**
-   * The volume of changes written during one round, if the keys are in random order. About half of it is in memory at a
-   * time; with any key order, and after a crash, at most twice this size.
+   * The bytes of index changes that are written during one merge round over the key space, for keys in random order.
+   * About half of that is in memory at a time, and at most twice that with any key order or after a crash.
    */
   readonly roundBytes: number;
 }
 
-type SharePage = (one: Uint8Array, other: Uint8Array) => boolean;
+type IsOnSamePage = (one: Uint8Array, other: Uint8Array) => boolean;
 
-/** Changes count as scattered when a flush has fewer than this many for each page that it would write. */
-const changesPerPage = 4;
+/** The number of changes per dirtied LMDB page below which a flush's index changes count as scattered. */
+const changesPerPageMin = 4;
 /** The number of pairs of adjacent changes that are sampled to estimate the changes per page. */
 const pairsSampled = 32;
 /** The approximate memory overhead of a change: its header and its share of the free space in a PackedMap page. */
 const changeOverheadBytes = 20;
-/** Under a light write load, one round of changes is merged in about this many flushes. */
-const idleFlushes = 512;
-/** A flush merges at most this many more changes than it writes. The extra changes touch at most 64 MiB of pages. */
+/** The approximate number of flushes that it takes to merge `roundBytes` of changes under a light write load. */
+const flushesPerIdleRound = 512;
+/** The most changes that a flush merges into `index` beyond its number of new changes. They dirty at most 64 MiB. */
 const extraChangesMax = 8192;
 /**
- * A flush merges at most this multiple of an average flush's changes. Each change may dirty a page, whose memory LMDB
- * keeps, so a large flush after a disk stall leaves part of its merging to later flushes.
+ * The most changes that one flush merges, as a multiple of the average number of changes per flush. Each change may
+ * dirty a page, whose memory LMDB keeps, so a large flush after a disk stall leaves some merging to later flushes.
  */
 const burstFactor = 1.25;
-/** The newest flush has the weight 1/N in the moving average of flush sizes, where N is this number. */
+/** The window of the exponential moving average of flush sizes: the newest flush has the weight 1 / this value. */
 const flushesInAverage = 16;
-/** While the batches are too large, a flush deletes this many more bytes of batches than it writes. */
-const surplusBytes = 1024 * 1024;
-/** Merging waits until this many changes are due, so that they share pages. */
-const mergedMin = 64;
-/** A batch fills four pages, including their headers. */
+/** The minimum number of bytes by which each flush shrinks the stored batches while they exceed their size limit. */
+const shrinkBytesMin = 1024 * 1024;
+/** The minimum number of changes that are merged into `index` together, so that they share pages. */
+const mergeCountMin = 64;
+/** The maximum size of a stored batch. It fills 4 LMDB pages, including their headers. */
 const batchBytesMax = 32_000;
 
-/** The key prefix of the batches in `index_chunks`. It sorts after the marker of unfinished.ts and before all tables. */
+/** The key prefix of the batches in `index_chunks`. It sorts after unfinished.ts's marker key and before all tables. */
 const batchesStart = new Uint8Array([0, 0, 0, 0, 0, 0, 0, 0, 2]);
 const batches: KeyRange = { start: batchesStart, end: new Uint8Array([0, 0, 0, 0, 0, 0, 0, 0, 3]) };
 
-/** Says whether a store has batches, without reading them. */
+/** Says whether a store has batches of unmerged index changes, without loading them. */
 export function hasPostponedChanges(store: BackendReader): boolean {
   const cursor = store.cursor("index_chunks", batches);
   const hasBatch = cursor.next();
@@ -80,15 +80,15 @@ export function hasPostponedChanges(store: BackendReader): boolean {
 
 interface Batch {
   readonly key: Uint8Array;
-  /** The size of its changes, as `bytesOf` counts it. */
+  /** The size of the batch's changes, as `bytesOf` counts it. */
   readonly bytes: number;
-  /** The round and its position at the time when the batch was written. */
+  /** The merge round during which the batch was written. `position` is the key that the round had reached. */
   readonly round: number;
   readonly position: Uint8Array;
 }
 
-/** The size of some changes. */
-interface Amount {
+/** The count and total size of a set of changes or batches. */
+interface CountAndBytes {
   readonly count: number;
   readonly bytes: number;
 }
@@ -96,35 +96,35 @@ interface Amount {
 export class PostponedIndex {
   readonly #store: BackendReader;
   readonly #options: PostponingOptions | undefined;
-  /** The newest value of each key; null for a deleted key. */
+  /** The index changes that are not merged yet: the newest value of each key, or null for a deleted key. */
   readonly #changes = new PackedMap();
   /**
-   * Bloom filters, because most written keys have no postponed change. A key added in one round is merged by the end of
-   * the next, so the filters of this round and the last cover all keys. They exist only while there are changes.
+   * Bloom filters over the keys in `#changes`, because most lookups find no change. A key added in one round is merged
+   * by the end of the next, so this round's and the previous round's filter cover all keys. Unset without changes.
    */
   #filter: BloomFilter | undefined;
   #previousFilter: BloomFilter | undefined;
-  /** The number of batches that existed when the current filter was started. */
-  #batchesBeforeFilterRound = 0;
+  /** The number of remaining batches that are older than the current Bloom filter. */
+  #batchesBeforeFilter = 0;
   /** The batches in the store, oldest first. Invariant: there are none when there are no changes. */
   #batches: Batch[] = [];
   #batchesBytes = 0;
   readonly #batchesBytesMax: number;
   #nextBatch = 0;
   #round = 0;
-  /** All keys before this one were visited in this round. */
+  /** The key that the current merge round has reached. It has visited all keys before this one. */
   #position = emptyBytes;
-  /** The number of changes that are due to be merged. */
-  #due = 0;
-  /** The moving average of the changes in a flush whose changes are scattered. */
+  /** The number of changes that the next merge into `index` must process. */
+  #mergeBacklog = 0;
+  /** The moving average of index changes per flush, counting only flushes with scattered keys. */
   #averageCount: number | undefined;
-  #isEnding: boolean;
+  #isDraining: boolean;
 
   /** Loads the store's batches. Without `options`, no further changes are postponed. */
   constructor(store: BackendReader, options: PostponingOptions | undefined) {
     this.#store = store;
     this.#options = options;
-    this.#isEnding = options === undefined;
+    this.#isDraining = options === undefined;
     const cursor = store.cursor("index_chunks", batches);
     while (cursor.next()) this.#load(cursor.key, cursor.value);
     cursor.close();
@@ -135,13 +135,13 @@ export class PostponedIndex {
     return this.#changes.size === 0;
   }
 
-  /** Stops postponing. The next flushes merge the remaining changes. */
+  /** Stops postponing index changes. The next flushes merge the remaining changes into `index`. */
   end(): void {
-    this.#isEnding = true;
+    this.#isDraining = true;
   }
 
-  get isEnding(): boolean {
-    return this.#isEnding;
+  get isDraining(): boolean {
+    return this.#isDraining;
   }
 
   /** Returns the bytes of a key's value, null for a deleted key, and undefined for a key without a postponed change. */
@@ -159,35 +159,35 @@ export class PostponedIndex {
    * Takes the index changes out of a layer that is about to be flushed, and replaces them with the changes that are due
    * to be merged. `sharePage` says whether two index keys share a disk page. All earlier flushes must have finished.
    */
-  exchange(layer: Layer, sharePage: SharePage): void {
+  exchange(layer: Layer, sharePage: IsOnSamePage): void {
     const written = layer.changes("index");
     const isScattered = this.#isScattered(written, sharePage);
     if (this.isEmpty && !isScattered) return;
     const storedBatches = this.#batches.length;
     const added = this.#add(written, layer);
-    this.#due += this.#countToMerge(added, isScattered);
+    this.#mergeBacklog += this.#countToMerge(added, isScattered);
     const merged = new Changes("index");
     this.#mergeDue(merged);
-    this.#dropBatches(layer, merged, { count: storedBatches, bytes: added.bytes + surplusBytes });
+    this.#dropBatches(layer, merged, { count: storedBatches, bytes: added.bytes + shrinkBytesMin });
     if (this.isEmpty) this.#filter = this.#previousFilter = undefined;
     layer.replaceIndex(merged);
   }
 
-  /** True when there are many changes, and most of them would dirty a separate page. */
-  #isScattered(written: Changes, sharePage: SharePage): boolean {
-    if (this.#options === undefined || this.#isEnding) return false;
+  /** Says whether a flush has many index changes, most of which would each dirty a separate page. */
+  #isScattered(written: Changes, sharePage: IsOnSamePage): boolean {
+    if (this.#options === undefined || this.#isDraining) return false;
     const { changesMin } = this.#options;
     if (written.count < changesMin) return false;
     const positions = written.positions();
     if (positions.length < changesMin) return false;
     const { arena } = written;
-    let apart = 0;
+    let separatePages = 0;
     for (let i = 0; i < pairsSampled; i++) {
       const at = Math.floor(((positions.length - 1) * i) / pairsSampled);
       const one = arena.keyAt(positions[at] as number);
-      if (!sharePage(one, arena.keyAt(positions[at + 1] as number))) apart++;
+      if (!sharePage(one, arena.keyAt(positions[at + 1] as number))) separatePages++;
     }
-    return apart >= pairsSampled / changesPerPage;
+    return separatePages >= pairsSampled / changesPerPageMin;
   }
 
   /**
@@ -195,12 +195,15 @@ export class PostponedIndex {
    * longest and have twice the average density of changes. So once half of `roundBytes` is pending, as many changes are
    * merged as written. When writes are no longer scattered, a few more are merged than written, until none are left.
    */
-  #countToMerge(written: Amount, isScattered: boolean): number {
+  #countToMerge(written: CountAndBytes, isScattered: boolean): number {
     const countMax = written.count + extraChangesMax;
-    if (this.#options === undefined || this.#isEnding) return countMax;
+    if (this.#options === undefined || this.#isDraining) return countMax;
     const { roundBytes } = this.#options;
     if (!isScattered) {
-      return Math.min(countMax, written.count + Math.ceil(roundBytes / changeOverheadBytes / idleFlushes));
+      return Math.min(
+        countMax,
+        written.count + Math.ceil(roundBytes / changeOverheadBytes / flushesPerIdleRound),
+      );
     }
     const average = this.#averageCount ?? written.count;
     this.#averageCount = average + (written.count - average) / flushesInAverage;
@@ -209,7 +212,7 @@ export class PostponedIndex {
   }
 
   /** Adds the changes to the pending changes in memory, and to the layer as batches. Returns their count and size. */
-  #add(written: Changes, layer: Layer): Amount {
+  #add(written: Changes, layer: Layer): CountAndBytes {
     const { arena } = written;
     const positions = written.positions();
     const bytesBefore = this.#batchesBytes;
@@ -267,9 +270,9 @@ export class PostponedIndex {
     this.#batchesBytes += bytes;
   }
 
-  /** Returns the size of the change. */
+  /** Records an unmerged change in memory, and returns its size. */
   #set(key: Uint8Array, value: Uint8Array | null): number {
-    // One bit for every 4 bytes of `roundBytes` is about 10 bits per key.
+    // The filter gets one bit for every 4 bytes of `roundBytes`, which is about 10 bits per key.
     this.#filter ??= new BloomFilter((this.#options?.roundBytes ?? 32 * 1024 * 1024) / 32);
     this.#filter.add(key);
     this.#changes.set(key, value);
@@ -278,16 +281,16 @@ export class PostponedIndex {
 
   /** Merges the changes that are due, starting at the round's position. After the last key, the next round begins. */
   #mergeDue(merged: Changes): void {
-    if (this.#due < Math.min(this.#changes.size, mergedMin)) return;
-    while (this.#due > 0 && !this.isEmpty) {
-      const next = this.#changes.take(this.#position, Math.ceil(this.#due), (key, value) => {
-        this.#due--;
+    if (this.#mergeBacklog < Math.min(this.#changes.size, mergeCountMin)) return;
+    while (this.#mergeBacklog > 0 && !this.isEmpty) {
+      const next = this.#changes.take(this.#position, Math.ceil(this.#mergeBacklog), (key, value) => {
+        this.#mergeBacklog--;
         addMerged(merged, key, value);
       });
       this.#position = next?.slice() ?? emptyBytes;
       if (next === undefined) this.#round++;
     }
-    this.#due = 0;
+    this.#mergeBacklog = 0;
   }
 
   /**
@@ -295,13 +298,13 @@ export class PostponedIndex {
    * large, it first merges the remaining changes of the oldest batch. For that it reads only the first `stored.count`
    * batches, which are already in the store, and about `stored.bytes` bytes.
    */
-  #dropBatches(layer: Layer, merged: Changes, stored: Amount): void {
+  #dropBatches(layer: Layer, merged: Changes, stored: CountAndBytes): void {
     let count = 0;
     let bytesRead = 0;
     for (const batch of this.#batches) {
-      if (!this.isEmpty && !this.#isPassed(batch)) {
-        const isTooMuch = this.#batchesBytes > this.#batchesBytesMax;
-        if (!isTooMuch || count >= stored.count || bytesRead >= stored.bytes) break;
+      if (!this.isEmpty && !this.#isFullyMerged(batch)) {
+        const isOverLimit = this.#batchesBytes > this.#batchesBytesMax;
+        if (!isOverLimit || count >= stored.count || bytesRead >= stored.bytes) break;
         this.#mergeBatch(batch, merged);
         bytesRead += batch.bytes;
       }
@@ -311,15 +314,15 @@ export class PostponedIndex {
     }
     if (count === 0) return;
     this.#batches = this.#batches.slice(count);
-    this.#batchesBeforeFilterRound -= count;
-    if (this.#batchesBeforeFilterRound > 0) return;
+    this.#batchesBeforeFilter -= count;
+    if (this.#batchesBeforeFilter > 0) return;
     // Every pending change is in a batch, so all changes from before the current filter have been merged.
     this.#previousFilter = this.#filter;
     this.#filter = undefined;
-    this.#batchesBeforeFilterRound = this.#batches.length;
+    this.#batchesBeforeFilter = this.#batches.length;
   }
 
-  #isPassed({ round, position }: Batch): boolean {
+  #isFullyMerged({ round, position }: Batch): boolean {
     if (this.#round !== round + 1) return this.#round > round;
     return compareBytes(this.#position, position) >= 0;
   }

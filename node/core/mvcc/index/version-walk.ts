@@ -21,12 +21,12 @@ import { decodeVersion, isTombstoneVersion, mainOfVersion, type Version } from "
 
 export interface WalkRange {
   readonly start: Uint8Array;
-  /** Undefined when the range goes up to the last key. */
+  /** The exclusive end key, or undefined for no upper bound. */
   readonly end: Uint8Array | undefined;
   readonly revision: Revision;
 }
 
-/** A range whose walk visits every key of the index with its newest version, also if that is a tombstone. */
+/** A range for a walk that visits the newest version of every key in the index, including tombstones. */
 type HeadsRange = Omit<WalkRange, "revision"> & { readonly revision: "any" };
 
 /** The state of the walk in one index table. `start` and `end` omit the key prefix that leads to this table. */
@@ -56,27 +56,27 @@ export class VersionWalk {
   readonly #revision: Revision;
   readonly #visitsTombstones: boolean;
   readonly #frames: Frame[] = [];
-  /** The key at which the next slice starts; undefined while cursors are open. */
-  #resume: Uint8Array | undefined;
+  /** The key at which a paused walk resumes; undefined while cursors are open. */
+  #resumeKey: Uint8Array | undefined;
   #entriesLeft = Number.POSITIVE_INFINITY;
   /**
-   * True when this slice has visited a key. Every slice visits at least one, however many links come first, so that the
-   * walk always advances.
+   * True once the current batch has visited a key. Every batch visits at least one key, even if following the links
+   * between index tables has used up its budget, so that the walk always advances.
    */
-  #hasMoved = false;
+  #hasVisitedKey = false;
   #isDone = false;
   /** The current version. It is decoded lazily, because walks that only count never need it. */
   #version: Version | undefined;
   #versionBytes: Uint8Array = emptyBytes;
   #entryKey: Uint8Array = emptyBytes;
-  #entryTextEnd = 0;
+  #terminatorOffset = 0;
 
   constructor(reader: BackendReader, range: WalkRange | HeadsRange) {
     this.#reader = reader;
     this.#end = range.end;
     this.#revision = range.revision === "any" ? Number.MAX_SAFE_INTEGER : range.revision;
     this.#visitsTombstones = range.revision === "any";
-    this.#resume = range.start;
+    this.#resumeKey = range.start;
     this.#isDone = range.end !== undefined && compareBytes(range.start, range.end) >= 0;
   }
 
@@ -94,15 +94,15 @@ export class VersionWalk {
   /** Returns the current key, as a new array on each call. */
   key(): Uint8Array {
     const frame = this.#frames[this.#frames.length - 1] as Frame;
-    const text = textOf(frame.table, this.#entryKey, this.#entryTextEnd);
+    const text = textOf(frame.table, this.#entryKey, this.#terminatorOffset);
     if (this.#frames.length === 1) return text;
     return concatBytes([...this.#frames.map(({ chunk }) => chunk), text]);
   }
 
   /** Returns the current key like `key`, but as a view of the index if possible. The caller must not change it. */
   keyView(): Uint8Array {
-    const isPlain = this.#frames.length === 1 && this.#entryKey.indexOf(0) === this.#entryTextEnd;
-    return isPlain ? this.#entryKey.subarray(0, this.#entryTextEnd) : this.key();
+    const isPlain = this.#frames.length === 1 && this.#entryKey.indexOf(0) === this.#terminatorOffset;
+    return isPlain ? this.#entryKey.subarray(0, this.#terminatorOffset) : this.key();
   }
 
   /** The table of the current key. */
@@ -115,31 +115,28 @@ export class VersionWalk {
     return { bucket: bucketOf(this.table), headKey: this.#entryKey };
   }
 
-  /** Charges the caller's own work to the slice's budget, in index entries. */
+  /** Deducts the caller's own work, measured in index entries, from the budget that `allow` set. */
   spend(entries: number): void {
     this.#entriesLeft -= entries;
   }
 
-  /** Starts a slice: the following calls of `next` visit about this many index entries before they stop. */
+  /** Sets the budget for the next batch: `next` visits about this many index entries before it returns false. */
   allow(entriesMax: number): void {
     this.#entriesLeft = entriesMax;
   }
 
-  /** The entries that are left in this slice. It can be slightly below zero. */
+  /** The remaining budget of the current batch, in index entries. It can be slightly below zero. */
   get entriesLeft(): number {
     return this.#entriesLeft;
   }
 
-  /**
-   * Moves to the next key that exists at the revision. Returns false at the end, and when the slice's entries are used
-   * up.
-   */
+  /** Moves to the next key that exists at the revision. Returns false at the end, or when the budget is used up. */
   next(): boolean {
     if (this.#isDone) return false;
-    if (this.#resume !== undefined) {
-      const start = this.#resume;
-      this.#resume = undefined;
-      this.#hasMoved = false;
+    if (this.#resumeKey !== undefined) {
+      const start = this.#resumeKey;
+      this.#resumeKey = undefined;
+      this.#hasVisitedKey = false;
       this.#push(rootTable, emptyBytes, start, this.#end);
     }
     for (;;) {
@@ -161,12 +158,12 @@ export class VersionWalk {
         continue;
       }
       this.#entryKey = key;
-      this.#entryTextEnd = end;
-      if (this.#entriesLeft < 0 && this.#hasMoved) {
+      this.#terminatorOffset = end;
+      if (this.#entriesLeft < 0 && this.#hasVisitedKey) {
         this.#stopAt(this.key());
         return false;
       }
-      this.#hasMoved = true;
+      this.#hasVisitedKey = true;
       if (this.#isLive(frame, key)) return true;
     }
   }
@@ -177,8 +174,8 @@ export class VersionWalk {
    */
   pause(): Uint8Array | undefined {
     if (this.#isDone) return undefined;
-    if (this.#resume === undefined) this.#stopAt(successor(this.key()));
-    return this.#resume;
+    if (this.#resumeKey === undefined) this.#stopAt(successor(this.key()));
+    return this.#resumeKey;
   }
 
   /** Stops the walk early. */
@@ -187,7 +184,7 @@ export class VersionWalk {
     this.#isDone = true;
   }
 
-  /** Says whether the key whose head is under the frame's cursor exists at the revision. */
+  /** Says whether the key at the frame's cursor exists at the walk's revision. */
   #isLive(frame: Frame, headKey: Uint8Array): boolean {
     const head = frame.cursor.value;
     if (mainOfVersion(head) <= this.#revision) {
@@ -203,7 +200,7 @@ export class VersionWalk {
 
   #stopAt(resume: Uint8Array): void {
     this.#closeAll();
-    this.#resume = resume;
+    this.#resumeKey = resume;
   }
 
   #closeAll(): void {

@@ -16,7 +16,7 @@ export interface RecordId {
 }
 
 export interface Version extends RecordId {
-  /** Zero for a tombstone, as are version and lease. */
+  /** The key's create revision. For a tombstone, this field, `version` and `lease` are zero. */
   readonly createRevision: Revision;
   readonly version: number;
   readonly lease: LeaseId;
@@ -24,9 +24,9 @@ export interface Version extends RecordId {
 
 const flags = {
   tombstone: 1,
-  /** Without this flag, sub is zero. */
+  /** Set when a sub revision is stored. Otherwise the sub revision is zero. */
   sub: 2,
-  /** Without this flag, this is the key's first version: the create revision equals main, and the version is 1. */
+  /** Set when create revision and version are stored. Otherwise they are the main revision and 1, or 0 if deleted. */
   generation: 4,
   lease: 8,
 } as const;

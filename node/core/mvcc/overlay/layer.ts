@@ -18,9 +18,9 @@ import { type PackedCursor, PackedMap } from "./packed-map.ts";
 
 /** The approximate memory overhead of a change: its header, unused capacity and its entry in the sort order. */
 const changeOverheadBytes = 64;
-/** A 32 KiB Bloom filter pays off from this many sorted keys, and stays useful up to some tens of thousands. */
-const filteredKeysMin = 256;
-const filterBytes = 32 * 1024;
+/** The key count from which a layer gets a Bloom filter. Its 32 KiB stay useful up to some tens of thousands of keys. */
+const bloomFilterKeysMin = 256;
+const bloomFilterBytes = 32 * 1024;
 
 export class Layer implements FlushBatch {
   // This is an object and not a Map because a property is found faster, and each write looks it up four times.
@@ -29,7 +29,7 @@ export class Layer implements FlushBatch {
     Changes
   >;
   #bytes = 0;
-  /** True when the store has postponed index changes after this flush. */
+  /** True if the store still has index changes to merge after this layer's flush; see postponed-index.ts. */
   hasPostponed = false;
 
   /** The size of everything that was written, including overwritten changes and bookkeeping. */
@@ -79,12 +79,12 @@ export class Layer implements FlushBatch {
    * because new memory pages from the system cost more than filling them.
    */
   pack(spare?: ArrayBuffer): Uint8Array<ArrayBuffer> {
-    const all = buckets.map((bucket) => this.#changes[bucket].packing());
+    const all = buckets.map((bucket) => this.#changes[bucket].writer());
     let length = 0;
     for (const { bytes } of all) length += bytes;
-    const target = targetOf(length, spare);
+    const target = flushBufferOf(length, spare);
     let at = 0;
-    for (const packing of all) at = packing.writeTo(target, at);
+    for (const writer of all) at = writer.writeTo(target, at);
     assert(at === length, "a packed layer has another length than its changes", { at, length });
     return target;
   }
@@ -99,12 +99,12 @@ export class Layer implements FlushBatch {
  * Returns a buffer for a flush. It reuses `spare` unless most of it would stay empty. A new buffer is allocated with
  * headroom for a slightly larger flush.
  */
-function targetOf(length: number, spare: ArrayBuffer | undefined): Uint8Array<ArrayBuffer> {
+function flushBufferOf(length: number, spare: ArrayBuffer | undefined): Uint8Array<ArrayBuffer> {
   const canReuse = spare !== undefined && spare.byteLength >= length && spare.byteLength <= 8 * length;
   return new Uint8Array(canReuse ? spare : new ArrayBuffer(length + (length >>> 3)), 0, length);
 }
 
-interface Packing {
+interface ChangesWriter {
   readonly bytes: number;
   /** Returns the offset after the bytes that it wrote. */
   writeTo(target: Uint8Array, offset: number): number;
@@ -113,12 +113,15 @@ interface Packing {
 /** The changes of one bucket. */
 export class Changes {
   readonly arena: Arena;
-  /** The positions in key order, while the keys have arrived in this order. */
+  /** The arena positions of the changes, as long as their keys have arrived in ascending order. */
   #ascending: number[] | undefined = [];
-  /** The positions in key order, after a key arrived out of order. */
+  /** Maps each key to the arena position of its change. It is used once a key has arrived out of order. */
   readonly #sorted = new PackedMap();
-  /** The positions of `#sorted` as a list, as they were after `count` changes. A flush asks for them several times. */
-  #listed: { readonly count: number; readonly positions: readonly number[] } = { count: 0, positions: [] };
+  /** Caches the result of `positions()`, which a flush calls several times. It is valid while `count` is unchanged. */
+  #cachedOrder: { readonly count: number; readonly positions: readonly number[] } = {
+    count: 0,
+    positions: [],
+  };
   /** The changes that arrived since the last lookup or ordered read. */
   #unsorted: number[] = [];
   /** True while every change is the newest one of its key, and the changes in the arena are in key order. */
@@ -126,7 +129,7 @@ export class Changes {
   /** Counts the changes, so that a cursor notices a write while it is open. */
   count = 0;
   #lastReadKey: Uint8Array | undefined;
-  /** A Bloom filter, because most lookups find no change here. Once created, it contains all keys. */
+  /** A Bloom filter over all changed keys, because most lookups find no change. It is created once there are many. */
   #filter: BloomFilter | undefined;
 
   constructor(bucket: Bucket) {
@@ -137,10 +140,7 @@ export class Changes {
     return this.count === 0;
   }
 
-  /**
-   * Returns the position of the key's newest change, or -1 when there is none. The caller does not change the key
-   * later.
-   */
+  /** Returns the arena position of the key's newest change, or -1. The caller must not modify `key` afterwards. */
   find(key: Uint8Array): number {
     const ascending = this.#ascending;
     if (ascending !== undefined) {
@@ -150,15 +150,15 @@ export class Changes {
     }
     this.#sortPending();
     this.#lastReadKey = key;
-    if (this.#sorted.size >= filteredKeysMin) this.#filter ??= this.#newFilter();
+    if (this.#sorted.size >= bloomFilterKeysMin) this.#filter ??= this.#newFilter();
     if (this.#filter?.mayHave(key) === false) return -1;
     const found = this.#sorted.get(key);
     return found === undefined ? -1 : decodePosition(found);
   }
 
   #newFilter(): BloomFilter {
-    const filter = new BloomFilter(filterBytes);
-    for (const cursor = this.#sorted.cursor(everything); cursor.next(); ) filter.add(cursor.key);
+    const filter = new BloomFilter(bloomFilterBytes);
+    for (const cursor = this.#sorted.cursor(fullRange); cursor.next(); ) filter.add(cursor.key);
     return filter;
   }
 
@@ -203,22 +203,22 @@ export class Changes {
     return new ChangesCursor(this, new ListCursor(ascending, from, to, reverse));
   }
 
-  /** Returns the positions in key order. */
+  /** Returns the arena position of each key's newest change, in key order. */
   positions(): readonly number[] {
     if (this.#ascending !== undefined) return this.#ascending;
     if (this.#sorted.size === 0) return this.#sortAll();
     this.#sortPending();
-    if (this.#listed.count === this.count) return this.#listed.positions;
+    if (this.#cachedOrder.count === this.count) return this.#cachedOrder.positions;
     const positions: number[] = [];
-    for (const cursor = this.#sorted.cursor(everything); cursor.next(); ) {
+    for (const cursor = this.#sorted.cursor(fullRange); cursor.next(); ) {
       positions.push(decodePosition(cursor.value));
     }
-    this.#listed = { count: this.count, positions };
+    this.#cachedOrder = { count: this.count, positions };
     return positions;
   }
 
-  /** Returns the size of the changes in a flush, and a function that copies them there. */
-  packing(): Packing {
+  /** Returns the encoded size of the changes, and a function that copies them into a flush buffer. */
+  writer(): ChangesWriter {
     const { arena } = this;
     if (this.#isArenaSorted) {
       return { bytes: arena.bytes, writeTo: (target, offset) => arena.copyAllTo(target, offset) };
@@ -279,10 +279,10 @@ export class Changes {
   }
 }
 
-const everything: KeyRange = { start: emptyBytes };
+const fullRange: KeyRange = { start: emptyBytes };
 const positionBytes = new Uint8Array(5);
 
-/** Returns a position as the value of a packed map, in a buffer that the next call overwrites. */
+/** Encodes an arena position as a PackedMap value, in a buffer that the next call overwrites. */
 function scratchPosition(position: number): Uint8Array {
   for (let i = 0; i < 4; i++) positionBytes[i] = position >>> (8 * i);
   positionBytes[4] = Math.floor(position / 2 ** 32);
@@ -296,7 +296,7 @@ function decodePosition(value: Uint8Array | null): number {
   return position;
 }
 
-/** Returns positions one by one, in key order. */
+/** Iterates over the arena positions of changes, in key order. */
 interface PositionCursor {
   next(): boolean;
   readonly value: number;
@@ -375,7 +375,7 @@ export class ChangesCursor {
     return this.#key;
   }
 
-  /** Null for a deleted key, which hides the key in the layers below. */
+  /** The value, or null for a deleted key. A null hides the key in older layers and in the engine. */
   get value(): Uint8Array | null {
     return this.#value;
   }

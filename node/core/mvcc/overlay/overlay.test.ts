@@ -283,7 +283,7 @@ test("isFlushing is already false in the flush callback when the engine flushes 
 test("a flush writes only the changes made before the layer was sealed, even if the flush starts later", () => {
   const { overlay, engine, finishing } = open();
   overlay.put("key", utf8("a"), utf8("before"));
-  overlay.cut();
+  overlay.seal();
   overlay.put("key", utf8("a"), utf8("after"));
   overlay.put("key", utf8("b"), utf8("after"));
   assert.deepEqual(recordsOf(overlay, "key", { start: utf8("") }), [
@@ -297,8 +297,8 @@ test("a flush writes only the changes made before the layer was sealed, even if 
   assert.equal(engine.get("key", utf8("b")), undefined);
   assert.equal(overlay.isFlushing, false);
   assert.equal(overlay.get("key", utf8("b"))?.length, 5);
-  overlay.cut();
-  assert.throws(() => overlay.cut(), { name: "AssertionFailure" });
+  overlay.seal();
+  assert.throws(() => overlay.seal(), { name: "AssertionFailure" });
 });
 
 test("starting a flush while another is in progress fails an assertion", () => {
@@ -338,7 +338,7 @@ test("every key written in random order can be read back, whether or not it was 
     const key = keyOf(i);
     if (i % 3 > 0) assert.equal(overlay.get("index", key), undefined);
     overlay.put("index", key, key);
-    if (i === 1_500) overlay.cut();
+    if (i === 1_500) overlay.seal();
   }
   for (let i = 0; i < 3_000; i++) assert.deepEqual(overlay.get("index", keyOf(i)), keyOf(i));
 });

@@ -19,10 +19,10 @@ import { PostponedIndex, type PostponingOptions } from "../index/postponed-index
 import { type ChangesCursor, Layer } from "./layer.ts";
 import type { PackedCursor } from "./packed-map.ts";
 
-/** Each missed lookup pays for adding this many stored keys to the index filter, which takes about the same time. */
-const walkedPerMiss = 8;
+/** How many stored keys are added to the index's Bloom filter per lookup miss. That takes about as long as a miss. */
+const filterKeysPerMiss = 8;
 /** The most keys added to the index filter per flush. Adding them takes a few milliseconds. */
-const walkedMax = 32_768;
+const filterKeysPerFlushMax = 32_768;
 
 export class Overlay implements Backend {
   readonly #engine: Engine;
@@ -32,14 +32,14 @@ export class Overlay implements Backend {
   #isSubmitted = false;
   readonly #postponing: PostponingOptions | undefined;
   #postponed: PostponedIndex;
-  /** Exists only while changes are postponed, so it uses no memory outside a bulk load. */
+  /** The Bloom filter over the bucket `index`. It exists only while index changes are postponed, as in a bulk load. */
   #indexFilter: IndexFilter | undefined;
   /** The number of index lookups in the engine that missed since the last flush. */
   #indexMisses = 0;
   /** For each point-in-time view (see `freeze`), the former values of the records that changed since it was opened. */
-  readonly #former = new Set<Layer>();
+  readonly #undoLayers = new Set<Layer>();
 
-  /** Without `postponing`, flushes write index changes directly, and also merge any that were postponed before. */
+  /** Without `postponing`, flushes write index changes in place, and merge any that an earlier run left unmerged. */
   constructor(engine: Engine, postponing?: PostponingOptions) {
     this.#engine = engine;
     this.#postponing = postponing;
@@ -59,7 +59,7 @@ export class Overlay implements Backend {
     return this.#flushing !== undefined;
   }
 
-  /** True while changes of the key index wait for later flushes. */
+  /** True while some key index changes are not yet merged into the bucket `index`; see postponed-index.ts. */
   get hasPostponed(): boolean {
     return !this.#postponed.isEmpty;
   }
@@ -71,7 +71,7 @@ export class Overlay implements Backend {
 
   /** True after `endPostponing` while postponed changes remain to be merged. */
   get hasMoreToMerge(): boolean {
-    return this.#postponed.isEnding && this.hasPostponed;
+    return this.#postponed.isDraining && this.hasPostponed;
   }
 
   get(bucket: Bucket, key: Uint8Array): Uint8Array | undefined {
@@ -92,39 +92,39 @@ export class Overlay implements Backend {
   cursor(bucket: Bucket, range: KeyRange): Cursor {
     let lower = this.#engine.cursor(bucket, range);
     if (bucket === "index" && !this.#postponed.isEmpty) {
-      lower = merged(this.#postponed.cursor(range), range, lower);
+      lower = mergeCursors(this.#postponed.cursor(range), range, lower);
     }
-    return layered(this.#active, bucket, range, layered(this.#flushing, bucket, range, lower));
+    return layeredCursor(this.#active, bucket, range, layeredCursor(this.#flushing, bucket, range, lower));
   }
 
-  /** Returns a record's size from the engine alone. The layers are skipped, because records in `key` never change. */
+  /** Returns a record's size from the engine, bypassing the write buffer. Records in the bucket `key` never change. */
   recordBytes(key: Uint8Array): number | undefined {
     return this.#engine.recordBytes?.(key);
   }
 
   put(bucket: Bucket, key: Uint8Array, value: Uint8Array): void {
-    if (this.#former.size > 0) this.#saveFormer(bucket, key);
+    if (this.#undoLayers.size > 0) this.#saveOldValue(bucket, key);
     if (bucket === "index") this.#indexFilter?.keys.add(key);
     this.#active.put(bucket, key, value);
   }
 
   reserve(bucket: Bucket, key: Uint8Array, valueBytes: number): Uint8Array {
-    if (this.#former.size > 0) this.#saveFormer(bucket, key);
+    if (this.#undoLayers.size > 0) this.#saveOldValue(bucket, key);
     if (bucket === "index") this.#indexFilter?.keys.add(key);
     return this.#active.reserve(bucket, key, valueBytes);
   }
 
   delete(bucket: Bucket, key: Uint8Array): void {
-    if (this.#former.size > 0) this.#saveFormer(bucket, key);
+    if (this.#undoLayers.size > 0) this.#saveOldValue(bucket, key);
     this.#active.delete(bucket, key);
   }
 
   freeze(): FrozenReader {
-    const former = new Layer();
-    this.#former.add(former);
+    const undo = new Layer();
+    this.#undoLayers.add(undo);
     return {
-      cursor: (bucket, range) => layered(former, bucket, range, this.cursor(bucket, range)),
-      close: () => void this.#former.delete(former),
+      cursor: (bucket, range) => layeredCursor(undo, bucket, range, this.cursor(bucket, range)),
+      close: () => void this.#undoLayers.delete(undo),
     };
   }
 
@@ -137,19 +137,19 @@ export class Overlay implements Backend {
   }
 
   /** Seals the active layer for the next flush, and starts a new layer. At most one sealed layer may exist. */
-  cut(): void {
+  seal(): void {
     assert(this.#flushing === undefined, "a layer was closed while another one waits for its flush");
     this.#flushing = this.#active;
     this.#active = new Layer();
   }
 
   /**
-   * Writes the sealed layer to the engine, and seals the active layer first if `cut` was not called. Later writes go to
+   * Writes the sealed layer to the engine, and seals the active layer first if `seal` was not called. Later writes go to
    * a new layer. `done` runs when the flush is durable. Only one flush may run at a time.
    */
   flush(done: () => void): void {
     assert(!this.#isSubmitted, "a flush began before the last one ended");
-    if (this.#flushing === undefined) this.cut();
+    if (this.#flushing === undefined) this.seal();
     const layer = must(this.#flushing, "there is no closed layer to flush");
     this.#isSubmitted = true;
     this.#postponed.exchange(layer, (one, other) => this.#engine.sharePage("index", one, other));
@@ -182,19 +182,19 @@ export class Overlay implements Backend {
     }
     const { changesMin, roundBytes } = this.#postponing;
     if (misses >= changesMin) this.#indexFilter ??= new IndexFilter(roundBytes);
-    this.#indexFilter?.walk(this, Math.min(walkedMax, misses * walkedPerMiss));
+    this.#indexFilter?.walk(this, Math.min(filterKeysPerFlushMax, misses * filterKeysPerMiss));
   }
 
   /** Saves a record's value before a write, for each point-in-time view that has not saved it yet. */
-  #saveFormer(bucket: Bucket, key: Uint8Array): void {
+  #saveOldValue(bucket: Bucket, key: Uint8Array): void {
     if (!smallBuckets.has(bucket)) return;
-    // The layers may retain the key, but it belongs to the caller.
+    // Copy the key, because a layer may retain it and the caller may reuse its buffer.
     const own = key.slice();
-    for (const former of this.#former) {
-      if (former.changes(bucket).find(own) >= 0) continue;
+    for (const undo of this.#undoLayers) {
+      if (undo.changes(bucket).find(own) >= 0) continue;
       const value = this.get(bucket, own);
-      if (value === undefined) former.delete(bucket, own);
-      else former.put(bucket, own, value);
+      if (value === undefined) undo.delete(bucket, own);
+      else undo.put(bucket, own, value);
     }
   }
 }
@@ -205,13 +205,13 @@ const smallBuckets: ReadonlySet<Bucket> = new Set(smallBucketsByName);
  * Returns a cursor that merges a layer's changes over `lower`, or `lower` itself when the layer has no changes in the
  * range.
  */
-function layered(layer: Layer | undefined, bucket: Bucket, range: KeyRange, lower: Cursor): Cursor {
+function layeredCursor(layer: Layer | undefined, bucket: Bucket, range: KeyRange, lower: Cursor): Cursor {
   const changes = layer?.changes(bucket);
   if (changes === undefined || changes.isEmpty) return lower;
-  return merged(changes.cursor(range), range, lower);
+  return mergeCursors(changes.cursor(range), range, lower);
 }
 
-function merged(upper: UpperCursor, range: KeyRange, lower: Cursor): Cursor {
+function mergeCursors(upper: UpperCursor, range: KeyRange, lower: Cursor): Cursor {
   return upper.next() ? new LayeredCursor(upper, lower, range.reverse ?? false) : lower;
 }
 
@@ -222,7 +222,7 @@ class LayeredCursor implements Cursor {
   readonly #upper: UpperCursor;
   readonly #lower: Cursor;
   readonly #direction: 1 | -1;
-  /** True while that cursor has a record that was not consumed yet. */
+  /** True while the upper cursor is at a record that was not consumed yet. `#hasLower` is the same for the lower. */
   #hasUpper = true;
   #hasLower: boolean;
   #isOnUpper = false;

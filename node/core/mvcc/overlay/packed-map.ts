@@ -7,7 +7,7 @@ import type { KeyRange } from "../../../lib/backend.ts";
 import { compareBytes } from "../../../lib/bytes.ts";
 import { PackedPage, pageBytes, recordBytesOf } from "./packed-page.ts";
 
-/** A value may be null, which callers use to mark a deleted key. Returned keys and values never change. */
+/** An ordered map of bytes. A null value marks a deleted key. The bytes of returned keys and values never change. */
 export class PackedMap {
   /** The pages in key order. No page is empty. */
   readonly #pages: PackedPage[] = [];
@@ -91,7 +91,7 @@ export class PackedMap {
     return this.#pages[p] as PackedPage;
   }
 
-  /** Returns the page that has the key or would get it. */
+  /** Returns the index of the page that contains the key, or into which the key would be inserted. */
   #pageOf(key: Uint8Array): number {
     const bounds = this.#bounds;
     let low = 0;
@@ -152,7 +152,7 @@ export class PackedMap {
   }
 }
 
-/** Record `i` of page `p`. The position after the last record has the number of pages as its `p`. */
+/** The position of record `i` in page `p`. The end position has `p` equal to the number of pages. */
 interface Position {
   readonly p: number;
   readonly i: number;

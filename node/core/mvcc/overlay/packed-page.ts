@@ -3,7 +3,7 @@
 //
 //   per record: key length, 2 bytes | value length, 2 bytes | key | value
 //
-// The bytes of a record are never written again, so views of them stay valid. A replaced record is dead weight until the map
+// A record's bytes are never overwritten, so views of them stay valid. A replaced record keeps its space until the map
 // copies the page.
 
 export const pageBytes = 8192;

@@ -1,5 +1,5 @@
-// Shows the store as it was at one moment, for several reads that belong together and take more than one slice. Later
-// compactions do not affect it, because they remove no records until the view is closed.
+// A point-in-time view of the store, for related reads that span several event loop iterations. Later compactions do
+// not affect the view, because they remove no records until it is closed.
 
 import type { BackendReader } from "../../../lib/backend.ts";
 import { liveVersionAt } from "../index/key-index.ts";
@@ -8,7 +8,7 @@ import type { Revision } from "../revision.ts";
 import { endOf, RangeJob, type RangeOutcome, type RangeRequest, type RangeView, unlimited } from "./range.ts";
 import { RangeCheck } from "./range-check.ts";
 
-export interface FixedViewParts {
+export interface FixedViewOptions {
   readonly reader: BackendReader;
   readonly currentRevision: Revision;
   readonly compactRevision: Revision;
@@ -17,28 +17,28 @@ export interface FixedViewParts {
 }
 
 export class FixedView {
-  readonly #parts: FixedViewParts;
+  readonly #options: FixedViewOptions;
 
-  constructor(parts: FixedViewParts) {
-    this.#parts = parts;
+  constructor(options: FixedViewOptions) {
+    this.#options = options;
   }
 
-  /** The raw records, including those of later revisions and those that a compaction has yet to remove. */
+  /** The backend reader. It also sees later revisions, and compacted records that are not removed yet. */
   get reader(): BackendReader {
-    return this.#parts.reader;
+    return this.#options.reader;
   }
 
   get currentRevision(): Revision {
-    return this.#parts.currentRevision;
+    return this.#options.currentRevision;
   }
 
   get compactRevision(): Revision {
-    return this.#parts.compactRevision;
+    return this.#options.compactRevision;
   }
 
   /** Reads a range synchronously. This is meant for single keys. */
   range(request: RangeRequest): RangeOutcome {
-    const { currentRevision, compactRevision } = this.#parts;
+    const { currentRevision, compactRevision } = this.#options;
     if (request.revision > currentRevision) return { ok: false, reason: "future", currentRevision };
     if (request.revision > 0 && request.revision < compactRevision)
       return { ok: false, reason: "compacted", compactRevision };
@@ -49,26 +49,26 @@ export class FixedView {
 
   /** Returns a key's version from the key index, or undefined if the key does not exist. */
   versionOf(key: Uint8Array): Version | undefined {
-    return liveVersionAt(this.#parts.reader, key, this.#parts.currentRevision);
+    return liveVersionAt(this.#options.reader, key, this.#options.currentRevision);
   }
 
-  /** Starts to read a range in slices. The request's revision must be readable. */
+  /** Starts a range read in batches. The request's revision must be neither compacted nor in the future. */
   startRange(request: RangeRequest): RangeJob {
-    const { reader, currentRevision, startCount } = this.#parts;
+    const { reader, currentRevision, startCount } = this.#options;
     const revision = request.revision > 0 ? request.revision : currentRevision;
     return new RangeJob({ reader, revision, currentRevision, startCount, release: undefined }, request);
   }
 
-  /** Starts to check whether every key of a range passes a test. */
+  /** Starts a job that checks whether every key of a range satisfies the predicate `passes`. */
   startCheck(
     { key, rangeEnd }: Pick<RangeRequest, "key" | "rangeEnd">,
     passes: (record: Uint8Array) => boolean,
   ): RangeCheck {
-    const { reader, currentRevision: revision } = this.#parts;
+    const { reader, currentRevision: revision } = this.#options;
     return new RangeCheck(reader, { start: key, end: endOf(key, rangeEnd), revision }, passes);
   }
 
   close(): void {
-    this.#parts.release();
+    this.#options.release();
   }
 }

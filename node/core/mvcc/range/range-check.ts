@@ -1,4 +1,4 @@
-// Checks whether every key of a range passes a test. It works in slices and holds only one record at a time.
+// Checks whether every key of a range satisfies a predicate. It runs in slices (bounded batches), one record at a time.
 
 import type { BackendReader } from "../../../lib/backend.ts";
 import { VersionWalk, type WalkRange } from "../index/version-walk.ts";
@@ -11,7 +11,7 @@ export class RangeCheck {
   readonly #passes: (record: Uint8Array) => boolean;
   #isEmpty = true;
   #hasFailed = false;
-  #touched = 0;
+  #visitedCount = 0;
   #readBytes = 0;
 
   constructor(reader: BackendReader, range: WalkRange, passes: (record: Uint8Array) => boolean) {
@@ -20,22 +20,22 @@ export class RangeCheck {
     this.#passes = passes;
   }
 
-  /** The result, after the last slice. */
+  /** The result of the check. It is final once `step` has returned true. */
   get result(): "empty" | "passed" | "failed" {
     return this.#hasFailed ? "failed" : this.#isEmpty ? "empty" : "passed";
   }
 
-  /** The number of index entries that the last slice visited. */
-  get touched(): number {
-    return this.#touched;
+  /** The number of index entries that the last `step` visited. */
+  get visitedCount(): number {
+    return this.#visitedCount;
   }
 
-  /** The size of the records that the last slice read. */
+  /** The size of the records that the last `step` read. */
   get readBytes(): number {
     return this.#readBytes;
   }
 
-  /** Runs one slice. Returns true when the check is finished. */
+  /** Checks one bounded batch of keys. Returns true when the check is finished. */
   step({ recordsMax, bytesMax }: SliceLimits): boolean {
     const walk = this.#walk;
     this.#readBytes = 0;
@@ -46,11 +46,11 @@ export class RangeCheck {
       this.#readBytes += record.length;
       if (this.#passes(record)) continue;
       this.#hasFailed = true;
-      this.#touched = recordsMax - walk.entriesLeft;
+      this.#visitedCount = recordsMax - walk.entriesLeft;
       walk.finish();
       return true;
     }
-    this.#touched = recordsMax - walk.entriesLeft;
+    this.#visitedCount = recordsMax - walk.entriesLeft;
     if (!walk.isDone) walk.pause();
     return walk.isDone;
   }

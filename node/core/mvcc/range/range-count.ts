@@ -9,9 +9,9 @@ import type { CountedSpan } from "../index/key-counts.ts";
 import { VersionWalk, type WalkRange } from "../index/version-walk.ts";
 import { isTombstoneKey, recordKey } from "../revision.ts";
 
-/** Reading a change costs as much as visiting this many index keys, plus one key per `bytesPerKey` of its record. */
-const keysPerChange = 2;
-const bytesPerKey = 512;
+/** The cost of reading one change record, in visited index keys. Each `bytesPerCostUnit` of the record adds 1. */
+const changeCostInKeys = 2;
+const bytesPerCostUnit = 512;
 
 export class RangeCount {
   readonly #reader: BackendReader;
@@ -21,12 +21,12 @@ export class RangeCount {
   readonly #walks: VersionWalk[] = [];
   /** The next record whose change must be undone in the count; undefined when there are no more. */
   #nextChange: Uint8Array | undefined;
-  /** The cost of the changes so far, in keys. */
+  /** The cost of undoing changes so far, in visited index keys. */
   #changesCost = 0;
   #spanCount: number;
   #visitedCount = 0;
 
-  /** The revision of the range must not be above that of the span, and must stay readable until the last slice. */
+  /** `range.revision` must be at most `span.revision`, and must not be compacted before the count is finished. */
   constructor(reader: BackendReader, range: WalkRange, span: CountedSpan) {
     this.#reader = reader;
     this.#range = range;
@@ -34,11 +34,11 @@ export class RangeCount {
     this.#spanCount = span.count;
     this.#visit(range.start, span.start);
     if (span.end !== undefined) this.#visit(span.end, range.end);
-    if ((span.revision - range.revision) * keysPerChange > span.count) this.#visitSpan();
+    if ((span.revision - range.revision) * changeCostInKeys > span.count) this.#visitSpan();
     else if (range.revision < span.revision) this.#nextChange = recordKey(range.revision + 1, 0, false);
   }
 
-  /** Does as much work as visiting `keysMax` keys takes. Returns the count after the last slice, and undefined before. */
+  /** Runs one batch that costs about `keysMax` key visits. Returns the count when finished, and undefined before. */
   step(keysMax: number): number | undefined {
     let keysLeft = keysMax;
     if (this.#nextChange !== undefined) keysLeft -= this.#undoChanges(this.#nextChange, keysMax);
@@ -53,7 +53,7 @@ export class RangeCount {
     return this.#spanCount + this.#visitedCount;
   }
 
-  /** Reverts the effect of one slice of creations and deletions on the count, and returns the cost. */
+  /** Reverts the effect of one batch of creations and deletions on the count, and returns the cost. */
   #undoChanges(start: Uint8Array, costMax: number): number {
     const cursor = this.#reader.cursor("key", { start, end: recordKey(this.#span.revision + 1, 0, false) });
     let cost = 0;
@@ -64,7 +64,7 @@ export class RangeCount {
         if (isTombstoneKey(cursor.key)) this.#spanCount++;
         else if (version === 1) this.#spanCount--;
       }
-      cost += keysPerChange + Math.floor(cursor.value.length / bytesPerKey);
+      cost += changeCostInKeys + Math.floor(cursor.value.length / bytesPerCostUnit);
       if (cost >= Math.min(costMax, this.#span.count)) this.#nextChange = successor(cursor.key);
     }
     cursor.close();

@@ -1,35 +1,35 @@
-// Deletes the keys of a range in slices, so that it holds only one slice in memory, however many keys there are. A
-// deletion that was interrupted can start again from the beginning, because deleted keys are not visited again.
+// Deletes the keys of a range in bounded batches, so that only one batch is in memory, however many keys there are. An
+// interrupted deletion can restart from the beginning, because deleted keys are not visited again.
 
 import type { BackendReader } from "../../../lib/backend.ts";
 import type { Version } from "../index/version.ts";
 import { VersionWalk, type WalkRange } from "../index/version-walk.ts";
 import type { SliceLimits } from "./range.ts";
 
-export interface RangeDeletionParts {
+export interface RangeDeletionOptions {
   readonly reader: BackendReader;
   /** The range, at the revision that is being written. */
   readonly range: WalkRange;
   /** Selects the keys to delete. By default, all are deleted. */
   readonly filter?: ((version: Version) => boolean) | undefined;
-  /** Deletes a key with its newest version. Returns the size of the record that had to be read for the response. */
+  /** Deletes a key, given its newest version. Returns the bytes that were read for the response's `prev_kvs`. */
   readonly deleteKey: (key: Uint8Array, version: Version) => number;
 }
 
 export class RangeDeletion {
-  readonly #parts: RangeDeletionParts;
+  readonly #options: RangeDeletionOptions;
   readonly #walk: VersionWalk;
   /** The collected keys and their newest versions. Those from `#next` on are still to be deleted. */
   #keys: Uint8Array[] = [];
   #versions: Version[] = [];
   #next = 0;
   #deleted = 0;
-  #touched = 0;
+  #visitedCount = 0;
   #readBytes = 0;
 
-  constructor(parts: RangeDeletionParts) {
-    this.#parts = parts;
-    this.#walk = new VersionWalk(parts.reader, parts.range);
+  constructor(options: RangeDeletionOptions) {
+    this.#options = options;
+    this.#walk = new VersionWalk(options.reader, options.range);
   }
 
   /** The number of keys deleted so far. */
@@ -37,21 +37,21 @@ export class RangeDeletion {
     return this.#deleted;
   }
 
-  /** The number of index entries that the last slice visited. */
-  get touched(): number {
-    return this.#touched;
+  /** The number of index entries that the last `step` visited. */
+  get visitedCount(): number {
+    return this.#visitedCount;
   }
 
-  /** The size of the records that the last slice read for the response. */
+  /** The size of the records that the last `step` read for the response. */
   get readBytes(): number {
     return this.#readBytes;
   }
 
-  /** Runs one slice. Returns true when the deletion is finished. */
+  /** Deletes one bounded batch of keys. Returns true when the deletion is finished. */
   step(limits: SliceLimits): boolean {
-    this.#touched = 0;
+    this.#visitedCount = 0;
     if (this.#next === this.#keys.length) this.#collect(limits);
-    const { deleteKey } = this.#parts;
+    const { deleteKey } = this.#options;
     this.#readBytes = 0;
     while (this.#readBytes < limits.bytesMax && this.#next < this.#keys.length) {
       const at = this.#next++;
@@ -61,9 +61,9 @@ export class RangeDeletion {
     return this.#walk.isDone && this.#next === this.#keys.length;
   }
 
-  /** Finds the next keys first, because nothing may be written while a cursor is open. */
+  /** Collects the next batch of keys before deleting any, because nothing may be written while a cursor is open. */
   #collect({ recordsMax, bytesMax }: SliceLimits): void {
-    const { filter } = this.#parts;
+    const { filter } = this.#options;
     const walk = this.#walk;
     const keys: Uint8Array[] = [];
     const versions: Version[] = [];
@@ -76,7 +76,7 @@ export class RangeDeletion {
       keys.push(key);
       versions.push(walk.version);
     }
-    this.#touched = recordsMax - walk.entriesLeft;
+    this.#visitedCount = recordsMax - walk.entriesLeft;
     if (!walk.isDone) walk.pause();
     this.#keys = keys;
     this.#versions = versions;

@@ -5,7 +5,7 @@ import { withoutValue } from "../../../wire/hot-kv.ts";
 import { VersionWalk } from "../index/version-walk.ts";
 import { recordAt } from "../records.ts";
 import type { Revision } from "../revision.ts";
-import { endOf, passes, type RangeRequest, type RangeView, type SliceLimits } from "./range.ts";
+import { endOf, passesFilters, type RangeRequest, type RangeView, type SliceLimits } from "./range.ts";
 import type { RangeCount } from "./range-count.ts";
 
 const firstChunkKeys = 10;
@@ -13,15 +13,15 @@ const firstChunkKeys = 10;
 /** One part of the response. All chunks together hold the whole response. */
 export interface RangeChunk {
   readonly kvs: readonly Uint8Array[];
-  /** Set on the last chunk only. */
+  /** The response's revision, count and `more` flag. Only the last chunk has them. */
   readonly end: { readonly revision: Revision; readonly count: number; readonly more: boolean } | undefined;
 }
 
 export type StreamProgress =
-  /** The slice is used up, and the caller must call `step` again. */
+  /** "working" means that no chunk is complete yet, and the caller must call `step` again. */
   { readonly kind: "working" } | { readonly kind: "chunk"; readonly chunk: RangeChunk };
 
-/** Returns keys in key order only. The API has already rejected sort orders and filters. */
+/** Streams a range in key order. The API has already rejected requests with sort orders or filters. */
 export class RangeStreamJob {
   readonly #view: RangeView;
   readonly #request: RangeRequest;
@@ -33,7 +33,7 @@ export class RangeStreamJob {
   #kvsBytes = 0;
   #count = 0;
   /** Counts the keys beyond the limit, so that the walk need not visit them. */
-  #rest: RangeCount | undefined;
+  #tailCount: RangeCount | undefined;
   #isDone = false;
 
   /** Chunks grow up to `chunkBytes`, but a single record may be larger. */
@@ -54,12 +54,12 @@ export class RangeStreamJob {
     return this.#isDone;
   }
 
-  /** Works until a chunk is full or the slice is used up. Writes may happen between slices. */
+  /** Reads until a chunk is full or the limits are reached. Writes may happen between calls. */
   step({ recordsMax, bytesMax }: SliceLimits): StreamProgress {
     assert(!this.#isDone, "a slice ran after the stream was finished");
     const walk = this.#walk;
-    if (this.#count >= this.#limit) this.#rest ??= this.#startRest();
-    if (this.#rest !== undefined) return this.#countRest(this.#rest, recordsMax);
+    if (this.#count >= this.#limit) this.#tailCount ??= this.#startTailCount();
+    if (this.#tailCount !== undefined) return this.#countRest(this.#tailCount, recordsMax);
     walk.allow(recordsMax);
     let bytesLeft = bytesMax;
     let full: RangeChunk | undefined;
@@ -68,7 +68,7 @@ export class RangeStreamJob {
       // A full chunk is only sent once another key follows. As in etcd, the last chunk must not be empty.
       if (this.#isChunkFull()) full = this.#nextChunk();
       bytesLeft -= this.#collect(walk);
-      // There may be a quicker way to count the remaining keys.
+      // Stop at the limit, because the next step may be able to count the remaining keys without visiting them.
       if (this.#count === this.#limit) break;
     }
     if (walk.isDone) return { kind: "chunk", chunk: this.#lastChunk() };
@@ -82,7 +82,7 @@ export class RangeStreamJob {
     this.#view.release?.();
   }
 
-  #startRest(): RangeCount | undefined {
+  #startTailCount(): RangeCount | undefined {
     const start = this.#walk.pause();
     if (start === undefined) return undefined;
     const { key, rangeEnd } = this.#request;
@@ -98,7 +98,10 @@ export class RangeStreamJob {
 
   #collect(walk: VersionWalk): number {
     const version = walk.version;
-    assert(passes(this.#request, version), "a streamed range has revision filters, which are not supported");
+    assert(
+      passesFilters(this.#request, version),
+      "a streamed range has revision filters, which are not supported",
+    );
     const record = recordAt(this.#view.reader, version);
     const kv = this.#request.keysOnly ? withoutValue(record) : record;
     this.#kvs.push(kv);

@@ -22,17 +22,17 @@ export const sortTargets = { key: 0, version: 1, create: 2, mod: 3, value: 4 } a
 /** The subset of a decoded RangeRequest that the store uses. The API has already rejected unknown sort options. */
 export interface RangeRequest {
   readonly key: Uint8Array;
-  /** Empty for the key alone. A single zero byte means all keys from `key` on. */
+  /** The exclusive end. Empty means `key` alone, and a single zero byte means all keys from `key` on. */
   readonly rangeEnd: Uint8Array;
-  /** Zero or less means no limit. */
+  /** The maximum number of keys to return. Zero or less means no limit. */
   readonly limit: number;
-  /** Zero or less means the current revision. */
+  /** The revision to read at. Zero or less means the current revision. */
   readonly revision: Revision;
   readonly sortOrder: number;
   readonly sortTarget: number;
   readonly keysOnly: boolean;
   readonly countOnly: boolean;
-  /** In each of these four filters, zero means no bound. */
+  /** The revision filters. In each of these 4 fields, zero means no bound. */
   readonly minModRevision: Revision;
   readonly maxModRevision: Revision;
   readonly minCreateRevision: Revision;
@@ -55,9 +55,7 @@ export type RevisionFailure =
 
 export type RangeOutcome = RangeResult | RevisionFailure;
 
-/**
- * The limits of one slice: the index entries and records that it visits, and the bytes of the records that it reads.
- */
+/** The limits of one slice (a bounded batch of a long job): index entries and records visited, and bytes read. */
 export interface SliceLimits {
   readonly recordsMax: number;
   readonly bytesMax: number;
@@ -68,16 +66,16 @@ export const unlimited: SliceLimits = {
   bytesMax: Number.POSITIVE_INFINITY,
 };
 
-/** The state that one range reads. It stays the same from the first slice to the last. */
+/** The store state that one range request reads. It stays the same until the request is finished. */
 export interface RangeView {
   readonly reader: BackendReader;
   /** The revision to read at, which the caller has validated. */
   readonly revision: Revision;
   /** The current revision for the response. */
   readonly currentRevision: Revision;
-  /** Returns a quick way to count the keys of a range, or undefined when they have to be visited one by one. */
+  /** Returns a job that counts a range from cached key counts, or undefined if the keys must be visited one by one. */
   readonly startCount: (range: WalkRange) => RangeCount | undefined;
-  /** Called when the range has finished reading, possibly more than once. Undefined for a synchronous read. */
+  /** Unpins the revision when the read is finished, and may be called twice. Undefined for a synchronous read. */
   readonly release: (() => void) | undefined;
 }
 
@@ -89,9 +87,9 @@ const candidateBytes = 192;
 /** The cost of reading one record, in comparisons of two numbers or of two values. */
 const comparisonsPerRecord = { numbers: 50, values: 10 } as const;
 
-interface Candidate {
+interface SortCandidate {
   readonly version: Version;
-  /** Set only if the sort compares values. It is a copy, because a view would keep a page of the store in memory. */
+  /** The value, only when sorting by value. It is a copy, because a view would keep a page of the store in memory. */
   readonly value: Uint8Array | undefined;
 }
 
@@ -110,22 +108,22 @@ export class RangeJob {
   /** True when the response has the keys in descending order, which needs no comparisons. */
   readonly #isReversed: boolean;
   /** The keys to sort, collected in key order. Undefined when the response is in key order. */
-  readonly #candidates: Candidate[] | undefined;
-  /** Set when all candidates are collected. */
-  #sort: GoSort<Candidate> | undefined;
+  readonly #candidates: SortCandidate[] | undefined;
+  /** The incremental sort, which starts once all candidates are collected. */
+  #sort: GoSort<SortCandidate> | undefined;
   /** True when the response has enough keys, so the walk only counts the others. */
   #isFull: boolean;
   #count = 0;
   /** The number of keys that passed the filters. */
   #matches = 0;
-  /** The response records that `takeKvs` has not returned yet. `#taken` counts those that it has returned. */
+  /** The response records that `takeKvs` has not returned yet. `#takenCount` counts those that it has returned. */
   #kvs: Uint8Array[] = [];
-  #taken = 0;
+  #takenCount = 0;
   #kvsBytes = 0;
   #sortedBytes = 0;
   #bytesLeft = 0;
   /** Counts the keys beyond the limit, so that the walk need not visit them. */
-  #rest: RangeCount | undefined;
+  #tailCount: RangeCount | undefined;
   #isSorted = false;
   #isDone = false;
 
@@ -140,11 +138,11 @@ export class RangeJob {
       request.maxCreateRevision !== 0;
     this.#isReversed = request.sortTarget === sortTargets.key && request.sortOrder === sortOrders.descend;
     this.#isFull = request.countOnly;
-    this.#candidates = request.countOnly || !isSorted(request) ? undefined : [];
+    this.#candidates = request.countOnly || !needsSort(request) ? undefined : [];
     const { key, rangeEnd } = request;
     const range = { start: key, end: endOf(key, rangeEnd), revision: view.revision };
     this.#walk = new VersionWalk(view.reader, range);
-    if (request.countOnly) this.#rest = view.startCount(range);
+    if (request.countOnly) this.#tailCount = view.startCount(range);
   }
 
   get isDone(): boolean {
@@ -173,12 +171,12 @@ export class RangeJob {
   takeKvs(): readonly Uint8Array[] {
     const kvs = this.#kvs;
     this.#kvs = [];
-    this.#taken += kvs.length;
+    this.#takenCount += kvs.length;
     this.#kvsBytes = 0;
     return kvs;
   }
 
-  /** Returns the result, after the last slice. It omits the records that `takeKvs` has returned. */
+  /** Returns the result of a finished job. It omits the records that `takeKvs` has returned. */
   result(): RangeResult {
     assert(this.#isDone, "the result was requested before the last slice");
     return {
@@ -190,11 +188,11 @@ export class RangeJob {
     };
   }
 
-  /** Runs one slice. Returns true when the job is finished. Writes may happen between slices. */
+  /** Runs one bounded batch of the read. Returns true when the job is finished. Writes may happen between calls. */
   step({ recordsMax, bytesMax }: SliceLimits): boolean {
     assert(!this.#isDone, "a slice ran after the range was finished");
     this.#bytesLeft = bytesMax;
-    if (this.#rest !== undefined) this.#countRest(this.#rest, recordsMax);
+    if (this.#tailCount !== undefined) this.#countRest(this.#tailCount, recordsMax);
     else if (this.#isSorted) this.#fetchSorted(recordsMax);
     else if (this.#sort !== undefined)
       this.#isSorted = this.#sort.step(recordsMax * this.#comparisonsPerRecord);
@@ -229,13 +227,13 @@ export class RangeJob {
       walk.pause();
       return;
     }
-    if (this.#rest !== undefined) {
-      this.#countRest(this.#rest, walk.entriesLeft);
+    if (this.#tailCount !== undefined) {
+      this.#countRest(this.#tailCount, walk.entriesLeft);
       return;
     }
     if (this.#candidates === undefined) this.#isDone = true;
     else if (this.#isReversed) {
-      this.#dropFirst(this.#candidates);
+      this.#trimToLimit(this.#candidates);
       this.#candidates.reverse();
       this.#isSorted = true;
     } else this.#sort = new GoSort(this.#candidates, orderOf(this.#request));
@@ -250,17 +248,17 @@ export class RangeJob {
   }
 
   #match(walk: VersionWalk): boolean {
-    const isMatch = passes(this.#request, walk.version);
+    const isMatch = passesFilters(this.#request, walk.version);
     if (isMatch) this.#matches++;
     return isMatch;
   }
 
   #collect(walk: VersionWalk): void {
     const version = walk.version;
-    if (this.#isFiltered && !passes(this.#request, version)) return;
+    if (this.#isFiltered && !passesFilters(this.#request, version)) return;
     this.#matches++;
     if (this.#candidates === undefined) {
-      this.#take(this.#read(version));
+      this.#addRecord(this.#read(version));
       this.#isFull = this.#matches >= this.#limit;
       return;
     }
@@ -268,14 +266,14 @@ export class RangeJob {
     const value = needsValue ? decodeKeyValue(this.#read(version)).value.slice() : undefined;
     this.#sortedBytes += candidateBytes + (value === undefined ? 0 : value.length + recordOverheadBytes);
     this.#candidates.push({ version, value });
-    if (this.#isReversed && this.#candidates.length >= 2 * this.#limit) this.#dropFirst(this.#candidates);
+    if (this.#isReversed && this.#candidates.length >= 2 * this.#limit) this.#trimToLimit(this.#candidates);
     // Without a sort order, the limit is applied before the sort. One more key is kept, so that `more` is true.
     if (this.#request.sortOrder === sortOrders.none && !this.#isFiltered)
       this.#isFull = this.#matches > this.#limit;
   }
 
   /** Keeps only the last `limit` candidates, which are the keys that a descending response contains. */
-  #dropFirst(candidates: Candidate[]): void {
+  #trimToLimit(candidates: SortCandidate[]): void {
     const dropped = Math.max(0, candidates.length - this.#limit);
     candidates.splice(0, dropped);
     this.#sortedBytes -= dropped * candidateBytes;
@@ -285,7 +283,7 @@ export class RangeJob {
     const candidates = this.#candidates;
     assert(candidates !== undefined, "a range without sorting has no candidates to fetch");
     for (let i = 0; i < recordsMax && this.#bytesLeft > 0; i++) {
-      const found = this.#taken + this.#kvs.length;
+      const found = this.#takenCount + this.#kvs.length;
       const candidate = found < this.#limit ? candidates[found] : undefined;
       if (candidate === undefined) {
         // Free the candidates, because the job may be retained for a while with its response.
@@ -294,7 +292,7 @@ export class RangeJob {
         this.#isDone = true;
         return;
       }
-      this.#take(this.#read(candidate.version));
+      this.#addRecord(this.#read(candidate.version));
     }
   }
 
@@ -304,7 +302,7 @@ export class RangeJob {
     return record;
   }
 
-  #take(record: Uint8Array): void {
+  #addRecord(record: Uint8Array): void {
     const kv = this.#request.keysOnly ? withoutValue(record) : record;
     this.#kvs.push(kv);
     this.#kvsBytes += kv.length + recordOverheadBytes;
@@ -315,18 +313,18 @@ export class RangeJob {
     if (this.#isFiltered || this.#candidates !== undefined || this.#request.countOnly) return false;
     const { key, rangeEnd } = this.#request;
     const { revision, startCount } = this.#view;
-    this.#rest = startCount({ start: successor(this.#walk.key()), end: endOf(key, rangeEnd), revision });
-    if (this.#rest !== undefined) this.#walk.finish();
-    return this.#rest !== undefined;
+    this.#tailCount = startCount({ start: successor(this.#walk.key()), end: endOf(key, rangeEnd), revision });
+    if (this.#tailCount !== undefined) this.#walk.finish();
+    return this.#tailCount !== undefined;
   }
 }
 
-/** Says whether the response is in another order than key order. */
-function isSorted(request: RangeRequest): boolean {
+/** Says whether the request needs sorting, because it does not ask for ascending key order. */
+function needsSort(request: RangeRequest): boolean {
   return request.sortTarget !== sortTargets.key || request.sortOrder === sortOrders.descend;
 }
 
-export function passes(request: RangeRequest, version: Version): boolean {
+export function passesFilters(request: RangeRequest, version: Version): boolean {
   const { minModRevision, maxModRevision, minCreateRevision, maxCreateRevision } = request;
   return (
     (maxModRevision === 0 || version.main <= maxModRevision) &&
@@ -340,7 +338,7 @@ export function passes(request: RangeRequest, version: Version): boolean {
  * Returns the comparison for the sort. Keys that compare as equal stay as etcd's sort algorithm leaves them, because
  * clients see this order.
  */
-function orderOf(request: RangeRequest): (a: Candidate, b: Candidate) => number {
+function orderOf(request: RangeRequest): (a: SortCandidate, b: SortCandidate) => number {
   const sign = request.sortOrder === sortOrders.descend ? -1 : 1;
   switch (request.sortTarget) {
     case sortTargets.version:

@@ -5,14 +5,14 @@ import type { RecordId } from "../index/version.ts";
 import { keyOfRecord, recordAt } from "../records.ts";
 import { type Child, childOf, KeyPage, type Parent, type Scan, type ScanOptions } from "./scan.ts";
 import { StoredVersions, type VersionVisitor } from "./stored-versions.ts";
-import { marks, stepsPerEntry, VersionBatch } from "./version-batch.ts";
+import { marks, sortStepsPerEntry, VersionBatch } from "./version-batch.ts";
 
 export interface Sizes {
   /** The number of keys that exist. */
   keyCount: number;
-  /** The length of the records of their current versions. */
+  /** The total size of the records of the keys' current versions. */
   liveBytes: number;
-  /** The length of the records of older versions and tombstones. */
+  /** The total size of the records of older versions and tombstones. */
   historyBytes: number;
 }
 
@@ -34,7 +34,7 @@ export function* scanByKey(
   const page = new KeyPage<Child>(options);
   const sums: Sizes[] = [];
   yield* sum(parent, options, {
-    begins(key, versionCount) {
+    onChildStart(key, versionCount) {
       if (versionCount >= (options.pageVersionsMax ?? Number.POSITIVE_INFINITY)) page.close();
       return page.add(childOf(parent, key));
     },
@@ -58,11 +58,11 @@ export function* scanBySize(
   parent: Parent,
   options: SizeScanOptions & { readonly keysMax: number },
 ): Scan<LargestChildren> {
-  const children = new Largest(options.limit);
-  const keys = new Largest(options.keysMax);
+  const children = new TopSizes(options.limit);
+  const keys = new TopSizes(options.keysMax);
   const total = noSizes();
   yield* sum(parent, options, {
-    begins: () => true,
+    onChildStart: () => true,
     child(sizes, sample) {
       addTo(total, sizes);
       children.offer(sizes, sample);
@@ -70,16 +70,16 @@ export function* scanBySize(
     key: (sizes, sample) => keys.offer(sizes, sample),
   });
   return {
-    children: yield* children.named(options, (key) => childOf(parent, key)),
+    children: yield* children.withNames(options, (key) => childOf(parent, key)),
     total,
-    largestKeys: yield* keys.named(options, (key) => ({ key: new Uint8Array(key), isPrefix: false })),
+    largestKeys: yield* keys.withNames(options, (key) => ({ key: new Uint8Array(key), isPrefix: false })),
   };
 }
 
-/** Receives the sums in key order. `sample` is one of the summed versions. `sizes` is reused after the call. */
+/** Receives the size totals in key order. `sample` is one version of the key or child. `sizes` is reused afterwards. */
 interface SumReceiver {
   /** Called with the first key of each child, and the number of versions before it. Returning false ends the scan there. */
-  begins(key: Uint8Array, versionCount: number): boolean;
+  onChildStart(key: Uint8Array, versionCount: number): boolean;
   child(sizes: Readonly<Sizes>, sample: RecordId): void;
   key(sizes: Readonly<Sizes>, sample: RecordId): void;
 }
@@ -87,9 +87,9 @@ interface SumReceiver {
 function* sum(parent: Parent, options: SizeScanOptions, receiver: SumReceiver): Scan<void> {
   const { view, spans, sliceEntries, batchVersionsMax } = options;
   const batch = new VersionBatch();
-  const collector = new Collector(parent, batch, receiver);
-  const sums = new Sums(receiver);
-  const sliceSteps = sliceEntries * stepsPerEntry;
+  const collector = new VersionCollector(parent, batch, receiver);
+  const sums = new SizeAccumulator(receiver);
+  const sliceSteps = sliceEntries * sortStepsPerEntry;
   function* sumBatch(): Scan<void> {
     yield* batch.measure(view.reader, sliceEntries);
     for (let at = 0; at < batch.count; at += sliceSteps, yield) {
@@ -101,7 +101,7 @@ function* sum(parent: Parent, options: SizeScanOptions, receiver: SumReceiver): 
     const versions = new StoredVersions(view, span, collector);
     for (let isDone = false; !isDone; yield) {
       isDone = versions.step(sliceEntries);
-      // One slice adds at most `sliceEntries + 2` versions to the batch.
+      // One `step` adds at most `sliceEntries + 2` versions to the batch.
       if (batch.count + sliceEntries + 2 > batchVersionsMax) yield* sumBatch();
     }
     if (collector.isEnded) break;
@@ -111,15 +111,15 @@ function* sum(parent: Parent, options: SizeScanOptions, receiver: SumReceiver): 
   sums.endChild();
 }
 
-/** Adds versions to a batch, and marks where keys and children begin. */
-class Collector implements VersionVisitor {
+/** Adds versions to a batch, and flags the first version of each key and of each child of the prefix. */
+class VersionCollector implements VersionVisitor {
   isEnded = false;
   readonly #parent: Parent;
   readonly #batch: VersionBatch;
   readonly #receiver: SumReceiver;
-  /** The first key of the current child. `#childBytes` is the child's length if the child is a prefix, or else 0. */
-  #first: Uint8Array = new Uint8Array(0);
-  #childBytes = 0;
+  /** The first key of the current child. `#childPrefixLength` is the child's length if the child is a prefix, or else 0. */
+  #childFirstKey: Uint8Array = new Uint8Array(0);
+  #childPrefixLength = 0;
   #mark = 0;
   #versionCount = 0;
 
@@ -133,9 +133,9 @@ class Collector implements VersionVisitor {
     this.#mark = marks.newKey;
     if (this.#isInChild(key)) return true;
     this.#mark |= marks.newChild;
-    this.#first = key;
-    this.#childBytes = key.indexOf(this.#parent.separator, this.#parent.prefix.length) + 1;
-    this.isEnded = !this.#receiver.begins(key, this.#versionCount);
+    this.#childFirstKey = key;
+    this.#childPrefixLength = key.indexOf(this.#parent.separator, this.#parent.prefix.length) + 1;
+    this.isEnded = !this.#receiver.onChildStart(key, this.#versionCount);
     return !this.isEnded;
   }
 
@@ -146,19 +146,19 @@ class Collector implements VersionVisitor {
   }
 
   #isInChild(key: Uint8Array): boolean {
-    const [first, start] = [this.#first, this.#parent.prefix.length];
-    if (this.#childBytes === 0 || key.length < this.#childBytes) return false;
-    for (let i = this.#childBytes - 1; i >= start; i--) if (key[i] !== first[i]) return false;
+    const [first, start] = [this.#childFirstKey, this.#parent.prefix.length];
+    if (this.#childPrefixLength === 0 || key.length < this.#childPrefixLength) return false;
+    for (let i = this.#childPrefixLength - 1; i >= start; i--) if (key[i] !== first[i]) return false;
     return true;
   }
 }
 
-/** Adds up measured versions. A key or a child can continue in the next batch. */
-class Sums {
+/** Sums version sizes by key and by child of the prefix. The versions of either can span several batches. */
+class SizeAccumulator {
   readonly #receiver: SumReceiver;
   readonly #key = noSizes();
   readonly #child = noSizes();
-  /** A version of the current key; undefined before the first. */
+  /** Any version of the current key; undefined before the first key. */
   #sample: RecordId | undefined;
 
   constructor(receiver: SumReceiver) {
@@ -195,11 +195,11 @@ class Sums {
   }
 }
 
-/** Keeps the largest of the offered sums. It keeps a record's id instead of the key, which may be a megabyte long. */
-class Largest {
+/** Keeps the `limit` largest size totals. Each holds a record ID instead of its key, which may be 1 MB long. */
+class TopSizes {
   readonly #limit: number;
-  readonly #kept: { readonly sizes: Sizes; readonly sample: RecordId }[] = [];
-  /** A sum has to be larger than this to be among the largest. */
+  readonly #candidates: { readonly sizes: Sizes; readonly sample: RecordId }[] = [];
+  /** The size that a total must exceed to be kept. */
   #bytesMin = 0;
 
   constructor(limit: number) {
@@ -208,15 +208,15 @@ class Largest {
 
   offer(sizes: Readonly<Sizes>, sample: RecordId): void {
     if (bytesOf(sizes) <= this.#bytesMin) return;
-    this.#kept.push({ sizes: { ...sizes }, sample });
-    if (this.#kept.length >= 2 * this.#limit) this.#trim();
+    this.#candidates.push({ sizes: { ...sizes }, sample });
+    if (this.#candidates.length >= 2 * this.#limit) this.#trim();
   }
 
-  /** Returns the sums, largest first, with the names that `nameOf` derives from a key that belongs to each. */
-  *named(options: ScanOptions, nameOf: (key: Uint8Array) => Child): Scan<readonly Footprint[]> {
+  /** Returns the kept totals, largest first. `nameOf` derives each total's name from one of its keys. */
+  *withNames(options: ScanOptions, nameOf: (key: Uint8Array) => Child): Scan<readonly Footprint[]> {
     this.#trim();
     const page = new KeyPage<Footprint>({ ...options, limit: this.#limit });
-    for (const { sizes, sample } of this.#kept) {
+    for (const { sizes, sample } of this.#candidates) {
       if (!page.add({ ...nameOf(keyOfRecord(recordAt(options.view.reader, sample))), ...sizes })) break;
       yield;
     }
@@ -224,10 +224,10 @@ class Largest {
   }
 
   #trim(): void {
-    this.#kept.sort((a, b) => bytesOf(b.sizes) - bytesOf(a.sizes));
-    const last = this.#kept[this.#limit - 1];
+    this.#candidates.sort((a, b) => bytesOf(b.sizes) - bytesOf(a.sizes));
+    const last = this.#candidates[this.#limit - 1];
     if (last === undefined) return;
-    this.#kept.length = this.#limit;
+    this.#candidates.length = this.#limit;
     this.#bytesMin = bytesOf(last.sizes);
   }
 }

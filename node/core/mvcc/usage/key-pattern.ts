@@ -6,14 +6,14 @@ const star = 0x2a;
 const questionMark = 0x3f;
 const backslash = 0x5c;
 
-/** A byte, any one byte, or any number of bytes. */
+/** A pattern token: a literal byte, "one" for any single byte (`?`), or "many" for any number of bytes (`*`). */
 type Token = number | "one" | "many";
 
 export class KeyPattern {
   /** The number of 32-bit words of state. Each byte of a key costs one step per word. */
   readonly wordCount: number;
-  /** Bit i of the state is set when the first i tokens other than stars match. These are the bits that a byte may set. */
-  readonly #reachedBy: Int32Array;
+  /** For each byte value, the state bits that it can set. Bit i means that the first i tokens other than stars match. */
+  readonly #byteMasks: Int32Array;
   /** The states that are followed by a star, and so stay set after any byte. */
   readonly #starStates: Int32Array;
   readonly #state: Int32Array;
@@ -39,7 +39,7 @@ export class KeyPattern {
   private constructor(tokens: readonly Token[]) {
     this.#finalState = tokens.filter((token) => token !== "many").length;
     this.wordCount = (this.#finalState >>> 5) + 1;
-    this.#reachedBy = new Int32Array(256 * this.wordCount);
+    this.#byteMasks = new Int32Array(256 * this.wordCount);
     this.#starStates = new Int32Array(this.wordCount);
     this.#state = new Int32Array(this.wordCount);
     let state = 0;
@@ -50,15 +50,15 @@ export class KeyPattern {
       }
       state++;
       for (let byte = 0; byte < 256; byte++) {
-        if (token === "one" || token === byte) setBit(this.#reachedBy, byte * this.wordCount, state);
+        if (token === "one" || token === byte) setBit(this.#byteMasks, byte * this.wordCount, state);
       }
     }
   }
 
-  /** This runs for every key of a search. */
+  /** Says whether the key matches the pattern. This runs for every key of a search. */
   matches(key: Uint8Array): boolean {
     const { wordCount } = this;
-    const [state, reachedBy, starStates] = [this.#state, this.#reachedBy, this.#starStates];
+    const [state, byteMasks, starStates] = [this.#state, this.#byteMasks, this.#starStates];
     for (let word = 0; word < wordCount; word++) state[word] = word === 0 ? 1 : 0;
     for (let i = 0; i < key.length; i++) {
       const row = (key[i] as number) * wordCount;
@@ -66,7 +66,7 @@ export class KeyPattern {
       for (let word = 0; word < wordCount; word++) {
         const bits = state[word] as number;
         state[word] =
-          (((bits << 1) | carry) & (reachedBy[row + word] as number)) | (bits & (starStates[word] as number));
+          (((bits << 1) | carry) & (byteMasks[row + word] as number)) | (bits & (starStates[word] as number));
         carry = bits >>> 31;
       }
     }

@@ -8,10 +8,10 @@ import { type Child, childOf, KeyPage, type Parent, type Scan, type ScanOptions,
 export function* scanNames(parent: Parent, options: ScanOptions): Scan<KeyPage<Child>> {
   const { view, spans, sliceEntries } = options;
   const page = new KeyPage<Child>(options);
-  /** The end of the last child that is a prefix. A child can extend over several spans. */
-  let passed = parent.prefix;
+  /** The key at which the scan resumes after the last child prefix, which may cover several spans. */
+  let resumeKey = parent.prefix;
   for (const { start, end } of spans) {
-    let walk = walkOf(view, { start: compareBytes(start, passed) < 0 ? passed : start, end });
+    let walk = walkOf(view, { start: compareBytes(start, resumeKey) < 0 ? resumeKey : start, end });
     while (!walk.isDone) {
       walk.allow(sliceEntries);
       while (walk.next()) {
@@ -24,8 +24,8 @@ export function* scanNames(parent: Parent, options: ScanOptions): Scan<KeyPage<C
         walk.finish();
         const childEnd = prefixEnd(child.key);
         if (childEnd === undefined) return page;
-        passed = childEnd;
-        walk = walkOf(view, { start: passed, end });
+        resumeKey = childEnd;
+        walk = walkOf(view, { start: resumeKey, end });
         break;
       }
       yield;

@@ -26,17 +26,17 @@ export interface ScanOptions {
   readonly view: ScanView;
   /** The keys to visit, in ascending order and without overlap. */
   readonly spans: readonly KeySpan[];
-  /** The work of one slice, in index entries. */
+  /** The number of index entries that a scan visits before it yields. */
   readonly sliceEntries: number;
   /** The maximum number of items in the result. */
   readonly limit: number;
-  /** A result list ends after the item at which the total size of its keys reaches this limit. */
+  /** The limit on the total key size in a result page. The item that reaches it is the page's last. */
   readonly keyBytesMax: number;
 }
 
 export type Scan<Result> = Generator<void, Result, void>;
 
-/** Copying or examining this many bytes costs about as much as visiting an index entry. */
+/** The number of bytes whose copying or matching costs about as much as visiting one index entry. */
 export const bytesPerEntry = 256;
 
 /** Returns a walk over the keys of a span that exist at the view's revision. */
@@ -55,7 +55,7 @@ export interface Child {
   readonly isPrefix: boolean;
 }
 
-/** Returns the child to which a key with the parent's prefix belongs. Its key is a copy. */
+/** Returns the direct child of the prefix that contains `key`. The returned key is a copy. */
 export function childOf({ prefix, separator }: Parent, key: Uint8Array): Child {
   const at = key.indexOf(separator, prefix.length);
   return { key: new Uint8Array(at < 0 ? key : key.subarray(0, at + 1)), isPrefix: at >= 0 };

@@ -5,12 +5,12 @@ import { bytesPerEntry, KeyPage, type Scan, type ScanOptions, walkOf } from "./s
 
 export interface SearchResult {
   readonly keys: readonly Uint8Array[];
-  /** Undefined when all spans were searched. Otherwise it is in one of the spans, or at the end of one. */
+  /** The key at which the next search resumes, within or at the end of a span. Undefined when all were searched. */
   readonly nextKey: Uint8Array | undefined;
   readonly examinedCount: number;
 }
 
-/** Stops after about `entriesMax` index entries. Deleted keys count towards that, and long keys count several times. */
+/** Searches about `entriesMax` index entries. Deleted keys count towards that, and long keys count several times. */
 export function* searchKeys(
   pattern: KeyPattern,
   options: ScanOptions & { readonly entriesMax: number },

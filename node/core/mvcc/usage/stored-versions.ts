@@ -13,7 +13,7 @@ import { VersionWalk } from "../index/version-walk.ts";
 import { bytesPerEntry, type KeySpan, type ScanView } from "./scan.ts";
 
 export interface VersionVisitor {
-  /** Called before the first version of a key. It must not change the bytes. Returning false ends the visit. */
+  /** Called before the first version of a key. The visitor must not modify `key`. Returning false ends the scan. */
   key(key: Uint8Array): boolean;
   /** `isLive` is true for the current version of a key that exists. */
   version(version: RecordId, isLive: boolean): void;
@@ -23,19 +23,19 @@ export class StoredVersions {
   readonly #view: ScanView;
   readonly #visitor: VersionVisitor;
   readonly #walk: VersionWalk;
-  /** The cursor over `index_history`. While it is open and `#hasOlder` is true, it is at the first unvisited version. */
-  #older: Cursor | undefined;
-  #hasOlder = false;
+  /** The cursor over `index_history`. While it is open and has an entry, it is at the first unvisited version. */
+  #historyCursor: Cursor | undefined;
+  #hasHistoryEntry = false;
   /** The index table whose older versions the cursor is currently reading. */
-  #olderTable: Table | undefined;
+  #historyTable: Table | undefined;
   /** The current key, until it is passed to the visitor. That happens only if one of its versions is visited. */
   #key: Uint8Array | undefined;
   /** True once the walk has seen a version of the current key at or below the view's revision. */
-  #hasNewest = false;
+  #hasSeenNewest = false;
   /** True once the walk has seen a version of the current key at or below the compact revision. */
   #isCompacted = false;
-  /** Where the next slice starts, if the last one ended among the older versions of a key. */
-  #paused: { readonly location: KeyLocation; readonly start: Uint8Array } | undefined;
+  /** Where the next `step` resumes, if the last one stopped among the older versions of a key. */
+  #resumePoint: { readonly location: KeyLocation; readonly start: Uint8Array } | undefined;
   #isEnded = false;
 
   constructor(view: ScanView, span: KeySpan, visitor: VersionVisitor) {
@@ -44,48 +44,48 @@ export class StoredVersions {
     this.#walk = new VersionWalk(view.reader, { ...span, revision: "any" });
   }
 
-  /** Visits about `entriesMax` index entries, and at least one. Returns true after the last one. */
+  /** Visits about `entriesMax` index entries, and at least one. Returns true when the scan is finished. */
   step(entriesMax: number): boolean {
     const walk = this.#walk;
     walk.allow(entriesMax);
-    if (this.#paused !== undefined) {
-      const { location, start } = this.#paused;
-      this.#paused = undefined;
+    if (this.#resumePoint !== undefined) {
+      const { location, start } = this.#resumePoint;
+      this.#resumePoint = undefined;
       this.#openOlder(start);
       this.#visitOlder(location);
     }
-    while (this.#paused === undefined && !this.#isEnded && walk.next()) this.#visitKey();
+    while (this.#resumePoint === undefined && !this.#isEnded && walk.next()) this.#visitKey();
     this.#closeOlder();
     if (this.#isEnded) walk.finish();
     else walk.pause();
     return walk.isDone;
   }
 
-  /** This runs for every key. */
+  /** Visits all versions of the walk's current key. This runs for every key. */
   #visitKey(): void {
     const walk = this.#walk;
     this.#key = walk.keyView();
-    this.#hasNewest = false;
+    this.#hasSeenNewest = false;
     this.#isCompacted = false;
     walk.spend(Math.floor(this.#key.length / bytesPerEntry));
     this.#visit(walk.version);
-    if (this.#olderTable !== walk.table) {
+    if (this.#historyTable !== walk.table) {
       this.#openOlder(historyKey(walk.location, Number.MAX_SAFE_INTEGER, 0xffff_ffff));
-      this.#olderTable = walk.table;
+      this.#historyTable = walk.table;
     }
-    if (this.#hasOlder) this.#visitOlder(walk.location);
+    if (this.#hasHistoryEntry) this.#visitOlder(walk.location);
   }
 
   #visitOlder(location: KeyLocation): void {
-    const older = this.#older as Cursor;
-    while (this.#hasOlder && !this.#isEnded && isHistoryOf(location, older.key)) {
+    const older = this.#historyCursor as Cursor;
+    while (this.#hasHistoryEntry && !this.#isEnded && isHistoryOf(location, older.key)) {
       this.#visit(decodeVersion(older.value));
       this.#walk.spend(1);
       if (this.#walk.entriesLeft <= 0) {
-        this.#paused = { location, start: successor(older.key) };
+        this.#resumePoint = { location, start: successor(older.key) };
         return;
       }
-      this.#hasOlder = older.next();
+      this.#hasHistoryEntry = older.next();
     }
   }
 
@@ -93,8 +93,8 @@ export class StoredVersions {
     const { currentRevision, compactRevision } = this.#view;
     const { main, isTombstone } = version;
     if (main > currentRevision || this.#isCompacted) return;
-    const isLive = !this.#hasNewest && !isTombstone;
-    this.#hasNewest = true;
+    const isLive = !this.#hasSeenNewest && !isTombstone;
+    this.#hasSeenNewest = true;
     this.#isCompacted = main <= compactRevision;
     if (isTombstone && main < compactRevision) return;
     if (this.#key !== undefined) this.#isEnded = !this.#visitor.key(this.#key);
@@ -104,13 +104,13 @@ export class StoredVersions {
 
   #openOlder(start: Uint8Array): void {
     this.#closeOlder();
-    this.#older = this.#view.reader.cursor("index_history", { start });
-    this.#hasOlder = this.#older.next();
+    this.#historyCursor = this.#view.reader.cursor("index_history", { start });
+    this.#hasHistoryEntry = this.#historyCursor.next();
   }
 
   #closeOlder(): void {
-    this.#older?.close();
-    this.#older = undefined;
-    this.#olderTable = undefined;
+    this.#historyCursor?.close();
+    this.#historyCursor = undefined;
+    this.#historyTable = undefined;
   }
 }

@@ -11,35 +11,35 @@ import { scratchRecordKey } from "../revision.ts";
 import { bytesPerEntry, type Scan } from "./scan.ts";
 
 export const marks = {
-  /** The version is the first of its key. */
+  /** Flags the first version of a key. */
   newKey: 1,
-  /** The version is the first of its child. */
+  /** Flags the first version under a new child of the scanned prefix. */
   newChild: 2,
-  /** The version is the current one of a key that exists. */
+  /** Flags the current version of a key that is not deleted. */
   live: 4,
   tombstone: 8,
 } as const;
 
-/** A batch's memory per version while it is being measured. */
+/** The memory that a batch needs per version while `measure` runs. */
 export const bytesPerVersion = 25;
 
-const firstCapacity = 256;
-const digitCount = 2048;
-/** Sorting or summing this many versions costs about as much as visiting an index entry. */
-export const stepsPerEntry = 16;
+const initialCapacity = 256;
+const radix = 2048;
+/** The number of versions whose sorting or summing costs about as much as visiting one index entry. */
+export const sortStepsPerEntry = 16;
 
 export class VersionBatch {
   count = 0;
-  marks = new Uint8Array(firstCapacity);
+  marks = new Uint8Array(initialCapacity);
   /** The length of each record, after `measure`. */
   sizes = new Uint32Array(0);
-  #mains = new Float64Array(firstCapacity);
-  #subs = new Uint32Array(firstCapacity);
+  #mains = new Float64Array(initialCapacity);
+  #subs = new Uint32Array(initialCapacity);
   #mainMin = Number.POSITIVE_INFINITY;
   #mainMax = 0;
   #subMax = 0;
 
-  /** This runs for every version. */
+  /** Appends a version with its flags. This runs for every version. */
   add({ main, sub, isTombstone }: RecordId, mark: number): void {
     if (this.count === this.marks.length) this.#grow();
     const i = this.count++;
@@ -63,14 +63,14 @@ export class VersionBatch {
     this.#subMax = 0;
   }
 
-  /** Fills `sizes`. */
+  /** Looks up the record size of every version, and stores it in `sizes`. */
   *measure(reader: BackendReader, sliceEntries: number): Scan<void> {
-    const order = yield* this.#revisionOrder(sliceEntries * stepsPerEntry);
+    const order = yield* this.#revisionOrder(sliceEntries * sortStepsPerEntry);
     if (this.sizes.length < this.count) this.sizes = new Uint32Array(this.count);
     for (let at = 0; at < this.count; yield) at = this.#measureFrom(reader, order, { at, sliceEntries });
   }
 
-  /** Measures one slice, and returns the position in `order` at which the next one starts. */
+  /** Looks up a bounded number of record sizes, and returns the position in `order` at which to continue. */
   #measureFrom(
     reader: BackendReader,
     order: Uint32Array,
@@ -101,11 +101,11 @@ export class VersionBatch {
       { values: this.#mains, min: this.#mainMin, max: this.#mainMax },
     ];
     for (const { values, min, max } of columns) {
-      for (let unit = 1; unit <= max - min; unit *= digitCount) {
-        const pass = { values, min, scale: 1 / unit, starts: new Uint32Array(digitCount + 1), order, sorted };
+      for (let unit = 1; unit <= max - min; unit *= radix) {
+        const pass = { values, min, scale: 1 / unit, starts: new Uint32Array(radix + 1), order, sorted };
         for (let at = 0; at < count; at += sliceSteps, yield)
           countDigits(pass, at, Math.min(count, at + sliceSteps));
-        for (let digit = 1; digit < digitCount; digit++) {
+        for (let digit = 1; digit < radix; digit++) {
           pass.starts[digit] = (pass.starts[digit] as number) + (pass.starts[digit - 1] as number);
         }
         for (let at = 0; at < count; at += sliceSteps, yield)
@@ -130,7 +130,7 @@ export class VersionBatch {
   }
 }
 
-/** The sort by one digit of a column. */
+/** One pass of the radix sort, which orders the versions by one digit of their main or sub revision. */
 interface SortPass {
   readonly values: Float64Array | Uint32Array;
   readonly min: number;
@@ -144,7 +144,7 @@ interface SortPass {
 
 function countDigits({ values, min, scale, starts }: SortPass, start: number, end: number): void {
   for (let i = start; i < end; i++) {
-    const next = ((((values[i] as number) - min) * scale) & (digitCount - 1)) + 1;
+    const next = ((((values[i] as number) - min) * scale) & (radix - 1)) + 1;
     starts[next] = (starts[next] as number) + 1;
   }
 }
@@ -156,7 +156,7 @@ function moveByDigit(
 ): void {
   for (let at = start; at < end; at++) {
     const i = order[at] as number;
-    const digit = (((values[i] as number) - min) * scale) & (digitCount - 1);
+    const digit = (((values[i] as number) - min) * scale) & (radix - 1);
     const to = starts[digit] as number;
     sorted[to] = i;
     starts[digit] = to + 1;

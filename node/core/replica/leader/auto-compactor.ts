@@ -23,16 +23,16 @@ export interface AutoCompactorOptions {
 
 const hourMs = 3_600_000;
 const revisionCheckMs = 300_000;
-/** The revision is sampled this many times per compaction interval. */
+/** The number of times that the revision is sampled per compaction interval. */
 const stepsPerInterval = 10;
 
 export class AutoCompactor {
   readonly #options: AutoCompactorOptions;
   readonly #stepMs: number;
-  /** The revision at each step of the retention period, oldest first. */
-  #past: number[] = [];
+  /** The revisions that were sampled during the retention period, oldest first. */
+  #sampledRevisions: number[] = [];
   #stepsSinceCompaction = 0;
-  #compacted = 0;
+  #compactedRevision = 0;
   #timer: Timer | undefined;
 
   constructor(options: AutoCompactorOptions) {
@@ -60,17 +60,17 @@ export class AutoCompactor {
       this.#compact(currentRevision() - policy.retentionRevisions);
       return;
     }
-    this.#past.push(currentRevision());
+    this.#sampledRevisions.push(currentRevision());
     this.#stepsSinceCompaction++;
     const stepsKept = Math.ceil(policy.retentionMs / this.#stepMs);
-    if (this.#past.length <= stepsKept) return;
-    this.#past = this.#past.slice(-stepsKept - 1);
-    if (this.#stepsSinceCompaction >= stepsPerInterval) this.#compact(this.#past[0] ?? 0);
+    if (this.#sampledRevisions.length <= stepsKept) return;
+    this.#sampledRevisions = this.#sampledRevisions.slice(-stepsKept - 1);
+    if (this.#stepsSinceCompaction >= stepsPerInterval) this.#compact(this.#sampledRevisions[0] ?? 0);
   }
 
   #compact(revision: number): void {
     const { policy, clock, logger, isLeader, compact } = this.#options;
-    if (!isLeader() || revision <= this.#compacted || revision <= 0) return;
+    if (!isLeader() || revision <= this.#compactedRevision || revision <= 0) return;
     const fields = { revision, ...policyFields(policy) };
     const startedMs = clock.nowMs();
     logger.info(`starting auto ${policy.mode} compaction`, fields);
@@ -79,7 +79,7 @@ export class AutoCompactor {
         logger.warn(`failed auto ${policy.mode} compaction`, { ...fields, error: outcome.rejection });
         return;
       }
-      this.#compacted = revision;
+      this.#compactedRevision = revision;
       this.#stepsSinceCompaction = 0;
       const took = formatDuration(clock.nowMs() - startedMs);
       logger.info(`completed auto ${policy.mode} compaction`, { ...fields, took });
@@ -87,7 +87,7 @@ export class AutoCompactor {
   }
 }
 
-/** Returns the fields that name the policy in log lines. */
+/** Returns the log fields that describe the compaction policy. */
 function policyFields(policy: AutoCompaction): Readonly<Record<string, number | string>> {
   return policy.mode === "periodic"
     ? { "compact-period": `${policy.retentionMs / 1000}s` }

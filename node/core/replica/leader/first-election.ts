@@ -18,7 +18,7 @@ export interface FirstElectionOptions {
   readonly advance: (ticks: number) => void;
 }
 
-// These values are the same as in etcd.
+// The poll interval, poll limit and minimum number of peers are the same as in etcd.
 const pollIntervalMs = 50;
 const pollsMax = 100;
 const activePeersMin = 2;

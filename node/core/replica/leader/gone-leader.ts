@@ -7,11 +7,11 @@
 import type { Clock } from "../../../lib/clock.ts";
 import { type NodeId, noNode } from "../../../lib/ids.ts";
 
-export interface GoneLeaderOptions {
+export interface FastFailoverOptions {
   readonly nodeId: NodeId;
   readonly clock: Clock;
   readonly heartbeatIntervalMs: number;
-  /** Without pre-vote, a campaign would disrupt a leader that is actually healthy, so fast failover is disabled. */
+  /** Whether pre-vote is on. Without it, fast failover is disabled, because a campaign could disrupt a healthy leader. */
   readonly preVote: boolean;
   readonly voters: () => readonly NodeId[];
   readonly leader: () => NodeId;
@@ -20,10 +20,10 @@ export interface GoneLeaderOptions {
   readonly campaign: () => void;
 }
 
-export class GoneLeader {
-  readonly #options: GoneLeaderOptions;
+export class FastFailover {
+  readonly #options: FastFailoverOptions;
 
-  constructor(options: GoneLeaderOptions) {
+  constructor(options: FastFailoverOptions) {
     this.#options = options;
   }
 

@@ -2,13 +2,13 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { nodeId } from "../../../lib/ids.ts";
 import { silentLogger } from "../../../lib/log.ts";
-import { LateHeartbeats } from "./late-heartbeats.ts";
+import { HeartbeatMonitor } from "./late-heartbeats.ts";
 
 test("a heartbeat is late when more than twice the interval has passed since the last heartbeat to that member", () => {
   let nowMs = 0;
   const lines: unknown[] = [];
   let failures = 0;
-  const heartbeats = new LateHeartbeats({
+  const heartbeats = new HeartbeatMonitor({
     heartbeatIntervalMs: 100,
     nowMs: () => nowMs,
     logger: { ...silentLogger, warn: (_message, fields) => lines.push(fields) },

@@ -7,19 +7,19 @@ import type { Metrics } from "../../../lib/metrics.ts";
 import { formatDuration } from "../../../lib/text/duration.ts";
 import type { Message } from "../../../wire/raft.ts";
 
-export interface LateHeartbeatsOptions {
+export interface HeartbeatMonitorOptions {
   readonly heartbeatIntervalMs: number;
   readonly nowMs: () => number;
   readonly logger: Logger;
   readonly metrics: Pick<Metrics, "heartbeatSendFailures">;
 }
 
-export class LateHeartbeats {
-  readonly #options: LateHeartbeatsOptions;
+export class HeartbeatMonitor {
+  readonly #options: HeartbeatMonitorOptions;
   /** When each member was last sent a heartbeat. */
   readonly #sentMs = new Map<NodeId, number>();
 
-  constructor(options: LateHeartbeatsOptions) {
+  constructor(options: HeartbeatMonitorOptions) {
     this.#options = options;
   }
 

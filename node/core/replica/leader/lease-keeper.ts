@@ -7,7 +7,7 @@ import type { Lessor } from "../../lease/lessor.ts";
 import type { ProposalDone } from "../proposals/proposals.ts";
 
 /** etcd's limits: a scan every 500 ms, at most 1,000 revocations per second, and 16 in flight. */
-const scanMs = 500;
+const scanIntervalMs = 500;
 const revokesPerScanMax = 500;
 const revokesInFlightMax = 16;
 
@@ -26,7 +26,7 @@ export interface LeaseKeeperOptions {
 export class LeaseKeeper {
   readonly #options: LeaseKeeperOptions;
   readonly #inFlight = new Set<LeaseId>();
-  #due: LeaseId[] = [];
+  #revokeQueue: LeaseId[] = [];
   #isStopped = false;
 
   constructor(options: LeaseKeeperOptions) {
@@ -35,7 +35,7 @@ export class LeaseKeeper {
 
   start(): void {
     if (this.#isStopped) return;
-    this.#options.clock.after(scanMs, () => {
+    this.#options.clock.after(scanIntervalMs, () => {
       this.#scan();
       this.start();
     });
@@ -48,12 +48,13 @@ export class LeaseKeeper {
   #scan(): void {
     const { lessor, clock } = this.#options;
     if (this.#isStopped || !this.#options.isLeader()) {
-      this.#due = [];
+      this.#revokeQueue = [];
       return;
     }
     // The lessor reports an expired lease only once per retry interval, so the leases still queued are kept.
-    const capacity = revokesPerScanMax - this.#due.length;
-    for (const id of lessor.expired(clock.nowMs(), capacity)) if (!this.#inFlight.has(id)) this.#due.push(id);
+    const capacity = revokesPerScanMax - this.#revokeQueue.length;
+    for (const id of lessor.expired(clock.nowMs(), capacity))
+      if (!this.#inFlight.has(id)) this.#revokeQueue.push(id);
     this.#revokeNext();
     if (this.#options.hasCheckpoints) {
       const due = lessor.checkpointsDue(clock.nowMs());
@@ -64,14 +65,14 @@ export class LeaseKeeper {
   #revokeNext(): void {
     const { lessor, clock } = this.#options;
     while (this.#inFlight.size < revokesInFlightMax) {
-      const id = this.#due.shift();
+      const id = this.#revokeQueue.shift();
       if (id === undefined) return;
       // A keepalive may have arrived while the lease was queued.
       if (!this.#options.isLeader() || !lessor.isExpired(id, clock.nowMs())) continue;
       this.#inFlight.add(id);
       this.#options.onExpired();
       this.#options.revoke(id, () => {
-        // The outcome is ignored: a lease that still exists and is expired comes up again in a later scan.
+        // The outcome is ignored: if the revocation failed, a later scan reports the expired lease again.
         this.#inFlight.delete(id);
         this.#revokeNext();
       });

@@ -8,27 +8,27 @@ import type { Lessor } from "../../lease/lessor.ts";
 import { electionTimeoutMs, type ReplicaOptions } from "../options.ts";
 import type { ReadDone } from "../read-barrier.ts";
 
-/** A tick may be this late before the lease clock stops. It is a tenth of the minimum TTL with default timeouts. */
-const graceMs = 200;
+/** How late a Raft tick may be before the lease clock pauses. With default timeouts, it is 10% of the minimum TTL. */
+const tickGraceMs = 200;
 
-export interface RenewalsParts {
+export interface RenewalsDependencies {
   readonly lessor: Lessor;
   readonly isLeader: () => boolean;
   readonly readBarrier: (done: ReadDone) => void;
 }
 
-export class Renewals {
+export class LeaseRenewals {
   readonly #options: ReplicaOptions;
-  readonly #parts: RenewalsParts;
+  readonly #deps: RenewalsDependencies;
   /** The waiting renewals by sequence number, oldest first. The read barrier limits how many there are. */
   readonly #waiting = new Map<number, ReadDone>();
-  #lastNumber = 0;
-  /** The lease clock is extended once the renewals up to this number have finished. */
-  #awaitedNumber = 0;
+  #lastSequence = 0;
+  /** The sequence number of the last renewal that must finish before a tick lets the lease clock run further. */
+  #awaitedSequence = 0;
 
-  constructor(options: ReplicaOptions, parts: RenewalsParts) {
+  constructor(options: ReplicaOptions, deps: RenewalsDependencies) {
     this.#options = options;
-    this.#parts = parts;
+    this.#deps = deps;
   }
 
   /**
@@ -36,39 +36,39 @@ export class Renewals {
    * revocation. The outcome is "leaderChanged" as soon as it does not lead.
    */
   barrier(done: ReadDone): void {
-    if (!this.#parts.isLeader()) {
+    if (!this.#deps.isLeader()) {
       done({ ok: false, reason: "leaderChanged" });
       return;
     }
-    const number = ++this.#lastNumber;
+    const number = ++this.#lastSequence;
     this.#waiting.set(number, done);
-    this.#parts.readBarrier((outcome) => {
+    this.#deps.readBarrier((outcome) => {
       if (this.#waiting.delete(number)) done(outcome);
     });
   }
 
   onTick(): void {
     const [oldest = Number.POSITIVE_INFINITY] = this.#waiting.keys();
-    if (oldest <= this.#awaitedNumber) return;
-    this.#awaitedNumber = this.#lastNumber;
+    if (oldest <= this.#awaitedSequence) return;
+    this.#awaitedSequence = this.#lastSequence;
     this.#runClock();
   }
 
   /**
-   * Starts the lease deadlines on a new leader, once its term's empty entry and so all earlier entries are applied. A
-   * membership change that Raft drops also leaves an empty entry, which must not restart the deadlines.
+   * Starts the lease deadlines on a new leader, once the empty entry of its term, and so every earlier entry, is
+   * applied. A membership change that Raft drops also leaves an empty entry, which must not restart the deadlines.
    */
   onTermBegins(): void {
-    const { lessor, isLeader } = this.#parts;
+    const { lessor, isLeader } = this.#deps;
     if (!isLeader() || lessor.isPrimary) return;
-    // A single-member cluster elects its leader before the first tick.
+    // Start the lease clock here, because a single-member cluster elects its leader before the first tick.
     this.#runClock();
     lessor.promote(this.#options.clock.nowMs(), electionTimeoutMs(this.#options));
   }
 
   /** Fails the waiting renewals immediately, so that they can reach the next leader before their leases expire there. */
   onDemoted(): void {
-    this.#parts.lessor.demote();
+    this.#deps.lessor.demote();
     const waiting = [...this.#waiting.values()];
     this.#waiting.clear();
     for (const done of waiting) done({ ok: false, reason: "leaderChanged" });
@@ -76,6 +76,6 @@ export class Renewals {
 
   #runClock(): void {
     const { clock, heartbeatIntervalMs } = this.#options;
-    this.#parts.lessor.clock.run(clock.nowMs(), heartbeatIntervalMs + graceMs);
+    this.#deps.lessor.clock.run(clock.nowMs(), heartbeatIntervalMs + tickGraceMs);
   }
 }

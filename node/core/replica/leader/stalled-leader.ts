@@ -6,7 +6,7 @@ import { hexId, type NodeId } from "../../../lib/ids.ts";
 import type { Logger } from "../../../lib/log.ts";
 import type { RawNode } from "../../raft/raw-node.ts";
 
-export interface StalledLeaderOptions {
+export interface DiskStallMonitorOptions {
   readonly nodeId: NodeId;
   readonly rawNode: RawNode;
   readonly electionTicks: number;
@@ -19,28 +19,28 @@ export interface LogIndexes {
   readonly synced: number;
 }
 
-/** Followers of a silent leader campaign after one to two election timeouts. */
-const stalledTimeoutsMax = 2;
+/** The election timeouts for which the WAL may lag before a leader transfer. Followers would campaign after 1 to 2. */
+const stallElectionTimeouts = 2;
 
-export class StalledLeader {
-  readonly #options: StalledLeaderOptions;
-  /** The commit index of `#ticks` ticks ago, which the WAL has yet to sync. */
-  #awaited = 0;
-  #ticks = 0;
+export class DiskStallMonitor {
+  readonly #options: DiskStallMonitorOptions;
+  /** The commit index of `#stalledTicks` ticks ago, which the WAL has yet to sync. */
+  #awaitedIndex = 0;
+  #stalledTicks = 0;
 
-  constructor(options: StalledLeaderOptions) {
+  constructor(options: DiskStallMonitorOptions) {
     this.#options = options;
   }
 
   onTick(isLeader: boolean, { committed, synced }: LogIndexes): void {
-    if (!isLeader || synced >= this.#awaited) {
-      this.#awaited = committed;
-      this.#ticks = 0;
+    if (!isLeader || synced >= this.#awaitedIndex) {
+      this.#awaitedIndex = committed;
+      this.#stalledTicks = 0;
       return;
     }
-    this.#ticks++;
+    this.#stalledTicks++;
     // Raft aborts a transfer after one election timeout, so the transfer is retried.
-    if (this.#ticks % (stalledTimeoutsMax * this.#options.electionTicks) === 0)
+    if (this.#stalledTicks % (stallElectionTimeouts * this.#options.electionTicks) === 0)
       this.#transferLeadership(synced);
   }
 
@@ -51,7 +51,7 @@ export class StalledLeader {
     if (furthest === undefined) return;
     logger.warn("the leader's disk does not keep up with the other members; transferring leadership", {
       "synced-index": synced,
-      "committed-index": this.#awaited,
+      "committed-index": this.#awaitedIndex,
       "transferee-member-id": hexId(furthest.id),
     });
     rawNode.transferLeader(furthest.id);

@@ -5,8 +5,8 @@ import { noNode } from "../../../lib/ids.ts";
 import type { ApplyLoop } from "../apply-loop.ts";
 import { AutoCompactor } from "../leader/auto-compactor.ts";
 import { LeaseKeeper } from "../leader/lease-keeper.ts";
-import type { Machines } from "../machines.ts";
-import { claimedDataVersion, type ReplicaOptions } from "../options.ts";
+import type { StateMachines } from "../machines.ts";
+import { offeredDataVersion, type ReplicaOptions } from "../options.ts";
 import type { RaftLoop } from "../raft-loop.ts";
 import type { ProposalDone } from "./proposals.ts";
 import type { Operation } from "./proposer.ts";
@@ -18,22 +18,22 @@ interface ProposalSink {
   proposeAsLeader(operation: Operation, done: ProposalDone): void;
 }
 
-export interface OwnProposalsParts {
-  readonly machines: Machines;
+export interface InternalProposerDependencies {
+  readonly machines: StateMachines;
   readonly applyLoop: ApplyLoop;
   readonly loop: RaftLoop;
   readonly replica: ProposalSink;
 }
 
-export class OwnProposals {
+export class InternalProposer {
   readonly #publisher: Publisher;
   readonly #leaseKeeper: LeaseKeeper;
   readonly #autoCompactor: AutoCompactor | undefined;
 
-  constructor(options: ReplicaOptions, parts: OwnProposalsParts) {
-    this.#publisher = createPublisher(options, parts);
-    this.#leaseKeeper = createLeaseKeeper(options, parts);
-    this.#autoCompactor = createAutoCompactor(options, parts);
+  constructor(options: ReplicaOptions, deps: InternalProposerDependencies) {
+    this.#publisher = createPublisher(options, deps);
+    this.#leaseKeeper = createLeaseKeeper(options, deps);
+    this.#autoCompactor = createAutoCompactor(options, deps);
   }
 
   /** Runs `fn` once the member has caught up and the cluster knows its name and client URLs. */
@@ -52,7 +52,7 @@ export class OwnProposals {
     this.#publisher.stop();
   }
 
-  /** Publishes any attributes of this member that the cluster lacks. Called when the leader or applied state changes. */
+  /** Publishes this member's name and client URLs if they are outdated. Called when the leader or applied state changes. */
   publish(): void {
     this.#publisher.check();
   }
@@ -60,7 +60,7 @@ export class OwnProposals {
 
 function createPublisher(
   options: ReplicaOptions,
-  { machines, applyLoop, loop, replica }: OwnProposalsParts,
+  { machines, applyLoop, loop, replica }: InternalProposerDependencies,
 ): Publisher {
   const { nodeId, name, clientUrls, clock, logger, heartbeatIntervalMs } = options;
   return new Publisher({
@@ -73,14 +73,14 @@ function createPublisher(
     retryMs: heartbeatIntervalMs,
     hasCaughtUp: () => loop.leader !== noNode && applyLoop.state.term === loop.term,
     isLeader: () => loop.isLeader,
-    ownVersion: () => claimedDataVersion(options, machines.applier.dataVersion),
+    ownVersion: () => offeredDataVersion(options, machines.applier.dataVersion),
     propose: (request, done) => replica.propose(request, done),
   });
 }
 
 function createLeaseKeeper(
   { clock, hasLeaseCheckpoints, metrics }: ReplicaOptions,
-  { machines, loop, replica }: OwnProposalsParts,
+  { machines, loop, replica }: InternalProposerDependencies,
 ): LeaseKeeper {
   return new LeaseKeeper({
     lessor: machines.lessor,
@@ -102,7 +102,7 @@ function createLeaseKeeper(
 
 function createAutoCompactor(
   { autoCompaction: policy, clock, logger }: ReplicaOptions,
-  { machines, loop, replica }: OwnProposalsParts,
+  { machines, loop, replica }: InternalProposerDependencies,
 ): AutoCompactor | undefined {
   if (policy === undefined) return undefined;
   return new AutoCompactor({

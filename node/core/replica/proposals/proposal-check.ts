@@ -6,17 +6,17 @@ import type { Entry } from "../../../wire/raft.ts";
 import { readEntry } from "../../apply/entry.ts";
 
 /** Returns why the entries must not be appended at `index`, or undefined if they are valid. */
-export function problemOfProposal(entries: readonly Entry[], index: number): string | undefined {
+export function checkProposal(entries: readonly Entry[], index: number): string | undefined {
   for (const { type, data } of entries) {
-    // Members forward membership changes only over a peer stream, whose sender is verified.
+    // Members forward conf changes only over a peer stream, whose sender is verified, so any other source is rejected.
     if (type !== "EntryNormal") return "a change of the membership in a request";
-    const problem = data.length === 0 ? "an empty entry" : problemOfEntry(data, index);
+    const problem = data.length === 0 ? "an empty entry" : checkEntry(data, index);
     if (problem !== undefined) return problem;
   }
   return undefined;
 }
 
-function problemOfEntry(data: Uint8Array, index: number): string | undefined {
+function checkEntry(data: Uint8Array, index: number): string | undefined {
   try {
     readEntry({ index, data });
     return undefined;

@@ -96,16 +96,16 @@ test("request IDs do not collide between members or across a restart", () => {
   const member = nodeId(0x1234_5678_9abc_def0n);
   const first = new RequestIds(member, 1_700_000_000_000);
   const ids = new Set<bigint>();
-  for (let i = 0; i < 1000; i++) ids.add(first.wide(first.next()));
+  for (let i = 0; i < 1000; i++) ids.add(first.fullId(first.next()));
   // A process that restarts a second later starts 256,000 ids further on.
   const second = new RequestIds(member, 1_700_000_001_000);
   const other = new RequestIds(nodeId(1n), 1_700_000_000_000);
   for (let i = 0; i < 1000; i++) {
-    ids.add(second.wide(second.next()));
-    ids.add(other.wide(other.next()));
+    ids.add(second.fullId(second.next()));
+    ids.add(other.fullId(other.next()));
   }
   assert.equal(ids.size, 3000);
-  assert.equal(first.wide(first.next()) >> 48n, 0xdef0n);
+  assert.equal(first.fullId(first.next()) >> 48n, 0xdef0n);
 });
 
 test("only the member that generated an ID maps it back to a request number", () => {
@@ -117,7 +117,7 @@ test("only the member that generated an ID maps it back to a request number", ()
       const request = ids.next();
       assert.equal(request, i);
       assert.equal(ids.request(ids.low(request), ids.high(request)), request);
-      assert.equal(BigInt.asUintN(32, ids.wide(request)), BigInt(ids.low(request)));
+      assert.equal(BigInt.asUintN(32, ids.fullId(request)), BigInt(ids.low(request)));
       assert.equal(
         new RequestIds(nodeId(1n), startMs).request(ids.low(request), ids.high(request)),
         undefined,

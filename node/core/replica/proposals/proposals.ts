@@ -8,8 +8,8 @@ import type { Outcome } from "../../apply/outcome.ts";
 
 export type ProposalDone = (outcome: Outcome) => void;
 
-/** Completed requests at the front of the arrays are dropped in batches of this size. */
-const dropCount = 4096;
+/** The number of completed requests at the front of the arrays that triggers their removal. */
+const trimThreshold = 4096;
 
 export class Proposals {
   readonly #countMax: number;
@@ -61,7 +61,7 @@ export class Proposals {
     done(outcome);
   }
 
-  /** Completes every request past its deadline with `outcomeOf`, and returns their number. */
+  /** Completes every request that is past its deadline with `outcomeOf`, and returns how many there were. */
   expire(nowMs: number, outcomeOf: (request: number, deadlineMs: number) => Outcome): number {
     let count = 0;
     while (this.#count > 0) {
@@ -79,7 +79,7 @@ export class Proposals {
     for (const request of this.#requests.slice(this.#first)) this.complete(request, outcome);
   }
 
-  /** Returns -1 for a request that was never added, or was completed and dropped. */
+  /** Returns a request's array index, or -1 if the request was never added, or was completed and dropped. */
   #positionOf(request: number): number {
     const requests = this.#requests;
     let low = this.#first;
@@ -96,7 +96,7 @@ export class Proposals {
   #skipCompleted(): void {
     let first = this.#first;
     while (first < this.#callbacks.length && this.#callbacks[first] === undefined) first++;
-    if (first === this.#callbacks.length || first >= dropCount) {
+    if (first === this.#callbacks.length || first >= trimThreshold) {
       this.#requests.splice(0, first);
       this.#deadlinesMs.splice(0, first);
       this.#callbacks.splice(0, first);

@@ -14,55 +14,55 @@ import { type Outcome, rejected } from "../../apply/outcome.ts";
 import { anonymous, type Requester, root } from "../../auth/requester.ts";
 import { confChangeOf, type MembershipChange } from "../../membership/change.ts";
 import type { ApplyLoop } from "../apply-loop.ts";
-import type { Machines } from "../machines.ts";
+import type { StateMachines } from "../machines.ts";
 import { electionTimeoutMs, type ReplicaOptions, requestTimeoutMs } from "../options.ts";
 import type { RaftLoop } from "../raft-loop.ts";
 import { type ProposalDone, Proposals } from "./proposals.ts";
 import type { RequestIds } from "./request-ids.ts";
 import { timeoutReason } from "./timeout-reason.ts";
-import { Unproposed } from "./unproposed.ts";
+import { ProposalQueue } from "./unproposed.ts";
 
 /** A client's request; the proposer adds the header. */
 export type Operation = Partial<Omit<InternalRaftRequest, "header">>;
 
-export interface ProposerParts {
+export interface ProposerDependencies {
   readonly requestIds: RequestIds;
   readonly loop: RaftLoop;
   readonly applyLoop: ApplyLoop;
-  readonly machines: Machines;
+  readonly machines: StateMachines;
   readonly isRunning: () => boolean;
 }
 
-/** New proposals are rejected while more committed entries than this wait to be applied, as in etcd. */
+/** The most committed entries that may wait to be applied. Above that, new proposals are rejected, as in etcd. */
 const applyLagMax = 5000;
-/** The maximum number of waiting requests, which is far above what the streams of a busy member hold. */
-const waitingCountMax = 100_000;
+/** The maximum number of pending proposals. It is far above the number of concurrent requests on a busy member. */
+const pendingProposalsMax = 100_000;
 /** The maximum size of the requests that wait for a leader, or for Raft to accept more. */
-const unproposedBytesMax = 64 * 1024 * 1024;
-/** A batch of this many requests is proposed immediately, so that the WAL can write while more requests are decoded. */
+const queuedBytesMax = 64 * 1024 * 1024;
+/** The batch size at which requests are proposed immediately, so that the WAL can write while more are decoded. */
 const proposalBatchMax = 250;
 /** The maximum number of membership changes that wait for a leader. Raft accepts only one at a time. */
-const unproposedChangesMax = 64;
+const queuedChangesMax = 64;
 
 export class Proposer {
   readonly #options: ReplicaOptions;
-  readonly #parts: ProposerParts;
+  readonly #deps: ProposerDependencies;
   readonly #requestIds: RequestIds;
   readonly #loop: RaftLoop;
   readonly #applyLoop: ApplyLoop;
-  readonly #proposals = new Proposals(waitingCountMax);
+  readonly #proposals = new Proposals(pendingProposalsMax);
   /** Requests not yet passed to Raft. They are proposed as a batch per event loop iteration, once there is a leader. */
-  readonly #unproposed = new Unproposed(unproposedBytesMax);
-  readonly #unproposedChanges: { readonly request: number; readonly change: ConfChange }[] = [];
+  readonly #queue = new ProposalQueue(queuedBytesMax);
+  readonly #queuedChanges: { readonly request: number; readonly change: ConfChange }[] = [];
   /** Membership changes that are applied, but not yet reported to Raft as applied. */
   #appliedChanges: { readonly request: number; readonly outcome: Outcome }[] = [];
 
-  constructor(options: ReplicaOptions, parts: ProposerParts) {
+  constructor(options: ReplicaOptions, deps: ProposerDependencies) {
     this.#options = options;
-    this.#parts = parts;
-    this.#requestIds = parts.requestIds;
-    this.#loop = parts.loop;
-    this.#applyLoop = parts.applyLoop;
+    this.#deps = deps;
+    this.#requestIds = deps.requestIds;
+    this.#loop = deps.loop;
+    this.#applyLoop = deps.applyLoop;
   }
 
   /** The number of requests that wait for their entry to be applied. */
@@ -72,7 +72,7 @@ export class Proposer {
 
   /** See `Replica.propose`. */
   propose(operation: Operation, done: ProposalDone, requester: Requester): void {
-    if (!this.#parts.isRunning()) {
+    if (!this.#deps.isRunning()) {
       done(rejected("stopped"));
       return;
     }
@@ -88,24 +88,24 @@ export class Proposer {
       done(rejected("requestTooLarge"));
       return;
     }
-    if (!this.#unproposed.hasSpace(data.length)) {
+    if (!this.#queue.hasSpace(data.length)) {
       done(rejected("tooManyRequests"));
       return;
     }
     this.#await(request, done);
-    this.#unproposed.push(request, data);
-    if (this.#unproposed.count % proposalBatchMax === 0) this.#loop.drive();
+    this.#queue.push(request, data);
+    if (this.#queue.count % proposalBatchMax === 0) this.#loop.drive();
     else this.#loop.driveSoon();
   }
 
   /**
-   * Proposes a decision that only the current leader may take: Raft accepts the request immediately or it fails. If it
-   * were queued, it could be forwarded to the next leader, where clients may have renewed the lease that it revokes. It
-   * is proposed as root, as in etcd, so that both etcd and etcdlike members apply it.
+   * Proposes a request that only the current leader may issue. Raft accepts it immediately or it fails: if a revocation
+   * were queued, it could be forwarded to the next leader, where clients may have renewed the lease. The request is
+   * proposed as root, as in etcd, so that both etcd and etcdlike members apply it.
    */
   proposeAsLeader(operation: Operation, done: ProposalDone): void {
     const { rawNode } = this.#loop;
-    const isLeader = this.#parts.isRunning() && rawNode.basicStatus().state === "StateLeader";
+    const isLeader = this.#deps.isRunning() && rawNode.basicStatus().state === "StateLeader";
     const request = this.#requestIds.next();
     if (!isLeader || rawNode.propose(this.#encode(request, operation, this.#root())) !== "accepted") {
       done(rejected("notProposed"));
@@ -117,17 +117,17 @@ export class Proposer {
 
   /** See `Replica.proposeChange`. */
   proposeChange(change: MembershipChange, done: ProposalDone): void {
-    if (!this.#parts.isRunning()) {
+    if (!this.#deps.isRunning()) {
       done(rejected("stopped"));
       return;
     }
-    if (this.#proposals.isFull || this.#unproposedChanges.length >= unproposedChangesMax) {
+    if (this.#proposals.isFull || this.#queuedChanges.length >= queuedChangesMax) {
       done(rejected("tooManyRequests"));
       return;
     }
     const request = this.#requestIds.next();
     this.#await(request, done);
-    this.#unproposedChanges.push({ request, change: confChangeOf(change, this.#requestIds.wide(request)) });
+    this.#queuedChanges.push({ request, change: confChangeOf(change, this.#requestIds.fullId(request)) });
     this.#loop.driveSoon();
   }
 
@@ -135,9 +135,9 @@ export class Proposer {
   proposeWaiting(): void {
     if (this.#loop.leader === noNode) return;
     this.#proposeChanges();
-    if (this.#unproposed.isEmpty) return;
+    if (this.#queue.isEmpty) return;
     // Requests that Raft drops now stay queued, and are retried on a later tick or time out.
-    if (this.#loop.rawNode.proposeAll(this.#unproposed.entries) === "accepted") this.#unproposed.clear();
+    if (this.#loop.rawNode.proposeAll(this.#queue.entries) === "accepted") this.#queue.clear();
   }
 
   /** True while a caller on this member waits for the request. The ID is passed as two 32-bit halves. */
@@ -158,7 +158,7 @@ export class Proposer {
     if (request !== undefined) this.#appliedChanges.push({ request, outcome });
   }
 
-  /** Responds to applied membership changes. Raft must know that they are applied, or it would drop the next change. */
+  /** Responds to applied membership changes. Call it after Raft knows they are applied, or Raft drops the next change. */
   completeChanges(): void {
     if (this.#appliedChanges.length === 0) return;
     const applied = this.#appliedChanges;
@@ -187,16 +187,16 @@ export class Proposer {
   /** Proposes the queued membership changes, and drops those whose request has timed out meanwhile. */
   #proposeChanges(): void {
     while (true) {
-      const first = this.#unproposedChanges[0];
+      const first = this.#queuedChanges[0];
       if (first === undefined) return;
       const { request, change } = first;
       if (this.#proposals.has(request) && this.#loop.rawNode.proposeConfChange(change) !== "accepted") return;
-      this.#unproposedChanges.shift();
+      this.#queuedChanges.shift();
     }
   }
 
   #timeout(request: number, deadlineMs: number): Outcome {
-    if (this.#unproposed.withdraw(request)) return rejected("notProposed");
+    if (this.#queue.withdraw(request)) return rejected("notProposed");
     const { nodeId, network } = this.#options;
     const startedMs = deadlineMs - requestTimeoutMs(this.#options);
     const reason = timeoutReason(startedMs, {
@@ -204,14 +204,14 @@ export class Proposer {
       leader: this.#loop.leader,
       leaderElectedMs: this.#loop.leaderElectedMs,
       electionTimeoutMs: electionTimeoutMs(this.#options),
-      memberIds: this.#parts.machines.members.list().map(({ id }) => id),
+      memberIds: this.#deps.machines.members.list().map(({ id }) => id),
       activeSinceMs: (id) => network.activeSinceMs(id),
     });
     return rejected(reason);
   }
 
   #root(): Requester {
-    const { auth } = this.#parts.machines.applier;
+    const { auth } = this.#deps.machines.applier;
     return auth.isEnabled ? { username: root, authRevision: auth.revision } : anonymous;
   }
 
@@ -221,7 +221,7 @@ export class Proposer {
     const idHigh = this.#requestIds.high(request);
     if (put !== undefined) return encodePutEntry({ idLow, idHigh, username, authRevision, put });
     if (txn !== undefined) return encodeTxnEntry({ idLow, idHigh, username, authRevision, txn });
-    const header = { ID: this.#requestIds.wide(request), username, authRevision };
+    const header = { ID: this.#requestIds.fullId(request), username, authRevision };
     return codecs.InternalRaftRequest.encode(codecs.InternalRaftRequest.create({ ...operation, header }));
   }
 }

@@ -22,7 +22,7 @@ export interface PublisherOptions {
    */
   readonly hasCaughtUp: () => boolean;
   readonly isLeader: () => boolean;
-  /** The cluster version if this is the only member. With more members, the decision needs their versions too. */
+  /** Returns the cluster version to set in a single-member cluster. A larger cluster needs every member's version. */
   readonly ownVersion: () => string;
   readonly propose: (request: Partial<InternalRaftRequest>, done: (outcome: Outcome) => void) => void;
 }
@@ -45,7 +45,7 @@ export class Publisher {
     this.#isStopped = true;
   }
 
-  /** Proposes whatever is not published yet, one request at a time. Called whenever the state may have changed. */
+  /** Proposes the next unpublished value (attributes, then cluster version). Called whenever state may have changed. */
   check(): void {
     const { members, nodeId, name, clientUrls, logger } = this.#options;
     if (this.#isWaiting || this.#isStopped || !this.#options.hasCaughtUp()) return;

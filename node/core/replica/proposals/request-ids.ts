@@ -11,14 +11,14 @@ const two48 = 0x1_0000_0000_0000;
 
 export class RequestIds {
   readonly #member: number;
-  /** The lower 48 bits of the id of request 0. */
+  /** The lower 48 bits of the ID for sequence number 0. */
   readonly #start: number;
   #last = 0;
 
   /** `startMs` is the wall-clock start time of the process. It enters the Raft log only as part of IDs. */
   constructor(member: NodeId, startMs: number) {
     this.#member = Number(BigInt.asUintN(16, member));
-    // 40 bits of milliseconds times 2^8 fit exactly into a number.
+    // A 40-bit time shifted by 8 bits needs 48 bits, which a JavaScript number holds exactly.
     this.#start = (Math.floor(startMs) % 2 ** 40) * 256;
   }
 
@@ -39,7 +39,7 @@ export class RequestIds {
     return ((this.#member << 16) | upper) >>> 0;
   }
 
-  wide(request: number): bigint {
+  fullId(request: number): bigint {
     return (BigInt(this.high(request)) << 32n) | BigInt(this.low(request));
   }
 

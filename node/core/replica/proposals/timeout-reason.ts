@@ -12,7 +12,7 @@ export interface TimeoutView {
   /** When the leader was first seen, or negative infinity if there never was a leader. */
   readonly leaderElectedMs: number;
   readonly electionTimeoutMs: number;
-  /** All members, including this one. Empty until this member has applied the entry that adds it; it cannot lead before. */
+  /** The IDs of all members, including this one. It may be empty on a new member, but never on a leader. */
   readonly memberIds: readonly NodeId[];
   /** Returns the time since which a member is connected, or undefined while it is unreachable. */
   readonly activeSinceMs: (id: NodeId) => number | undefined;

@@ -1,9 +1,9 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { Unproposed } from "./unproposed.ts";
+import { ProposalQueue } from "./unproposed.ts";
 
 test("a withdrawn request is not proposed, and frees its space", () => {
-  const unproposed = new Unproposed(10);
+  const unproposed = new ProposalQueue(10);
   const entries = [Uint8Array.of(1, 1, 1), Uint8Array.of(2, 2, 2), Uint8Array.of(3, 3, 3)];
   for (const [i, entry] of entries.entries()) unproposed.push(i, entry);
   assert.equal(unproposed.hasSpace(1), true);
@@ -20,14 +20,14 @@ test("a withdrawn request is not proposed, and frees its space", () => {
 });
 
 test("an empty queue accepts a request of any size", () => {
-  const unproposed = new Unproposed(10);
+  const unproposed = new ProposalQueue(10);
   assert.equal(unproposed.hasSpace(11), true);
   unproposed.push(1, new Uint8Array(11));
   assert.equal(unproposed.hasSpace(1), false);
 });
 
 test("the queue accepts new requests after all earlier requests were withdrawn", () => {
-  const unproposed = new Unproposed(10);
+  const unproposed = new ProposalQueue(10);
   unproposed.push(1, Uint8Array.of(1));
   unproposed.push(2, Uint8Array.of(2));
   for (const id of [1, 2]) assert.equal(unproposed.withdraw(id), true);

@@ -1,7 +1,7 @@
 // A byte-bounded queue of encoded requests that wait for the end of the event loop iteration or for a leader. A request
 // that times out here must never be proposed, because its client gets the error `notProposed`.
 
-export class Unproposed {
+export class ProposalQueue {
   readonly #bytesMax: number;
   // Invariant: both arrays have the same length and are in arrival order. Requests before #first were withdrawn.
   #requests: number[] = [];
@@ -26,12 +26,12 @@ export class Unproposed {
     return this.#first === 0 ? this.#entries : this.#entries.slice(this.#first);
   }
 
-  /** An empty queue accepts any request, because the size of a single request has a separate limit. */
+  /** Says whether a request of this size fits. It always fits an empty queue, since request size has its own limit. */
   hasSpace(bytes: number): boolean {
     return this.isEmpty || this.#bytes + bytes <= this.#bytesMax;
   }
 
-  // This is on the hot path.
+  // Queues an encoded request. This is on the hot path.
   push(request: number, entry: Uint8Array): void {
     this.#requests.push(request);
     this.#entries.push(entry);

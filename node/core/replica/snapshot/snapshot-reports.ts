@@ -11,14 +11,14 @@ export interface SnapshotReportsOptions {
   readonly report: (peer: NodeId, ok: boolean, index?: number) => void;
 }
 
-/** The second failure in a row is reported after this delay; each further one waits twice as long. */
-const firstDelayMs = 200;
+/** The initial backoff, which delays the report of the second failure in a row. It doubles with each further failure. */
+const initialBackoffMs = 200;
 /** The maximum backoff, and so the longest that a follower waits once the cause is fixed. */
-const delayMsMax = 5_000;
+const backoffMsMax = 5_000;
 
 interface Failures {
   readonly count: number;
-  readonly due: Timer | undefined;
+  readonly timer: Timer | undefined;
 }
 
 export class SnapshotReports {
@@ -31,7 +31,7 @@ export class SnapshotReports {
   }
 
   succeeded(peer: NodeId, index?: number): void {
-    this.#failures.get(peer)?.due?.cancel();
+    this.#failures.get(peer)?.timer?.cancel();
     this.#failures.delete(peer);
     this.#options.report(peer, true, index);
   }
@@ -39,20 +39,20 @@ export class SnapshotReports {
   failed(peer: NodeId): void {
     const { clock, report } = this.#options;
     const before = this.#failures.get(peer);
-    before?.due?.cancel();
+    before?.timer?.cancel();
     const count = (before?.count ?? 0) + 1;
     if (before === undefined) {
-      this.#failures.set(peer, { count, due: undefined });
+      this.#failures.set(peer, { count, timer: undefined });
       report(peer, false);
       return;
     }
-    const delayMs = Math.min(delayMsMax, firstDelayMs * 2 ** (count - 2));
-    this.#failures.set(peer, { count, due: clock.after(delayMs, () => report(peer, false)) });
+    const delayMs = Math.min(backoffMsMax, initialBackoffMs * 2 ** (count - 2));
+    this.#failures.set(peer, { count, timer: clock.after(delayMs, () => report(peer, false)) });
   }
 
-  /** Forgets all failures, because they do not carry over to the next leadership. */
+  /** Resets the backoff of all peers. Called when this member stops being the leader. */
   clear(): void {
-    for (const { due } of this.#failures.values()) due?.cancel();
+    for (const { timer } of this.#failures.values()) timer?.cancel();
     this.#failures.clear();
   }
 }

@@ -114,13 +114,13 @@ test("a snapshot holds the state from when it was opened, despite writes and com
 });
 
 test("a snapshot opened during a compaction never holds a put without its later deletion", () => {
-  for (let stepsBefore = 0; stepsBefore < 8; stepsBefore++) {
+  for (let completedSteps = 0; completedSteps < 8; completedSteps++) {
     const { store, backend } = newStore();
     for (let i = 0; i < 8; i++) put(store, `key${i}`, "value");
     for (let i = 0; i < 8; i++) remove(store, `key${i}`);
     put(store, "last", "value");
     assert.ok(store.compact(store.currentRevision).ok);
-    for (let steps = 0; steps < stepsBefore; steps++)
+    for (let steps = 0; steps < completedSteps; steps++)
       store.compaction.step({ recordsMax: 1, bytesMax: 1 << 20 });
     const before = contentOf(backend, "key");
     const source = new SnapshotSource(backend, store, state);
@@ -129,7 +129,7 @@ test("a snapshot opened during a compaction never holds a put without its later 
       found.push(...records);
       for (let steps = 0; steps < 100; steps++) store.compaction.step(unlimited);
     }
-    assert.deepEqual(found, before, `opened after ${stepsBefore} steps`);
+    assert.deepEqual(found, before, `opened after ${completedSteps} steps`);
     source.close();
     while (store.compaction.step(unlimited) !== "idle");
     assert.equal(contentOf(backend, "key").length, 1);

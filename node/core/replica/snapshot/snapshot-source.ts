@@ -10,7 +10,7 @@ import { Arena } from "../../../lib/collections/arena.ts";
 import { dataVersionOf, hasStorageVersion } from "../../membership/cluster-version.ts";
 import type { SliceLimits } from "../../mvcc/range/range.ts";
 import { type Revision, recordKey } from "../../mvcc/revision.ts";
-import { SmallBuckets } from "../../mvcc/small-buckets.ts";
+import { SmallBucketScan } from "../../mvcc/small-buckets.ts";
 import type { Store } from "../../mvcc/store.ts";
 import { writeDurableState } from "../durable-state.ts";
 import type { AppliedState } from "./snapshotter.ts";
@@ -19,32 +19,32 @@ export class SnapshotSource {
   /** The applied state at the snapshot: index, term, configuration, members. */
   readonly state: AppliedState;
   readonly revision: Revision;
-  /** The records of the bucket `key` below this key belong to the snapshot. */
+  /** The exclusive end key of the snapshot's records in the bucket `key`. */
   readonly keyEnd: Uint8Array;
   readonly #arenas: ReadonlyMap<Bucket, Arena> = new Map(
     smallBucketsByName.map((bucket) => [bucket, new Arena(bucket)]),
   );
-  readonly #buckets: SmallBuckets;
+  readonly #buckets: SmallBucketScan;
   readonly #release: () => void;
 
-  /** Must be called between two entries. */
+  /** Opens a snapshot. This must not be called while a Raft entry is partly applied. */
   constructor(backend: Backend, store: Store, state: AppliedState) {
     this.state = state;
     this.revision = store.currentRevision;
     this.keyEnd = recordKey(this.revision + 1, 0, false);
     this.#release = store.holdRemovals();
     for (const [key, value] of metaOf(backend, state)) this.#put("meta", utf8(key), value);
-    this.#buckets = new SmallBuckets(backend, (bucket, key, value) => {
+    this.#buckets = new SmallBucketScan(backend, (bucket, key, value) => {
       if (bucket !== "meta") this.#put(bucket, key, value);
     });
   }
 
-  /** Copies the next slice of the buckets other than `key`. Returns true after the last slice. */
+  /** Copies the next batch of records from the buckets other than `key`. Returns true when all are copied. */
   step(limits: SliceLimits): boolean {
     return this.#buckets.step(limits);
   }
 
-  /** After the last slice, the ordered records of every bucket other than `key`, in the format of `arena.ts`. */
+  /** The sorted records of each bucket other than `key`, in the format of `arena.ts`. Complete once `step` is done. */
   get small(): ReadonlyMap<Bucket, Uint8Array> {
     return new Map([...this.#arenas].map(([bucket, arena]) => [bucket, arena.packed()]));
   }

@@ -12,7 +12,7 @@ import type { MemoryStorage } from "../../raft/memory-storage.ts";
 import type { DurableState } from "../durable-state.ts";
 import type { LogStore } from "../log-store.ts";
 
-/** The applied state with the membership of the same moment. */
+/** The applied index, term and configuration, with the members and cluster version at that index. */
 export interface AppliedState extends DurableState {
   readonly members: readonly Member[];
   readonly clusterVersion: string | undefined;
@@ -28,8 +28,8 @@ export interface SnapshotterOptions {
   readonly snapshotCount: number;
   readonly catchupEntries: number;
   /**
-   * The maximum size of the entries retained for slow followers. At most as much again accumulates until the next
-   * snapshot. A follower that needs older entries gets a snapshot.
+   * The maximum size of the Raft entries retained for slow followers. Memory use can reach twice this size before the
+   * next snapshot. A follower that needs older entries gets a snapshot.
    */
   readonly catchupBytesMax: number;
   /**
@@ -46,10 +46,10 @@ export interface SnapshotterOptions {
   readonly matchIndexes: () => readonly number[];
 }
 
-/** A single-member cluster retains only this much for a member that may join. A joiner that needs more gets a snapshot. */
-const singleMemberBytesMax = 4 * 1024 * 1024;
+/** The most bytes of Raft entries that a single-member cluster retains. A new member that needs more gets a snapshot. */
+const singleMemberLogBytesMax = 4 * 1024 * 1024;
 
-/** A log message that operators and tests search for. */
+/** The log message for a saved snapshot. Administrators and tests search for this text. */
 export const savedSnapshot = "saved snapshot to disk";
 
 export class Snapshotter {
@@ -57,12 +57,12 @@ export class Snapshotter {
   #snapshotIndex: number;
   /**
    * The bytes of the entries that stayed in memory at the last snapshot, minus the bytes released since. So
-   * `storage.bytes - #keptBytes` is the size of the entries after that snapshot, which a restart must read.
+   * `storage.bytes - #preSnapshotBytes` is the size of the entries after that snapshot, which a restart must read.
    */
-  #keptBytes = 0;
+  #preSnapshotBytes = 0;
   #isSaving = false;
   #savedDowngradeCount = 0;
-  /** Indexes after which every entry must stay in memory. */
+  /** The indexes of the snapshots that are being sent. The entries after each index must stay in memory. */
   readonly #pins = new Set<{ readonly index: number }>();
 
   constructor(options: SnapshotterOptions, snapshotIndex: number) {
@@ -70,7 +70,7 @@ export class Snapshotter {
     this.#snapshotIndex = snapshotIndex;
     // Entries after the snapshot that are not in memory were too large to load, so the next snapshot is due
     // immediately.
-    if (options.storage.firstIndex() > snapshotIndex + 1) this.#keptBytes = Number.NEGATIVE_INFINITY;
+    if (options.storage.firstIndex() > snapshotIndex + 1) this.#preSnapshotBytes = Number.NEGATIVE_INFINITY;
   }
 
   /** The index of the newest snapshot. */
@@ -88,7 +88,7 @@ export class Snapshotter {
   /** Resets the state after a snapshot at `index` was received. The Raft log now begins after that index. */
   restart(index: number): void {
     this.#snapshotIndex = index;
-    this.#keptBytes = this.#options.storage.bytes;
+    this.#preSnapshotBytes = this.#options.storage.bytes;
   }
 
   /** Called when the store holds `state` durably. Saves a snapshot if enough entries have accumulated. */
@@ -113,7 +113,7 @@ export class Snapshotter {
     });
     this.#isSaving = true;
     const { index, term, confState } = state;
-    const data = documentOf(state);
+    const data = snapshotDataOf(state);
     log.saveSnapshot({ index, term, confState, data }, index, () => {
       this.#isSaving = false;
       this.#snapshotIndex = index;
@@ -127,42 +127,43 @@ export class Snapshotter {
   #isDue(index: number): boolean {
     const { storage, snapshotCount, catchupBytesMax } = this.#options;
     if (index - this.#snapshotIndex > snapshotCount) return true;
-    return index > this.#snapshotIndex && storage.bytes - this.#keptBytes > catchupBytesMax;
+    return index > this.#snapshotIndex && storage.bytes - this.#preSnapshotBytes > catchupBytesMax;
   }
 
-  /** Returns the last entry that need not stay in memory when the store holds `state`. */
-  #lastUnneeded({ index, members }: AppliedState): number {
+  /** Returns the highest index up to which the Raft log in memory may be compacted once `state` is durable. */
+  #compactableIndex({ index, members }: AppliedState): number {
     const { storage, catchupEntries, catchupBytesMax, raftAppliedIndex } = this.#options;
     const pinned = [...this.#pins].map((pin) => pin.index);
-    const bytesMax = members.length === 1 ? Math.min(catchupBytesMax, singleMemberBytesMax) : catchupBytesMax;
-    const wanted = Math.max(index - catchupEntries, storage.indexBeforeLast(bytesMax));
+    const bytesMax =
+      members.length === 1 ? Math.min(catchupBytesMax, singleMemberLogBytesMax) : catchupBytesMax;
+    const wanted = Math.max(index - catchupEntries, storage.compactIndexFor(bytesMax));
     // Never release entries beyond the flushed index, even if more were appended meanwhile.
     return Math.min(wanted, index, raftAppliedIndex(), ...pinned);
   }
 
   #release(state: AppliedState): void {
     const { storage, matchIndexes } = this.#options;
-    const lastIndex = Math.min(this.#lastUnneeded(state), ...matchIndexes());
+    const lastIndex = Math.min(this.#compactableIndex(state), ...matchIndexes());
     if (lastIndex < storage.firstIndex()) return;
     const bytesBefore = storage.bytes;
-    storage.createSnapshot(state.index, { confState: state.confState, data: documentOf(state) });
+    storage.createSnapshot(state.index, { confState: state.confState, data: snapshotDataOf(state) });
     storage.compact(lastIndex);
-    this.#keptBytes -= bytesBefore - storage.bytes;
+    this.#preSnapshotBytes -= bytesBefore - storage.bytes;
   }
 
   #compact(state: AppliedState): void {
     const { storage, logger, raftAppliedIndex } = this.#options;
     this.#dropPins();
     // The first entry is always compacted, as in etcd, so a member that joins from now on starts from a snapshot.
-    const compactIndex = Math.max(Math.min(1, raftAppliedIndex()), this.#lastUnneeded(state));
+    const compactIndex = Math.max(Math.min(1, raftAppliedIndex()), this.#compactableIndex(state));
     if (storage.firstIndex() <= compactIndex) {
       storage.compact(compactIndex);
       logger.debug("compacted Raft logs", { "compact-index": compactIndex });
     }
-    this.#keptBytes = storage.bytes;
+    this.#preSnapshotBytes = storage.bytes;
   }
 
-  /** Packs the retained applied entries, which are read again only for a lagging follower. */
+  /** Packs the retained applied entries into byte blocks, since only a lagging follower needs them again. */
   #pack({ index }: AppliedState): void {
     const { storage, raftAppliedIndex } = this.#options;
     storage.pack(Math.min(index, raftAppliedIndex()));
@@ -170,7 +171,7 @@ export class Snapshotter {
 
   #dropPins(): void {
     const { storage, logger, pinnedBytesMax } = this.#options;
-    const keptIndex = storage.indexBeforeLast(pinnedBytesMax);
+    const keptIndex = storage.compactIndexFor(pinnedBytesMax);
     for (const pin of this.#pins) {
       if (pin.index >= keptIndex) continue;
       this.#pins.delete(pin);
@@ -183,6 +184,6 @@ export class Snapshotter {
   }
 }
 
-function documentOf({ members, clusterVersion }: AppliedState): Uint8Array {
+function snapshotDataOf({ members, clusterVersion }: AppliedState): Uint8Array {
   return utf8(encodeV2Document(members, clusterVersion));
 }

@@ -20,7 +20,7 @@ import type { LogStore } from "../log-store.ts";
 import type { ReplicaOptions } from "../options.ts";
 import type { Snapshotter } from "./snapshotter.ts";
 
-export interface StoreInstallationParts {
+export interface SnapshotInstallerDependencies {
   readonly nodeId: NodeId;
   readonly log: LogStore;
   readonly engine: Engine;
@@ -49,20 +49,20 @@ export interface StoreInstallationParts {
   readonly onInstalled: (index: number) => void;
 }
 
-export class StoreInstallation {
-  readonly #parts: StoreInstallationParts;
+export class SnapshotInstaller {
+  readonly #deps: SnapshotInstallerDependencies;
   #received:
     | {
         readonly index: number;
         readonly generation: StoreGeneration;
         isInstalling: boolean;
-        /** Responses about entries after the snapshot, held until it is installed. The inflight limit bounds them. */
+        /** WAL responses that are held back until the snapshot is installed. Raft's inflight limit bounds their number. */
         readonly held: Message[];
       }
     | undefined;
 
-  constructor(parts: StoreInstallationParts) {
-    this.#parts = parts;
+  constructor(deps: SnapshotInstallerDependencies) {
+    this.#deps = deps;
   }
 
   /** True from when Raft accepts a snapshot until it has replaced this member's store. */
@@ -78,8 +78,8 @@ export class StoreInstallation {
     }
     const index = must(message.snapshot, "a snapshot message has a snapshot").metadata.index;
     this.#received = { index, generation, isInstalling: false, held: [] };
-    this.#parts.offer(message);
-    // Raft ignored the snapshot.
+    this.#deps.offer(message);
+    // If the installation has not started, Raft has ignored the snapshot.
     if (this.#received?.isInstalling === false) {
       this.#received = undefined;
       generation.discard();
@@ -92,7 +92,7 @@ export class StoreInstallation {
    * snapshot, and then the new store replaces the old one, between two entries.
    */
   install(message: Message, hardState: HardState, votes: readonly Message[]): void {
-    const { log, storage, flusher, applyLoop, logger, snapshotter } = this.#parts;
+    const { log, storage, flusher, applyLoop, logger, snapshotter } = this.#deps;
     const snapshot = must(message.snapshot, "what is installed is a snapshot");
     const { index, term, confState } = snapshot.metadata;
     const received = this.#received;
@@ -107,16 +107,16 @@ export class StoreInstallation {
     applyLoop.hold();
     log.installSnapshot({ index, term, confState, data: snapshot.data }, hardState, () => {
       storage.applySnapshot(snapshot);
-      this.#parts.onSynced(index);
+      this.#deps.onSynced(index);
     });
     log.append({ hardState: undefined, entries: message.entries }, () => {
       storage.append(message.entries);
       flusher.hold(() => {
-        if (!this.#parts.isRunning()) return;
+        if (!this.#deps.isRunning()) return;
         this.#replace(received.generation, { index, term, confState });
         this.#received = undefined;
-        this.#parts.deliver([...message.responses, ...votes, ...received.held]);
-        this.#parts.drive();
+        this.#deps.deliver([...message.responses, ...votes, ...received.held]);
+        this.#deps.drive();
       });
     });
   }
@@ -132,7 +132,7 @@ export class StoreInstallation {
   }
 
   #replace(generation: StoreGeneration, applied: DurableState): void {
-    const { engine, overlay, network, logger, members, lessor, store, applier, hub } = this.#parts;
+    const { engine, overlay, network, logger, members, lessor, store, applier, hub } = this.#deps;
     engine.install(generation);
     logger.info("applySnapshot: opened snapshot backend");
     overlay.reset();
@@ -147,23 +147,23 @@ export class StoreInstallation {
     store.restored();
     applier.alarms.restored();
     applier.auth.restored();
-    for (const replaced of this.#parts.applyLoop.restart(applied)) this.#parts.deliver(replaced.responses);
-    this.#parts.flusher.restart(applied.index);
-    this.#parts.snapshotter.restart(applied.index);
+    for (const replaced of this.#deps.applyLoop.restart(applied)) this.#deps.deliver(replaced.responses);
+    this.#deps.flusher.restart(applied.index);
+    this.#deps.snapshotter.restart(applied.index);
     hub.restored();
     for (const { id } of peersBefore) if (members.get(id) === undefined) network.removePeer(id);
     for (const { id, peerUrls } of members.list()) {
-      if (id === this.#parts.nodeId) continue;
+      if (id === this.#deps.nodeId) continue;
       network.addPeer(id, peerUrls);
       network.updatePeer(id, peerUrls);
     }
-    if (members.isRemoved(this.#parts.nodeId)) this.#parts.onRemoved();
+    if (members.isRemoved(this.#deps.nodeId)) this.#deps.onRemoved();
     logger.info("applied snapshot", {
       "current-snapshot-index": applied.index,
       "current-applied-index": applied.index,
       "incoming-leader-snapshot-index": applied.index,
       "incoming-leader-snapshot-term": applied.term,
     });
-    this.#parts.onInstalled(applied.index);
+    this.#deps.onInstalled(applied.index);
   }
 }
