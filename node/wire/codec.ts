@@ -1,4 +1,4 @@
-// The generic codec: it compiles each protobuf descriptor once into a plan, which reads and writes our own plain types.
+// The generic protobuf codec. It compiles each message descriptor once into a field table ("plan") for plain objects.
 //
 // Decoding follows etcd's generated Go code: the last of several scalars wins, several occurrences of a singular
 // sub-message merge, unknown fields are skipped. Encoding emits fields in number order, as Go does. proto3 zero values
@@ -23,7 +23,7 @@ export interface Pieces {
   next(): Uint8Array | undefined;
 }
 
-/** Returns a message that is already encoded as a single piece. */
+/** Wraps an encoded message as a `Pieces` sequence with one chunk. */
 export function onePiece(message: Uint8Array): Pieces {
   let rest: Uint8Array | undefined = message;
   return {
@@ -50,7 +50,7 @@ export interface Codec<In, Out = In> {
   /** Throws WireError when the bytes are malformed. Bytes in the result are views of `bytes`. */
   decode(bytes: Uint8Array): In;
   encode(message: Out): Uint8Array;
-  /** Set for frequently sent messages, so that they can be written without a copy. */
+  /** An encoder that writes directly into the caller's buffer. Only frequently sent messages have one. */
   readonly encoding?: Encoding<Out>;
   /** Returns the encoding of a large message piece by piece, or undefined for a message that is written as a whole. */
   encodePieces?(message: Out): Pieces | undefined;
@@ -108,11 +108,11 @@ interface FieldPlan {
 
 interface MessagePlan {
   readonly typeName: string;
-  /** All fields in number order. They are added after the plan was created, since messages may contain themselves. */
+  /** All fields in number order. The list is filled after the plan is cached, because a message type may be recursive. */
   readonly fields: FieldPlan[];
   readonly byNumber: Map<number, FieldPlan>;
-  /** Every property with its zero value; a oneof is one property. Decoding starts from a copy of this. */
-  blank: PlainRecord;
+  /** A message with zero values in all fields; a oneof is one property. Decoding starts from a copy of it. */
+  defaults: PlainRecord;
 }
 
 /** All decoded messages share this list for empty repeated fields. The decoder replaces it before adding an item. */
@@ -123,7 +123,7 @@ const idFieldNames: ReadonlySet<string> = new Set(idFields);
 const plans = new Map<string, MessagePlan>();
 const writer = new Writer();
 
-/** The codec of one message type; compile it once, at module load. */
+/** Compiles the codec for one message type. Call it once, at module load. */
 export function codecOf<M extends Message>(
   schema: GenMessage<M>,
   { levelsMax = nestingLevelsMax } = {},
@@ -132,7 +132,7 @@ export function codecOf<M extends Message>(
   return {
     typeName: plan.typeName,
     decode(bytes) {
-      const record = { ...plan.blank };
+      const record = { ...plan.defaults };
       decodeInto(record, plan, new Reader(bytes), levelsMax);
       return record as unknown as Plain<M>;
     },
@@ -142,7 +142,7 @@ export function codecOf<M extends Message>(
       return writer.finish();
     },
     create(fields) {
-      return { ...plan.blank, ...fields } as unknown as Plain<M>;
+      return { ...plan.defaults, ...fields } as unknown as Plain<M>;
     },
     unknownField(bytes) {
       const reader = new Reader(bytes);
@@ -159,7 +159,7 @@ export function codecOf<M extends Message>(
 function planOf(message: DescMessage): MessagePlan {
   const known = plans.get(message.typeName);
   if (known !== undefined) return known;
-  const plan: MessagePlan = { typeName: message.typeName, fields: [], byNumber: new Map(), blank: {} };
+  const plan: MessagePlan = { typeName: message.typeName, fields: [], byNumber: new Map(), defaults: {} };
   plans.set(message.typeName, plan);
   for (const field of message.fields) {
     const fieldPlan = planOfField(field);
@@ -169,10 +169,10 @@ function planOf(message: DescMessage): MessagePlan {
   plan.fields.sort((a, b) => a.number - b.number);
   for (const member of message.members) {
     const field = member.kind === "oneof" ? undefined : plan.byNumber.get(member.number);
-    plan.blank[member.localName] = field === undefined ? undefined : zeroOf(field);
+    plan.defaults[member.localName] = field === undefined ? undefined : zeroOf(field);
   }
   // V8 turns an object that is filled property by property into a slow dictionary. A copy has fast properties.
-  plan.blank = { ...plan.blank };
+  plan.defaults = { ...plan.defaults };
   return plan;
 }
 
@@ -303,7 +303,7 @@ function readValue(field: FieldPlan, reader: Reader, previous: Value, levels: nu
     case "message": {
       if (levels === 0) throw new WireError(reader.position, "fewer levels of nested messages");
       const plan = must(field.message, "a message field has a plan");
-      const record = previous === undefined ? { ...plan.blank } : (previous as PlainRecord);
+      const record = previous === undefined ? { ...plan.defaults } : (previous as PlainRecord);
       const length = reader.length();
       const outerEnd = reader.end;
       reader.end = reader.position + length;

@@ -63,7 +63,7 @@ type CodecsOf<Module> = {
     : never]: Codec<Plain<MessageOf<Module[K]>>, Outgoing<MessageOf<Module[K]>>>;
 };
 
-/** All codecs by message name. Two modules define a `Member`; this type has the client API's. */
+/** All codecs by message name. `Member` is etcdserverpb.Member, and not membershippb.Member. */
 export type Codecs = CodecsOf<typeof rpc> &
   CodecsOf<typeof kv> &
   CodecsOf<typeof auth> &

@@ -5,10 +5,10 @@ import { Slab } from "../lib/collections/slab.ts";
 import { numberSize, writeNumber } from "./int64.ts";
 
 /** The length of the prefix that gRPC puts in front of every message. */
-export const frameHeadBytes = 5;
+export const grpcPrefixBytes = 5;
 
-/** Messages of at least this size reserve space for the prefix; copying smaller ones is cheaper than separate buffers. */
-const framedMessageBytesMin = 16 * 1024;
+/** The message size from which space is reserved for the gRPC prefix. Smaller messages are cheaper to copy. */
+const reservePrefixBytesMin = 16 * 1024;
 
 const slab = new Slab();
 
@@ -17,15 +17,15 @@ const slab = new Slab();
  * large message has space reserved for the gRPC prefix, so that the transport can send it without a copy.
  */
 export function newMessage(size: number): Uint8Array {
-  if (size < framedMessageBytesMin) return slab.take(size);
-  return new Uint8Array(new ArrayBuffer(frameHeadBytes + size), frameHeadBytes);
+  if (size < reservePrefixBytesMin) return slab.take(size);
+  return new Uint8Array(new ArrayBuffer(grpcPrefixBytes + size), grpcPrefixBytes);
 }
 
 /** Returns the buffer of a message from `newMessage`, including the prefix space, or undefined if it has none. */
 export function frameBufferOf(message: Uint8Array): Uint8Array | undefined {
   const { buffer, byteOffset, length } = message;
-  const hasPrefix = byteOffset === frameHeadBytes && buffer.byteLength === frameHeadBytes + length;
-  return hasPrefix && length >= framedMessageBytesMin ? new Uint8Array(buffer) : undefined;
+  const hasPrefix = byteOffset === grpcPrefixBytes && buffer.byteLength === grpcPrefixBytes + length;
+  return hasPrefix && length >= reservePrefixBytesMin ? new Uint8Array(buffer) : undefined;
 }
 
 /** The tag byte of an integer, bool or enum field. */

@@ -34,13 +34,13 @@ const usernameTag = 18;
 const authRevisionField = 3;
 const authRevisionTag = 24;
 
-/** A request ID as two unsigned 32-bit halves. A bigint would cost as much as the rest of the header. */
+/** A request ID as two unsigned 32-bit halves. A bigint would take as much CPU time as the rest of the header. */
 export interface EntryId {
   readonly idLow: number;
   readonly idHigh: number;
 }
 
-/** The header of an entry: the request's id and the user who sent it. The name is empty while authentication is off. */
+/** The RequestHeader of a Raft entry: the request ID and its user. `username` is empty while auth is disabled. */
 export interface EntryHead extends EntryId {
   readonly username: string;
   readonly authRevision: number;
@@ -75,8 +75,8 @@ export function encodeTxnEntry(entry: TxnEntry): Uint8Array {
 }
 
 /**
- * Decodes an entry that has exactly the form written above, and returns undefined for any other; the caller then uses
- * the generic codec. Keys and values are views of `bytes`. Throws WireError where the generic codec would.
+ * Decodes an entry in the layout of `encodePutEntry` or `encodeTxnEntry`. Returns undefined for other entries, which
+ * need the generic codec. Keys and values are views of `bytes`. Throws WireError where the generic codec would.
  */
 export function decodeHotEntry(bytes: Uint8Array): PutEntry | TxnEntry | undefined {
   const reader = new Reader(bytes);
@@ -96,13 +96,13 @@ export function decodeHotEntry(bytes: Uint8Array): PutEntry | TxnEntry | undefin
 }
 
 /**
- * Entries have their own slab: Raft keeps thousands of them and drops them in order, so each block is freed as a whole.
- * A separate buffer for each value of a few kilobytes would make V8 run GC far more often.
+ * The slab allocator for Raft entries. Raft keeps thousands of entries and drops them in order, so each block is freed
+ * as a whole. A separate buffer for each entry of a few kilobytes would make V8 run GC far more often.
  */
-const entries = new Slab(128 * 1024);
+const entrySlab = new Slab(128 * 1024);
 
 function newEntry(operationSize: number, headSize: number): Uint8Array {
-  return entries.take(
+  return entrySlab.take(
     sizedFieldSize(operationSize) + headerTagBytes.length + numberSize(headSize) + headSize,
   );
 }
@@ -128,7 +128,7 @@ function writeHead(target: Uint8Array, offset: number, headSize: number, head: E
   writeNumberFieldUnlessZero(target, at, authRevisionField, authRevision);
 }
 
-/** Returns undefined when the entry does not end with a header whose fields are in order. */
+/** Reads the RequestHeader. Returns undefined unless it is the entry's last field and its own fields are in order. */
 function readHead(reader: Reader): EntryHead | undefined {
   if (reader.position === reader.end || reader.tag() !== headerTag) return undefined;
   if (reader.length() !== reader.end - reader.position) return undefined;
@@ -138,7 +138,7 @@ function readHead(reader: Reader): EntryHead | undefined {
   let authRevision = 0;
   let tag = nextTag(reader);
   if (tag === idTag) {
-    reader.halves();
+    reader.readHalves();
     idLow = reader.low;
     idHigh = reader.high;
     tag = nextTag(reader);

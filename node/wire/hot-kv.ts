@@ -14,7 +14,7 @@ import {
   writeNumberFieldUnlessZero,
 } from "./fields.ts";
 import { bigintSize, writeBigint } from "./int64.ts";
-import { Reader, skipBeyond } from "./reader.ts";
+import { Reader, skipUnknown } from "./reader.ts";
 import type { KeyValue } from "./rpc.ts";
 
 export function keyValueSize(kv: KeyValue): number {
@@ -72,7 +72,7 @@ export class KeyValueScan {
   readonly valueStart: number;
   readonly valueEnd: number;
 
-  /** Throws WireError. */
+  /** Scans an encoded KeyValue. Throws WireError if it is malformed. */
   constructor(bytes: Uint8Array) {
     const reader = new Reader(bytes);
     let createRevision = 0;
@@ -113,7 +113,7 @@ export class KeyValueScan {
           lease = reader.int64Id() as LeaseId;
           break;
         default:
-          skipBeyond(reader, tag, 6);
+          skipUnknown(reader, tag, 6);
       }
     }
     this.bytes = bytes;

@@ -11,7 +11,7 @@ import {
   writeNumberFieldUnlessZero,
 } from "./fields.ts";
 import { leaseFieldSize, writeLeaseField } from "./hot-kv.ts";
-import { Reader, skipBeyond } from "./reader.ts";
+import { Reader, skipUnknown } from "./reader.ts";
 import type { PutRequest, RangeRequest } from "./rpc.ts";
 
 /** Decodes a RangeRequest; `key` and `rangeEnd` are views of `bytes`. Throws WireError. */
@@ -19,7 +19,7 @@ export function decodeRangeRequest(bytes: Uint8Array): RangeRequest {
   return readRangeRequest(new Reader(bytes));
 }
 
-/** Reads a RangeRequest that ends where the reader's `end` is. */
+/** Reads a RangeRequest from the reader's position up to `reader.end`. */
 export function readRangeRequest(reader: Reader): RangeRequest {
   let key = emptyBytes;
   let rangeEnd = emptyBytes;
@@ -77,7 +77,7 @@ export function readRangeRequest(reader: Reader): RangeRequest {
         maxCreateRevision = reader.int64();
         break;
       default:
-        skipBeyond(reader, tag, 13);
+        skipUnknown(reader, tag, 13);
     }
   }
   return {
@@ -102,7 +102,7 @@ export function decodePutRequest(bytes: Uint8Array): PutRequest {
   return readPutRequest(new Reader(bytes));
 }
 
-/** Reads a PutRequest that ends where the reader's `end` is. */
+/** Reads a PutRequest from the reader's position up to `reader.end`. */
 export function readPutRequest(reader: Reader): PutRequest {
   let key = emptyBytes;
   let value = emptyBytes;
@@ -132,7 +132,7 @@ export function readPutRequest(reader: Reader): PutRequest {
         ignoreLease = reader.bool();
         break;
       default:
-        skipBeyond(reader, tag, 6);
+        skipUnknown(reader, tag, 6);
     }
   }
   return { key, value, lease, prevKv, ignoreValue, ignoreLease };

@@ -31,9 +31,9 @@ import type {
   SharedRangeResponse,
 } from "./rpc.ts";
 
-type Spliced<T> = T | Uint8Array;
-/** The type allows encoded bytes, although every outgoing header is a plain object. */
-type Header = Spliced<ResponseHeader> | undefined;
+type OrEncoded<T> = T | Uint8Array;
+/** A response header. The generic types also allow encoded bytes here, but in practice it is a plain object. */
+type Header = OrEncoded<ResponseHeader> | undefined;
 
 export function encodePutResponse(response: OutgoingPutResponse): Uint8Array {
   const target = newMessage(putResponseSize(response));
@@ -67,20 +67,20 @@ export function writeDeleteRangeResponse(
   return at;
 }
 
-/** A range response that is written as a whole; its KeyValues may be shared with other responses. */
-type RangeForm = OutgoingRangeResponse | SharedRangeResponse;
+/** A RangeResponse, either plain or with already encoded KeyValues that it shares with identical requests. */
+type AnyRangeResponse = OutgoingRangeResponse | SharedRangeResponse;
 
-export function encodeRangeResponse(response: RangeForm): Uint8Array {
+export function encodeRangeResponse(response: AnyRangeResponse): Uint8Array {
   const target = newMessage(rangeResponseSize(response));
   writeRangeResponse(target, 0, response);
   return target;
 }
 
-/** A shared response of at least this size is sent in pieces. */
-const piecewiseBytesMin = 64 * 1024;
+/** The size from which a SharedRangeResponse is sent in chunks instead of being copied into one buffer. */
+const chunkedResponseBytesMin = 64 * 1024;
 
-export function rangeResponsePieces(response: RangeForm): Pieces | undefined {
-  if (!("shared" in response) || response.shared.size < piecewiseBytesMin) return undefined;
+export function rangeResponsePieces(response: AnyRangeResponse): Pieces | undefined {
+  if (!("shared" in response) || response.shared.size < chunkedResponseBytesMin) return undefined;
   const { header, shared } = response;
   const head = new Uint8Array(headerFieldSize(header));
   writeHeaderField(head, 0, header);
@@ -138,7 +138,7 @@ export function watchEventsSize(events: Events): number {
   return events.length < sharedEventsMin ? eventsSize(events) : encodedEvents(events).length;
 }
 
-/** This runs for every watch response. Responses with the same long list of events share its encoding. */
+/** Writes a WatchResponse (hot path). Responses with the same long event list share the encoding of that list. */
 export function writeWatchResponse(
   target: Uint8Array,
   offset: number,
@@ -163,10 +163,10 @@ function reasonOf({ cancelReason }: OutgoingWatchResponse): Uint8Array {
 
 type Events = OutgoingWatchResponse["events"];
 
-/** Shorter event lists are copied event by event, which is cheaper than allocating a shared buffer. */
+/** The minimum event count for which a list's encoding is cached. Shorter lists are cheaper to copy event by event. */
 const sharedEventsMin = 8;
 
-/** Caches the encoding of each event list. A cache of only the last list would miss when watch streams interleave. */
+/** The cached encoding of each event list. Caching only the latest list would miss when watch streams interleave. */
 const encodedLists = new WeakMap<Events, Uint8Array>();
 
 /** Returns the `events` fields of a response, encoded one after the other. Callers with the same list share the bytes. */
@@ -175,7 +175,7 @@ export function encodedEvents(events: Events): Uint8Array {
   if (known !== undefined) return known;
   const target = new Uint8Array(eventsSize(events));
   writeEvents(target, 0, events);
-  // The list itself is the key. This is safe because a list is never changed once a response holds it.
+  // The cache is keyed by array identity, which is safe because the event list of a response is never modified.
   encodedLists.set(events, target);
   return target;
 }
@@ -216,7 +216,7 @@ export function writeLeaseKeepAliveResponse(
   return writeNumberFieldUnlessZero(target, at, 3, TTL);
 }
 
-export function rangeResponseSize(response: RangeForm): number {
+export function rangeResponseSize(response: AnyRangeResponse): number {
   if ("shared" in response) return headerFieldSize(response.header) + response.shared.size;
   let size =
     headerFieldSize(response.header) + (response.more ? 2 : 0) + numberFieldSizeUnlessZero(response.count);
@@ -224,7 +224,7 @@ export function rangeResponseSize(response: RangeForm): number {
   return size;
 }
 
-export function writeRangeResponse(target: Uint8Array, offset: number, response: RangeForm): number {
+export function writeRangeResponse(target: Uint8Array, offset: number, response: AnyRangeResponse): number {
   let at = writeHeaderField(target, offset, response.header);
   if ("shared" in response) return writePieces(target, at, response.shared.pieces());
   for (const kv of response.kvs) at = writeKvField(target, at, 2, kv);
@@ -256,11 +256,11 @@ function writeEvent(target: Uint8Array, offset: number, event: OutgoingEvent): n
   return event.prevKv === undefined ? at : writeKvField(target, at, 3, event.prevKv);
 }
 
-function kvSize(kv: Spliced<KeyValue>): number {
+function kvSize(kv: OrEncoded<KeyValue>): number {
   return kv instanceof Uint8Array ? kv.length : keyValueSize(kv);
 }
 
-function writeKvField(target: Uint8Array, offset: number, field: number, kv: Spliced<KeyValue>): number {
+function writeKvField(target: Uint8Array, offset: number, field: number, kv: OrEncoded<KeyValue>): number {
   if (kv instanceof Uint8Array) return writeBytesField(target, offset, field, kv);
   return writeKeyValue(target, writeFieldStart(target, offset, field, keyValueSize(kv)), kv);
 }
@@ -269,10 +269,10 @@ export function headerFieldSize(header: Header): number {
   return header === undefined ? 0 : sizedFieldSize(headerSize(header));
 }
 
-function headerSize(header: Spliced<ResponseHeader>): number {
+function headerSize(header: OrEncoded<ResponseHeader>): number {
   if (header instanceof Uint8Array) return header.length;
   return (
-    idsOf(header).length +
+    encodedIdsOf(header).length +
     numberFieldSizeUnlessZero(header.revision) +
     numberFieldSizeUnlessZero(header.raftTerm)
   );
@@ -282,7 +282,7 @@ export function writeHeaderField(target: Uint8Array, offset: number, header: Hea
   if (header === undefined) return offset;
   if (header instanceof Uint8Array) return writeBytesField(target, offset, 1, header);
   const at = writeFieldStart(target, offset, 1, headerSize(header));
-  const ids = idsOf(header);
+  const ids = encodedIdsOf(header);
   if (ids.length > 0) target.set(ids, at);
   const afterRevision = writeNumberFieldUnlessZero(target, at + ids.length, 3, header.revision);
   return writeNumberFieldUnlessZero(target, afterRevision, 4, header.raftTerm);
@@ -291,21 +291,21 @@ export function writeHeaderField(target: Uint8Array, offset: number, header: Hea
 // Every header of a member carries the same two IDs, so their encoding is cached.
 let lastClusterId = 0n;
 let lastMemberId = 0n as NodeId;
-let lastIds = new Uint8Array(0);
+let lastEncodedIds = new Uint8Array(0);
 
 /** Returns the encoding of `cluster_id` and `member_id`, the first two fields of a header. */
-function idsOf(header: ResponseHeader): Uint8Array {
+function encodedIdsOf(header: ResponseHeader): Uint8Array {
   const { clusterId, memberId } = header;
   // The headers inside a transaction's response have no ids.
   if (clusterId === 0n && memberId === 0n) return emptyBytes;
   if (clusterId !== lastClusterId || memberId !== lastMemberId) {
     const ids = new Uint8Array(idFieldSize(clusterId) + idFieldSize(memberId));
     writeIdField(ids, writeIdField(ids, 0, 1, clusterId), 2, memberId);
-    lastIds = ids;
+    lastEncodedIds = ids;
     lastClusterId = clusterId;
     lastMemberId = memberId;
   }
-  return lastIds;
+  return lastEncodedIds;
 }
 
 function idFieldSize(id: bigint): number {

@@ -36,7 +36,7 @@ import {
   writeRangeResponse,
 } from "./hot-responses.ts";
 import { bigintSize, numberSize, writeBigint } from "./int64.ts";
-import { Reader, skipBeyond } from "./reader.ts";
+import { Reader, skipUnknown } from "./reader.ts";
 import type {
   Compare,
   DeleteRangeRequest,
@@ -70,7 +70,7 @@ export function readTxnRequest(reader: Reader, levels: number): TxnRequest {
     const tag = reader.tag();
     switch (tag) {
       case 10: {
-        const outerEnd = enter(reader, levels);
+        const outerEnd = enterSubMessage(reader, levels);
         const one = readCompare(reader);
         reader.end = outerEnd;
         if (compare === noCompares) compare = [one];
@@ -90,14 +90,14 @@ export function readTxnRequest(reader: Reader, levels: number): TxnRequest {
         break;
       }
       default:
-        skipBeyond(reader, tag, 3);
+        skipUnknown(reader, tag, 3);
     }
   }
   return { compare, success, failure };
 }
 
-/** Sets the reader's end to that of the sub-message that starts here, and returns the old end. */
-function enter(reader: Reader, levels: number): number {
+/** Reads a sub-message's length prefix and limits `reader.end` to that sub-message. Returns the previous end. */
+function enterSubMessage(reader: Reader, levels: number): number {
   if (levels === 0) throw new WireError(reader.position, "fewer levels of nested messages");
   const length = reader.length();
   const outerEnd = reader.end;
@@ -106,15 +106,15 @@ function enter(reader: Reader, levels: number): number {
 }
 
 function readOpField(reader: Reader, levels: number): RequestOp {
-  const outerEnd = enter(reader, levels);
+  const outerEnd = enterSubMessage(reader, levels);
   let request: RequestOp["request"];
   while (reader.position < reader.end) {
     const tag = reader.tag();
     if (tag !== 10 && tag !== 18 && tag !== 26 && tag !== 34) {
-      skipBeyond(reader, tag, 4);
+      skipUnknown(reader, tag, 4);
       continue;
     }
-    const opEnd = enter(reader, levels - 1);
+    const opEnd = enterSubMessage(reader, levels - 1);
     if (tag === 10) request = { case: "requestRange", value: readRangeRequest(reader) };
     else if (tag === 18) request = { case: "requestPut", value: readPutRequest(reader) };
     else if (tag === 26) request = { case: "requestDeleteRange", value: readDeleteRange(reader) };
@@ -134,7 +134,7 @@ function readDeleteRange(reader: Reader): DeleteRangeRequest {
     if (tag === 10) key = reader.view();
     else if (tag === 18) rangeEnd = reader.view();
     else if (tag === 24) prevKv = reader.bool();
-    else skipBeyond(reader, tag, 3);
+    else skipUnknown(reader, tag, 3);
   }
   return { key, rangeEnd, prevKv };
 }
@@ -178,7 +178,7 @@ function readCompare(reader: Reader): Compare {
         break;
       default:
         if (tag >>> 3 === 64) throw new WireError(start, "the wire type of field 64");
-        skipBeyond(reader, tag, 8);
+        skipUnknown(reader, tag, 8);
     }
   }
   return { result, target, key, targetUnion, rangeEnd };
@@ -218,7 +218,7 @@ function compareSize({ result, target, key, targetUnion, rangeEnd }: Compare): n
   );
 }
 
-/** Returns the size of the operand that a comparison uses. It is written even when it is zero. */
+/** Returns the encoded size of a Compare's `target_union` field, which is written even when it is zero. */
 function operandSize(operand: Compare["targetUnion"]): number {
   if (operand === undefined) return 0;
   if (operand.case === "value") return sizedFieldSize(operand.value.length);
@@ -259,10 +259,10 @@ function writeOperand(target: Uint8Array, offset: number, operand: Compare["targ
 }
 
 function opSize({ request }: RequestOp): number {
-  return request === undefined ? 0 : sizedFieldSize(innerSize(request));
+  return request === undefined ? 0 : sizedFieldSize(opRequestSize(request));
 }
 
-function innerSize(request: NonNullable<RequestOp["request"]>): number {
+function opRequestSize(request: NonNullable<RequestOp["request"]>): number {
   switch (request.case) {
     case "requestRange":
       return rangeRequestSize(request.value);
@@ -277,7 +277,7 @@ function innerSize(request: NonNullable<RequestOp["request"]>): number {
 
 function writeOp(target: Uint8Array, offset: number, { request }: RequestOp): number {
   if (request === undefined) return offset;
-  const size = innerSize(request);
+  const size = opRequestSize(request);
   switch (request.case) {
     case "requestRange":
       return writeRangeRequest(target, writeFieldStart(target, offset, 1, size), request.value);

@@ -7,10 +7,10 @@
 
 import { assert } from "../lib/assert.ts";
 
-const smallBits = 0x7fff_ffff;
-const two32 = 0x1_0000_0000;
-/** The upper half of MAX_SAFE_INTEGER + 1. */
-const unsafeHigh = 0x20_0000;
+const int31Mask = 0x7fff_ffff;
+const twoPow32 = 0x1_0000_0000;
+/** The upper 32 bits of 2^53, the first integer above MAX_SAFE_INTEGER. */
+const highLimit = 0x20_0000;
 
 /** Returns the lower 32 bits of a safe integer in two's complement. Saturated values map to the int64 limits. */
 export function lowHalf(value: number): number {
@@ -20,21 +20,21 @@ export function lowHalf(value: number): number {
 /** Returns the upper 32 bits of a safe integer in two's complement, unsigned. See `lowHalf` for saturated values. */
 export function highHalf(value: number): number {
   if (value === Number.MAX_SAFE_INTEGER) return 0x7fff_ffff;
-  return value === Number.MIN_SAFE_INTEGER ? 0x8000_0000 : Math.floor(value / two32) >>> 0;
+  return value === Number.MIN_SAFE_INTEGER ? 0x8000_0000 : Math.floor(value / twoPow32) >>> 0;
 }
 
 /** Returns an int64 from its unsigned halves, saturating at +-MAX_SAFE_INTEGER. */
 export function saturatedInt64(low: number, high: number): number {
   const signedHigh = high | 0;
-  if (signedHigh >= unsafeHigh) return Number.MAX_SAFE_INTEGER;
+  if (signedHigh >= highLimit) return Number.MAX_SAFE_INTEGER;
   // -2^53 is just below MIN_SAFE_INTEGER, so the lowest exact value is -2^53 + 1.
-  if (signedHigh < -unsafeHigh || (signedHigh === -unsafeHigh && low === 0)) return Number.MIN_SAFE_INTEGER;
-  return signedHigh * two32 + low;
+  if (signedHigh < -highLimit || (signedHigh === -highLimit && low === 0)) return Number.MIN_SAFE_INTEGER;
+  return signedHigh * twoPow32 + low;
 }
 
 /** Returns a uint64 from its unsigned halves, saturating at MAX_SAFE_INTEGER. */
 export function saturatedUint64(low: number, high: number): number {
-  return high >= unsafeHigh ? Number.MAX_SAFE_INTEGER : high * two32 + low;
+  return high >= highLimit ? Number.MAX_SAFE_INTEGER : high * twoPow32 + low;
 }
 
 /** Returns the exact int64 from its unsigned halves. */
@@ -47,7 +47,7 @@ export function bigUint64(low: number, high: number): bigint {
   return high === 0 ? BigInt(low) : (BigInt(high) << 32n) | BigInt(low);
 }
 
-/** Returns how many bytes the varint of two halves takes. */
+/** Returns the varint size of a 64-bit integer that is given as its low and high 32 bits. */
 export function varintSize(low: number, high: number): number {
   if (high === 0) {
     if (low < 0x80) return 1;
@@ -65,7 +65,7 @@ export function varintSize(low: number, high: number): number {
 /** Returns how many bytes the varint of a safe integer takes; a negative one takes 10. */
 export function numberSize(value: number): number {
   // Most numbers are small, and need no division. This runs about 20 times per put.
-  if ((value & smallBits) === value) return varintSize(value & smallBits, 0);
+  if ((value & int31Mask) === value) return varintSize(value & int31Mask, 0);
   return varintSize(lowHalf(value), highHalf(value));
 }
 
@@ -75,7 +75,7 @@ export function bigintSize(value: bigint): number {
   return varintSize(Number(bits & 0xffff_ffffn), Number(bits >> 32n));
 }
 
-/** Writes the varint of the two halves at `offset` and returns the offset after it. */
+/** Writes a 64-bit integer, given as its low and high 32 bits, as a varint. Returns the offset after it. */
 export function writeVarint(target: Uint8Array, offset: number, low: number, high: number): number {
   let at = offset;
   let rest = low;
@@ -99,7 +99,7 @@ export function writeNumber(target: Uint8Array, offset: number, value: number): 
     target[offset] = value;
     return offset + 1;
   }
-  if ((value & smallBits) === value) return writeVarint(target, offset, value & smallBits, 0);
+  if ((value & int31Mask) === value) return writeVarint(target, offset, value & int31Mask, 0);
   assert(Number.isSafeInteger(value), "a wire integer is a safe integer", { value });
   return writeVarint(target, offset, lowHalf(value), highHalf(value));
 }

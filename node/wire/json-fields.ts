@@ -27,27 +27,27 @@ export interface JsonField {
   /** For enum fields: the names of the values by number, and the numbers by name. */
   readonly enumNames: ReadonlyMap<number, string>;
   readonly enumNumbers: ReadonlyMap<string, number>;
-  /** For message fields: the table of the sub-message. */
+  /** The field table of the sub-message, for message fields. */
   readonly message: JsonMessage | undefined;
 }
 
 export interface JsonMessage {
   readonly typeName: string;
   readonly byNumber: ReadonlyMap<number, JsonField>;
-  /** Fields by either of their names. This is a Map, so that `__proto__` has no special meaning. */
+  /** The fields by both proto name and JSON name. It is a Map, so that `__proto__` has no special meaning. */
   readonly byName: ReadonlyMap<string, JsonField>;
 }
 
-const known = new Map<string, JsonMessage>();
+const messageCache = new Map<string, JsonMessage>();
 
-/** Returns the table of a message, which is compiled at the first call. Messages may contain themselves. */
+/** Returns the JSON field table of a message type, compiled on first use. Recursive types are supported. */
 export function jsonMessageOf(descriptor: DescMessage): JsonMessage {
-  const before = known.get(descriptor.typeName);
+  const before = messageCache.get(descriptor.typeName);
   if (before !== undefined) return before;
   const byNumber = new Map<number, JsonField>();
   const byName = new Map<string, JsonField>();
   const message = { typeName: descriptor.typeName, byNumber, byName };
-  known.set(descriptor.typeName, message);
+  messageCache.set(descriptor.typeName, message);
   for (const one of descriptor.fields) {
     const field = jsonFieldOf(one);
     byNumber.set(field.number, field);

@@ -19,15 +19,15 @@ import { JsonError } from "./json-scanner.ts";
 import { wireBytes, wireVarint } from "./reader.ts";
 import { Writer } from "./writer.ts";
 
-/** Returns the encoded message. `json` is one value from JsonScanner, without leading white space. Throws JsonError. */
+/** Converts one JSON value from JsonScanner, without leading whitespace, to protobuf. Throws JsonError. */
 export function protobufOf(message: JsonMessage, json: Uint8Array): Uint8Array {
-  return encoded(new JsonReader(json).read(message));
+  return encodeSteps(new JsonReader(json).read(message));
 }
 
 type Scalar = bigint | boolean | string | Uint8Array;
 
 /** One step of the encoding: a scalar field with its value, or the start or end of a sub-message. */
-interface Item {
+interface EncodeStep {
   readonly field: JsonField;
   readonly what: "value" | "begin" | "end";
   readonly value: Scalar;
@@ -36,11 +36,11 @@ interface Item {
 const writer = new Writer();
 
 /** Encodes the items from last to first, so that the length of a sub-message is known before it has to be written. */
-function encoded(items: readonly Item[]): Uint8Array {
+function encodeSteps(items: readonly EncodeStep[]): Uint8Array {
   writer.reset();
   const ends: number[] = [];
   for (let i = items.length - 1; i >= 0; i--) {
-    const { field, what, value } = items[i] as Item;
+    const { field, what, value } = items[i] as EncodeStep;
     if (what === "end") {
       ends.push(writer.size);
       continue;
@@ -64,29 +64,29 @@ const utf8 = new TextDecoder("utf-8", { fatal: true, ignoreBOM: true });
 
 class JsonReader {
   readonly #bytes: Buffer;
-  readonly #items: Item[] = [];
-  #at = 0;
+  readonly #items: EncodeStep[] = [];
+  #offset = 0;
 
   constructor(json: Uint8Array) {
     this.#bytes = Buffer.from(json.buffer, json.byteOffset, json.length);
   }
 
-  read(message: JsonMessage): readonly Item[] {
+  read(message: JsonMessage): readonly EncodeStep[] {
     this.#message(message, nestingLevelsMax);
     return this.#items;
   }
 
   #message(message: JsonMessage, levels: number): void {
-    if (levels < 0) throw problem("exceeded max recursion depth");
+    if (levels < 0) throw protoError("exceeded max recursion depth");
     if (this.#peek() !== openBrace) throw this.#unexpectedToken();
-    this.#at++;
+    this.#offset++;
     const numbers = new Set<number>();
     const oneofs = new Set<string>();
     for (let next = this.#peek(); next !== closeBrace; next = this.#peek()) {
-      if (next === comma) this.#at++;
+      if (next === comma) this.#offset++;
       else this.#field(message, levels, { numbers, oneofs });
     }
-    this.#at++;
+    this.#offset++;
   }
 
   /** Reads one field. `seen` holds the field numbers and oneofs of this message so far, to reject duplicates. */
@@ -95,17 +95,17 @@ class JsonReader {
     levels: number,
     seen: { readonly numbers: Set<number>; readonly oneofs: Set<string> },
   ): void {
-    const start = this.#at;
+    const start = this.#offset;
     const field = message.byName.get(this.#string());
-    const name = this.#bytes.toString("utf8", start, this.#at);
+    const name = this.#bytes.toString("utf8", start, this.#offset);
     this.#peek();
-    this.#at++;
+    this.#offset++;
     const next = this.#peek();
     if (field === undefined) {
       this.#skip();
       return;
     }
-    if (seen.numbers.has(field.number)) throw this.#problemAt(start, `duplicate field ${name}`);
+    if (seen.numbers.has(field.number)) throw this.#errorAt(start, `duplicate field ${name}`);
     seen.numbers.add(field.number);
     if (next === letterN) {
       this.#token();
@@ -116,7 +116,7 @@ class JsonReader {
       return;
     }
     if (field.oneof !== undefined && seen.oneofs.has(field.oneof)) {
-      throw this.#problemAt(start, `error parsing ${name}, oneof ${field.oneof} is already set`);
+      throw this.#errorAt(start, `error parsing ${name}, oneof ${field.oneof} is already set`);
     }
     if (field.oneof !== undefined) seen.oneofs.add(field.oneof);
     this.#value(field, levels);
@@ -124,12 +124,12 @@ class JsonReader {
 
   #list(field: JsonField, levels: number): void {
     if (this.#peek() !== openBracket) throw this.#unexpectedToken();
-    this.#at++;
+    this.#offset++;
     for (let next = this.#peek(); next !== closeBracket; next = this.#peek()) {
-      if (next === comma) this.#at++;
+      if (next === comma) this.#offset++;
       else this.#value(field, levels);
     }
-    this.#at++;
+    this.#offset++;
   }
 
   #value(field: JsonField, levels: number): void {
@@ -139,15 +139,15 @@ class JsonReader {
       this.#items.push({ field, what: "end", value: false });
       return;
     }
-    const start = this.#at;
+    const start = this.#offset;
     const isString = this.#peek() === quote;
     const token = isString ? this.#string() : this.#token();
     // An unknown name of an enum value is ignored, like an unknown field.
     if (field.kind === "enum" && isString && !field.enumNumbers.has(token)) return;
     const value = scalarOf(field, token, isString);
     if (value === undefined) {
-      const raw = this.#bytes.toString("utf8", start, this.#at);
-      throw this.#problemAt(start, `invalid value for ${field.kind} field ${field.jsonName}: ${raw}`);
+      const raw = this.#bytes.toString("utf8", start, this.#offset);
+      throw this.#errorAt(start, `invalid value for ${field.kind} field ${field.jsonName}: ${raw}`);
     }
     this.#items.push({ field, what: "value", value });
   }
@@ -155,23 +155,23 @@ class JsonReader {
   /** Skips white space and returns the next byte, without consuming it. */
   #peek(): number {
     for (;;) {
-      const byte = this.#bytes[this.#at] as number;
+      const byte = this.#bytes[this.#offset] as number;
       if (!isSpace(byte)) return byte;
-      this.#at++;
+      this.#offset++;
     }
   }
 
   /** Reads a number, a literal, or the one byte that opens an object or array. */
   #token(): string {
-    const start = this.#at;
+    const start = this.#offset;
     const first = this.#bytes[start] as number;
-    if (first === openBrace || first === openBracket) this.#at++;
-    else while (isOfToken(this.#bytes[this.#at])) this.#at++;
-    return this.#bytes.toString("latin1", start, this.#at);
+    if (first === openBrace || first === openBracket) this.#offset++;
+    else while (isTokenByte(this.#bytes[this.#offset])) this.#offset++;
+    return this.#bytes.toString("latin1", start, this.#offset);
   }
 
   #string(): string {
-    const start = this.#at;
+    const start = this.#offset;
     const bytes = this.#bytes;
     let end = start + 1;
     let isPlain = true;
@@ -181,7 +181,7 @@ class JsonReader {
       else if (byte >= 0x80) isAscii = false;
       end += byte === backslash ? 2 : 1;
     }
-    this.#at = end + 1;
+    this.#offset = end + 1;
     let text: string;
     try {
       text = isAscii ? bytes.toString("latin1", start + 1, end) : utf8.decode(bytes.subarray(start + 1, end));
@@ -201,7 +201,7 @@ class JsonReader {
     )) {
       if (match[3] === undefined) continue;
       const behind = start + 1 + Buffer.byteLength(text.slice(0, match.index)) + match[0].length;
-      if (this.#bytes.length - behind < 6) return problem("unexpected EOF");
+      if (this.#bytes.length - behind < 6) return protoError("unexpected EOF");
       const rest = this.#bytes.toString("utf8", behind, behind + 6);
       const quoted = JSON.stringify(rest).replaceAll("\x7f", "\\x7f");
       return this.#syntaxError(start, `invalid escape code ${quoted} in string`);
@@ -217,41 +217,41 @@ class JsonReader {
       if (next === quote) this.#string();
       else if (next === openBrace || next === openBracket) open++;
       else if (next === closeBrace || next === closeBracket) open--;
-      else if (isOfToken(next)) this.#token();
-      if (next !== quote && !isOfToken(next)) this.#at++;
+      else if (isTokenByte(next)) this.#token();
+      if (next !== quote && !isTokenByte(next)) this.#offset++;
     } while (open > 0);
   }
 
   #unexpectedToken(): JsonError {
-    const start = this.#at;
+    const start = this.#offset;
     if (this.#bytes[start] === quote) this.#string();
     else this.#token();
-    return this.#syntaxError(start, `unexpected token ${this.#bytes.toString("utf8", start, this.#at)}`);
+    return this.#syntaxError(start, `unexpected token ${this.#bytes.toString("utf8", start, this.#offset)}`);
   }
 
   #syntaxError(at: number, text: string): JsonError {
-    return problem(`syntax error (${this.#place(at)}): ${text}`);
+    return protoError(`syntax error (${this.#position(at)}): ${text}`);
   }
 
-  #problemAt(at: number, text: string): JsonError {
-    return problem(`(${this.#place(at)}): ${text}`);
+  #errorAt(at: number, text: string): JsonError {
+    return protoError(`(${this.#position(at)}): ${text}`);
   }
 
   /** Returns "line L:C" for an offset. Line and column start at 1; the column counts characters. */
-  #place(at: number): string {
+  #position(at: number): string {
     const lines = this.#bytes.toString("utf8", 0, at).split("\n");
     return `line ${lines.length}:${[...(lines.at(-1) as string)].length + 1}`;
   }
 }
 
-function problem(text: string): JsonError {
+function protoError(text: string): JsonError {
   return new JsonError(`proto: ${text}`);
 }
 
 const letterN = 0x6e;
 
 /** Returns true if a byte can be part of a number or a literal. */
-function isOfToken(byte: number | undefined): boolean {
+function isTokenByte(byte: number | undefined): boolean {
   if (byte === undefined || isSpace(byte)) return false;
   switch (byte) {
     case comma:
@@ -300,7 +300,7 @@ function leadingNumber(text: string): string {
   return /^-?(?:0|[1-9]\d*)(?:\.\d+)?(?:e[+-]?\d+)?(?![\w.+-])(?=.*\S$|$)/is.exec(text)?.[0] ?? "";
 }
 
-const bounds = {
+const integerRanges = {
   int32: [-(2n ** 31n), 2n ** 31n - 1n],
   uint32: [0n, 2n ** 32n - 1n],
   int64: [-(2n ** 63n), 2n ** 63n - 1n],
@@ -311,7 +311,7 @@ const bounds = {
 const digitsMax = 20;
 
 /** Parses a JSON number as an integer. A fraction or exponent is allowed if the value is an integer. */
-function integerOf(token: string, kind: keyof typeof bounds | "message"): bigint | undefined {
+function integerOf(token: string, kind: keyof typeof integerRanges | "message"): bigint | undefined {
   if (kind === "message") return undefined;
   const parts = /^(-?)(0|[1-9]\d*)(?:\.(\d+))?(?:e([+-]?\d+))?$/i.exec(token);
   if (parts === null) return undefined;
@@ -325,6 +325,6 @@ function integerOf(token: string, kind: keyof typeof bounds | "message"): bigint
   const digits = `${whole}${fraction}`.padEnd(length, "0");
   if (/[^0]/.test(digits.slice(length))) return undefined;
   const value = BigInt(`${parts[1]}${digits.slice(0, length) || "0"}`);
-  const [least, most] = bounds[kind];
+  const [least, most] = integerRanges[kind];
   return value >= least && value <= most ? value : undefined;
 }

@@ -8,10 +8,10 @@ import type { Pieces } from "./codec.ts";
 import type { JsonField, JsonMessage } from "./json-fields.ts";
 import { Reader, wireBytes } from "./reader.ts";
 
-/** A piece ends once the text has this many characters; a single long value can make it longer. */
+/** The target size of a chunk of JSON text. A single long value can make a chunk larger. */
 const pieceCharacters = 64 * 1024;
 
-/** A message that is being written. The frames form a stack, with the outermost message first. */
+/** A stack frame for a message or sub-message that is being converted to JSON. */
 interface Frame {
   readonly message: JsonMessage;
   /** The end offset of the enclosing message. */
@@ -26,7 +26,7 @@ interface Frame {
  */
 export class JsonText {
   readonly #pieces: Pieces;
-  /** Reads the piece of the message that is being converted. */
+  /** The reader for the current chunk of the protobuf message. */
   #reader = new Reader(emptyBytes);
   /** The number of message bytes that have not been read from `pieces` yet. */
   #missingBytes: number;
@@ -48,14 +48,14 @@ export class JsonText {
     this.#begin(message, 0);
   }
 
-  /** True while pieces of the message are still to come. */
+  /** True until all chunks of the protobuf message have been read. */
   get isIncomplete(): boolean {
     return this.#missingBytes > 0;
   }
 
   /**
-   * Returns the next piece of the text, or undefined if there is none. If the message is still incomplete then, the
-   * text continues when `pieces` has more data.
+   * Returns the next chunk of JSON text, or undefined if none is available. If `isIncomplete` is still true, call it
+   * again once more of the protobuf message has arrived.
    */
   next(): Uint8Array | undefined {
     while (this.#frames.length > 0 && this.#text.length < pieceCharacters && this.#step());
@@ -70,7 +70,7 @@ export class JsonText {
     this.#text += "{";
   }
 
-  /** Returns false when the next piece of the message is not available yet. */
+  /** Converts one field, closes a message or loads the next input chunk. Returns false if no input is available yet. */
   #step(): boolean {
     const frame = this.#frames.at(-1) as Frame;
     if (this.#reader.position < this.#reader.end) this.#field(frame);

@@ -21,9 +21,9 @@ export class JsonError extends Error {
 }
 
 /** Objects and arrays may be nested this deep, as in Go. */
-const levelsMax = 10_000;
+const depthMax = 10_000;
 
-/** The part of a number that was read last. */
+/** The scanner's states inside a number, each named after the part that was read last. */
 type NumberState =
   | "minus"
   | "zero"
@@ -34,7 +34,7 @@ type NumberState =
   | "exponentSign"
   | "exponentDigits";
 
-/** The part of the value that was read last, or that comes next. */
+/** The scanner's state: the token that it is reading or expects next. */
 type State =
   | "value"
   | "firstElement"
@@ -48,16 +48,16 @@ type State =
   | "literal"
   | NumberState;
 
-/** In these states a number may be complete. */
-const numberEnds: ReadonlySet<State> = new Set(["zero", "digits", "fraction", "exponentDigits"]);
+/** The states in which the digits read so far form a valid number. */
+const numberEndStates: ReadonlySet<State> = new Set(["zero", "digits", "fraction", "exponentDigits"]);
 
-/** Whether a byte ended the value. A number's end is only detected at the next byte, which is not part of it. */
+/** The result of scanning one byte. "endsBefore" is for numbers, whose end is only detected at the following byte. */
 type Step = "continues" | "endsWith" | "endsBefore";
 
 export class JsonScanner {
   #state: State = "value";
   /** The objects and arrays that are open, outermost first. */
-  #open: ("object" | "array")[] = [];
+  #containers: ("object" | "array")[] = [];
   #isKey = false;
   #literal = "";
   #literalAt = 0;
@@ -83,14 +83,14 @@ export class JsonScanner {
   /** Signals the end of the input. Returns false if there was only whitespace; throws for a partial value. */
   end(): boolean {
     if (!this.#isBegun) return false;
-    if (this.#open.length === 0 && numberEnds.has(this.#state)) return true;
+    if (this.#containers.length === 0 && numberEndStates.has(this.#state)) return true;
     throw new JsonError("unexpected EOF");
   }
 
   /** Makes the scanner ready for the next value. */
   reset(): void {
     this.#state = "value";
-    this.#open = [];
+    this.#containers = [];
     this.#isKey = false;
     this.#isBegun = false;
   }
@@ -163,26 +163,26 @@ export class JsonScanner {
   }
 
   #enter(kind: "object" | "array", state: State): Step {
-    if (this.#open.length === levelsMax) {
+    if (this.#containers.length === depthMax) {
       reject(kind === "object" ? openBrace : openBracket, "exceeded max depth");
     }
-    this.#open.push(kind);
+    this.#containers.push(kind);
     return this.#to(state);
   }
 
   #close(): Step {
-    this.#open.pop();
+    this.#containers.pop();
     return this.#endValue();
   }
 
   #endValue(): Step {
-    if (this.#open.length === 0) return "endsWith";
+    if (this.#containers.length === 0) return "endsWith";
     return this.#to("next");
   }
 
   #next(byte: number): Step {
     if (isSpace(byte)) return "continues";
-    const isObject = this.#open.at(-1) === "object";
+    const isObject = this.#containers.at(-1) === "object";
     if (byte === comma) return this.#to(isObject ? "key" : "value");
     if (byte === (isObject ? closeBrace : closeBracket)) return this.#close();
     return reject(byte, isObject ? "after object key:value pair" : "after array element");
@@ -224,7 +224,7 @@ export class JsonScanner {
   }
 
   #endNumber(byte: number): Step {
-    if (this.#open.length === 0) return "endsBefore";
+    if (this.#containers.length === 0) return "endsBefore";
     this.#state = "next";
     return this.#next(byte);
   }
@@ -287,8 +287,8 @@ function quoted(byte: number): string {
   const named = namedEscapes.get(byte);
   if (named !== undefined) return `'${named}'`;
   if (byte < space || byte === 0x7f) return `'\\x${hex(byte, 2)}'`;
-  const isHidden = (byte >= 0x80 && byte <= 0xa0) || byte === 0xad;
-  return isHidden ? `'\\u${hex(byte, 4)}'` : `'${String.fromCharCode(byte)}'`;
+  const isInvisible = (byte >= 0x80 && byte <= 0xa0) || byte === 0xad;
+  return isInvisible ? `'\\u${hex(byte, 4)}'` : `'${String.fromCharCode(byte)}'`;
 }
 
 function hex(value: number, digits: number): string {

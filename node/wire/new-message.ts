@@ -1,4 +1,4 @@
-// Creates Raft messages. Callers name only the fields that matter to them.
+// Creates Raft messages, with zero values for the fields that the caller omits.
 
 import { emptyBytes } from "../lib/bytes.ts";
 import { type NodeId, noNode } from "../lib/ids.ts";
@@ -9,9 +9,7 @@ export const noMessages: readonly Message[] = [];
 
 export type MessageFields = Partial<Message> & { readonly type: MessageType; readonly to: NodeId };
 
-/**
- * Creates a message that has all fields, always in the same order, so that the JavaScript engine sees one object shape.
- */
+/** Creates a Raft message with all fields in a fixed order, so that V8 sees a single object shape. */
 export function newMessage(fields: MessageFields): Message {
   return {
     type: fields.type,

@@ -29,7 +29,7 @@ export function packEntries(entries: readonly Entry[], field?: number): Uint8Arr
 /** Yields the entries, whose data are views of `packed`. Throws WireError. */
 export function* unpackEntries(packed: Uint8Array): Generator<Entry> {
   const view = new DataView(packed.buffer, packed.byteOffset, packed.length);
-  // A subarray of a Buffer is several times as expensive.
+  // Use a plain Uint8Array, because `subarray` is several times slower on a Buffer.
   const bytes = new Uint8Array(packed.buffer, packed.byteOffset, packed.length);
   for (let at = 0; at < bytes.length; ) {
     const start = at + lengthBytes;

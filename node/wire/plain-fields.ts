@@ -5,9 +5,9 @@ import { assert } from "../lib/assert.ts";
 import { concatBytes, emptyBytes, utf8 } from "../lib/bytes.ts";
 
 /** Protobuf wire types. */
-const eightBytes = 1;
+const wireFixed64 = 1;
 const lengthDelimited = 2;
-const fourBytes = 5;
+const wireFixed32 = 5;
 
 export type Field = Uint8Array;
 
@@ -28,14 +28,14 @@ export function oneofInteger(number: number, value: number | bigint): Field {
 export function fixed64(number: number, value: bigint): Field {
   const digits = Buffer.alloc(8);
   digits.writeBigUInt64LE(value);
-  return concatBytes([Uint8Array.from(varint((number << 3) | eightBytes)), digits]);
+  return concatBytes([Uint8Array.from(varint((number << 3) | wireFixed64)), digits]);
 }
 
 /** A fixed 4-byte value. */
 export function fixed32(number: number, value: number): Field {
   const digits = Buffer.alloc(4);
   digits.writeUInt32LE(value);
-  return concatBytes([Uint8Array.from(varint((number << 3) | fourBytes)), digits]);
+  return concatBytes([Uint8Array.from(varint((number << 3) | wireFixed32)), digits]);
 }
 
 export function bytes(number: number, value: Uint8Array): Field {

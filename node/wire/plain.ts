@@ -25,7 +25,7 @@ type NodeIdField = "memberId" | "memberID" | "targetID" | "leader" | "NodeID";
 /** Fields of the legacy v2 request that Go holds as pointers, so that an absent value differs from false. */
 export type PointerField = "PrevExist" | "Refresh";
 
-/** A decoded message. Bytes in it are views of the input: copy before keeping. */
+/** A decoded message. Its byte fields are views of the input buffer, so copy them before retaining them. */
 export type Plain<M> = {
   readonly [K in Exclude<keyof M, "$typeName" | "$unknown">]-?: PlainField<TypeNameOf<M>, K, M[K]>;
 };

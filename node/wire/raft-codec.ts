@@ -32,7 +32,7 @@ import {
   readSnapshotMetadata,
 } from "./raft-read.ts";
 import * as write from "./raft-write.ts";
-import { Reader, readNested, skipBeyond } from "./reader.ts";
+import { Reader, readNested, skipUnknown } from "./reader.ts";
 
 export interface SizedCodec<T> {
   /** Returns the exact length of the encoding in bytes. */
@@ -137,7 +137,7 @@ function readWalRecord(reader: Reader): WalRecord {
         data = reader.view();
         break;
       default:
-        skipBeyond(reader, tag, 3);
+        skipUnknown(reader, tag, 3);
     }
   }
   return { type, crc, data };
@@ -167,7 +167,7 @@ function readWalMetadata(reader: Reader): WalMetadata {
         clusterId = reader.uint64Id();
         break;
       default:
-        skipBeyond(reader, tag, 2);
+        skipUnknown(reader, tag, 2);
     }
   }
   return { nodeId: id, clusterId };
@@ -205,7 +205,7 @@ function readWalSnapshot(reader: Reader): WalSnapshot {
         confState = readNested(reader, readConfState);
         break;
       default:
-        skipBeyond(reader, tag, 3);
+        skipUnknown(reader, tag, 3);
     }
   }
   return { index, term, confState };
@@ -233,7 +233,7 @@ function readSnapFile(reader: Reader): SnapFile {
         data = reader.view();
         break;
       default:
-        skipBeyond(reader, tag, 2);
+        skipUnknown(reader, tag, 2);
     }
   }
   return { crc, data };

@@ -23,12 +23,12 @@ import type {
 import { confChangeTypes, messageTypes } from "./raft.ts";
 import { confChangeTransitions, entryTypes } from "./raft-write.ts";
 import type { Reader } from "./reader.ts";
-import { readNested, skipBeyond } from "./reader.ts";
+import { readNested, skipUnknown } from "./reader.ts";
 
-/** The maximum nesting depth. A storage message holds responses, which hold no further responses. */
+/** The maximum nesting depth of Raft messages. In practice only storage messages nest, by one level (`responses`). */
 const messageLevelsMax = 4;
 
-/** The case labels here and below are tags: the field number times 8, plus the wire type. */
+/** Reads a raftpb.Entry. The case labels in this file are protobuf tags: field number times 8, plus the wire type. */
 export function readEntry(reader: Reader): Entry {
   let type: EntryType = "EntryNormal";
   let term = 0;
@@ -38,7 +38,7 @@ export function readEntry(reader: Reader): Entry {
     const tag = reader.tag();
     switch (tag) {
       case 8:
-        type = named(reader, entryTypes, "entry type");
+        type = readEnum(reader, entryTypes, "entry type");
         break;
       case 16:
         term = reader.counter("a term");
@@ -50,7 +50,7 @@ export function readEntry(reader: Reader): Entry {
         data = reader.view();
         break;
       default:
-        skipBeyond(reader, tag, 4);
+        skipUnknown(reader, tag, 4);
     }
   }
   return { type, term, index, data };
@@ -73,7 +73,7 @@ export function readHardState(reader: Reader): HardState {
         commit = reader.counter("a commit index");
         break;
       default:
-        skipBeyond(reader, tag, 3);
+        skipUnknown(reader, tag, 3);
     }
   }
   return { term, vote, commit };
@@ -90,14 +90,14 @@ export function readConfState(reader: Reader): ConfState {
     const tag = reader.tag();
     const list = lists[(tag >>> 3) - 1];
     if (tag === 40) autoLeave = reader.bool();
-    else if (list === undefined) skipBeyond(reader, tag, 5);
+    else if (list === undefined) skipUnknown(reader, tag, 5);
     else if ((tag & 7) === 0) list.push(reader.uint64Id() as NodeId);
     else if ((tag & 7) === 2) {
-      // This is the packed form. etcd never writes it, but it is a legal form of the same field.
+      // etcd never writes these ID lists as packed repeated fields, but protobuf decoders must accept that form.
       readNested(reader, (nested) => {
         while (nested.position < nested.end) list.push(nested.uint64Id() as NodeId);
       });
-    } else skipBeyond(reader, tag, 5);
+    } else skipUnknown(reader, tag, 5);
   }
   return { voters, learners, votersOutgoing, learnersNext, autoLeave };
 }
@@ -127,7 +127,7 @@ export function readSnapshotMetadata(reader: Reader): SnapshotMetadata {
         term = reader.counter("a term");
         break;
       default:
-        skipBeyond(reader, tag, 3);
+        skipUnknown(reader, tag, 3);
     }
   }
   return { confState, index, term };
@@ -146,7 +146,7 @@ export function readSnapshot(reader: Reader): Snapshot {
         metadata = readNested(reader, readSnapshotMetadata);
         break;
       default:
-        skipBeyond(reader, tag, 2);
+        skipUnknown(reader, tag, 2);
     }
   }
   return { data, metadata };
@@ -171,7 +171,7 @@ export function readMessage(reader: Reader, levels = messageLevelsMax): Message 
     const tag = reader.tag();
     switch (tag) {
       case 8:
-        type = named(reader, messageTypes, "message type");
+        type = readEnum(reader, messageTypes, "message type");
         break;
       case 16:
         to = reader.uint64Id() as NodeId;
@@ -214,7 +214,7 @@ export function readMessage(reader: Reader, levels = messageLevelsMax): Message 
         responses.push(readNested(reader, (nested) => readMessage(nested, levels - 1)));
         break;
       default:
-        skipBeyond(reader, tag, 14);
+        skipUnknown(reader, tag, 14);
     }
   }
   return {
@@ -247,7 +247,7 @@ export function readConfChange(reader: Reader): ConfChange {
         id = reader.uint64Id();
         break;
       case 16:
-        type = named(reader, confChangeTypes, "configuration change type");
+        type = readEnum(reader, confChangeTypes, "configuration change type");
         break;
       case 24:
         nodeId = reader.uint64Id() as NodeId;
@@ -256,7 +256,7 @@ export function readConfChange(reader: Reader): ConfChange {
         context = reader.view();
         break;
       default:
-        skipBeyond(reader, tag, 4);
+        skipUnknown(reader, tag, 4);
     }
   }
   return { id, type, nodeId, context };
@@ -270,7 +270,7 @@ export function readConfChangeV2(reader: Reader): ConfChangeV2 {
     const tag = reader.tag();
     switch (tag) {
       case 8:
-        transition = named(reader, confChangeTransitions, "configuration change transition");
+        transition = readEnum(reader, confChangeTransitions, "configuration change transition");
         break;
       case 18:
         changes.push(readNested(reader, readConfChangeSingle));
@@ -279,7 +279,7 @@ export function readConfChangeV2(reader: Reader): ConfChangeV2 {
         context = reader.view();
         break;
       default:
-        skipBeyond(reader, tag, 3);
+        skipUnknown(reader, tag, 3);
     }
   }
   return { transition, changes, context };
@@ -292,19 +292,19 @@ function readConfChangeSingle(reader: Reader): ConfChangeSingle {
     const tag = reader.tag();
     switch (tag) {
       case 8:
-        type = named(reader, confChangeTypes, "configuration change type");
+        type = readEnum(reader, confChangeTypes, "configuration change type");
         break;
       case 16:
         nodeId = reader.uint64Id() as NodeId;
         break;
       default:
-        skipBeyond(reader, tag, 2);
+        skipUnknown(reader, tag, 2);
     }
   }
   return { type, nodeId };
 }
 
-function named<T extends string>(reader: Reader, names: readonly T[], what: string): T {
+function readEnum<T extends string>(reader: Reader, names: readonly T[], what: string): T {
   const start = reader.position;
   const number = reader.int32();
   const name = names[number];

@@ -47,7 +47,7 @@ function numbersOf<T extends string>(names: readonly T[]): Readonly<Record<T, nu
   return Object.fromEntries(names.map((name, index) => [name, index])) as Record<T, number>;
 }
 
-/** Three fields are always written; type, the first, takes two bytes with its tag. */
+/** Returns an entry's encoded size. The constant 4 is the tags of type, term and index, plus the 1-byte type value. */
 export function entrySize(entry: Entry): number {
   return 4 + numberSize(entry.term) + numberSize(entry.index) + bytesFieldSizeUnlessEmpty(entry.data);
 }
@@ -124,7 +124,7 @@ export function writeSnapshot(target: Uint8Array, offset: number, snapshot: Snap
   return writeSnapshotMetadata(target, at, snapshot.metadata);
 }
 
-/** Ten scalars are always written, each with a tag of one byte; `reject` and `type` have values of one byte. */
+/** Returns a message's encoded size. The constant 12 is 10 one-byte tags, plus the values of `type` and `reject`. */
 export function messageSize(message: Message): number {
   let size =
     12 +
@@ -183,21 +183,21 @@ export function writeConfChange(target: Uint8Array, offset: number, change: Conf
 
 export function confChangeV2Size(change: ConfChangeV2): number {
   let size = 2 + bytesFieldSizeUnlessEmpty(change.context);
-  for (const single of change.changes) size += sizedFieldSize(singleSize(single));
+  for (const single of change.changes) size += sizedFieldSize(singleChangeSize(single));
   return size;
 }
 
 export function writeConfChangeV2(target: Uint8Array, offset: number, change: ConfChangeV2): number {
   let at = writeNumberField(target, offset, 1, transitionNumber[change.transition]);
   for (const single of change.changes) {
-    at = writeFieldStart(target, at, 2, singleSize(single));
+    at = writeFieldStart(target, at, 2, singleChangeSize(single));
     at = writeNumberField(target, at, 1, confChangeTypeNumber[single.type]);
     at = writeIdField(target, at, 2, single.nodeId);
   }
   return writeBytesFieldUnlessEmpty(target, at, 3, change.context);
 }
 
-function singleSize(single: ConfChangeSingle): number {
+function singleChangeSize(single: ConfChangeSingle): number {
   return 3 + bigintSize(single.nodeId);
 }
 

@@ -97,7 +97,7 @@ export const confChangeTypes = [
 
 export type ConfChangeType = (typeof confChangeTypes)[number];
 
-/** One membership change. In a cluster with real etcd members, no other form is ever proposed. */
+/** A single membership change. A cluster with real etcd members proposes only this form, and never ConfChangeV2. */
 export interface ConfChange {
   readonly id: bigint;
   readonly type: ConfChangeType;

@@ -19,9 +19,9 @@ const fieldNumberMax = 2 ** 29 - 1;
 export class Reader {
   readonly bytes: Uint8Array;
   position: number;
-  /** The first byte that does not belong to the message being read. */
+  /** The end offset (exclusive) of the message or sub-message that is being read. */
   end: number;
-  /** The unsigned halves of the last varint. `tag` and `int64` leave them unchanged when the varint has one byte. */
+  /** The low and high 32 bits of the last varint. `tag` and `int64` do not update them for a 1-byte varint. */
   low = 0;
   high = 0;
 
@@ -73,8 +73,8 @@ export class Reader {
     return value;
   }
 
-  /** Reads a 64-bit integer and leaves its halves in `low` and `high`. */
-  halves(): void {
+  /** Reads a 64-bit varint into `low` and `high`, without creating a bigint. */
+  readHalves(): void {
     this.#varint();
   }
 
@@ -154,7 +154,7 @@ export class Reader {
     }
   }
 
-  /** Groups may be nested to any depth. Only the wire types within them are checked, not the field numbers. */
+  /** Skips a protobuf group, nested to any depth. Only its wire types are checked, not its field numbers. */
   #skipGroup(): void {
     for (let depth = 1; depth > 0; ) {
       this.#varint();
@@ -196,7 +196,7 @@ export class Reader {
   }
 }
 
-/** Reads a sub-message with `read`, which sees its end as the end of the input. */
+/** Reads a length-delimited sub-message by calling `read` with `reader.end` limited to that sub-message. */
 export function readNested<T>(reader: Reader, read: (reader: Reader) => T): T {
   const length = reader.length();
   const outerEnd = reader.end;
@@ -206,8 +206,8 @@ export function readNested<T>(reader: Reader, read: (reader: Reader) => T): T {
   return value;
 }
 
-/** Skips an unknown field. Throws for a field number up to `knownMax`, which gets here only with a wrong wire type. */
-export function skipBeyond(reader: Reader, tag: number, knownMax: number): void {
+/** Skips an unknown field. A field number up to `knownMax` is a known field with a wrong wire type, and throws. */
+export function skipUnknown(reader: Reader, tag: number, knownMax: number): void {
   if (tag >>> 3 <= knownMax) throw new WireError(reader.position, `the wire type of field ${tag >>> 3}`);
   reader.skip(tag);
 }

@@ -8,8 +8,8 @@ import * as rpc from "../../proto/gen/etcdserverpb/rpc_pb.ts";
 import { type JsonField, type JsonMessage, jsonMessageOf } from "./json-fields.ts";
 import { Reader, wireBytes } from "./reader.ts";
 
-/** A field of an encoded message: the text of a scalar, or the bytes of a message, string or bytes field. */
-interface Part {
+/** A decoded field. `value` is the text of a scalar, or the raw bytes of a message, string or bytes field. */
+interface DecodedField {
   readonly field: JsonField;
   readonly value: string | Uint8Array;
 }
@@ -19,12 +19,12 @@ const itemsMax = 1000;
 /** The maximum number of bytes to print for one key. */
 const bytesMax = 16 * 1024;
 
-type Printer = (parts: readonly Part[]) => string;
+type Printer = (parts: readonly DecodedField[]) => string;
 
-/** Prints an encoded request of the API. */
+/** Formats an encoded client request for a log line. */
 export function requestText(type: DescMessage, request: Uint8Array): string {
   const message = jsonMessageOf(type);
-  return printerOf(message)(partsOf(message, request));
+  return printerOf(message)(decodeFields(message, request));
 }
 
 /** Prints the request in a Raft entry. */
@@ -42,42 +42,42 @@ export function listText<Item>(items: readonly Item[], print: (item: Item) => st
 const putType = rpc.PutRequestSchema.typeName;
 const txnType = rpc.TxnRequestSchema.typeName;
 
-/** Messages that are not printed field by field. */
+/** Custom formatters by message type. Other messages are printed field by field. */
 const printers: ReadonlyMap<string, Printer> = new Map([
-  [putType, plain],
+  [putType, plainText],
   [txnType, txnText],
   [InternalRaftRequestSchema.typeName, operationText],
 ]);
 
 function printerOf({ typeName }: JsonMessage): Printer {
-  return printers.get(typeName) ?? plain;
+  return printers.get(typeName) ?? plainText;
 }
 
-function plain(parts: readonly Part[]): string {
-  return parts.map(partText).join("");
+function plainText(parts: readonly DecodedField[]): string {
+  return parts.map(fieldText).join("");
 }
 
-function partText({ field, value }: Part): string {
+function fieldText({ field, value }: DecodedField): string {
   if (typeof value === "string") return `${field.name}:${value} `;
-  if (field.message !== undefined) return `${field.name}:<${plain(partsOf(field.message, value))}> `;
+  if (field.message !== undefined) return `${field.name}:<${plainText(decodeFields(field.message, value))}> `;
   return `${field.name}:${quoted(value)} `;
 }
 
-function txnText(parts: readonly Part[]): string {
-  const list = (name: string, print: (part: Part) => string): string =>
+function txnText(parts: readonly DecodedField[]): string {
+  const list = (name: string, print: (part: DecodedField) => string): string =>
     listText(
       parts.filter(({ field }) => field.name === name),
       print,
     );
-  const compares = list("compare", (part) => plain(partsIn(part)));
+  const compares = list("compare", (part) => plainText(subFields(part)));
   return `compare:<${compares}> success:<${list("success", opText)}> failure:<${list("failure", opText)}>`;
 }
 
-function opText(op: Part): string {
-  return partsIn(op)
+function opText(op: DecodedField): string {
+  return subFields(op)
     .map((part) => {
       const type = part.field.message?.typeName;
-      if (type !== putType && type !== txnType) return partText(part);
+      if (type !== putType && type !== txnType) return fieldText(part);
       return `${part.field.name}:<${bodyText(part)}>`;
     })
     .join("");
@@ -92,16 +92,16 @@ const operations: Readonly<Record<string, (fields: ReadonlyMap<string, string>) 
   auth_user_change_password: (fields) => `name:${fields.get("name") ?? ""}`,
 };
 
-function operationText(parts: readonly Part[]): string {
+function operationText(parts: readonly DecodedField[]): string {
   const header = parts.filter(({ field }) => field.name === "header").map((part) => bodyText(part));
   const texts = parts
     .filter(({ field }) => field.name !== "header")
     .map((part) => {
       const { name, message } = part.field;
-      const own = operations[name];
-      if (own !== undefined) return `${name}:<${own(textsIn(part))}>`;
-      const isOwn = message?.typeName === putType || message?.typeName === txnType;
-      return isOwn ? `${name}:<${bodyText(part)}>` : partText(part);
+      const format = operations[name];
+      if (format !== undefined) return `${name}:<${format(scalarsByName(part))}>`;
+      const hasPrinter = message?.typeName === putType || message?.typeName === txnType;
+      return hasPrinter ? `${name}:<${bodyText(part)}>` : fieldText(part);
     });
   return [...header.map((text) => `header:<${text}>`), ...texts].join(" ");
 }
@@ -113,28 +113,28 @@ function hexLease(fields: ReadonlyMap<string, string>): string {
 }
 
 /** Returns the scalars of a message by name, with strings unquoted. */
-function textsIn(part: Part): ReadonlyMap<string, string> {
+function scalarsByName(part: DecodedField): ReadonlyMap<string, string> {
   return new Map(
-    partsIn(part).map(({ field, value }) => [
+    subFields(part).map(({ field, value }) => [
       field.name,
       typeof value === "string" ? value : Buffer.from(value).toString(),
     ]),
   );
 }
 
-function bodyText(part: Part): string {
+function bodyText(part: DecodedField): string {
   const { message } = part.field;
-  return message === undefined ? "" : printerOf(message)(partsIn(part));
+  return message === undefined ? "" : printerOf(message)(subFields(part));
 }
 
-function partsIn({ field, value }: Part): readonly Part[] {
-  return field.message === undefined || typeof value === "string" ? [] : partsOf(field.message, value);
+function subFields({ field, value }: DecodedField): readonly DecodedField[] {
+  return field.message === undefined || typeof value === "string" ? [] : decodeFields(field.message, value);
 }
 
-/** The value of a key, in a put or a comparison, is replaced by its size. */
-function partsOf(message: JsonMessage, bytes: Uint8Array): readonly Part[] {
+/** Decodes the fields of a message. The `value` field of a put or a comparison is replaced by `value_size`. */
+function decodeFields(message: JsonMessage, bytes: Uint8Array): readonly DecodedField[] {
   const reader = new Reader(bytes);
-  const parts: Part[] = [];
+  const parts: DecodedField[] = [];
   while (reader.position < reader.end) {
     const tag = reader.tag();
     const field = message.byNumber.get(tag >>> 3);

@@ -1,4 +1,4 @@
-// The gRPC services and their methods, derived from the descriptors. Servers route by them, clients call them.
+// The gRPC services and their methods, derived from the protobuf descriptors. Both servers and clients use them.
 
 import type { DescMessage, DescService, Message } from "@bufbuild/protobuf";
 import type { GenMessage, GenService } from "@bufbuild/protobuf/codegenv2";
@@ -17,11 +17,11 @@ import type { SharedRangeResponse } from "./rpc.ts";
 export type MethodKind = "unary" | "serverStream" | "clientStream" | "bidi";
 
 export interface Method<RequestCodec = Codec<unknown, never>, ResponseCodec = Codec<unknown, never>> {
-  /** For example `/etcdserverpb.KV/Range`. */
+  /** The HTTP/2 path, for example `/etcdserverpb.KV/Range`. */
   readonly path: string;
-  /** For example `etcdserverpb.KV`. */
+  /** The full service name, for example `etcdserverpb.KV`. */
   readonly service: string;
-  /** For example `Range`. */
+  /** The method name, for example `Range`. */
   readonly name: string;
   readonly kind: MethodKind;
   readonly request: RequestCodec;

@@ -1,5 +1,5 @@
-// The part that the responses to identical range requests have in common: everything but the header. It is encoded
-// once, and all those responses share the bytes.
+// The body of a RangeResponse, which is everything except its header. It is encoded once, and the responses to
+// identical range requests share the bytes.
 
 import type { Pieces } from "./codec.ts";
 import {
@@ -10,13 +10,13 @@ import {
   writeNumberFieldUnlessZero,
 } from "./fields.ts";
 
-/** Responses up to this size are worth caching for identical requests. */
-const keptBytesMax = 8 * 1024 * 1024;
+/** The size of the largest range response that is cached for identical requests. */
+const cacheableBytesMax = 8 * 1024 * 1024;
 const pieceBytes = 128 * 1024;
 
 /**
- * The KeyValues of a RangeResponse in their wire form. A list of a million small arrays would take several times the
- * memory, and keep whole pages of the store alive.
+ * The encoded KeyValues of a RangeResponse, packed into large chunks. A million separate small arrays would take
+ * several times the memory, and keep whole pages of the store alive.
  */
 export class PackedKvs {
   readonly pieces: Uint8Array[] = [];
@@ -70,10 +70,10 @@ export class SharedRange {
 
   /** True when the response is small enough to be cached. */
   get isCacheable(): boolean {
-    return this.size <= keptBytesMax;
+    return this.size <= cacheableBytesMax;
   }
 
-  /** Returns all pieces. Callers share them and must not change them. */
+  /** Returns the encoded fields as chunks. The chunks are shared, so callers must not modify them. */
   pieces(): Pieces {
     const pieces = this.#pieces.values();
     return { size: this.size, next: () => pieces.next().value };

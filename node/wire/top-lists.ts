@@ -1,5 +1,5 @@
-// Merges and sorts the lists of TopResponses. A member uses this for its per-minute counts, and a client for the
-// responses of several members, so both produce the same order.
+// Merges and sorts the lists of the Usage service's TopResponse. A member merges its per-minute counts with this code,
+// and a client merges the responses of several members, so both produce the same order.
 
 import { sortKeyOf } from "../lib/collections/sort-key.ts";
 import { loadOf, sumOfTraffic, type Traffic } from "../lib/traffic.ts";
@@ -7,10 +7,10 @@ import type { KeyLoad, TopResponse } from "./rpc.ts";
 
 export type TopLists = Omit<TopResponse, "header" | "windowMs">;
 
-/** The default and maximum length of the lists. */
+/** The default and maximum number of entries in each list of a TopResponse. */
 export const topLimits = { usual: 10, max: 100 } as const;
 
-/** Returns the `limit` largest entries of each list. Merging sums traffic, and takes the maximum for keys and watchers. */
+/** Merges the lists and keeps the top `limit` entries of each. Traffic is summed; keys and watchers use the maximum. */
 export function mergeTop(tops: readonly TopLists[], limit: number): TopLists {
   const merged = <Item>(list: (top: TopLists) => readonly Item[], rules: MergeRules<Item>): Item[] =>
     merge(tops.flatMap(list), rules).slice(0, limit);
@@ -35,7 +35,7 @@ export function mergeTop(tops: readonly TopLists[], limit: number): TopLists {
 }
 
 interface MergeRules<Item> {
-  /** Items with equal IDs are merged. */
+  /** Returns an item's identity. Items with the same identity are merged. */
   id(item: Item): string;
   join(a: Item, b: Item): Item;
   rank(item: Item): number;

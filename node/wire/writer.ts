@@ -6,17 +6,17 @@ import { bytesOfString } from "../lib/text/go-string.ts";
 import { newMessage } from "./fields.ts";
 import { highHalf, lowHalf, varintSize, writeVarint } from "./int64.ts";
 
-/** Most messages fit into this without growing the buffer. */
+/** The initial buffer size, which is enough for most messages. */
 const initialBytes = 4096;
-/** A buffer that grew past this is dropped after use, so that one large response does not pin memory. */
-const keptBytesMax = 1 << 20;
+/** The largest buffer that is reused. A larger one is dropped, so that one large response does not pin memory. */
+const reusedBufferBytesMax = 1 << 20;
 
 export class Writer {
   #buffer = new Uint8Array(initialBytes);
   /** The offset of the first written byte. */
   #start = initialBytes;
 
-  /** The number of bytes written so far. The difference of two sizes is the length of what was written in between. */
+  /** The number of bytes written so far. Callers subtract an earlier value to get the length of a sub-message. */
   get size(): number {
     return this.#buffer.length - this.#start;
   }
@@ -31,7 +31,7 @@ export class Writer {
 
   /** Discards everything written so far. Callers do this before each message, since an error may leave a partial one. */
   reset(): void {
-    if (this.#buffer.length > keptBytesMax) this.#buffer = new Uint8Array(initialBytes);
+    if (this.#buffer.length > reusedBufferBytesMax) this.#buffer = new Uint8Array(initialBytes);
     this.#start = this.#buffer.length;
   }
 

@@ -12,7 +12,7 @@ import type { ServiceDiscovery } from "../../config/discovery-config.ts";
 import { textOf, utf8 } from "../../lib/bytes.ts";
 import { codecs } from "../../wire/codecs.ts";
 import { services } from "../../wire/services.ts";
-import { DiscoveryError, type Registered, type Registry } from "./service-members.ts";
+import { DiscoveryError, type Registry, type RegistryEntry } from "./service-members.ts";
 
 /** The minimum keepalive interval. gRPC servers close connections that ping more often. */
 const keepaliveMsMin = 10_000;
@@ -20,8 +20,8 @@ const keepaliveMsMin = 10_000;
 export class RegistryClient implements Registry {
   readonly #config: ServiceDiscovery;
   readonly #clients: readonly MemberClient[];
-  /** The endpoint that responded last is tried first. */
-  #current = 0;
+  /** The index of the endpoint that responded most recently. Each request tries it first. */
+  #endpointIndex = 0;
 
   /** Throws an Error when a certificate cannot be read. */
   constructor(config: ServiceDiscovery) {
@@ -36,7 +36,7 @@ export class RegistryClient implements Registry {
       if (address === undefined) throw new Error(`--discovery-endpoints: "${endpoint}" is no endpoint`);
       // The default port of gRPC is 443 for both schemes.
       const url = `${scheme}://${address}${/:\d+$/.test(address) ? "" : ":443"}`;
-      const tls = scheme === "https" ? tlsOf(config) : undefined;
+      const tls = scheme === "https" ? tlsOptionsOf(config) : undefined;
       return new MemberClient(url, { tls, keepalive, login: config.login, timeoutMs: config.dialTimeoutMs });
     });
   }
@@ -45,7 +45,7 @@ export class RegistryClient implements Registry {
     return (await this.#range(key, undefined))[0]?.value;
   }
 
-  list(prefix: string): Promise<readonly Registered[]> {
+  list(prefix: string): Promise<readonly RegistryEntry[]> {
     const end = utf8(prefix);
     // The prefix ends in a letter, so incrementing its last byte cannot overflow.
     end[end.length - 1] = (end.at(-1) as number) + 1;
@@ -61,7 +61,7 @@ export class RegistryClient implements Registry {
     for (const client of this.#clients) client.close();
   }
 
-  async #range(key: string, rangeEnd: Uint8Array | undefined): Promise<readonly Registered[]> {
+  async #range(key: string, rangeEnd: Uint8Array | undefined): Promise<readonly RegistryEntry[]> {
     const request = codecs.RangeRequest.create({
       key: utf8(key),
       ...(rangeEnd === undefined ? {} : { rangeEnd }),
@@ -78,7 +78,7 @@ export class RegistryClient implements Registry {
   async #call<Request, Response>(method: MethodOf<Request, Response>, request: Request): Promise<Response> {
     for (let attempt = 1; ; attempt++) {
       try {
-        return await (this.#clients[this.#current] as MemberClient).call(
+        return await (this.#clients[this.#endpointIndex] as MemberClient).call(
           method,
           request,
           this.#config.requestTimeoutMs,
@@ -88,14 +88,14 @@ export class RegistryClient implements Registry {
         if (error.method === services.auth.authenticate.path && error.status === "INVALID_ARGUMENT")
           throw new DiscoveryError(`user "${this.#config.login?.name}": ${error.details}`);
         if (!["UNAVAILABLE", "DEADLINE_EXCEEDED", "UNAUTHENTICATED"].includes(error.status)) throw error;
-        this.#current = (this.#current + 1) % this.#clients.length;
+        this.#endpointIndex = (this.#endpointIndex + 1) % this.#clients.length;
         if (attempt === this.#clients.length) throw error;
       }
     }
   }
 }
 
-function tlsOf({ caFile, certFile, keyFile, checksCertificate }: ServiceDiscovery): MemberTls {
+function tlsOptionsOf({ caFile, certFile, keyFile, checksCertificate }: ServiceDiscovery): MemberTls {
   const system = caFile === "" ? getCACertificates("system") : [];
   return {
     caFile: caFile || undefined,

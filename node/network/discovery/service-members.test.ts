@@ -1,13 +1,13 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { type Logger, silentLogger } from "../../lib/log.ts";
-import { findServiceMembers, type Registered, type Registry } from "./service-members.ts";
+import { findServiceMembers, type Registry, type RegistryEntry } from "./service-members.ts";
 
 const root = "/_etcd/registry/t";
 
 /** A fake discovery service that records the create revision of each key. */
 class Keys implements Registry {
-  readonly #keys = new Map<string, Registered>();
+  readonly #keys = new Map<string, RegistryEntry>();
   isReachable = true;
 
   constructor(size: string | undefined, members: readonly string[] = []) {
@@ -25,7 +25,7 @@ class Keys implements Registry {
     return this.#keys.get(key)?.value;
   }
 
-  async list(prefix: string): Promise<readonly Registered[]> {
+  async list(prefix: string): Promise<readonly RegistryEntry[]> {
     return [...this.#keys.values()].filter(({ key }) => key.startsWith(prefix)).reverse();
   }
 

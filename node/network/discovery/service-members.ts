@@ -5,7 +5,7 @@
 import { posix } from "node:path";
 import type { Logger } from "../../lib/log.ts";
 
-export interface Registered {
+export interface RegistryEntry {
   readonly key: string;
   readonly value: string;
   readonly createRevision: number;
@@ -14,13 +14,13 @@ export interface Registered {
 /** The key-value API of the discovery service. Each method rejects when the service does not respond. */
 export interface Registry {
   get(key: string): Promise<string | undefined>;
-  list(prefix: string): Promise<readonly Registered[]>;
+  list(prefix: string): Promise<readonly RegistryEntry[]>;
   put(key: string, value: string): Promise<void>;
 }
 
 export interface Registration {
   readonly token: string;
-  /** In hexadecimal digits. */
+  /** This member's ID in hex. */
   readonly memberId: string;
   /** Name and peer URLs of this member in the form of --initial-cluster. */
   readonly member: string;
@@ -35,16 +35,16 @@ export class DiscoveryError extends Error {
   }
 }
 
-interface Found {
+interface DiscoveryStatus {
   readonly size: number;
-  /** In registration order. */
-  readonly members: readonly Registered[];
+  /** The registered members, in registration order. */
+  readonly members: readonly RegistryEntry[];
 }
 
 /** How often a waiting member checks whether more members have registered. */
 const pollIntervalMs = 500;
-/** The backoff doubles with each failure, up to this many times, as in etcd. */
-const doublingsMax = 8;
+/** How many times the retry backoff may double, as in etcd. It doubles after each failure. */
+const backoffDoublingsMax = 8;
 
 /** Returns the members in the form of --initial-cluster. Rejects with a DiscoveryError. */
 export async function findServiceMembers(
@@ -61,16 +61,16 @@ export async function findServiceMembers(
         return await attempt();
       } catch (error) {
         if (error instanceof DiscoveryError) throw error;
-        const backoffMs = 1000 * 2 ** Math.min(failures, doublingsMax);
+        const backoffMs = 1000 * 2 ** Math.min(failures, backoffDoublingsMax);
         log.warn("retry connecting to discovery service", { reason, backoff: `${backoffMs / 1000}s`, error });
         await sleep(backoffMs);
       }
     }
   };
   const seen = new Set<string>();
-  const poll = (): Promise<Found> =>
+  const poll = (): Promise<DiscoveryStatus> =>
     withRetries("cluster status check", async () => {
-      const size = sizeOf(await registry.get(posix.join(prefix, "_config/size")));
+      const size = parseClusterSize(await registry.get(posix.join(prefix, "_config/size")));
       const members = inRegistrationOrder(await registry.list(posix.join(prefix, "members")));
       for (const { key: memberKey, value: memberInfo } of members) {
         if (!seen.has(memberKey)) log.info("found peer from discovery service", { memberKey, memberInfo });
@@ -103,7 +103,7 @@ export async function findServiceMembers(
   return cluster;
 }
 
-function sizeOf(text: string | undefined): number {
+function parseClusterSize(text: string | undefined): number {
   if (text === undefined) throw new DiscoveryError("size key not found");
   const size = /^\+?\d+$/.test(text) ? Number(text) : 0;
   if (size === 0 || !Number.isSafeInteger(size)) throw new DiscoveryError("size key is bad");
@@ -111,7 +111,7 @@ function sizeOf(text: string | undefined): number {
 }
 
 /** Returns the entries of the form name=URL, in registration order. */
-function inRegistrationOrder(registered: readonly Registered[]): readonly Registered[] {
+function inRegistrationOrder(registered: readonly RegistryEntry[]): readonly RegistryEntry[] {
   return registered
     .map((one) => ({ ...one, value: one.value.trim() }))
     .filter(({ value }) => value.includes("="))

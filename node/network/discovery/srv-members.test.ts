@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { Resolver } from "node:dns/promises";
 import { test } from "node:test";
 import { silentLogger } from "../../lib/log.ts";
-import { findSrvMembers, type ServiceResolver, searchCandidates } from "./srv-members.ts";
+import { findSrvMembers, type SrvResolver, searchCandidates } from "./srv-members.ts";
 import { type Records, startNameServer } from "./testing/name-server.ts";
 
 const three = [
@@ -25,7 +25,7 @@ async function find(
   const server = await startNameServer({ services, addresses });
   const resolver = new Resolver({ tries: 1 });
   resolver.setServers([`127.0.0.1:${server.port}`]);
-  const port: ServiceResolver = {
+  const port: SrvResolver = {
     hostsOf: (service) => resolver.resolveSrv(service),
     addressOf: async (host) => (await resolver.resolve4(host))[0] as string,
   };

@@ -1,5 +1,5 @@
 // Finds the members of a new cluster in DNS SRV records. One record must resolve to this member's own peer URL, which
-// identifies the local member. The other members get numbers as names until they publish their own.
+// identifies the local member. The other members are named "0", "1" and so on until they publish their real names.
 
 import { lookup, Resolver } from "node:dns/promises";
 import { readFileSync } from "node:fs";
@@ -11,14 +11,14 @@ export interface LocalMember {
   readonly peerUrls: readonly string[];
 }
 
-export interface ServiceHost {
+export interface SrvRecord {
   readonly name: string;
   readonly port: number;
 }
 
-/** Both methods reject when the resolver does not know the name. */
-export interface ServiceResolver {
-  hostsOf(service: string): Promise<readonly ServiceHost[]>;
+/** Looks up SRV records and IP addresses. Both methods reject when the name does not resolve. */
+export interface SrvResolver {
+  hostsOf(service: string): Promise<readonly SrvRecord[]>;
   addressOf(host: string): Promise<string>;
 }
 
@@ -30,7 +30,7 @@ export async function findSrvMembers(
   { domain, serviceName }: SrvDiscovery,
   own: LocalMember,
   log: Logger,
-  resolver: ServiceResolver = systemResolver(),
+  resolver: SrvResolver = systemResolver(),
 ): Promise<string> {
   const found: string[] = [];
   const errors: string[] = [];
@@ -43,11 +43,11 @@ export async function findSrvMembers(
     let members: readonly string[] = [];
     let error: unknown;
     try {
-      members = await membersOf({ scheme, service, domain }, own, resolver);
+      members = await lookupMembers({ scheme, service, domain }, own, resolver);
       found.push(...members);
     } catch (cause) {
       error = cause;
-      errors.push(textOf(cause));
+      errors.push(errorText(cause));
     }
     log.info(`get cluster for ${kind} SRV`, {
       "service-scheme": scheme,
@@ -70,16 +70,16 @@ export async function findSrvMembers(
   return found.join(",");
 }
 
-interface Service {
+interface SrvQuery {
   readonly scheme: "http" | "https";
   readonly service: string;
   readonly domain: string;
 }
 
-async function membersOf(
-  { scheme, service, domain }: Service,
+async function lookupMembers(
+  { scheme, service, domain }: SrvQuery,
   own: LocalMember,
-  resolver: ServiceResolver,
+  resolver: SrvResolver,
 ): Promise<readonly string[]> {
   const ownSchemes = new Map<string, string>();
   for (const url of own.peerUrls) {
@@ -87,15 +87,15 @@ async function membersOf(
     const address = await resolver.addressOf(hostname.replace(/^\[|\]$/g, ""));
     ownSchemes.set(`${address} ${port || (protocol === "https:" ? 443 : 80)}`, protocol.slice(0, -1));
   }
-  let hosts: readonly ServiceHost[];
+  let hosts: readonly SrvRecord[];
   try {
     hosts = await resolver.hostsOf(`_${service}._tcp.${domain}`);
   } catch (error) {
-    throw new Error(`error querying DNS SRV records for _${service} ${textOf(error)}`, { cause: error });
+    throw new Error(`error querying DNS SRV records for _${service} ${errorText(error)}`, { cause: error });
   }
   const members: string[] = [];
   let lastError: unknown;
-  let others = 0;
+  let peerCount = 0;
   for (const { name, port } of hosts) {
     let address: string;
     try {
@@ -106,7 +106,7 @@ async function membersOf(
     }
     const ownScheme = ownSchemes.get(`${address} ${port}`);
     const url = `${scheme}://${name}:${port}`;
-    if (ownScheme === undefined) members.push(`${others++}=${url}`);
+    if (ownScheme === undefined) members.push(`${peerCount++}=${url}`);
     else if (ownScheme === scheme) members.push(`${own.name}=${url}`);
     else
       lastError = new Error(`${url} from DNS for _${service} is this member, which advertises ${ownScheme}`);
@@ -115,7 +115,7 @@ async function membersOf(
   return members;
 }
 
-function systemResolver(): ServiceResolver {
+function systemResolver(): SrvResolver {
   const resolver = new Resolver();
   return {
     async hostsOf(service) {
@@ -144,16 +144,16 @@ function systemResolver(): ServiceResolver {
  */
 export function searchCandidates(name: string, resolvConf: string): readonly string[] {
   if (name.endsWith(".")) return [name];
-  const lastOf = (pattern: RegExp): string | undefined => [...resolvConf.matchAll(pattern)].at(-1)?.[1];
-  const domains = (lastOf(/^(?:search|domain)[ \t]+(.*)$/gm) ?? "")
+  const lastMatch = (pattern: RegExp): string | undefined => [...resolvConf.matchAll(pattern)].at(-1)?.[1];
+  const domains = (lastMatch(/^(?:search|domain)[ \t]+(.*)$/gm) ?? "")
     .split(/\s+/)
     .filter((word) => word !== "");
-  const dotsMin = Number(lastOf(/^options[ \t].*\bndots:(\d+)/gm) ?? 1);
-  const completed = domains.map((domain) => `${name}.${domain}`);
-  return name.split(".").length - 1 >= dotsMin ? [name, ...completed] : [...completed, name];
+  const dotsMin = Number(lastMatch(/^options[ \t].*\bndots:(\d+)/gm) ?? 1);
+  const qualified = domains.map((domain) => `${name}.${domain}`);
+  return name.split(".").length - 1 >= dotsMin ? [name, ...qualified] : [...qualified, name];
 }
 
-function textOf(error: unknown): string {
+function errorText(error: unknown): string {
   const { code, hostname, message } = error as NodeJS.ErrnoException & { readonly hostname?: string };
   return code === "ENOTFOUND" || code === "ENODATA" ? `lookup ${hostname}: no such host` : message;
 }

@@ -5,14 +5,14 @@ import { accessRuleOf } from "../../api/auth/access-rules.ts";
 import { apiError } from "../../api/errors.ts";
 import type { MemberApi } from "../../api/member-api.ts";
 import { never } from "../../lib/assert.ts";
-import { gated } from "./gated-route.ts";
+import { withCheck } from "./gated-route.ts";
 import type { Route } from "./routes.ts";
 
 /** Returns the same routes with a check before each handler that rejects callers without the required permissions. */
 export function withAccessChecks(routes: readonly Route[], api: MemberApi): readonly Route[] {
   const { callers } = api;
   return routes.map((route) => {
-    const checked = gated(route, (request, call) => {
+    const checked = withCheck(route, (request, call) => {
       if (!callers.isAuthEnabled) return;
       const rule = accessRuleOf(route.path, request);
       switch (rule) {
@@ -31,7 +31,7 @@ export function withAccessChecks(routes: readonly Route[], api: MemberApi): read
           never(rule);
       }
     });
-    return awaitTokenApplied(checked, api);
+    return withTokenBarrier(checked, api);
   });
 }
 
@@ -39,7 +39,7 @@ export function withAccessChecks(routes: readonly Route[], api: MemberApi): read
  * Makes a request wait for a read barrier if its auth token is newer than the state applied on this member. This
  * happens when the client authenticated through another member.
  */
-function awaitTokenApplied(route: Route, api: MemberApi): Route {
+function withTokenBarrier(route: Route, api: MemberApi): Route {
   const { callers } = api;
   switch (route.kind) {
     case "unary": {

@@ -11,8 +11,8 @@ import { framed } from "./frames.ts";
 import type { GrpcHead, Target } from "./head.ts";
 import type { HpackEncoder } from "./http2/hpack-encoder.ts";
 import { frameBytesMax, writeUint32 } from "./http2/protocol.ts";
-import type { Source } from "./http2/stream.ts";
-import { type Message, messageHeadBytes } from "./message-queue.ts";
+import type { BodySource } from "./http2/stream.ts";
+import { grpcPrefixBytes, type Message } from "./message-queue.ts";
 import type { EndedCall } from "./request-stats.ts";
 import type { Route } from "./routes.ts";
 import { malformedMessage } from "./status.ts";
@@ -24,34 +24,34 @@ export interface CallHost {
   readonly admission: Admission;
   readonly traffic: TrafficPort;
   /**
-   * Runs the checks that apply to every call. Returns true when the client wants the call to fail if the leader is
-   * lost. Throws ApiError.
+   * Runs the checks that apply to every call, and throws ApiError if one fails. Returns true if the client requires a
+   * leader (`hasleader`), so that the call must fail when the leader is lost.
    */
   admit(head: Pick<GrpcHead, "metadata">, type: "unary" | "stream"): boolean;
   /** Returns the error that the client gets. An error that is not an ApiError is a bug, and is reported as one. */
   asApiError(error: unknown): ApiError;
-  /** Unary calls that take longer are reported with `onSlow`. */
+  /** The threshold above which a unary call is reported to `onSlow`. */
   readonly slowCallMs: number;
   onSlow(call: EndedCall): void;
 }
 
 /** The functions to run when a call is cancelled. Most calls have none. */
 export class CancelListeners {
-  #fns: (() => void)[] | undefined;
+  #callbacks: (() => void)[] | undefined;
 
   add(fn: () => void): void {
-    this.#fns ??= [];
-    this.#fns.push(fn);
+    this.#callbacks ??= [];
+    this.#callbacks.push(fn);
   }
 
   notify(): void {
-    const fns = this.#fns;
-    this.#fns = undefined;
+    const fns = this.#callbacks;
+    this.#callbacks = undefined;
     if (fns !== undefined) for (const fn of fns) fn();
   }
 
   clear(): void {
-    this.#fns = undefined;
+    this.#callbacks = undefined;
   }
 }
 
@@ -84,7 +84,7 @@ export function decodeRequest(route: Route, bytes: Uint8Array): unknown {
 }
 
 /** Returns an encoded response as a length-prefixed gRPC message, compressed if the client compresses its requests. */
-export function frameOf(head: GrpcHead, response: Uint8Array): Uint8Array {
+export function withPrefix(head: GrpcHead, response: Uint8Array): Uint8Array {
   if (head.encoding !== "gzip") return framed(response);
   const { isCompressed, bytes } = deflate(response);
   const frame = framed(bytes);
@@ -92,16 +92,16 @@ export function frameOf(head: GrpcHead, response: Uint8Array): Uint8Array {
   return frame;
 }
 
-/** Returns an encoded response as pieces. The first piece is the gRPC message's length prefix. */
-export function framedPieces(pieces: Pieces, onGone: (() => void) | undefined): Source {
+/** Turns a response that is encoded in chunks into a body source, with gRPC's length prefix as its first chunk. */
+export function framedPieces(pieces: Pieces, onDone: (() => void) | undefined): BodySource {
   let isBegun = false;
   return {
-    size: messageHeadBytes + pieces.size,
-    onGone,
+    size: grpcPrefixBytes + pieces.size,
+    onDone,
     next() {
       if (isBegun) return pieces.next();
       isBegun = true;
-      const head = new Uint8Array(messageHeadBytes);
+      const head = new Uint8Array(grpcPrefixBytes);
       writeUint32(head, 1, pieces.size);
       return head;
     },
@@ -109,15 +109,15 @@ export function framedPieces(pieces: Pieces, onGone: (() => void) | undefined): 
 }
 
 /**
- * Splits a body into frame-sized pieces, so that little of it counts as queued on the connection and `onGone` is called
- * only when nearly all of it was sent.
+ * Splits a body into chunks of one HTTP/2 frame. The connection then queues only a small part of the body at a time,
+ * and `onDone` is not called until nearly the whole body was sent.
  */
-export function inFrames(body: Source): Source {
+export function splitBody(body: BodySource): BodySource {
   let piece: Uint8Array | undefined;
   let at = 0;
   return {
     size: body.size,
-    onGone: body.onGone,
+    onDone: body.onDone,
     next() {
       if (piece === undefined || at >= piece.length) {
         piece = body.next();
@@ -131,7 +131,7 @@ export function inFrames(body: Source): Source {
 }
 
 /** Returns the HPACK-encoded response headers. */
-export function headBlock(encoder: HpackEncoder, { responseHeaders }: GrpcHead): Uint8Array {
+export function headerBlock(encoder: HpackEncoder, { responseHeaders }: GrpcHead): Uint8Array {
   return responseHeaders === undefined ? encoder.grpcHead() : encoder.plain(responseHeaders);
 }
 

@@ -9,12 +9,12 @@ import type { ListenAddress } from "../../lib/net/ip-address.ts";
 const preface = Buffer.from("PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n", "latin1");
 
 /** The first byte that every TLS client sends: the type of a handshake record (RFC 8446, section 5.1). */
-const handshakeRecord = 22;
+const tlsHandshakeRecordType = 22;
 
 /** A connection is closed if the client has not sent enough bytes to detect the protocol within this time. */
 const firstBytesTimeoutMs = 10_000;
 
-/** Takes over a connection. Bytes that were read to detect the protocol have been put back. */
+/** Takes over a connection. The bytes read for protocol detection were pushed back, so they can be read again. */
 export type ServeSocket = (socket: Socket) => void;
 
 export interface ClientPortOptions {
@@ -23,7 +23,7 @@ export interface ClientPortOptions {
   /** Serves HTTP/2 connections over TLS. Defaults to `http2`. */
   readonly http2OverTls?: ServeSocket | undefined;
   readonly http1: ServeSocket | undefined;
-  /** True to serve HTTP/2 over TLS 1.2 also with the cipher suites that HTTP/2 prohibits. */
+  /** If true, HTTP/2 is also served on TLS 1.2 connections whose cipher suite RFC 9113 prohibits. */
   readonly allowsProhibitedSuites?: boolean;
   readonly isPortReused: boolean;
   /** Called with the server before it listens. */
@@ -81,7 +81,7 @@ export class ClientPort {
     return typeof address === "object" && address !== null ? address.port : 0;
   }
 
-  /** Stops accepting connections. Connections that were handed over are closed by their servers. */
+  /** Stops accepting connections. The gRPC and HTTP servers close the connections that they already serve. */
   close(): void {
     this.#server.close();
     for (const socket of this.#sniffing) socket.destroy();
@@ -92,7 +92,7 @@ export class ClientPort {
     const { http1, http2, http2OverTls = http2, allowsProhibitedSuites = false } = this.#options;
     if (socket.alpnProtocol !== "h2") this.#handOver(socket, undefined, http1);
     else {
-      const isServed = allowsProhibitedSuites || isFitForHttp2(socket);
+      const isServed = allowsProhibitedSuites || hasHttp2CipherSuite(socket);
       this.#handOver(socket, undefined, isServed ? http2OverTls : undefined);
     }
   }
@@ -116,7 +116,7 @@ export class ClientPort {
       const chunk: Buffer | null = socket.read();
       if (chunk === null) return;
       first = first.length === 0 ? chunk : Buffer.concat([first, chunk]);
-      const isTls = tlsServer !== undefined && first[0] === handshakeRecord;
+      const isTls = tlsServer !== undefined && first[0] === tlsHandshakeRecordType;
       const length = Math.min(first.length, preface.length);
       const isHttp2 = first.subarray(0, length).equals(preface.subarray(0, length));
       if (isHttp2 && length < preface.length) return;
@@ -147,7 +147,7 @@ export class ClientPort {
  * Returns true if HTTP/2 allows the connection's cipher suite. Below TLS 1.3 it prohibits suites without ephemeral keys
  * or without authenticated encryption (RFC 9113, appendix A).
  */
-function isFitForHttp2(socket: TLSSocket): boolean {
+function hasHttp2CipherSuite(socket: TLSSocket): boolean {
   const { standardName } = socket.getCipher();
   return socket.getProtocol() === "TLSv1.3" || /^TLS_(EC)?DHE_.*(GCM|CCM|POLY1305)/.test(standardName);
 }

@@ -3,8 +3,8 @@
 import type { Socket } from "node:net";
 import { TLSSocket } from "node:tls";
 
-/** The common names are cached, because reading a certificate costs as much as many requests. */
-const known = new WeakMap<Socket, string | undefined>();
+/** The common name of each socket. It is cached, because parsing a certificate costs as much CPU as many requests. */
+const commonNames = new WeakMap<Socket, string | undefined>();
 
 /**
  * Returns the common name, an empty string for a certificate that has none, or undefined when there is no certificate
@@ -12,11 +12,11 @@ const known = new WeakMap<Socket, string | undefined>();
  */
 export function commonNameOf(socket: Socket): string | undefined {
   if (!(socket instanceof TLSSocket)) return undefined;
-  if (!known.has(socket)) known.set(socket, read(socket));
-  return known.get(socket);
+  if (!commonNames.has(socket)) commonNames.set(socket, readCommonName(socket));
+  return commonNames.get(socket);
 }
 
-function read(socket: TLSSocket): string | undefined {
+function readCommonName(socket: TLSSocket): string | undefined {
   const subject = socket.destroyed ? undefined : socket.getPeerCertificate().subject;
   if (subject === undefined) return undefined;
   // If there are several common names, the last one counts, as in Go.

@@ -5,10 +5,10 @@ import { constants, gunzipSync, gzipSync } from "node:zlib";
 import { ApiError } from "../../api/errors.ts";
 
 /**
- * Larger responses are sent uncompressed even to clients that compress, because compressing them would block all other
- * requests.
+ * The size of the largest response that is compressed. Larger ones are sent uncompressed even to clients that use gzip,
+ * because compressing them would block the event loop.
  */
-const deflatedBytesMax = 1024 * 1024;
+const compressibleBytesMax = 1024 * 1024;
 
 export function isKnownEncoding(encoding: string): boolean {
   return encoding === "identity" || encoding === "" || encoding === "gzip";
@@ -42,6 +42,6 @@ export function inflate(message: Uint8Array, encoding: string, bytesMax: number)
 
 /** Returns the bytes to send for a message, and whether they are compressed. */
 export function deflate(message: Uint8Array): { readonly isCompressed: boolean; readonly bytes: Uint8Array } {
-  if (message.length > deflatedBytesMax) return { isCompressed: false, bytes: message };
+  if (message.length > compressibleBytesMax) return { isCompressed: false, bytes: message };
   return { isCompressed: true, bytes: gzipSync(message, { level: constants.Z_BEST_SPEED }) };
 }

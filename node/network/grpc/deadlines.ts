@@ -7,47 +7,47 @@ export interface Expirable {
   onDeadline(): void;
 }
 
-/** Every scan visits all pending calls, so deadlines that are closer together than this share one scan. */
+/** The minimum timer delay. Each expiry scans all pending calls, so deadlines within this interval share one scan. */
 const delayMsMin = 5;
-/** A deadline may be years away, but a timer's delay is limited to 24 days. */
+/** The maximum timer delay. A deadline may be years away, but `setTimeout` supports only 24 days. */
 const delayMsMax = 60_000;
 
 export class Deadlines {
-  readonly #waiting = new Set<Expirable>();
+  readonly #calls = new Set<Expirable>();
   #timer: NodeJS.Timeout | undefined;
   /** When the timer fires; infinite if no timer is set. */
-  #dueMs = Number.POSITIVE_INFINITY;
+  #firesAtMs = Number.POSITIVE_INFINITY;
 
   add(call: Expirable): void {
-    this.#waiting.add(call);
-    if (call.deadlineMs + delayMsMin < this.#dueMs) this.#schedule(call.deadlineMs);
+    this.#calls.add(call);
+    if (call.deadlineMs + delayMsMin < this.#firesAtMs) this.#schedule(call.deadlineMs);
   }
 
   delete(call: Expirable): void {
-    this.#waiting.delete(call);
+    this.#calls.delete(call);
   }
 
   #schedule(timeMs: number): void {
     const nowMs = performance.now();
     const delayMs = Math.min(delayMsMax, Math.max(delayMsMin, Math.ceil(timeMs - nowMs)));
-    if (nowMs + delayMs >= this.#dueMs) return;
+    if (nowMs + delayMs >= this.#firesAtMs) return;
     clearTimeout(this.#timer);
-    this.#dueMs = nowMs + delayMs;
+    this.#firesAtMs = nowMs + delayMs;
     this.#timer = setTimeout(() => this.#expire(), delayMs).unref();
   }
 
   #expire(): void {
-    this.#dueMs = Number.POSITIVE_INFINITY;
+    this.#firesAtMs = Number.POSITIVE_INFINITY;
     const nowMs = performance.now();
     let nextMs = Number.POSITIVE_INFINITY;
-    for (const call of this.#waiting) {
+    for (const call of this.#calls) {
       if (call.deadlineMs > nowMs) {
         nextMs = Math.min(nextMs, call.deadlineMs);
         continue;
       }
-      this.#waiting.delete(call);
+      this.#calls.delete(call);
       call.onDeadline();
     }
-    if (this.#waiting.size > 0) this.#schedule(nextMs);
+    if (this.#calls.size > 0) this.#schedule(nextMs);
   }
 }

@@ -3,7 +3,7 @@
 import type { ApiError } from "../../api/errors.ts";
 import { statusNumber } from "./status.ts";
 
-/** Longer error messages are truncated, because they may quote bytes that the client sent. */
+/** The length at which error messages are truncated, because they may quote bytes that the client sent. */
 const messageCharactersMax = 4096;
 
 /** Returns the trailers that end a call with an error after the response headers were sent. */

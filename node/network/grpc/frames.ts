@@ -2,33 +2,33 @@
 // space for the prefix.
 
 import type { Encoding } from "../../wire/codec.ts";
-import { frameBufferOf, frameHeadBytes } from "../../wire/fields.ts";
+import { frameBufferOf, grpcPrefixBytes } from "../../wire/fields.ts";
 
-/** Returns the compressed flag (zero), the 4-byte length, and the message. */
+/** Returns the message with gRPC's length prefix: the compressed flag (zero) and the 4-byte length. */
 export function framed(message: Uint8Array): Buffer {
   const reserved = frameBufferOf(message);
   const frame =
     reserved === undefined
-      ? Buffer.allocUnsafe(frameHeadBytes + message.length)
+      ? Buffer.allocUnsafe(grpcPrefixBytes + message.length)
       : Buffer.from(reserved.buffer, 0, reserved.length);
   frame.writeUInt8(0, 0);
   frame.writeUInt32BE(message.length, 1);
-  if (reserved === undefined) frame.set(message, frameHeadBytes);
+  if (reserved === undefined) frame.set(message, grpcPrefixBytes);
   return frame;
 }
 
-/** Like `framed`, for a message that is not encoded yet. `length` is its encoded size. */
+/** Encodes a message of `length` encoded bytes into a new buffer, after gRPC's length prefix. */
 export function encodeFramed<T>(encoding: Encoding<T>, message: T, length: number): Buffer {
-  const frame = Buffer.allocUnsafe(frameHeadBytes + length);
+  const frame = Buffer.allocUnsafe(grpcPrefixBytes + length);
   frame.writeUInt8(0, 0);
   frame.writeUInt32BE(length, 1);
-  encoding.writeTo(frame, frameHeadBytes, message);
+  encoding.writeTo(frame, grpcPrefixBytes, message);
   return frame;
 }
 
 /** Returns only the length prefix of an uncompressed message. */
-export function messageHead(length: number): Buffer {
-  const head = Buffer.alloc(frameHeadBytes);
+export function lengthPrefix(length: number): Buffer {
+  const head = Buffer.alloc(grpcPrefixBytes);
   head.writeUInt32BE(length, 1);
   return head;
 }

@@ -7,7 +7,7 @@ import type { Route } from "./routes.ts";
 /** Throws ApiError to reject a call. `request` is only given for unary calls and server streams. */
 export type RouteCheck = (request: unknown, call: Call) => void;
 
-export function gated(route: Route, check: RouteCheck): Route {
+export function withCheck(route: Route, check: RouteCheck): Route {
   switch (route.kind) {
     case "unary": {
       const { handler } = route;
@@ -19,7 +19,7 @@ export function gated(route: Route, check: RouteCheck): Route {
     }
     case "direct": {
       const { handler } = route;
-      // This runs for every request, so it allocates nothing.
+      // This wrapper is on the hot path of every request, so it must not allocate.
       const checked: typeof handler = (request, call, responder) => {
         check(request, call);
         handler(request, call, responder);

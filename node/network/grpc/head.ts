@@ -7,7 +7,7 @@ import type { MethodMetrics } from "./metrics.ts";
 import type { Route } from "./routes.ts";
 import { unknownMethod } from "./status.ts";
 
-/** A route and the counters of its method. */
+/** The method that a request calls: its route and its metrics. */
 export interface Target {
   readonly kind: "target";
   readonly route: Route;
@@ -33,7 +33,7 @@ export interface GrpcHead {
   readonly contentType: string;
   /** The response headers, as alternating names and values. Undefined for the default headers. */
   readonly responseHeaders: readonly string[] | undefined;
-  /** The first value of each text field by its lower-case name, without the timeout. */
+  /** The gRPC metadata: the first value of each non-binary header by lower-case name, except `grpc-timeout`. */
   readonly metadata: ReadonlyMap<string, string>;
 }
 
@@ -44,15 +44,15 @@ export interface HttpHead {
 
 export type Head = GrpcHead | HttpHead;
 
-const grpcType = "application/grpc";
+const grpcMediaType = "application/grpc";
 
 /** Parses request headers, or reuses the result for earlier headers that differ at most in the timeout. */
 export function headOf(request: RequestHead, targets: ReadonlyMap<string, Target>): Head {
-  request.extension ??= readVariant(request, targets) ?? readHead(request, targets);
-  return request.extension as Head;
+  request.parsed ??= parseVariant(request, targets) ?? readHead(request, targets);
+  return request.parsed as Head;
 }
 
-function readVariant({ variant }: RequestHead, targets: ReadonlyMap<string, Target>): Head | undefined {
+function parseVariant({ variant }: RequestHead, targets: ReadonlyMap<string, Target>): Head | undefined {
   if (variant === undefined) return undefined;
   const known = headOf(variant.of, targets);
   const timeoutMs = readTimeout(variant.timeout);
@@ -70,11 +70,11 @@ function readHead(request: RequestHead, targets: ReadonlyMap<string, Target>): H
     const value = request.fields[i + 1] as string;
     if (name.endsWith("-bin")) {
       if (isBase64(value)) continue;
-      const [what, where] = [JSON.stringify(textOf(value)), JSON.stringify(name)];
+      const [what, where] = [JSON.stringify(asUtf8(value)), JSON.stringify(name)];
       malformedBinary ??= `malformed binary metadata ${what} in header ${where}: illegal base64 data`;
     } else if (!metadata.has(name)) metadata.set(name, value);
   }
-  const contentType = responseType(metadata.get("content-type") ?? "");
+  const contentType = responseContentType(metadata.get("content-type") ?? "");
   if (contentType === undefined) return { kind: "http" };
   const encoding = metadata.get("grpc-encoding") ?? "identity";
   const timeout = readTimeout(metadata.get("grpc-timeout"));
@@ -82,7 +82,7 @@ function readHead(request: RequestHead, targets: ReadonlyMap<string, Target>): H
   const target = rejectionOf(request, { timeout, malformedBinary }) ?? targets.get(request.path);
   return {
     kind: "grpc",
-    target: target ?? { kind: "rejection", httpStatus: 200, error: unknownMethod(textOf(request.path)) },
+    target: target ?? { kind: "rejection", httpStatus: 200, error: unknownMethod(asUtf8(request.path)) },
     timeoutMs: typeof timeout === "number" ? timeout : undefined,
     encoding,
     contentType,
@@ -112,23 +112,23 @@ function rejectionOf(
 }
 
 /** Returns the response content type that a Go server would use, or undefined when the request is not gRPC. */
-function responseType(type: string): string | undefined {
-  if (!type.startsWith(grpcType)) return undefined;
-  const next = type[grpcType.length];
+function responseContentType(type: string): string | undefined {
+  if (!type.startsWith(grpcMediaType)) return undefined;
+  const next = type[grpcMediaType.length];
   if (next !== undefined && next !== "+" && next !== ";") return undefined;
-  const subtype = type.slice(grpcType.length + 1);
-  return subtype === "" ? grpcType : `${grpcType}+${subtype}`;
+  const subtype = type.slice(grpcMediaType.length + 1);
+  return subtype === "" ? grpcMediaType : `${grpcMediaType}+${subtype}`;
 }
 
 /** Returns the response headers, or undefined for the defaults. Clients that compress get compressed responses. */
 function responseHeaders(contentType: string, encoding: string): readonly string[] | undefined {
-  if (contentType === grpcType && encoding !== "gzip") return undefined;
+  if (contentType === grpcMediaType && encoding !== "gzip") return undefined;
   const compression = encoding === "gzip" ? ["grpc-encoding", "gzip"] : [];
   return [":status", "200", "content-type", contentType, ...compression];
 }
 
 /** Converts a field value from latin1 to UTF-8 text for an error message. */
-function textOf(value: string): string {
+function asUtf8(value: string): string {
   return Buffer.from(value, "latin1").toString("utf8");
 }
 
@@ -142,10 +142,10 @@ function readTimeout(text: string | undefined): number | string | undefined {
   const unit = timeoutUnitMs[text.slice(-1)];
   const digits = text.slice(0, -1);
   if (unit !== undefined && /^\d{1,8}$/.test(digits)) return Number(digits) * unit;
-  const quoted = JSON.stringify(textOf(text));
+  const quoted = JSON.stringify(asUtf8(text));
   if (text.length < 2) return `malformed grpc-timeout: transport: timeout string is too short: ${quoted}`;
   if (text.length > 9) return `malformed grpc-timeout: transport: timeout string is too long: ${quoted}`;
   if (unit === undefined)
     return `malformed grpc-timeout: transport: timeout unit is not recognized: ${quoted}`;
-  return `malformed grpc-timeout: strconv.ParseUint: parsing ${JSON.stringify(textOf(digits))}: invalid syntax`;
+  return `malformed grpc-timeout: strconv.ParseUint: parsing ${JSON.stringify(asUtf8(digits))}: invalid syntax`;
 }

@@ -1,4 +1,4 @@
-// Serves requests over HTTP/2 that are not gRPC. They reach the same routes as requests over HTTP/1.1.
+// Serves plain HTTP requests (not gRPC) that arrive over HTTP/2. They reach the same routes as HTTP/1.1 requests.
 
 import { Readable } from "node:stream";
 import type { ForwardedRequest, HttpResponse } from "../../lib/net/http-exchange.ts";
@@ -11,8 +11,8 @@ import { lowWaterBytes, type Stream, type StreamOwner } from "./http2/stream.ts"
 /** Runs the HTTP routes of the member. It rejects only when there is a bug. */
 export type ServeHttp = (request: ForwardedRequest) => Promise<HttpResponse>;
 
-/** When at most this many bytes of a body of known length remain, the client gets a window for all of them. */
-const wholeBodyBytesMax = 2 * 1024 * 1024;
+/** The largest remainder of a request body for which the client gets a single flow-control window update. */
+const singleWindowBytesMax = 2 * 1024 * 1024;
 
 /** Connection-specific HTTP/1.1 fields, which HTTP/2 does not allow. */
 const connectionFields: ReadonlySet<string> = new Set([
@@ -25,13 +25,11 @@ const connectionFields: ReadonlySet<string> = new Set([
 export class HttpExchange implements StreamOwner {
   readonly #connection: Connection;
   readonly #stream: Stream;
-  /**
-   * The part of the body that the route has not read yet. When it fills the stream's window, the client has to wait.
-   */
+  /** The unread part of the request body. Once it fills the stream's flow-control window, the client has to wait. */
   readonly #body = new Readable({ read: () => this.#onBodyRead() });
-  readonly #gone = new AbortController();
+  readonly #abortController = new AbortController();
   #response: Readable | undefined;
-  #isOver = false;
+  #isClosed = false;
 
   constructor(
     connection: Connection,
@@ -52,7 +50,7 @@ export class HttpExchange implements StreamOwner {
   }
 
   onData(bytes: Uint8Array, start: number, end: number): void {
-    if (this.#isOver || this.#body.destroyed) {
+    if (this.#isClosed || this.#body.destroyed) {
       this.#connection.windows.grant(this.#stream, 0);
       return;
     }
@@ -66,7 +64,7 @@ export class HttpExchange implements StreamOwner {
 
   onReset(): void {
     this.#end();
-    this.#gone.abort();
+    this.#abortController.abort();
     this.#response?.destroy();
   }
 
@@ -80,7 +78,7 @@ export class HttpExchange implements StreamOwner {
   }
 
   #requestOf({ method, path, authority, fields }: RequestHead): ForwardedRequest {
-    // The object has no prototype, because a field may have the name of one of the prototype's properties.
+    // The object has no prototype, because a header may have a name such as "constructor".
     const headers: Record<string, string> = Object.create(null);
     for (let i = 0; i < fields.length; i += 2) {
       const name = fields[i] as string;
@@ -97,7 +95,7 @@ export class HttpExchange implements StreamOwner {
       body: this.#body,
       remoteAddress: remoteAddressOf(socket) ?? "",
       isSecure: "encrypted" in socket,
-      signal: this.#gone.signal,
+      signal: this.#abortController.signal,
     };
   }
 
@@ -105,13 +103,13 @@ export class HttpExchange implements StreamOwner {
   #onBodyRead(): void {
     if (!this.#stream.isLocalOpen) return;
     const { windows } = this.#connection;
-    windows.release(this.#stream, this.#stream.heldBytes - this.#body.readableLength);
+    windows.release(this.#stream, this.#stream.bufferedBytes - this.#body.readableLength);
     const { bodyBytesLeft = 0 } = this.#stream;
-    windows.grant(this.#stream, bodyBytesLeft <= wholeBodyBytesMax ? bodyBytesLeft : 0);
+    windows.grant(this.#stream, bodyBytesLeft <= singleWindowBytesMax ? bodyBytesLeft : 0);
   }
 
   #respond({ status, fields, body }: HttpResponse): void {
-    if (this.#isOver) {
+    if (this.#isClosed) {
       body.destroy();
       return;
     }
@@ -133,7 +131,7 @@ export class HttpExchange implements StreamOwner {
   }
 
   #end(): void {
-    this.#isOver = true;
+    this.#isClosed = true;
     this.#body.destroy();
   }
 }

@@ -5,10 +5,10 @@ import { membershipOverride } from "../../api/call.ts";
 import { apiError } from "../../api/errors.ts";
 import type { RangeRequest } from "../../wire/rpc.ts";
 import { services } from "../../wire/services.ts";
-import { gated } from "./gated-route.ts";
+import { withCheck } from "./gated-route.ts";
 import type { Route } from "./routes.ts";
 
-const servedPaths: ReadonlySet<string> = new Set([
+const learnerPaths: ReadonlySet<string> = new Set([
   services.maintenance.status.path,
   services.maintenance.snapshot.path,
   ...Object.values(services.usage).map(({ path }) => path),
@@ -16,13 +16,13 @@ const servedPaths: ReadonlySet<string> = new Set([
 
 /** Returns the same routes, wrapped to reject requests while `isLearner` returns true. */
 export function withLearnerChecks(routes: readonly Route[], isLearner: () => boolean): readonly Route[] {
-  return routes.map((route) => (servedPaths.has(route.path) ? route : served(route, isLearner)));
+  return routes.map((route) => (learnerPaths.has(route.path) ? route : withLearnerCheck(route, isLearner)));
 }
 
-function served(route: Route, isLearner: () => boolean): Route {
+function withLearnerCheck(route: Route, isLearner: () => boolean): Route {
   const isRange = route.path === services.kv.range.path;
   const isHash = route.path === services.maintenance.hashKV.path;
-  return gated(route, (request, call) => {
+  return withCheck(route, (request, call) => {
     if (!isLearner() || (isRange && (request as RangeRequest).serializable)) return;
     if (isHash && call.metadata.get(membershipOverride) === "true") return;
     throw apiError("notSupportedForLearner");

@@ -1,5 +1,5 @@
-// Runs calls that come from within this process instead of over a connection. They pass the same checks as all other
-// calls, and the metrics count them.
+// Runs in-process RPCs, such as those of the JSON gateway. They go through the same checks and metrics as RPCs that
+// arrive over a connection.
 
 import { type Call, type Delivery, MessagePiece } from "../../api/call.ts";
 import { ApiError, apiError, type ErrorCode } from "../../api/errors.ts";
@@ -22,14 +22,14 @@ export class LocalCaller implements LocalCalls {
   }
 
   async unary(call: LocalCall, request: Uint8Array): Promise<LocalResponse> {
-    const run = new Run(this.#host, this.#targetOf(call), call);
+    const run = new RpcState(this.#host, this.#targetOf(call), call);
     try {
       const message = run.decode(request);
       this.#host.admit(call, "unary");
       if (run.deadlineMs <= performance.now()) throw deadlineExceeded();
       const work = runUnary(run, message);
-      // If the call is cancelled first, nothing else would release its response.
-      run.onCancel(() => work.then((response) => response.release(), nothing));
+      // Release the response of a cancelled call here, because the caller never receives it.
+      run.onCancel(() => work.then((response) => response.release(), noop));
       const response = await run.wait(work);
       run.succeeded(response.pieces.size);
       return response;
@@ -39,7 +39,7 @@ export class LocalCaller implements LocalCalls {
   }
 
   stream(call: LocalCall, requests: AsyncIterable<Uint8Array>): LocalStream {
-    return new StreamRun(this.#host, new Run(this.#host, this.#targetOf(call), call), call, requests);
+    return new RpcStream(this.#host, new RpcState(this.#host, this.#targetOf(call), call), call, requests);
   }
 
   #targetOf({ path }: LocalCall): Target {
@@ -50,16 +50,16 @@ export class LocalCaller implements LocalCalls {
 }
 
 /** Runs the handler of a unary call and encodes its response. */
-async function runUnary(run: Run, message: unknown): Promise<LocalResponse> {
+async function runUnary(run: RpcState, message: unknown): Promise<LocalResponse> {
   const { route } = run.target;
   if (route.kind === "unary") {
     const response = await route.handler(message, run);
-    return { pieces: onePiece(route.encode(response)), release: nothing };
+    return { pieces: onePiece(route.encode(response)), release: noop };
   }
   if (route.kind !== "direct") throw unknownMethod(route.path);
   return new Promise((resolve, reject) => {
     route.handler(message, run, {
-      succeed(response, release = nothing) {
+      succeed(response, release = noop) {
         try {
           if (run.isEnded) release();
           else {
@@ -83,8 +83,8 @@ function piecesOf(route: DirectRoute, response: unknown): Pieces {
   return pieces;
 }
 
-/** The state of one call. It is the context that the handler sees, and reports the call to the server. */
-class Run implements Call, Expirable {
+/** The state of one in-process call. The handler receives it as its context, and it records the call's metrics. */
+class RpcState implements Call, Expirable {
   readonly target: Target;
   readonly deadlineMs: number;
   isCancelled = false;
@@ -99,8 +99,8 @@ class Run implements Call, Expirable {
   readonly #listeners = new CancelListeners();
   readonly #onSignal = (): void => this.abort(new ApiError("Canceled", "context canceled"));
   /** The error with which the call was cancelled. */
-  #reason: ApiError | undefined;
-  #interrupt: (error: ApiError) => void = nothing;
+  #cancelError: ApiError | undefined;
+  #interrupt: (error: ApiError) => void = noop;
 
   constructor(host: StreamHost, target: Target, call: LocalCall) {
     this.#host = host;
@@ -134,7 +134,7 @@ class Run implements Call, Expirable {
   abort(error: ApiError): void {
     if (this.isEnded || this.isCancelled) return;
     this.isCancelled = true;
-    this.#reason = error;
+    this.#cancelError = error;
     this.#listeners.notify();
     this.#interrupt(error);
     this.end(error.code);
@@ -156,7 +156,7 @@ class Run implements Call, Expirable {
     return this.request;
   }
 
-  /** Adds a stream response, or a piece of a large response, to the usage counts. */
+  /** Adds a streamed response, or one chunk of a large response, to the traffic statistics. */
   streamed({ length }: Uint8Array): void {
     const { path, kind } = this.target.route;
     this.#host.traffic.streamed(this, path, kind === "serverStream" ? this.request : undefined, length);
@@ -169,7 +169,7 @@ class Run implements Call, Expirable {
   /** Waits for the handler's result. Rejects immediately if the call is cancelled first. */
   wait<T>(work: Promise<T>): Promise<T> {
     return new Promise((resolve, reject) => {
-      if (this.#reason !== undefined) reject(this.#reason);
+      if (this.#cancelError !== undefined) reject(this.#cancelError);
       this.#interrupt = reject;
       work.then(resolve, reject);
     });
@@ -208,15 +208,15 @@ class Run implements Call, Expirable {
   }
 }
 
-class StreamRun implements LocalStream {
+class RpcStream implements LocalStream {
   readonly #host: StreamHost;
-  readonly #run: Run;
+  readonly #run: RpcState;
   readonly #call: LocalCall;
   readonly #requests: AsyncIterable<Uint8Array>;
   #responses: AsyncIterator<unknown> | undefined;
-  #stopWatchingLeader: () => void = nothing;
+  #stopWatchingLeader: () => void = noop;
 
-  constructor(host: StreamHost, run: Run, call: LocalCall, requests: AsyncIterable<Uint8Array>) {
+  constructor(host: StreamHost, run: RpcState, call: LocalCall, requests: AsyncIterable<Uint8Array>) {
     this.#host = host;
     this.#run = run;
     this.#call = call;
@@ -257,26 +257,26 @@ class StreamRun implements LocalStream {
     if (this.#host.admit(this.#call, "stream")) {
       this.#stopWatchingLeader = this.#host.onLeaderLost(() => run.abort(apiError("noLeader")));
     }
-    const responses = this.#open(route.kind === "bidi" ? undefined : await this.#only());
+    const responses = this.#open(route.kind === "bidi" ? undefined : await this.#singleRequest());
     const iterator = responses[Symbol.asyncIterator]();
-    run.onCancel(() => void iterator.return?.().catch(nothing));
+    run.onCancel(() => void iterator.return?.().catch(noop));
     return iterator;
   }
 
   #open(request: unknown): AsyncIterable<unknown> {
     const { route } = this.#run.target;
-    if (route.kind === "bidi") return route.handler(this.#decoded(), this.#run);
+    if (route.kind === "bidi") return route.handler(this.#decodedRequests(), this.#run);
     if (route.kind === "serverStream") return route.handler(request, this.#run);
     throw unknownMethod(route.path);
   }
 
   /** Returns the single request of a server stream. */
-  async #only(): Promise<unknown> {
-    for await (const request of this.#decoded()) return request;
+  async #singleRequest(): Promise<unknown> {
+    for await (const request of this.#decodedRequests()) return request;
     throw new ApiError("Internal", "a server stream without a request");
   }
 
-  async *#decoded(): AsyncIterable<unknown> {
+  async *#decodedRequests(): AsyncIterable<unknown> {
     for await (const request of this.#requests) yield this.#run.decode(request);
   }
 
@@ -286,4 +286,4 @@ class StreamRun implements LocalStream {
   }
 }
 
-function nothing(): void {}
+function noop(): void {}

@@ -18,7 +18,7 @@ import { services } from "../../wire/services.ts";
 import { bidi, direct, type Route, serverStream, unary } from "./routes.ts";
 
 export interface MemberServices {
-  /** Shared by the services and the gRPC server. */
+  /** The admission control, which the services share with the gRPC server. */
   readonly admission: Admission;
   readonly traffic: TrafficPort;
   readonly kv: KvService;

@@ -41,9 +41,9 @@ test("the queue reports how many bytes of a message are missing, and detects an 
   const queue = new MessageQueue(bytesMax);
   const bytes = framed(Buffer.alloc(1000));
   queue.push(bytes, 0, 3);
-  assert.deepEqual([queue.isBegun, queue.missingBytes], [false, 2]);
+  assert.deepEqual([queue.hasPrefix, queue.missingBytes], [false, 2]);
   queue.push(bytes, 3, 105);
-  assert.deepEqual([queue.isBegun, queue.missingBytes, queue.hasNext], [true, 900, false]);
+  assert.deepEqual([queue.hasPrefix, queue.missingBytes, queue.hasNext], [true, 900, false]);
   queue.clear();
   queue.push(framed(Buffer.alloc(bytesMax + 1)), 0, 5);
   assert.deepEqual([queue.isOversized, queue.hasNext], [true, true]);

@@ -6,14 +6,14 @@ import type { ApiError } from "../../api/errors.ts";
 import { uint32At } from "./http2/protocol.ts";
 import { messageTooLarge } from "./status.ts";
 
-export const messageHeadBytes = 5;
+export const grpcPrefixBytes = 5;
 /** The minimum buffer size, so that small pieces share a buffer. */
-const gatherBytes = 1024;
+const bufferBytesMin = 1024;
 /**
- * The buffer for an incomplete message is at most this many times the bytes received, because the announced length
- * cannot be trusted.
+ * The growth factor of the buffer for an incomplete message: its size is at most this multiple of the bytes received,
+ * because the announced length cannot be trusted.
  */
-const growth = 4;
+const growthFactor = 4;
 
 export interface Message {
   /** 0 for a plain message and 1 for a compressed one. Any other value is an error. */
@@ -23,12 +23,12 @@ export interface Message {
 
 /** Returns true if bytes [start, end) are exactly one message. */
 export function isWholeMessage(bytes: Uint8Array, start: number, end: number): boolean {
-  return end - start >= messageHeadBytes && uint32At(bytes, start + 1) === end - start - messageHeadBytes;
+  return end - start >= grpcPrefixBytes && uint32At(bytes, start + 1) === end - start - grpcPrefixBytes;
 }
 
 /** Returns the message in bytes [start, end), which must hold exactly one message. */
 export function messageIn(bytes: Uint8Array, start: number, end: number): Message {
-  return { format: bytes[start] as number, bytes: bytes.subarray(start + messageHeadBytes, end) };
+  return { format: bytes[start] as number, bytes: bytes.subarray(start + grpcPrefixBytes, end) };
 }
 
 export class MessageQueue {
@@ -49,14 +49,14 @@ export class MessageQueue {
 
   /** True when `shift` can return something: a whole message, or the error for one that is too long. */
   get hasNext(): boolean {
-    if (!this.isBegun) return false;
+    if (!this.hasPrefix) return false;
     const length = this.#nextLength();
-    return length > this.#bytesMax || this.length >= messageHeadBytes + length;
+    return length > this.#bytesMax || this.length >= grpcPrefixBytes + length;
   }
 
   /** True when the length prefix of the next message has arrived. */
-  get isBegun(): boolean {
-    return this.length >= messageHeadBytes;
+  get hasPrefix(): boolean {
+    return this.length >= grpcPrefixBytes;
   }
 
   /**
@@ -65,16 +65,16 @@ export class MessageQueue {
    */
   get missingBytes(): number {
     if (this.length === 0) return 0;
-    const wholeBytes = messageHeadBytes + (this.isBegun ? this.#nextLength() : 0);
+    const wholeBytes = grpcPrefixBytes + (this.hasPrefix ? this.#nextLength() : 0);
     return Math.max(0, wholeBytes - this.length);
   }
 
   /** True when the length prefix of the next message exceeds the size limit. */
   get isOversized(): boolean {
-    return this.isBegun && this.#nextLength() > this.#bytesMax;
+    return this.hasPrefix && this.#nextLength() > this.#bytesMax;
   }
 
-  /** Keeps a copy of bytes [start, end). */
+  /** Appends a copy of `bytes[start, end)`. */
   push(bytes: Uint8Array, start: number, end: number): void {
     const length = end - start;
     if (this.#buffer.length - this.#end < length) this.#grow(bytes, start, length);
@@ -87,7 +87,7 @@ export class MessageQueue {
     const length = this.#nextLength();
     if (length > this.#bytesMax) return messageTooLarge(length, this.#bytesMax);
     const format = this.#buffer[this.#start] as number;
-    const from = this.#start + messageHeadBytes;
+    const from = this.#start + grpcPrefixBytes;
     this.#start = from + length;
     const bytes = this.#buffer.subarray(from, this.#start);
     if (this.length === 0) this.clear();
@@ -103,13 +103,13 @@ export class MessageQueue {
     return uint32At(this.#buffer, this.#start + 1);
   }
 
-  /** Grows the buffer for `length` bytes, which begin at `start`, and for the bytes expected after them. */
+  /** Grows the buffer to fit `length` new bytes from `bytes` at `start`, and part of the rest of their message. */
   #grow(bytes: Uint8Array, start: number, length: number): void {
     const neededBytes = this.length + length;
     let capacity = this.length === 0 ? neededBytes : 2 * neededBytes;
-    const wholeBytes = this.#wholeBytes(bytes, start, length);
-    if (wholeBytes > neededBytes) capacity = Math.min(wholeBytes, growth * neededBytes);
-    const buffer = Buffer.allocUnsafeSlow(Math.max(gatherBytes, capacity));
+    const wholeBytes = this.#firstMessageBytes(bytes, start, length);
+    if (wholeBytes > neededBytes) capacity = Math.min(wholeBytes, growthFactor * neededBytes);
+    const buffer = Buffer.allocUnsafeSlow(Math.max(bufferBytesMin, capacity));
     this.#buffer.copy(buffer, 0, this.#start, this.#end);
     this.#end -= this.#start;
     this.#start = 0;
@@ -117,14 +117,12 @@ export class MessageQueue {
   }
 
   /**
-   * Returns the length of the first message including its prefix, or zero while the prefix is incomplete. `bytes` are
-   * about to be added.
+   * Returns the length of the first message including its prefix, or zero while the prefix is incomplete. If the queue
+   * is empty, the prefix is read from the incoming `bytes`.
    */
-  #wholeBytes(bytes: Uint8Array, start: number, length: number): number {
-    if (this.isBegun) return messageHeadBytes + this.#nextLength();
-    return this.length === 0 && length >= messageHeadBytes
-      ? messageHeadBytes + uint32At(bytes, start + 1)
-      : 0;
+  #firstMessageBytes(bytes: Uint8Array, start: number, length: number): number {
+    if (this.hasPrefix) return grpcPrefixBytes + this.#nextLength();
+    return this.length === 0 && length >= grpcPrefixBytes ? grpcPrefixBytes + uint32At(bytes, start + 1) : 0;
   }
 }
 

@@ -1,5 +1,5 @@
-// Builds the "request stats" log line for a slow request, with etcd's fields. Like etcd, it has counts and content only
-// for KV requests, and -1 for all others. This only runs for lines that are actually logged.
+// Builds etcd's "request stats" log line for a slow request. As in etcd, only KV requests have counts and content;
+// other requests log -1. This code runs only for lines that are actually logged.
 
 import type { LogFields } from "../../lib/log.ts";
 import { formatDuration } from "../../lib/text/duration.ts";
@@ -23,9 +23,9 @@ export interface EndedCall {
   /** The client's address and port. */
   readonly remote: string;
   readonly tookMs: number;
-  /** Undefined when the request could not be read. */
+  /** The decoded request, or undefined if decoding failed. */
   readonly request: unknown;
-  /** Undefined when the call failed. */
+  /** The response, or undefined if the call failed. */
   readonly response: unknown;
   readonly responseBytes: number;
 }
@@ -39,7 +39,7 @@ interface Stats {
 
 const { range, put, deleteRange, txn } = services.kv;
 
-const statsOf = new Map<string, (request: never, response: never) => Stats>([
+const statsByPath = new Map<string, (request: never, response: never) => Stats>([
   [
     range.path,
     (request: RangeRequest, response: OutgoingRangeResponse | SharedRangeResponse | undefined) => {
@@ -70,7 +70,7 @@ function stats(requestCount: number, request: Uint8Array, responseCount: number,
   return { requestCount, requestBytes: request.length, responseCount, content };
 }
 
-/** Only the branch that ran is counted. */
+/** Returns the statistics of a transaction. Only the operations of the branch that ran are counted. */
 function txnStats(request: TxnRequest, response: OutgoingTxnResponse | undefined): Stats {
   if (response === undefined) return { requestCount: 0, requestBytes: 0, responseCount: 0, content: "" };
   const ops = response.succeeded ? request.success : request.failure;
@@ -91,7 +91,7 @@ export function requestStats({
   responseBytes,
 }: EndedCall): LogFields {
   const counted =
-    request === undefined ? undefined : statsOf.get(path)?.(request as never, response as never);
+    request === undefined ? undefined : statsByPath.get(path)?.(request as never, response as never);
   return {
     "start time": new Date(Date.now() - tookMs).toISOString().replace("Z", "000Z"),
     "time spent": formatDuration(tookMs),

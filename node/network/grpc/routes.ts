@@ -14,7 +14,7 @@ interface RouteBase {
   readonly decode: (bytes: Uint8Array) => unknown;
   readonly encode: (response: unknown) => Uint8Array;
   readonly encoding: Encoding<unknown> | undefined;
-  /** Encodes a large response as pieces, which are not changed later. Returns undefined for any other response. */
+  /** Encodes a large response as a sequence of immutable chunks. Returns undefined for a small response. */
   readonly encodePieces: (response: unknown) => Pieces | undefined;
 }
 

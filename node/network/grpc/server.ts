@@ -31,7 +31,7 @@ import { UnaryCall } from "./unary-call.ts";
 /** Reports whether there is a leader, for requests that require one (`hasleader: true`). */
 export interface LeaderWatch {
   hasLeader(): boolean;
-  /** Runs `fn` once when there was no leader for three election timeouts. Returns a function that stops waiting. */
+  /** Calls `fn` once, after three election timeouts without a leader. Returns a function that unsubscribes. */
   onLeaderLost(fn: () => void): () => void;
 }
 
@@ -52,25 +52,25 @@ export interface GrpcServerOptions {
   readonly onUnexpected: (error: unknown) => void;
   readonly maxRequestBytes: number;
   readonly maxConcurrentStreams: number;
-  /** While unsent response bytes exceed this, requests from clients that do not read are queued. Default: 256 MiB. */
-  readonly waitingBytesMax?: number;
+  /** The server-wide limit on unsent response bytes (default 256 MiB). Above it, requests of slow readers are queued. */
+  readonly unsentBytesMax?: number;
   /** Idle connections are pinged after this time; zero turns pings off. */
   readonly keepaliveIntervalMs: number;
   readonly keepaliveTimeoutMs: number;
   /** A client that pings more often than this is disconnected. */
   readonly keepaliveMinTimeMs: number;
-  /** Unary calls that take longer are logged. */
+  /** The duration above which a unary call is logged as slow. */
   readonly warningUnaryRequestDurationMs: number;
   /** True at the debug log level, which logs all unary calls. */
   readonly logsEveryCall: boolean;
 }
 
-/** etcd allows this much above --max-request-bytes for gRPC overhead. */
+/** The allowance for gRPC overhead that etcd adds to --max-request-bytes. */
 const requestOverheadBytes = 512 * 1024;
-/** A hard limit on the streams of a connection, regardless of the flag, because each stream costs memory. */
+/** A hard limit on streams per connection, regardless of --max-concurrent-streams, because each one costs memory. */
 const streamsMax = 100_000;
-const sweepMs = 1000;
-const waitingBytesMaxDefault = 256 * 1024 * 1024;
+const sweepIntervalMs = 1000;
+const unsentBytesMaxDefault = 256 * 1024 * 1024;
 
 export class GrpcServer implements ConnectionHost, StreamHost {
   readonly messageBytesMax: number;
@@ -83,10 +83,10 @@ export class GrpcServer implements ConnectionHost, StreamHost {
   readonly #targets: ReadonlyMap<string, Target>;
   readonly #connections = new Set<Connection>();
   readonly #flushQueue = new FlushQueue();
-  readonly #waiting: { bytes: number; readonly bytesMax: number };
+  readonly #unsent: { bytes: number; readonly bytesMax: number };
   /** Runs calls that come from within this process, such as those of the HTTP gateway. */
   readonly local: LocalCalls;
-  #sweeper: NodeJS.Timeout | undefined;
+  #sweepTimer: NodeJS.Timeout | undefined;
   #isStopping = false;
   #onAllClosed = (): void => {};
 
@@ -95,7 +95,7 @@ export class GrpcServer implements ConnectionHost, StreamHost {
     this.admission = options.admission;
     this.traffic = options.traffic;
     this.messageBytesMax = options.maxRequestBytes + requestOverheadBytes;
-    this.#waiting = { bytes: 0, bytesMax: options.waitingBytesMax ?? waitingBytesMaxDefault };
+    this.#unsent = { bytes: 0, bytesMax: options.unsentBytesMax ?? unsentBytesMaxDefault };
     this.slowCallMs = options.logsEveryCall ? -1 : options.warningUnaryRequestDurationMs;
     this.#targets = new Map(
       options.routes.map((route) => {
@@ -106,15 +106,12 @@ export class GrpcServer implements ConnectionHost, StreamHost {
     this.local = new LocalCaller(this, this.#targets);
   }
 
-  /**
-   * Serves a connection whose client speaks HTTP/2. Bytes that were already read from the socket must have been put
-   * back.
-   */
+  /** Serves an HTTP/2 connection. Bytes already read from the socket must have been pushed back with `unshift`. */
   serve(socket: Socket): void {
     const connection = new Connection(socket, {
       host: this,
       flushQueue: this.#flushQueue,
-      waiting: this.#waiting,
+      unsent: this.#unsent,
       streamsMax: Math.min(this.#options.maxConcurrentStreams, streamsMax),
       messageBytesMax: this.messageBytesMax,
       keepalive: {
@@ -125,11 +122,11 @@ export class GrpcServer implements ConnectionHost, StreamHost {
       nowMs: () => performance.now(),
     });
     this.#connections.add(connection);
-    this.#sweeper ??= setInterval(() => this.#sweep(), sweepMs);
+    this.#sweepTimer ??= setInterval(() => this.#sweep(), sweepIntervalMs);
     if (this.#isStopping) connection.drain();
   }
 
-  /** Aborts streams that are not on `keptPaths`, waits up to `graceMs` for the other calls, then closes all connections. */
+  /** Aborts streaming calls except those to `keptPaths`, waits up to `graceMs` for the rest, then closes connections. */
   async stop(graceMs: number, keptPaths: readonly string[] = []): Promise<void> {
     this.#isStopping = true;
     for (const call of [...this.openStreams]) {
@@ -147,7 +144,7 @@ export class GrpcServer implements ConnectionHost, StreamHost {
   }
 
   // Most requests take this path: a unary call whose request is complete runs without a stream object.
-  onWhole(
+  onFullRequest(
     connection: Connection,
     streamId: number,
     request: RequestHead,
@@ -177,15 +174,15 @@ export class GrpcServer implements ConnectionHost, StreamHost {
     if (!isRemoteOpen) owner?.onEnd();
   }
 
-  onRelieved(): void {
+  onOverloadEnded(): void {
     this.admission.wake();
   }
 
   onClosed(connection: Connection): void {
     this.#connections.delete(connection);
     if (this.#connections.size > 0) return;
-    clearInterval(this.#sweeper);
-    this.#sweeper = undefined;
+    clearInterval(this.#sweepTimer);
+    this.#sweepTimer = undefined;
     this.#onAllClosed();
   }
 

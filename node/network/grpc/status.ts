@@ -3,10 +3,10 @@
 import { ApiError, type ErrorCode, errorCodes } from "../../api/errors.ts";
 import { methods } from "../../wire/services.ts";
 
-const numbers = new Map(errorCodes.map((code, number) => [code, number]));
+const statusNumbers = new Map(errorCodes.map((code, number) => [code, number]));
 
 export function statusNumber(code: ErrorCode): number {
-  return numbers.get(code) as number;
+  return statusNumbers.get(code) as number;
 }
 
 const knownServices = new Set(methods.map((method) => method.service));

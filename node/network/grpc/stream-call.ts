@@ -10,15 +10,15 @@ import {
   deadlineExceeded,
   decodeRequest,
   decompressRequest,
-  frameOf,
-  headBlock,
+  headerBlock,
   secondsSince,
+  withPrefix,
 } from "./call.ts";
 import { commonNameOf } from "./common-name.ts";
 import { isKnownEncoding, unknownEncoding } from "./compression.ts";
 import type { Expirable } from "./deadlines.ts";
 import { trailersOf, trailersOnly } from "./error-trailers.ts";
-import { encodeFramed, messageHead } from "./frames.ts";
+import { encodeFramed, lengthPrefix } from "./frames.ts";
 import type { GrpcHead, Target } from "./head.ts";
 import type { Connection } from "./http2/connection.ts";
 import { okTrailers } from "./http2/sender.ts";
@@ -30,7 +30,7 @@ import { RequestReader } from "./streams.ts";
 export type OpenStream = Pick<Call, "abort"> & { readonly path?: string };
 
 export interface StreamHost extends CallHost {
-  /** Runs `fn` once when the leader is lost. Returns a function that stops waiting. */
+  /** Calls `fn` once when the leader is lost. Returns a function that unsubscribes. */
   onLeaderLost(fn: () => void): () => void;
   /** The open streaming calls, which the server aborts when it stops. */
   readonly openStreams: Set<OpenStream>;
@@ -46,21 +46,21 @@ export class StreamCall implements Call, StreamOwner, Expirable {
   readonly deadlineMs: number;
   readonly #incoming: MessageQueue;
   /** A message that goes straight to the waiting handler, without passing through `#incoming`. */
-  #arrived: Message | undefined;
+  #directMessage: Message | undefined;
   readonly #listeners = new CancelListeners();
   #reader: RequestReader | undefined;
   #iterator: AsyncIterator<unknown> | undefined;
-  /** The request of a server stream, for the usage counts. */
+  /** The request of a server-streaming call, kept for the traffic statistics. */
   #request: unknown;
-  #hasHead = false;
+  #hasSentHeaders = false;
   #isCancelled = false;
   #isEnded = false;
-  /** True when the client has sent everything. */
-  #isRemoteOver = false;
-  /** True when further requests are dropped unread. */
-  #isReadOver = false;
+  /** True once the client has half-closed the stream. */
+  #isHalfClosed = false;
+  /** True once further request messages are discarded without being decoded. */
+  #dropsRequests = false;
   #resume: (() => void) | undefined;
-  #stopWatchingLeader: () => void = nothing;
+  #stopWatchingLeader: () => void = noop;
 
   constructor(
     host: StreamHost,
@@ -137,7 +137,7 @@ export class StreamCall implements Call, StreamOwner, Expirable {
     else if (!this.#isEnded) this.#listeners.add(fn);
   }
 
-  /** Stops the handler and tells the client why. */
+  /** Cancels the handler and sends `error` to the client. */
   abort(error: ApiError): void {
     if (this.#isEnded) return;
     this.#cancel();
@@ -150,12 +150,12 @@ export class StreamCall implements Call, StreamOwner, Expirable {
 
   onData(bytes: Uint8Array, start: number, end: number): void {
     const { windows } = this.#connection;
-    if (this.#isReadOver) {
+    if (this.#dropsRequests) {
       windows.grant(this.#stream, 0);
       return;
     }
-    if (this.#isNext(bytes, start, end)) {
-      this.#arrived = messageIn(bytes, start, end);
+    if (this.#canSkipQueue(bytes, start, end)) {
+      this.#directMessage = messageIn(bytes, start, end);
       this.#reader?.onMessages();
       windows.grant(this.#stream, 0);
       return;
@@ -165,14 +165,14 @@ export class StreamCall implements Call, StreamOwner, Expirable {
       this.onOverload();
       return;
     }
-    if (this.#reader === undefined && this.#incoming.isOversized) this.#serve();
+    if (this.#reader === undefined && this.#incoming.isOversized) this.#startServerStream();
     else if (this.#reader === undefined || !this.#incoming.hasNext)
       windows.grant(this.#stream, this.#incoming.missingBytes);
     else this.#reader.onMessages();
   }
 
   /** True if the bytes are one whole message and the handler is waiting. Such a message is decoded without buffering. */
-  #isNext(bytes: Uint8Array, start: number, end: number): boolean {
+  #canSkipQueue(bytes: Uint8Array, start: number, end: number): boolean {
     return (
       this.#reader?.isWaiting === true &&
       this.#incoming.length === 0 &&
@@ -182,9 +182,9 @@ export class StreamCall implements Call, StreamOwner, Expirable {
   }
 
   onEnd(): void {
-    this.#isRemoteOver = true;
+    this.#isHalfClosed = true;
     if (this.#reader === undefined) {
-      this.#serve();
+      this.#startServerStream();
       return;
     }
     this.#reader.onMessages();
@@ -208,7 +208,7 @@ export class StreamCall implements Call, StreamOwner, Expirable {
   }
 
   /** Starts the handler of a server stream. The call fails unless there is exactly one request. */
-  #serve(): void {
+  #startServerStream(): void {
     const { route } = this.#target;
     if (route.kind !== "serverStream" || this.#isEnded) return;
     try {
@@ -223,14 +223,14 @@ export class StreamCall implements Call, StreamOwner, Expirable {
   }
 
   #takeRequest(): { readonly value: unknown } | undefined {
-    const arrived = this.#arrived;
+    const arrived = this.#directMessage;
     if (arrived !== undefined) {
-      this.#arrived = undefined;
+      this.#directMessage = undefined;
       return { value: this.#decode(arrived) };
     }
-    if (this.#isReadOver) return undefined;
+    if (this.#dropsRequests) return undefined;
     if (!this.#incoming.hasNext) {
-      if (!this.#isRemoteOver || !this.#incoming.isBegun) return undefined;
+      if (!this.#isHalfClosed || !this.#incoming.hasPrefix) return undefined;
       this.#dropRequests();
       throw new ApiError("Internal", "unexpected EOF");
     }
@@ -255,9 +255,9 @@ export class StreamCall implements Call, StreamOwner, Expirable {
   }
 
   #dropRequests(): void {
-    this.#isReadOver = true;
+    this.#dropsRequests = true;
     this.#incoming.clear();
-    this.#release(this.#stream.heldBytes);
+    this.#release(this.#stream.bufferedBytes);
   }
 
   #release(bytes: number): void {
@@ -292,14 +292,14 @@ export class StreamCall implements Call, StreamOwner, Expirable {
     this.#connection.end(this.#stream, okTrailers);
   }
 
-  /** Returns the size of the encoded response. */
+  /** Encodes and sends a response, and returns its encoded size. */
   #send(response: unknown): number {
     const { encoding, encode } = this.#target.route;
     const connection = this.#connection;
     if (encoding === undefined || this.#head.encoding === "gzip") {
       const bytes = encode(response);
       this.#sendHead();
-      connection.sendBody(this.#stream, frameOf(this.#head, bytes));
+      connection.sendBody(this.#stream, withPrefix(this.#head, bytes));
       return bytes.length;
     }
     const length = encoding.size(response);
@@ -313,23 +313,23 @@ export class StreamCall implements Call, StreamOwner, Expirable {
   /** Sends a piece of a message and returns its size. Pieces are never compressed; gRPC makes compression optional. */
   #sendPiece(piece: MessagePiece): number {
     this.#sendHead();
-    if (piece.offset === 0) this.#connection.sendBody(this.#stream, messageHead(piece.messageBytes));
+    if (piece.offset === 0) this.#connection.sendBody(this.#stream, lengthPrefix(piece.messageBytes));
     this.#connection.sendBody(this.#stream, piece.bytes);
     if (piece.isLast) this.#target.metrics.sent(piece.messageBytes);
     return piece.bytes.length;
   }
 
   #sendHead(): void {
-    if (this.#hasHead) return;
-    this.#hasHead = true;
-    this.#connection.sendHead(this.#stream, headBlock(this.#connection.sender.encoder, this.#head));
+    if (this.#hasSentHeaders) return;
+    this.#hasSentHeaders = true;
+    this.#connection.sendHead(this.#stream, headerBlock(this.#connection.sender.encoder, this.#head));
   }
 
   #fail(error: unknown): void {
     const known = this.#host.asApiError(error);
     if (this.#isEnded) return;
     this.#end(known.code);
-    if (!this.#hasHead)
+    if (!this.#hasSentHeaders)
       this.#connection.endWithFields(this.#stream, trailersOnly(known, this.#head.contentType));
     else this.#connection.end(this.#stream, trailersOf(known));
   }
@@ -350,7 +350,7 @@ export class StreamCall implements Call, StreamOwner, Expirable {
     this.#host.openStreams.delete(this);
     this.#host.deadlines.delete(this);
     this.#target.metrics.handled(code, secondsSince(this.#startMs));
-    if (!this.#isReadOver) this.#dropRequests();
+    if (!this.#dropsRequests) this.#dropRequests();
   }
 }
 
@@ -358,4 +358,4 @@ function cardinalityViolation(what: string): ApiError {
   return new ApiError("Internal", `cardinality violation: received ${what} non-client-streaming RPC`);
 }
 
-function nothing(): void {}
+function noop(): void {}

@@ -1,14 +1,12 @@
 // Gives the handler of a streaming call its requests, one at a time.
 
-/**
- * The requests of a client as an iterable. It ends when the client has sent everything, and when the call is cancelled.
- */
+/** The request messages of a call as an async iterable. It ends when the client half-closes or the call is cancelled. */
 export class RequestReader implements AsyncIterable<unknown>, AsyncIterator<unknown> {
   /** Returns the next request, or undefined when none has arrived. Throws the error that ends the stream. */
   readonly #take: () => { readonly value: unknown } | undefined;
   readonly #onReturn: () => void;
   #isDone = false;
-  #want: { resolve(result: IteratorResult<unknown>): void; reject(error: unknown): void } | undefined;
+  #pendingRead: { resolve(result: IteratorResult<unknown>): void; reject(error: unknown): void } | undefined;
 
   constructor(take: () => { readonly value: unknown } | undefined, onReturn: () => void) {
     this.#take = take;
@@ -21,16 +19,16 @@ export class RequestReader implements AsyncIterable<unknown>, AsyncIterator<unkn
 
   /** True while the handler waits for a message. */
   get isWaiting(): boolean {
-    return this.#want !== undefined;
+    return this.#pendingRead !== undefined;
   }
 
-  /** This runs for every request, so it is not `async`, which would create two more promises each time. */
+  /** Returns the next request. It is not `async`, because that would create two more promises for each request. */
   next(): Promise<IteratorResult<unknown>> {
     return new Promise((resolve, reject) => {
       const taken = this.#take();
       if (taken !== undefined) resolve({ done: false, value: taken.value });
       else if (this.#isDone) resolve({ done: true, value: undefined });
-      else this.#want = { resolve, reject };
+      else this.#pendingRead = { resolve, reject };
     });
   }
 
@@ -40,26 +38,26 @@ export class RequestReader implements AsyncIterable<unknown>, AsyncIterator<unkn
     return { done: true, value: undefined };
   }
 
-  /** Called when a request may have arrived. */
+  /** Passes the next request, if one has arrived, to the waiting handler. */
   onMessages(): void {
-    const want = this.#want;
-    if (want === undefined) return;
+    const pending = this.#pendingRead;
+    if (pending === undefined) return;
     try {
       const taken = this.#take();
       if (taken === undefined) return;
-      this.#want = undefined;
-      want.resolve({ done: false, value: taken.value });
+      this.#pendingRead = undefined;
+      pending.resolve({ done: false, value: taken.value });
     } catch (error) {
-      this.#want = undefined;
-      want.reject(error);
+      this.#pendingRead = undefined;
+      pending.reject(error);
     }
   }
 
   /** Called when no more requests will arrive. Requests that have already arrived can still be read. */
   finish(): void {
     this.#isDone = true;
-    const want = this.#want;
-    this.#want = undefined;
-    want?.resolve({ done: true, value: undefined });
+    const pending = this.#pendingRead;
+    this.#pendingRead = undefined;
+    pending?.resolve({ done: true, value: undefined });
   }
 }

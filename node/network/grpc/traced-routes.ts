@@ -1,4 +1,4 @@
-// Wraps route handlers with a tracer. Routes are wrapped only when tracing is enabled, so it costs nothing otherwise.
+// Wraps route handlers in tracing spans. When tracing is disabled the routes are not wrapped, so there is no overhead.
 
 import type { Call, Reply } from "../../api/call.ts";
 import type { CallTracer, EndSpan } from "../../api/call-tracer.ts";
@@ -7,8 +7,8 @@ import { never } from "../../lib/assert.ts";
 import type { Route } from "./routes.ts";
 import { statusNumber } from "./status.ts";
 
-const ok = 0;
-const cancelled = 1;
+const statusOk = 0;
+const statusCancelled = 1;
 
 export function traced(routes: readonly Route[], tracer: CallTracer): readonly Route[] {
   return routes.map((route) => tracedRoute(route, tracer));
@@ -18,7 +18,7 @@ function tracedRoute(route: Route, tracer: CallTracer): Route {
   const name = route.path.slice(1);
   const begin = (call: Call): EndSpan | undefined => {
     const end = tracer.begin(name, call);
-    if (end !== undefined) call.onCancel(() => end(cancelled, ""));
+    if (end !== undefined) call.onCancel(() => end(statusCancelled, ""));
     return end;
   };
   switch (route.kind) {
@@ -40,18 +40,18 @@ function tracedRoute(route: Route, tracer: CallTracer): Route {
         }
         const tracing: Reply<unknown> = {
           succeed(response, release) {
-            end(ok, "");
+            end(statusOk, "");
             responder.succeed(response, release);
           },
           fail(error) {
-            failed(end, error);
+            failSpan(end, error);
             responder.fail(error);
           },
         };
         try {
           handler(request, call, tracing);
         } catch (error) {
-          failed(end, error);
+          failSpan(end, error);
           throw error;
         }
       };
@@ -75,10 +75,10 @@ function tracedRoute(route: Route, tracer: CallTracer): Route {
 async function withSpan<T>(end: EndSpan, handle: () => Promise<T>): Promise<T> {
   try {
     const response = await handle();
-    end(ok, "");
+    end(statusOk, "");
     return response;
   } catch (error) {
-    failed(end, error);
+    failSpan(end, error);
     throw error;
   }
 }
@@ -89,14 +89,14 @@ async function* traceStream(
 ): AsyncIterable<unknown> {
   try {
     yield* responses;
-    end?.(ok, "");
+    end?.(statusOk, "");
   } catch (error) {
-    if (end !== undefined) failed(end, error);
+    if (end !== undefined) failSpan(end, error);
     throw error;
   }
 }
 
-/** An error that is not an ApiError is a bug, and makes the process exit. */
-function failed(end: EndSpan, error: unknown): void {
+/** Ends a span with the status of an ApiError. Any other error is a bug and makes the process exit. */
+function failSpan(end: EndSpan, error: unknown): void {
   if (error instanceof ApiError) end(statusNumber(error.code), error.message);
 }

@@ -1,5 +1,5 @@
-// Runs a unary call, which is the path of almost every request. When the handler responds synchronously and the
-// response fits the windows, this object is all that the call needs; a stream is opened only for calls that wait.
+// Runs a unary call, which is the path of almost every request. If the handler responds synchronously and the response
+// fits in the flow-control windows, no Stream object is allocated. Only calls that have to wait get one.
 
 import type { Call, Delivery, Reply } from "../../api/call.ts";
 import { ApiError, apiError } from "../../api/errors.ts";
@@ -12,9 +12,9 @@ import {
   decodeRequest,
   decompressRequest,
   framedPieces,
-  frameOf,
-  headBlock,
-  inFrames,
+  headerBlock,
+  splitBody,
+  withPrefix,
 } from "./call.ts";
 import { commonNameOf } from "./common-name.ts";
 import { isKnownEncoding, unknownEncoding } from "./compression.ts";
@@ -37,10 +37,10 @@ export class UnaryCall implements Call, Reply<unknown>, StreamOwner, Expirable {
   readonly #startMs: number;
   readonly deadlineMs: number;
   #stream: Stream | undefined;
-  /** Collects a request that comes in pieces. */
+  /** Buffers a request that arrives in several DATA frames. */
   #incoming: MessageQueue | undefined;
   #hasRequest = false;
-  /** The decoded request, for the usage counts and the slow request log. */
+  /** The decoded request, for the traffic statistics and the slow request log. */
   #request: unknown;
   #requestBytes = 0;
   #isCancelled = false;
@@ -104,7 +104,7 @@ export class UnaryCall implements Call, Reply<unknown>, StreamOwner, Expirable {
     return this.#connection;
   }
 
-  /** Undefined while the call has no stream. */
+  /** Lets admission control monitor and evict the response. Undefined while the call has no Stream object. */
   get delivery(): Delivery | undefined {
     const stream = this.#stream;
     if (stream !== undefined) this.#delivery ??= deliveryOf(this.#connection, stream);
@@ -136,11 +136,11 @@ export class UnaryCall implements Call, Reply<unknown>, StreamOwner, Expirable {
     const { route } = this.#target;
     const connection = this.#connection;
     const isPlain = this.#head.encoding !== "gzip";
-    const isUsual = this.#head.responseHeaders === undefined;
+    const hasDefaults = this.#head.responseHeaders === undefined;
     let length: number;
     try {
       const pieces = isPlain ? route.encodePieces(response) : undefined;
-      if (isUsual && pieces === undefined && route.encoding !== undefined) {
+      if (hasDefaults && pieces === undefined && route.encoding !== undefined) {
         length = route.encoding.size(response);
         if (connection.respondEncoded(this.#streamId, this.#stream, route.encoding, response, length)) {
           release?.();
@@ -151,13 +151,13 @@ export class UnaryCall implements Call, Reply<unknown>, StreamOwner, Expirable {
       const bytes = pieces === undefined ? route.encode(response) : noBytes;
       length = pieces?.size ?? bytes.length;
       if (length > responseBytesMax) throw responseTooLarge(length);
-      if (pieces !== undefined || !isUsual || !connection.respond(this.#streamId, this.#stream, bytes)) {
+      if (pieces !== undefined || !hasDefaults || !connection.respond(this.#streamId, this.#stream, bytes)) {
         if (pieces !== undefined) {
-          this.#queue((stream) => connection.sendBodyFrom(stream, inFrames(framedPieces(pieces, release))));
+          this.#queue((stream) => connection.sendBodyFrom(stream, splitBody(framedPieces(pieces, release))));
         } else if (release !== undefined) {
-          const source = inFrames({ ...onePiece(frameOf(this.#head, bytes)), onGone: release });
+          const source = splitBody({ ...onePiece(withPrefix(this.#head, bytes)), onDone: release });
           this.#queue((stream) => connection.sendBodyFrom(stream, source));
-        } else this.#queue((stream) => connection.sendBody(stream, frameOf(this.#head, bytes)));
+        } else this.#queue((stream) => connection.sendBody(stream, withPrefix(this.#head, bytes)));
       } else release?.();
     } catch (error) {
       release?.();
@@ -212,7 +212,7 @@ export class UnaryCall implements Call, Reply<unknown>, StreamOwner, Expirable {
   onData(bytes: Uint8Array, start: number, end: number, isLast: boolean): void {
     const stream = this.#stream;
     if (this.#hasRequest || this.#isEnded || stream === undefined) return;
-    // This case is frequent: clients with many calls send all headers first and then all bodies, each in one piece.
+    // This fast path is common: busy clients send the HEADERS of many calls first, and then one DATA frame for each.
     if (isLast && this.#incoming === undefined && isWholeMessage(bytes, start, end)) {
       this.#hasRequest = true;
       this.run(messageIn(bytes, start, end));
@@ -235,7 +235,7 @@ export class UnaryCall implements Call, Reply<unknown>, StreamOwner, Expirable {
     const incoming = this.#incoming;
     if (incoming?.hasNext === true) this.#runIncoming(incoming);
     else {
-      this.fail(new ApiError("Unknown", incoming?.isBegun === true ? "unexpected EOF" : "EOF"));
+      this.fail(new ApiError("Unknown", incoming?.hasPrefix === true ? "unexpected EOF" : "EOF"));
     }
   }
 
@@ -270,7 +270,8 @@ export class UnaryCall implements Call, Reply<unknown>, StreamOwner, Expirable {
     this.#hasRequest = true;
     this.#incoming = undefined;
     const message = incoming.shift();
-    if (this.#stream !== undefined) this.#connection.windows.release(this.#stream, this.#stream.heldBytes);
+    if (this.#stream !== undefined)
+      this.#connection.windows.release(this.#stream, this.#stream.bufferedBytes);
     if (message instanceof ApiError) this.fail(message);
     else this.run(message);
   }
@@ -279,7 +280,7 @@ export class UnaryCall implements Call, Reply<unknown>, StreamOwner, Expirable {
   #queue(sendBody: (stream: Stream) => void): void {
     const connection = this.#connection;
     this.#stream ??= connection.open(this.#streamId, this, false);
-    connection.sendHead(this.#stream, headBlock(connection.sender.encoder, this.#head));
+    connection.sendHead(this.#stream, headerBlock(connection.sender.encoder, this.#head));
     sendBody(this.#stream);
     connection.end(this.#stream, okTrailers);
   }
@@ -324,7 +325,7 @@ function deliveryOf(connection: Connection, stream: Stream): Delivery {
     remote: connection.peer,
     takeReadBytes() {
       const now = { stream: stream.sentBytes, connection: sender.sentBytes };
-      // A stream with an open window only waits for other streams, so it is credited with the connection's progress.
+      // A stream that has window left is only waiting for other streams, so count the whole connection's progress.
       const bytes = stream.sendWindow > 0 ? now.connection - before.connection : now.stream - before.stream;
       before = now;
       return bytes;

@@ -52,7 +52,7 @@ async function sendAndSettle(
 test("when too many responses are unsent, requests from a client that does not read are queued, and other clients are still served", async () => {
   let begunCount = 0;
   const server = startGrpcServer({
-    waitingBytesMax: 2_000_000,
+    unsentBytesMax: 2_000_000,
     routes: [
       direct(range, (_request, _call, responder) => {
         begunCount++;
@@ -86,7 +86,7 @@ test("queued requests are limited to 16 MiB, and a request that never finishes d
   const begun: number[] = [];
   const server = startGrpcServer({
     maxConcurrentStreams: 2_000,
-    waitingBytesMax: 0,
+    unsentBytesMax: 0,
     routes: [
       direct(range, (_request, _call, responder) => responder.succeed(largeResponse)),
       direct(put, ({ value }, _call, responder) => {
@@ -157,7 +157,7 @@ test("an applied put gets its response while a large range response to the same 
   const pieceCount = 60;
   let applied = 0;
   const server = startGrpcServer({
-    waitingBytesMax: 0,
+    unsentBytesMax: 0,
     routes: [
       direct(range, (_request, _call, responder) => {
         const kvs = PackedKvs.of(Array.from({ length: pieceCount }, () => kv));

@@ -6,7 +6,7 @@ import type { Logger } from "../../lib/log.ts";
 import type { TextResponse } from "./health.ts";
 
 export interface GuardOptions {
-  /** A metrics listener accepts every host, and adds no CORS headers. */
+  /** The type of listener. A metrics listener accepts every host, and adds no CORS headers. */
   readonly kind: "client" | "metrics";
   readonly log: Logger;
   /** The origins that CORS allows; "*" allows all. */
@@ -24,7 +24,7 @@ export interface Verdict {
 /** The parts of a request that the guard checks. */
 export interface RequestInfo {
   readonly method: string;
-  /** The host may have a port. */
+  /** The requested host, with an optional port. */
   readonly host: string;
   readonly origin: string | undefined;
   /**

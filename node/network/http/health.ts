@@ -43,7 +43,7 @@ async function healthProblem(
     return "";
   } catch (error) {
     log.warn("serving /health false; Range fails", { error });
-    return `RANGE ERROR:${textOf(error)}`;
+    return `RANGE ERROR:${errorText(error)}`;
   }
 }
 
@@ -86,7 +86,7 @@ export async function serveChecks(
   let isOk = true;
   let lines = "";
   for (const name of names) {
-    const problem = await problemOf(checks[type][name] as Check, member);
+    const problem = await checkError(checks[type][name] as Check, member);
     metrics.check(type, name, problem === undefined);
     lines += problem === undefined ? `[+]${name} ok\n` : `[-]${name} failed: ${problem}\n`;
     if (problem !== undefined) isOk = false;
@@ -97,12 +97,12 @@ export async function serveChecks(
   return { status: 503, body: `${lines}\n` };
 }
 
-async function problemOf(check: Check, member: HttpStatus): Promise<string | undefined> {
+async function checkError(check: Check, member: HttpStatus): Promise<string | undefined> {
   try {
     await check(member);
     return undefined;
   } catch (error) {
-    return textOf(error);
+    return errorText(error);
   }
 }
 
@@ -118,6 +118,6 @@ function includedChecks(type: CheckType, query: URLSearchParams, log: Logger): r
   return names.filter((name) => !excluded.has(name));
 }
 
-function textOf(error: unknown): string {
+function errorText(error: unknown): string {
   return error instanceof Error ? error.message : String(error);
 }

@@ -8,7 +8,7 @@ type Route = (request: HttpRequest) => HttpResponse | Promise<HttpResponse>;
 
 const prefix = "/debug/pprof/";
 const secondsDefault = 30;
-/** V8 keeps every sample until the profile ends. */
+/** The maximum duration of a CPU profile, because V8 keeps every sample in memory until the profile ends. */
 const secondsMax = 600;
 const nosniff = ["x-content-type-options", "nosniff"];
 

@@ -15,9 +15,9 @@ export function redirectOf({ method, path }: RequestLine): HttpResponse | undefi
   return clean === whole ? undefined : redirectTo({ method, path }, clean);
 }
 
-/** Returns a redirect to `path`, which is written as in a request. The query of the request is kept. */
+/** Returns a redirect to `path`, which is still percent-encoded as in the request line. The query is kept. */
 export function redirectTo(request: RequestLine, path: string): HttpResponse {
-  const location = escaped(path) + request.path.slice(pathOf(request.path).length);
+  const location = escapePath(path) + request.path.slice(pathOf(request.path).length);
   const isRead = request.method === "GET" || request.method === "HEAD";
   const text = request.method === "GET" ? `<a href="${htmlSafe(location)}">Temporary Redirect</a>.\n\n` : "";
   const type = isRead ? ["content-type", "text/html; charset=utf-8"] : [];
@@ -34,8 +34,8 @@ export function pathOf(url: string): string {
   return url.split(/[?#]/, 1)[0] as string;
 }
 
-/** Returns undefined when the path cannot be decoded. */
-export function decoded(path: string): string | undefined {
+/** Percent-decodes a path. Returns undefined if its encoding is invalid. */
+export function decodePath(path: string): string | undefined {
   try {
     return decodeURIComponent(path);
   } catch {
@@ -47,7 +47,7 @@ export function decoded(path: string): string | undefined {
  * Escapes a path for the Location header. Like Go, it escapes an already escaped path again, so a percent sign becomes
  * %25.
  */
-function escaped(path: string): string {
+function escapePath(path: string): string {
   return path.replaceAll(
     /[^\w\-.~$&+,/:;=@]/g,
     (char) => `%${char.charCodeAt(0).toString(16).toUpperCase().padStart(2, "0")}`,

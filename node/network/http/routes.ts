@@ -5,12 +5,12 @@ import { bufferedResponse, type HttpRequest, type HttpResponse } from "../../lib
 import { buildVersion } from "../../lib/version.ts";
 import { type CheckType, checkNames, serveChecks, serveHealth } from "./health.ts";
 import { profileRoutes } from "./profile-routes.ts";
-import { decoded, pathOf } from "./redirect.ts";
+import { decodePath, pathOf } from "./redirect.ts";
 import type { HealthMetrics, HttpStatus, ProfilePort } from "./status-port.ts";
 import { goError, queryOf, textResponse } from "./text-responses.ts";
 
 export interface RouteOptions {
-  /** "client" adds /version and /debug/vars; "metrics" is for --listen-metrics-urls. */
+  /** The listener type: "client" also serves /version and /debug/vars; "metrics" is for --listen-metrics-urls. */
   readonly kind: "client" | "metrics";
   readonly member: HttpStatus;
   readonly log: Logger;
@@ -63,7 +63,7 @@ export function routesOf(options: RouteOptions): Routes {
       for (const [path, route] of profileRoutes(options.profiles)) routes.set(path, route);
   }
   return async (request) => {
-    const route = routes.get(decoded(pathOf(request.path)) ?? "");
+    const route = routes.get(decodePath(pathOf(request.path)) ?? "");
     return route === undefined ? goError({ status: 404, body: "404 page not found\n" }) : route(request);
   };
 }

@@ -1,9 +1,9 @@
-// Serves health, version, metrics and the JSON gateway over HTTP/1.1, with the same responses as etcd. It does not
-// listen: it is given accepted connections, and requests that arrived over HTTP/2. It knows the member only through its
-// status port.
+// Serves health, version, metrics and the JSON gateway over HTTP/1.1, with the same responses as etcd. The server has
+// no listener: the client port passes it accepted connections, and the gRPC server passes it non-gRPC HTTP/2 requests.
+// It reads the member's state only through the HttpStatus interface.
 //
-// Node's built-in server is enough for a table of fixed paths. A framework would add a tenth to a member's start time
-// and a tenth to the memory of an empty member.
+// Node's built-in server is enough for a table of fixed paths. A web framework would increase a member's start time and
+// the memory of an empty member by about 10%.
 
 import type { Server as HttpServer, IncomingMessage, ServerResponse } from "node:http";
 import type { Socket } from "node:net";
@@ -20,14 +20,14 @@ import { type RouteOptions, type Routes, routesOf } from "./routes.ts";
 import { goError, textResponse } from "./text-responses.ts";
 
 /** The headers of a request must arrive within this time. */
-const headMs = 10_000;
+const headersTimeoutMs = 10_000;
 /** An idle connection is closed after this time. etcd keeps it open until the client closes it. */
-const idleMs = 72_000;
+const idleTimeoutMs = 72_000;
 /**
- * The routes take no body. Over HTTP/2 up to this many body bytes are read and discarded, and a request with a longer
- * body is rejected. Over HTTP/1.1 the body is not read, and the connection is closed after the response.
+ * The largest body that is read and discarded over HTTP/2 for routes that expect none; a longer one is rejected. Over
+ * HTTP/1.1 the body is not read, and the connection is closed after the response.
  */
-const droppedBytesMax = 2 * 1024 * 1024;
+const discardedBodyBytesMax = 2 * 1024 * 1024;
 /** The idle time before TCP keepalive probes are sent. */
 const keepAliveMs = 30_000;
 
@@ -47,7 +47,7 @@ async function discardBody(body: Readable): Promise<boolean> {
   try {
     for await (const chunk of body as AsyncIterable<Uint8Array>) {
       bytes += chunk.length;
-      if (bytes > droppedBytesMax) return false;
+      if (bytes > discardedBodyBytesMax) return false;
     }
   } catch {
     // The client has disconnected, so the result does not matter.
@@ -78,12 +78,12 @@ export class MemberHttpServer {
       options.gateway && new GatewaySockets(options.gateway, this.#guard, options.onUnexpected);
     this.#server = createServer(
       {
-        headersTimeout: headMs,
+        headersTimeout: headersTimeoutMs,
         requestTimeout: 0,
-        keepAliveTimeout: idleMs,
-        connectionsCheckingInterval: headMs / 10,
+        keepAliveTimeout: idleTimeoutMs,
+        connectionsCheckingInterval: headersTimeoutMs / 10,
         // An upgrade request for any other protocol is served as a normal request.
-        shouldUpgradeCallback: (request) => webSockets?.wants(request) === true,
+        shouldUpgradeCallback: (request) => webSockets?.canUpgrade(request) === true,
       },
       (request, response) => {
         this.#serve(request, response).catch((error) => {
@@ -110,9 +110,9 @@ export class MemberHttpServer {
     this.#server.emit("connection", socket);
   }
 
-  /** Serves a request that arrived over another transport, in the same way as an HTTP/1.1 request. */
+  /** Serves a request that arrived over HTTP/2, in the same way as an HTTP/1.1 request. */
   async inject(request: ForwardedRequest): Promise<HttpResponse> {
-    const problem = problemOf(request);
+    const problem = invalidRequestResponse(request);
     if (problem !== undefined) return problem;
     const { method, authority, headers, isSecure } = request;
     const { reply, fields } = this.#guard({ method, host: authority, origin: headers["origin"], isSecure });
@@ -128,7 +128,7 @@ export class MemberHttpServer {
 
   async #serve(raw: IncomingMessage, response: ServerResponse): Promise<void> {
     // Node emits all pipelined requests immediately. Each one waits for the earlier responses.
-    if (response.socket === null) await waitForTurn(response);
+    if (response.socket === null) await waitForEarlierResponses(response);
     const result = await this.#respondHttp1(raw, response);
     if (response.destroyed) {
       // The client disconnected before the response was ready.
@@ -179,7 +179,7 @@ export class MemberHttpServer {
   /** Closes every connection when its response is complete, or after `graceMs`. */
   async stop(graceMs: number): Promise<void> {
     this.#server.closeIdleConnections();
-    // A busy connection becomes idle when its response is complete, and nothing else would close it then.
+    // Poll for connections that become idle when their response completes, because Node does not close them.
     const sweep = setInterval(() => this.#server.closeIdleConnections(), idleSweepMs);
     const force = setTimeout(() => this.#destroyAll(), graceMs);
     await Promise.all(
@@ -197,7 +197,7 @@ export class MemberHttpServer {
 }
 
 /** Resolves when the response may be written, or when the client has disconnected. */
-function waitForTurn(response: ServerResponse): Promise<void> {
+function waitForEarlierResponses(response: ServerResponse): Promise<void> {
   return new Promise((resolve) => {
     response.once("socket", () => resolve());
     response.once("close", resolve);
@@ -222,7 +222,7 @@ function sendBadRequest(error: NodeJS.ErrnoException, socket: Duplex): void {
  * Returns the error response for a request that Node's HTTP/1.1 parser would reject, or whose path is invalid. Returns
  * undefined for other requests.
  */
-function problemOf({ method, path }: HttpRequest): HttpResponse | undefined {
+function invalidRequestResponse({ method, path }: HttpRequest): HttpResponse | undefined {
   if (!knownMethods.has(method)) return textResponse({ status: 405, body: "Method Not Allowed\n" });
   const isPath = path.startsWith("/") || (path === "*" && method === "OPTIONS");
   if (isPath && !isMalformed(path)) return undefined;
@@ -235,8 +235,8 @@ function isMalformed(path: string): boolean {
 }
 
 function requestOf(raw: IncomingMessage, response: ServerResponse): HttpRequest {
-  const gone = new AbortController();
-  response.once("close", () => gone.abort());
+  const aborter = new AbortController();
+  response.once("close", () => aborter.abort());
   const headers: Record<string, string> = Object.create(null);
   for (const [name, value] of Object.entries(raw.headers)) {
     if (value !== undefined) headers[name] = Array.isArray(value) ? value.join(", ") : value;
@@ -248,7 +248,7 @@ function requestOf(raw: IncomingMessage, response: ServerResponse): HttpRequest 
     headers,
     body: raw,
     remoteAddress: remoteAddressOf(raw.socket) ?? "",
-    signal: gone.signal,
+    signal: aborter.signal,
   };
 }
 

@@ -3,7 +3,7 @@
 import { assert, must } from "../../lib/assert.ts";
 import { Slab } from "../../lib/collections/slab.ts";
 
-const two32 = 2 ** 32;
+const twoPow32 = 2 ** 32;
 
 export class ByteQueue {
   readonly #slab = new Slab();
@@ -64,7 +64,7 @@ export class ByteQueue {
     let low = 0;
     for (let i = 0; i < 4; i++) high = high * 256 + this.takeByte();
     for (let i = 0; i < 4; i++) low = low * 256 + this.takeByte();
-    const value = high * two32 + low;
+    const value = high * twoPow32 + low;
     return Number.isSafeInteger(value) ? value : undefined;
   }
 
@@ -76,7 +76,7 @@ export class ByteQueue {
 
 /** Writes a big-endian uint64 and returns the offset after it. */
 export function writeUint64(target: Uint8Array, offset: number, value: number): number {
-  const high = Math.floor(value / two32);
+  const high = Math.floor(value / twoPow32);
   for (let i = 0; i < 4; i++) {
     target[offset + i] = high >>> (24 - 8 * i);
     target[offset + 4 + i] = value >>> (24 - 8 * i);

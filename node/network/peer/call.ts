@@ -11,7 +11,7 @@ export interface PeerResponse {
 }
 
 export interface Call {
-  /** Rejects when no complete response arrives. */
+  /** The peer's response. Rejects if no complete response arrives. */
   readonly response: Promise<PeerResponse>;
   abort(): void;
 }
@@ -20,7 +20,7 @@ export const responseBytesMax = 64 * 1024;
 
 export function call(
   dialer: Dialer,
-  wanted: PeerRequest,
+  spec: PeerRequest,
   body?: Uint8Array,
   bytesMax = responseBytesMax,
 ): Call {
@@ -28,7 +28,7 @@ export function call(
   let isAborted = false;
   const attempt = (isLast: boolean): Promise<PeerResponse> => {
     if (isAborted) return Promise.reject(new Error("aborted"));
-    const current = dialer.open(wanted);
+    const current = dialer.open(spec);
     request = current;
     const pending = responseOf(current, bytesMax);
     current.end(body);
@@ -48,7 +48,7 @@ export function call(
   };
 }
 
-/** Returns the response to a request that the caller writes and ends. */
+/** Reads the whole response to `request`. The caller must write and end the request body. */
 export function responseOf(request: ClientRequest, bytesMax = responseBytesMax): Promise<PeerResponse> {
   return new Promise((resolve, reject) => {
     const onClose = (): void => reject(new Error("the peer closed the connection"));

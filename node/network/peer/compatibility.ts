@@ -8,8 +8,8 @@ import type { LocalMember } from "./port.ts";
 /** The oldest cluster version that this release can work in. It is the same as etcd 3.6's. */
 const minClusterVersion = "3.0.0";
 /** The version assumed for a member that sends no version header. */
-const unnamedVersion = "2.0.0";
-/** The first release that serves both streams. */
+const assumedVersion = "2.0.0";
+/** The first etcd version that serves both Raft stream types (message and msgapp v2). */
 const minStreamVersion = "2.1.0";
 
 const incompatibleVersionText = "incompatible version";
@@ -37,8 +37,8 @@ export function incompatibilityOf(
   headers: IncomingHttpHeaders,
   clusterId: bigint,
 ): Incompatibility | undefined {
-  const remote = headerOf(headers, "x-server-version") ?? unnamedVersion;
-  const remoteMin = headerOf(headers, "x-min-cluster-version") ?? unnamedVersion;
+  const remote = headerOf(headers, "x-server-version") ?? assumedVersion;
+  const remoteMin = headerOf(headers, "x-min-cluster-version") ?? assumedVersion;
   const isTooOld = !isAtLeast(remote, minClusterVersion);
   if (isTooOld || !isAtLeast(compatibleVersion, remoteMin)) return incompatibleVersionText;
   return headerOf(headers, "x-etcd-cluster-id") === hexId(clusterId) ? undefined : clusterMismatchText;
@@ -46,7 +46,7 @@ export function incompatibilityOf(
 
 /** Returns true if the responding member's version supports streams. */
 export function servesStreams(headers: IncomingHttpHeaders): boolean {
-  return isAtLeast(headerOf(headers, "x-server-version") ?? unnamedVersion, minStreamVersion);
+  return isAtLeast(headerOf(headers, "x-server-version") ?? assumedVersion, minStreamVersion);
 }
 
 export function headerOf(headers: IncomingHttpHeaders, name: string): string | undefined {

@@ -6,21 +6,21 @@ import { Agent, request } from "../../lib/net/node-http.ts";
 import { invalidScheme } from "../../lib/net/peer-url.ts";
 import { watchForStall } from "./stall.ts";
 
-/** Opens the connection to a peer URL instead of plain TCP. This is how TLS is added. */
+/** A custom function that connects to a peer URL. It replaces the plain TCP dial in order to add TLS. */
 export type Connect = (url: URL) => Socket;
 
 /**
- * Each stream has a dedicated connection, because streams are long-lived and must not block each other. Requests share
- * a small connection pool.
+ * Selects the connection pool. Each stream has a dedicated connection, because streams are long-lived and must not
+ * block each other. Requests share a small keep-alive pool.
  */
-export type Lane = "stream" | "request";
+export type PoolKind = "stream" | "request";
 
 export interface PeerRequest {
   readonly url: URL;
   readonly path: string;
   readonly method: "GET" | "POST";
   readonly headers: Readonly<Record<string, string | number>>;
-  readonly lane: Lane;
+  readonly lane: PoolKind;
   /** The connection must be open within this time. */
   readonly dialTimeoutMs: number;
   /** The request fails when no byte is sent or received for this long. A function is re-evaluated for every check. */
@@ -28,13 +28,13 @@ export interface PeerRequest {
 }
 
 /**
- * A peer closes connections that are idle for 5 s. Ours are closed earlier, so that no request races with the peer's
- * close.
+ * How long an idle connection stays in the pool. It is below the peer's idle timeout of 5 s, so that no request races
+ * with the peer's close.
  */
-const keepIdleMs = 4500;
+const poolIdleTimeoutMs = 4500;
 
 export class Dialer {
-  readonly #agents: Readonly<Record<Lane, HttpAgent>>;
+  readonly #agents: Readonly<Record<PoolKind, HttpAgent>>;
   readonly #connect: Connect | undefined;
 
   constructor(options: { readonly connect?: Connect; readonly connectionsMax?: number } = {}) {
@@ -42,12 +42,12 @@ export class Dialer {
     const maxSockets = options.connectionsMax ?? 8;
     this.#agents = {
       stream: new Agent({ keepAlive: false }),
-      request: new Agent({ keepAlive: true, maxSockets, timeout: keepIdleMs }),
+      request: new Agent({ keepAlive: true, maxSockets, timeout: poolIdleTimeoutMs }),
     };
     const { connect } = options;
     if (connect === undefined) return;
     for (const agent of Object.values(this.#agents)) {
-      agent.createConnection = (wanted) => connect((wanted as unknown as { readonly peerUrl: URL }).peerUrl);
+      agent.createConnection = (spec) => connect((spec as unknown as { readonly peerUrl: URL }).peerUrl);
     }
   }
 
@@ -55,14 +55,14 @@ export class Dialer {
    * Opens a request. The caller writes the body, ends the request and listens for "response" and "error". Throws only
    * for a URL that could not be parsed, or one other than http when no `connect` was given.
    */
-  open(wanted: PeerRequest): ClientRequest {
-    const { url, path, method, headers, dialTimeoutMs, idleTimeoutMs } = wanted;
+  open(spec: PeerRequest): ClientRequest {
+    const { url, path, method, headers, dialTimeoutMs, idleTimeoutMs } = spec;
     if (url.protocol === invalidScheme) throw new Error(`cannot use the peer URL ${url.pathname}`);
     if (url.protocol !== "http:" && this.#connect === undefined) {
       throw new Error(`cannot reach ${url.href}: only http is set up`);
     }
     const options = {
-      agent: this.#agents[wanted.lane],
+      agent: this.#agents[spec.lane],
       host: bareHost(url),
       port: url.port === "" ? defaultPort(url) : Number(url.port),
       path,

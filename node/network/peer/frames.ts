@@ -35,10 +35,7 @@ export interface FrameDecoder {
   push(chunk: Uint8Array): void;
 }
 
-/**
- * Receives a decoded message. `bytes` is the length of its frame. Heartbeats that only keep the link alive are not
- * delivered.
- */
+/** Receives a decoded Raft message. `bytes` is the length of its frame. Link heartbeats are not delivered. */
 export type DeliverFrame = (message: Message, bytes: number) => void;
 
 const lengthBytes = 8;
@@ -48,7 +45,7 @@ const typeMessage = 2;
 
 const linkHeartbeatMessage = newMessage({ type: "MsgHeartbeat", to: noNode });
 
-/** Returns a frame of the message stream. Snapshots begin with such a frame, too. */
+/** Encodes a Raft message after its 8-byte length, as on the "message" stream and at the start of a snapshot. */
 export function messageFrame(message: Message): Uint8Array {
   const size = raftCodecs.Message.size(message);
   const frame = new Uint8Array(lengthBytes + size);
@@ -109,7 +106,7 @@ class AppendCursor {
     return this.index === index && this.term === logTerm && logTerm === term;
   }
 
-  pass(message: Message): void {
+  advance(message: Message): void {
     this.term = message.term;
     this.index = message.entries.at(-1)?.index ?? message.index;
   }
@@ -117,12 +114,12 @@ class AppendCursor {
 
 export class AppendEncoder implements FrameEncoder {
   readonly linkHeartbeat = Uint8Array.of(typeLinkHeartbeat);
-  readonly #sized = new AppendCursor();
-  readonly #written = new AppendCursor();
+  readonly #sizeCursor = new AppendCursor();
+  readonly #writeCursor = new AppendCursor();
 
   size(message: Message): number {
-    const isContinued = this.#sized.isContinuedBy(message);
-    this.#sized.pass(message);
+    const isContinued = this.#sizeCursor.isContinuedBy(message);
+    this.#sizeCursor.advance(message);
     if (!isContinued) return 1 + lengthBytes + raftCodecs.Message.size(message);
     let size = 1 + lengthBytes + lengthBytes;
     for (const entry of message.entries) size += lengthBytes + raftCodecs.Entry.size(entry);
@@ -130,8 +127,8 @@ export class AppendEncoder implements FrameEncoder {
   }
 
   writeTo(target: Uint8Array, offset: number, message: Message): number {
-    const isContinued = this.#written.isContinuedBy(message);
-    this.#written.pass(message);
+    const isContinued = this.#writeCursor.isContinuedBy(message);
+    this.#writeCursor.advance(message);
     if (!isContinued) {
       target[offset] = typeMessage;
       const start = offset + 1 + lengthBytes;
@@ -201,7 +198,7 @@ export class AppendDecoder implements FrameDecoder {
       case "count":
         if (this.#cursor.term === 0) throw new FrameError("entries before any message on an append stream");
         this.#entries = [];
-        // The size limit also limits the count, because each entry takes at least the bytes of its length.
+        // The frame size limit also bounds the entry count, because each entry has an 8-byte length prefix.
         this.#entriesLeft = takeLength(queue, Math.floor(this.#bytesMax / lengthBytes));
         this.#step = this.#entriesLeft > 0 ? "entryLength" : "commit";
         return;
@@ -225,7 +222,7 @@ export class AppendDecoder implements FrameDecoder {
       case "message": {
         const message = raftCodecs.Message.decode(queue.take(this.#size));
         this.#step = "type";
-        this.#cursor.pass(message);
+        this.#cursor.advance(message);
         this.#deliver(message, this.#frameBytes);
       }
     }

@@ -3,7 +3,7 @@
 
 import type { Codec } from "../../wire/codec.ts";
 import { sizedFieldSize, writeBytesField } from "../../wire/fields.ts";
-import { Reader, skipBeyond } from "../../wire/reader.ts";
+import { Reader, skipUnknown } from "../../wire/reader.ts";
 
 const wrappedTag = 10;
 
@@ -20,7 +20,7 @@ export function unwrap<T>(bytes: Uint8Array, codec: Pick<Codec<T, never>, "decod
   while (reader.position < reader.end) {
     const tag = reader.tag();
     if (tag === wrappedTag) wrapped = reader.view();
-    else skipBeyond(reader, tag, 1);
+    else skipUnknown(reader, tag, 1);
   }
   return wrapped === undefined ? undefined : codec.decode(wrapped);
 }

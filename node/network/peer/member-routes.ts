@@ -26,7 +26,7 @@ export interface MemberRoutesOptions {
   readonly member: MemberPort;
 }
 
-/** Serves one request. The caller has only checked its path. */
+/** Serves one peer request. The caller has matched only the path, so the route must check the HTTP method. */
 export type MemberRoute = (
   options: MemberRoutesOptions,
   request: IncomingMessage,
@@ -224,7 +224,7 @@ async function readSmallBody(
     timeoutMs: limits.bodyTimeoutMs,
   });
   if (body === undefined) sendTooLarge(response);
-  // The response may take longer than the idle timeout.
+  // Disable the idle timeout, because computing the response may take longer.
   request.setTimeout(0);
   return body;
 }

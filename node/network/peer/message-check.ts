@@ -4,8 +4,8 @@ import type { NodeId } from "../../lib/ids.ts";
 import { noNode } from "../../lib/ids.ts";
 import type { Message, MessageType } from "../../wire/raft.ts";
 
-/** The types that members send each other. Messages of the other types never leave a member. */
-const networkTypes: ReadonlySet<MessageType> = new Set<MessageType>([
+/** The Raft message types that members send each other. All other types are local to a member. */
+const peerMessageTypes: ReadonlySet<MessageType> = new Set<MessageType>([
   "MsgProp",
   "MsgApp",
   "MsgAppResp",
@@ -22,8 +22,8 @@ const networkTypes: ReadonlySet<MessageType> = new Set<MessageType>([
   "MsgPreVoteResp",
 ]);
 
-/** Raft addresses its storage threads with the two highest ids. */
-const storageThreadsFrom = 0xffff_ffff_ffff_fffen;
+/** The lower of the two IDs that etcd's Raft reserves for its local append and apply threads. */
+const reservedIdMin = 0xffff_ffff_ffff_fffen;
 
 /**
  * The highest accepted term or index. Both grow by one at a time, so no cluster comes near it. An accepted value is
@@ -34,7 +34,7 @@ export const counterMax = 2 ** 52;
 export type MessageFault =
   /** The sender has this member's id: the message is an echo, or a second process runs with the same identity. */
   | "fromSelf"
-  /** The message is for a member that had this address before, or will have it. */
+  /** The message is addressed to another member ID, for example because this member's address was reused. */
   | "toOther"
   | "malformed"
   /** A term or index is above `counterMax`. */
@@ -43,11 +43,11 @@ export type MessageFault =
 export function faultOf(message: Message, self: NodeId): MessageFault | undefined {
   if (message.from === self) return "fromSelf";
   if (message.to !== self) return "toOther";
-  if (message.from === noNode || message.from >= storageThreadsFrom) return "malformed";
-  if (!networkTypes.has(message.type) || message.responses.length > 0) return "malformed";
+  if (message.from === noNode || message.from >= reservedIdMin) return "malformed";
+  if (!peerMessageTypes.has(message.type) || message.responses.length > 0) return "malformed";
   if (isOutOfBounds(message)) return "outOfBounds";
   // Raft treats a message with term 0 as local and skips its term checks, so only some types may have term 0.
-  if ((message.term === 0) !== isOfAnyTerm(message.type)) return "malformed";
+  if ((message.term === 0) !== isSentWithoutTerm(message.type)) return "malformed";
   if (message.type === "MsgProp" && message.entries.length === 0) return "malformed";
   if ((message.type === "MsgSnap") !== hasSnapshot(message)) return "malformed";
   if (message.snapshot !== undefined && message.snapshot.metadata.term > message.term) return "malformed";
@@ -55,23 +55,23 @@ export function faultOf(message: Message, self: NodeId): MessageFault | undefine
   return undefined;
 }
 
-/** Entries are not checked here. Where their terms and indexes matter, they follow from the message's own fields. */
+/** Checks the terms and indexes of a message. Those of MsgApp entries are bounded by `isContiguous` instead. */
 function isOutOfBounds({ term, logTerm, index, commit, rejectHint, snapshot }: Message): boolean {
   const { index: snapshotIndex, term: snapshotTerm } = snapshot?.metadata ?? { index: 0, term: 0 };
   return Math.max(term, logTerm, index, commit, rejectHint, snapshotIndex, snapshotTerm) > counterMax;
 }
 
-/** etcd 3.5 puts an empty snapshot, with index 0, into every message. */
+/** Returns true if the message has a real snapshot. etcd 3.5 puts an empty one, with index 0, into every message. */
 function hasSnapshot({ snapshot }: Message): boolean {
   return snapshot !== undefined && snapshot.metadata.index > 0;
 }
 
-function isOfAnyTerm(type: MessageType): boolean {
+function isSentWithoutTerm(type: MessageType): boolean {
   return type === "MsgProp" || type === "MsgReadIndex";
 }
 
 /** Returns the terms and indexes of a rejected message as log fields. */
-export function numbersOf({ term, logTerm, index, commit }: Message): Readonly<Record<string, number>> {
+export function logFieldsOf({ term, logTerm, index, commit }: Message): Readonly<Record<string, number>> {
   return { term, "log-term": logTerm, index, commit };
 }
 

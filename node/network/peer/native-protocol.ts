@@ -12,13 +12,13 @@
 // A piece that gets no response or arrives corrupted is posted again, so a transfer resumes after a broken connection. The
 // receiver processes each piece only once, and gives a repeated piece the same response.
 
-/** The last segment is the newest store format that may be sent. Changing the protocol or LMDB's pages needs a new path. */
+/** The URL path, which ends in the newest store format that may be sent. A protocol or page change needs a new path. */
 export const nativePath = "/etcdlike/pages/2";
 export const transferHeader = "x-etcdlike-transfer";
 export const pieceHeader = "x-etcdlike-piece";
 export const lastPieceHeader = "x-etcdlike-last-piece";
 export const checksumHeader = "x-etcdlike-crc32";
-/** The store size, so that a peer without enough free space can reject it up front. Also sent with bbolt files. */
+/** The header with the store's size, so that a peer without enough disk space can reject a snapshot of either format. */
 export const sizeHeader = "X-Etcdlike-Snapshot-Bytes";
 /** The response status for a piece whose checksum is wrong. */
-export const damagedStatus = 422;
+export const badChecksumStatus = 422;

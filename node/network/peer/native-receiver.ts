@@ -19,15 +19,15 @@ import {
   sendTooLarge,
 } from "./http-helpers.ts";
 import {
+  badChecksumStatus,
   checksumHeader,
-  damagedStatus,
   lastPieceHeader,
   pieceHeader,
   transferHeader,
 } from "./native-protocol.ts";
 import { errorText } from "./peer-status.ts";
 import type { IncomingSnapshot } from "./port.ts";
-import { decodedMessage, noteSender, rejectsMessage, rejectsSender } from "./raft-routes.ts";
+import { decodedMessage, rejectsMessage, rejectsSender, rememberSender } from "./raft-routes.ts";
 import type { PeerSettings } from "./settings.ts";
 import { announcedBytes, beginReceiving, logReceived, rejectSnapshot } from "./snapshot-receiver.ts";
 import type { Transport } from "./transport.ts";
@@ -54,7 +54,7 @@ export class NativeReceiver {
     request.setTimeout(0);
     const body = await readChunks(request, {
       bytesMax: piece === 0 || isLast ? limits.snapshotMessageBytesMax : limits.snapshotPieceBytesMax,
-      timeoutMs: limits.snapshotPieceMs,
+      timeoutMs: limits.snapshotPieceTimeoutMs,
     });
     if (body === undefined) return sendTooLarge(response);
     const [found, expected] = [
@@ -63,10 +63,10 @@ export class NativeReceiver {
     ];
     if (found !== expected) {
       const text = `piece ${piece} was damaged on its way: its CRC-32 is ${found}, the sender's ${expected ?? "missing"}`;
-      return sendError(response, { status: damagedStatus, text });
+      return sendError(response, { status: badChecksumStatus, text });
     }
     if (piece === 0 && this.#transfer?.id !== id) this.#begin(id, concatBytes(body), { request, response });
-    // Other requests may have been handled while the body arrived.
+    // Check again, because other requests may have changed the transfer while this body was being read.
     if (response.headersSent || this.#rejectsPiece(id, piece, response)) return;
     const content = isLast ? this.#lastMessageOf(concatBytes(body), response) : body;
     if (content === undefined) return;
@@ -81,7 +81,7 @@ export class NativeReceiver {
       );
   }
 
-  /** Aborts the current transfer unless it has a later term than this MsgSnap: its sender gave up or lost leadership. */
+  /** Aborts the current transfer in favor of a new MsgSnap, unless the current transfer has a higher term. */
   abortFor({ term }: Message): void {
     if (this.#transfer !== undefined && this.#transfer.message.term <= term)
       this.#transfer.abort(new Error("a newer snapshot has replaced this one"));
@@ -100,7 +100,7 @@ export class NativeReceiver {
     const { settings } = this.#transport;
     const message = this.#messageOf(body, response);
     if (message === undefined) return;
-    noteSender(this.#transport, request);
+    rememberSender(this.#transport, request);
     this.abortFor(message);
     if (this.#transfer?.hasEnded === false)
       rejectSnapshot(
@@ -153,12 +153,12 @@ class Transfer {
   message: Message;
   /** The number of the latest accepted piece. */
   piece = 0;
-  /** True after the store was passed to Raft, and after a failure. */
+  /** True once the transfer has failed, or has passed the received snapshot to Raft. */
   hasEnded = false;
   readonly #settings: PeerSettings;
   readonly #startMs: number;
   readonly #incoming: Promise<IncomingSnapshot>;
-  #begun: IncomingSnapshot | undefined;
+  #openedSnapshot: IncomingSnapshot | undefined;
   /** Resolves when the latest piece is processed, with the error if there was one. */
   #outcome: Promise<Error | undefined>;
   #isBusy = false;
@@ -178,7 +178,7 @@ class Transfer {
     settings.metrics.snapshotReceiveStarted(hexId(message.from));
     this.#incoming = beginReceiving(settings, message, "pages", sizeBytes);
     this.#outcome = this.#process(async (incoming) => {
-      this.#begun = incoming;
+      this.#openedSnapshot = incoming;
       if (this.hasEnded) incoming.abort();
     });
   }
@@ -209,7 +209,7 @@ class Transfer {
   abort(reason: Error): void {
     if (this.hasEnded || this.#isFinishing) return;
     this.#end(reason);
-    this.#begun?.abort();
+    this.#openedSnapshot?.abort();
   }
 
   async #process(work: (incoming: IncomingSnapshot) => Promise<void>): Promise<Error | undefined> {
@@ -221,7 +221,7 @@ class Transfer {
       this.#end(failure ?? undefined);
       if (failure === undefined) this.#settings.raft.receiveUnverified(this.message);
     } else if (failure !== undefined) this.abort(failure);
-    else if (!this.hasEnded) this.#awaitSender();
+    else if (!this.hasEnded) this.#startPieceTimer();
     return this.#failure;
   }
 
@@ -230,10 +230,10 @@ class Transfer {
     logReceived(this.#settings, this.message, this.#bytes);
   }
 
-  #awaitSender(): void {
+  #startPieceTimer(): void {
     const { clock, limits, logger } = this.#settings;
-    this.#timer = clock.after(limits.snapshotPieceMs, () => {
-      const reason = new Error(`the next piece did not arrive within ${limits.snapshotPieceMs} ms`);
+    this.#timer = clock.after(limits.snapshotPieceTimeoutMs, () => {
+      const reason = new Error(`the next piece did not arrive within ${limits.snapshotPieceTimeoutMs} ms`);
       logger.warn("failed to save incoming database snapshot", { error: reason.message });
       this.abort(reason);
     });

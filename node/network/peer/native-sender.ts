@@ -9,8 +9,8 @@ import { type Call, call, type PeerResponse } from "./call.ts";
 import { identityHeaders } from "./compatibility.ts";
 import type { PeerRequest } from "./dialer.ts";
 import {
+  badChecksumStatus,
   checksumHeader,
-  damagedStatus,
   lastPieceHeader,
   nativePath,
   pieceHeader,
@@ -22,7 +22,7 @@ import type { OutgoingSnapshot } from "./port.ts";
 import { errorOfPost } from "./response.ts";
 import type { PeerSettings } from "./settings.ts";
 
-/** A receiver that asks for smaller pieces is not an etcdlike member. */
+/** The smallest valid chunk size. A peer that reports a smaller one is not an etcdlike member. */
 const pieceBytesMin = 1024;
 
 export class NativeSender {
@@ -40,7 +40,7 @@ export class NativeSender {
   }
 
   /** Asks whether the peer supports this protocol. Rejects when the peer cannot be reached. */
-  async isAccepted(): Promise<boolean> {
+  async isSupported(): Promise<boolean> {
     const { status, body } = await this.#request({ method: "GET", headers: {} });
     this.#pieceBytes = Number(textOf(body));
     return status === 200 && Number.isSafeInteger(this.#pieceBytes) && this.#pieceBytes >= pieceBytesMin;
@@ -84,7 +84,7 @@ export class NativeSender {
       [checksumHeader]: updateCrc32(0, body),
     };
     let deadlineMs: number | undefined;
-    for (let pauseMs = limits.retryMs; ; pauseMs = Math.min(2 * pauseMs, limits.retryMsMax)) {
+    for (let backoffMs = limits.retryMs; ; backoffMs = Math.min(2 * backoffMs, limits.retryMsMax)) {
       const response = await this.#request({ method: "POST", headers, idleTimeoutMs }, body).catch(
         (error: Error) => error,
       );
@@ -99,12 +99,12 @@ export class NativeSender {
           piece,
           error: errorText(failure),
         });
-      await new Promise<void>((resolve) => clock.after(pauseMs, resolve));
+      await new Promise<void>((resolve) => clock.after(backoffMs, resolve));
     }
   }
 
   #request(
-    wanted: Pick<PeerRequest, "method" | "headers"> & { readonly idleTimeoutMs?: number | undefined },
+    spec: Pick<PeerRequest, "method" | "headers"> & { readonly idleTimeoutMs?: number | undefined },
     body?: Uint8Array,
   ): Promise<PeerResponse> {
     if (this.#isAborted) return Promise.reject(new Error("stopped"));
@@ -112,18 +112,18 @@ export class NativeSender {
     const request: PeerRequest = {
       url: this.#url,
       path: nativePath,
-      method: wanted.method,
-      headers: { ...wanted.headers, ...identityHeaders(local) },
+      method: spec.method,
+      headers: { ...spec.headers, ...identityHeaders(local) },
       lane: "request",
       dialTimeoutMs: limits.dialTimeoutMs,
-      idleTimeoutMs: wanted.idleTimeoutMs ?? limits.snapshotIdleMs,
+      idleTimeoutMs: spec.idleTimeoutMs ?? limits.snapshotIdleMs,
     };
     this.#call = call(dialer, request, body);
     return this.#call.response;
   }
 }
 
-/** ECONNREFUSED means that the receiver's process has exited, which loses the partially received store. */
+/** Network errors and checksum failures are retried, except ECONNREFUSED: the receiver exited and lost the transfer. */
 function isRetryable(response: PeerResponse | NodeJS.ErrnoException): boolean {
-  return response instanceof Error ? response.code !== "ECONNREFUSED" : response.status === damagedStatus;
+  return response instanceof Error ? response.code !== "ECONNREFUSED" : response.status === badChecksumStatus;
 }

@@ -106,7 +106,7 @@ test("both sides give up when the link stays broken, and the next transfer works
   let isBroken = true;
   const receiverClock = new SteppedClock();
   const pair = await startSnapshotPair(t, {
-    limits: { ...smallPieces, snapshotResumeMs: 100, snapshotPieceMs: 1500 },
+    limits: { ...smallPieces, snapshotResumeMs: 100, snapshotPieceTimeoutMs: 1500 },
     receiverClock,
     tap: (chunk) => !(isBroken && chunk.includes(`${pieceHeader}: 3\r`)),
   });

@@ -10,7 +10,7 @@ import { unwrap, wrap } from "./lease-messages.ts";
 import type { HashKvResult, LeaseErrorReason, PromoteResult, RenewResult, TimeToLiveResult } from "./port.ts";
 import type { PeerSettings } from "./settings.ts";
 
-/** The largest response is a member list. */
+/** The size limit for a peer's response. The largest response is the member list. */
 const responseBytesMax = 4 * 1024 * 1024;
 /**
  * The fields of a JSON response. All numbers that Go writes there are safe integers, except IDs, which are not parsed
@@ -20,17 +20,17 @@ type JsonFields = Readonly<Record<string, unknown>>;
 
 export interface RemoteMembers {
   readonly clusterId: bigint;
-  /** The list of members as JSON. It is not parsed here, because ids need a reader that keeps 64 bits. */
+  /** The member list as JSON text. It is not parsed here, because JSON.parse would round the 64-bit IDs. */
   readonly membersJson: string;
 }
 
 export interface RemoteVersions {
   readonly server: string;
-  /** Undefined until the cluster has decided on a version. */
+  /** The cluster version, or undefined until the cluster has decided on one. */
   readonly cluster: string | undefined;
 }
 
-/** Every method rejects on a missing or unexpected response. The caller may then try another URL of the peer. */
+/** Sends non-Raft requests to peers. Each method rejects on a missing or unexpected response, and tries only one URL. */
 export class PeerCalls {
   readonly #settings: PeerSettings;
 
@@ -60,7 +60,7 @@ export class PeerCalls {
     return text === "true";
   }
 
-  /** With `isPatient`, waits long enough for the peer to hash a very large store. */
+  /** Requests a peer's KV hash. With `isPatient`, the timeout is long enough to hash a very large store. */
   async hashKv(
     url: URL,
     revision: number,

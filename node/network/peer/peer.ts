@@ -4,7 +4,7 @@ import type { ServerResponse } from "node:http";
 import { assert } from "../../lib/assert.ts";
 import { hexId, type NodeId } from "../../lib/ids.ts";
 import type { Message } from "../../wire/raft.ts";
-import { faultOf, numbersOf } from "./message-check.ts";
+import { faultOf, logFieldsOf } from "./message-check.ts";
 import { errorText, PeerStatus } from "./peer-status.ts";
 import { Pipeline } from "./pipeline.ts";
 import { Prober } from "./prober.ts";
@@ -25,7 +25,7 @@ export class Peer {
   readonly #pipeline: Pipeline;
   readonly #prober: Prober;
   #snapshot: { readonly sent: SnapshotSend; readonly term: number } | undefined;
-  #isReportDue = false;
+  #isReportScheduled = false;
   #isDropping = false;
   #isStopped = false;
 
@@ -85,7 +85,7 @@ export class Peer {
   /** Called when the peer has opened a stream to get its messages. */
   attach(kind: StreamKind, response: ServerResponse): void {
     this.#writers[kind].attach(response);
-    // The peer is alive, so it is worth dialing.
+    // The peer has just connected to this member, so redial it without waiting for the backoff.
     this.#readers.append.retryNow();
     this.#readers.message.retryNow();
   }
@@ -125,7 +125,7 @@ export class Peer {
   #deliver(message: Message): void {
     const { local, logger, metrics, raft } = this.#settings;
     const fault = raft.isRemoved(message.from) ? "fromRemoved" : faultOf(message, local.nodeId);
-    // A MsgSnap without its store would discard the Raft log with nothing to replace it.
+    // A MsgSnap on a stream is rejected: it has no snapshot data, so Raft would discard its log and restore nothing.
     if (fault === undefined && message.type !== "MsgSnap") {
       // Followers forward other members' requests to the leader, so the sender may not be this peer.
       if (message.from === this.#peerId) raft.receive(message);
@@ -139,11 +139,11 @@ export class Peer {
       from: hexId(message.from),
       to: hexId(message.to),
       fault: fault ?? "a snapshot on a stream",
-      ...numbersOf(message),
+      ...logFieldsOf(message),
     });
   }
 
-  /** Sends one snapshot at a time. The receiver drops a transfer for a newer one, so two would keep aborting each other. */
+  /** Sends at most one snapshot at a time, because the receiver aborts a running transfer when a new one starts. */
   #sendSnapshot(message: Message): void {
     if (this.#snapshot?.term === message.term) return;
     this.#snapshot?.sent.abort();
@@ -175,12 +175,12 @@ export class Peer {
     });
   }
 
-  /** Reports at most once per event loop turn, because Raft only needs to know that some message was lost. */
+  /** Reports the peer as unreachable, at most once per event loop turn regardless of how many messages were lost. */
   #reportUnreachableSoon(): void {
-    if (this.#isReportDue) return;
-    this.#isReportDue = true;
+    if (this.#isReportScheduled) return;
+    this.#isReportScheduled = true;
     this.#settings.clock.defer(() => {
-      this.#isReportDue = false;
+      this.#isReportScheduled = false;
       if (!this.#isStopped) this.#settings.raft.reportUnreachable(this.#peerId);
     });
   }

@@ -1,5 +1,5 @@
 // The interfaces through which the peer transport queries its member and reports to it. The code in node/member
-// connects them to the replica, the membership and the snapshots; tests connect them to recorders.
+// implements them with the replica, the membership and the snapshots; tests use fakes that record the calls.
 
 import type { LeaseId, NodeId } from "../../lib/ids.ts";
 import type { Message } from "../../wire/raft.ts";
@@ -25,7 +25,7 @@ export interface RaftPort {
    */
   receiveUnverified(message: Message): void;
   isRemoved(id: NodeId): boolean;
-  /** Called when messages to this peer were lost, but never from within `send`. */
+  /** Called when messages to a peer were lost. It is never called synchronously from `Transport.send`. */
   reportUnreachable(id: NodeId): void;
   /**
    * Called when the peer's process has exited: it had open streams, and now dialing it fails with ECONNREFUSED. May be
@@ -33,31 +33,31 @@ export interface RaftPort {
    */
   reportGone(id: NodeId): void;
   /**
-   * Called with the outcome of a MsgSnap, but never from within `send`. Overlapping snapshots are reported only once.
-   * `index` is the Raft index of the store that the peer has now.
+   * Called with the outcome of a MsgSnap, never synchronously from `send`. Of overlapping snapshots, only one is
+   * reported. `index` is the Raft index of the snapshot that the peer has received.
    */
   reportSnapshot(id: NodeId, ok: boolean, index?: number): void;
   /** Called when a peer reports that this member was removed from the cluster. May be called repeatedly. */
   onRemoved(): void;
 }
 
-/** etcd's bbolt file, or LMDB's pages, which only etcdlike members exchange. */
+/** The format of a snapshot transfer: etcd's bbolt file, or raw LMDB pages, which only etcdlike members exchange. */
 export type SnapshotFormat = "bbolt" | "pages";
 
-/** A store that is sent to a member which is too far behind. */
+/** A snapshot of the store, for a member that is too far behind to catch up from the Raft log. */
 export interface OutgoingSnapshot {
   /**
-   * The MsgSnap. Its index matches the bytes, and its data is a non-empty membership document. A page transfer includes
-   * writes made during the transfer, so this changes to a newer message after the last byte.
+   * The MsgSnap. Its index matches `bytes`, and its data is the non-empty membership document. In the "pages" format
+   * the snapshot includes writes made during the transfer, so a newer MsgSnap replaces this one after the last byte.
    */
   readonly message: Message;
   /** The exact size of a bbolt file. For pages, the approximate size of the store. */
   readonly sizeBytes: number;
-  /** The memory of a piece is reused once the next piece is requested. */
+  /** The snapshot's content. The buffer of each chunk is reused once the next chunk is requested. */
   readonly bytes: AsyncIterable<Uint8Array>;
   /** Returns the SHA-256 of a bbolt file. Valid only after its last byte was read. */
   digest(): Uint8Array;
-  /** Called exactly once, on success or failure, and possibly while the next bytes are awaited. */
+  /** Releases the snapshot. Called exactly once, on success or failure, possibly while a read of `bytes` is pending. */
   close(): void;
 }
 
@@ -66,8 +66,8 @@ export interface IncomingSnapshot {
   /** Writes the next bytes and takes ownership of them. At most one call is pending at a time. */
   write(chunks: readonly Uint8Array[]): Promise<void>;
   /**
-   * Called when all bytes have arrived, with the message that describes them. If the sender gave a digest, the bytes match
-   * it. Resolves when the store can be installed. When it rejects, the port has cleaned up.
+   * Called with the final MsgSnap when all bytes have arrived and match the sender's digest, if it sent one. Resolves
+   * when the snapshot is ready to install. If it rejects, it has already cleaned up.
    */
   finish(message: Message): Promise<void>;
   abort(): void;
@@ -75,8 +75,8 @@ export interface IncomingSnapshot {
 
 export interface SnapshotPort {
   /**
-   * Opens the store in its current state, without waiting for `format`. A joining etcd member stays stuck in an idle
-   * cluster if the snapshot already includes its first proposal, which it sends as soon as it knows the leader.
+   * Snapshots the store immediately, without waiting for `format` to resolve. A joining etcd member sends its first
+   * proposal as soon as it knows the leader, and hangs in an idle cluster if the snapshot already includes it.
    */
   open(message: Message, format: Promise<SnapshotFormat>): Promise<OutgoingSnapshot>;
   /**
@@ -131,7 +131,7 @@ export interface MemberPort {
   /** Returns the list of members in etcd's JSON form. */
   membersJson(): string;
   promote(id: NodeId, authorization: string | undefined): Promise<PromoteResult>;
-  /** "other" is a transient failure, for example while a snapshot is replacing the store. */
+  /** Computes the KV hash at a revision. The reason "other" is transient, for example while a snapshot is installed. */
   hashKv(
     revision: number,
   ): Promise<HashKvResult | { readonly ok: false; readonly reason: "other"; readonly text: string }>;
@@ -153,7 +153,7 @@ export interface PeerMetrics {
   active(remote: string, isActive: boolean): void;
   roundTripSeconds(to: string, seconds: number): void;
   snapshotSendStarted(to: string): void;
-  /** `seconds` is undefined when the transfer failed. */
+  /** Records the end of an outgoing snapshot transfer. `seconds` is its duration, or undefined if it failed. */
   snapshotSendEnded(to: string, seconds: number | undefined): void;
   /** Called when a snapshot was rejected before its transfer began. */
   snapshotReceiveRejected(from: string): void;

@@ -8,7 +8,7 @@ import type { Message } from "../../wire/raft.ts";
 import { raftCodecs } from "../../wire/raft-codec.ts";
 import { headerOf, incompatibilityOf, parseHexId, serverVersionOf } from "./compatibility.ts";
 import { readBody, rejectsMethod, sendError, sendTooLarge } from "./http-helpers.ts";
-import { counterMax, faultOf, type MessageFault, numbersOf } from "./message-check.ts";
+import { counterMax, faultOf, logFieldsOf, type MessageFault } from "./message-check.ts";
 import { streamKindOf } from "./stream-kind.ts";
 import type { Transport } from "./transport.ts";
 
@@ -20,7 +20,7 @@ export async function serveMessage(
 ): Promise<void> {
   const { limits, logger, metrics } = transport.settings;
   if (rejectsMethod(request, response, "POST") || rejectsSender(transport, request, response)) return;
-  noteSender(transport, request);
+  rememberSender(transport, request);
   const remoteAddress = remoteAddressOf(request.socket) ?? "unknown";
   const body = await readBody(request, {
     bytesMax: limits.messageBytesMax,
@@ -45,7 +45,7 @@ export async function serveMessage(
   metrics.receivedBytes(hexId(message.from), body.length);
   if (rejectsMessage(transport, message, response)) return;
   if (message.type === "MsgSnap") {
-    // A MsgSnap without its store would discard the Raft log. etcd also sends snapshots only to /raft/snapshot.
+    // A MsgSnap without snapshot data would discard the Raft log. etcd also sends MsgSnap only to /raft/snapshot.
     sendError(response, { status: 400, text: "wrong raft message type" });
     return;
   }
@@ -94,7 +94,7 @@ export function serveStream(
     sendError(response, { status: 412, text: "to field mismatch" });
     return;
   }
-  // The client sends nothing more on this connection, and the stream writer watches whether it still reads.
+  // Disable the idle timeout: the peer sends nothing more here, and the stream writer detects if it stops reading.
   request.setTimeout(0);
   response.writeHead(200);
   response.flushHeaders();
@@ -130,7 +130,7 @@ export function rejectsSender(
 }
 
 /** Remembers the URLs of a sender that is not a known peer, so that this member can reply to it. */
-export function noteSender(transport: Transport, request: IncomingMessage): void {
+export function rememberSender(transport: Transport, request: IncomingMessage): void {
   const from = parseHexId(headerOf(request.headers, "x-server-from") ?? "");
   const urls = headerOf(request.headers, "x-peerurls");
   if (from !== undefined && urls !== undefined) transport.addRemote(from, urls.split(","));
@@ -160,7 +160,7 @@ export function rejectsMessage({ settings }: Transport, message: Message, respon
   metrics.receivedFailure(hexId(message.from));
   logger.warn(
     fault === "toOther" ? "rejected Raft message to mismatch member" : "failed to process Raft message",
-    { ...fields, fault, ...numbersOf(message) },
+    { ...fields, fault, ...logFieldsOf(message) },
   );
   sendError(response, rejectionOf(fault));
   return true;

@@ -24,9 +24,9 @@ export interface PeerServerOptions {
 }
 
 /** The headers of a request must arrive within this time. */
-const headMs = 10_000;
-/** No member sends larger headers. */
-const headBytesMax = 16 * 1024;
+const headersTimeoutMs = 10_000;
+/** The size limit for request headers. No member sends larger ones. */
+const headerBytesMax = 16 * 1024;
 const streamPrefix = "/raft/stream/";
 
 export class PeerServer {
@@ -34,7 +34,7 @@ export class PeerServer {
   readonly #native: NativeReceiver;
   readonly #servers: Server[] = [];
   /** Serves the connections that other listeners accepted. It does not listen itself. */
-  #adopting: Server | undefined;
+  #handoffServer: Server | undefined;
 
   constructor(options: PeerServerOptions) {
     this.#options = options;
@@ -58,13 +58,13 @@ export class PeerServer {
 
   /** Serves a connection that was accepted, and decrypted, elsewhere. */
   serve(socket: Socket): void {
-    if (this.#adopting === undefined) {
-      this.#adopting = this.#create();
+    if (this.#handoffServer === undefined) {
+      this.#handoffServer = this.#create();
       // Node's server starts its header timeouts on this event, but this server never listens.
-      this.#adopting.emit("listening");
-      this.#servers.push(this.#adopting);
+      this.#handoffServer.emit("listening");
+      this.#servers.push(this.#handoffServer);
     }
-    this.#adopting.emit("connection", socket);
+    this.#handoffServer.emit("connection", socket);
   }
 
   /**
@@ -86,31 +86,31 @@ export class PeerServer {
   #create(): Server {
     const { limits } = this.#options.transport.settings;
     const server = createServer({
-      headersTimeout: headMs,
+      headersTimeout: headersTimeoutMs,
       // Whole requests have no time limit, because sending a store may take long. Bodies are bounded by a size limit
       // and an idle timeout.
       requestTimeout: 0,
-      connectionsCheckingInterval: headMs / 10,
-      maxHeaderSize: headBytesMax,
+      connectionsCheckingInterval: headersTimeoutMs / 10,
+      maxHeaderSize: headerBytesMax,
       keepAliveTimeout: limits.readTimeoutMs,
       noDelay: true,
     });
     server.timeout = limits.readTimeoutMs;
     server.on("request", (request, response) => {
-      // When a connection breaks, the code that waits for its bytes handles the error.
+      // These errors can be ignored, because the code that reads or writes the body also sees the broken connection.
       request.on("error", () => {});
       response.on("error", () => {});
-      response.once("finish", () => this.#endSoon(request));
+      response.once("finish", () => this.#limitUnreadRequest(request));
       void this.#serve(request, response);
     });
     return server;
   }
 
   /**
-   * A response may be sent before the request has arrived completely. The rest of the request must then arrive within
-   * the read timeout.
+   * Closes the connection unless the rest of the request arrives within the read timeout. This is for responses that
+   * were sent before the whole request was read.
    */
-  #endSoon(request: IncomingMessage): void {
+  #limitUnreadRequest(request: IncomingMessage): void {
     if (request.complete) return;
     const { readTimeoutMs } = this.#options.transport.settings.limits;
     const timer = setTimeout(() => request.socket.destroy(), readTimeoutMs).unref();

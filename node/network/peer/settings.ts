@@ -7,7 +7,7 @@ import type { Dialer } from "./dialer.ts";
 import type { LocalMember, PeerMetrics, RaftPort, SnapshotPort } from "./port.ts";
 
 export interface PeerLimits {
-  /** A stream on which no byte arrives for this long is dead (--raft-read-timeout). */
+  /** A stream is considered dead when it receives nothing for this long (--raft-read-timeout). */
   readonly readTimeoutMs: number;
   /** A peer that reads none of the pending bytes for this long is considered dead (--raft-write-timeout). */
   readonly writeTimeoutMs: number;
@@ -16,9 +16,9 @@ export interface PeerLimits {
   readonly retryMs: number;
   readonly retryMsMax: number;
   readonly probeIntervalMs: number;
-  /** The largest message in a request body, which any client can send. */
+  /** The size limit for a Raft message in a POST body. Any client that reaches the peer port can send such a request. */
   readonly messageBytesMax: number;
-  /** The largest message on a stream. */
+  /** The size limit for a Raft message on a stream. */
   readonly streamMessageBytesMax: number;
   /** How many messages may wait for one stream. */
   readonly queueMessagesMax: number;
@@ -26,18 +26,18 @@ export interface PeerLimits {
   /** How many messages may wait for a connection when no stream is open. */
   readonly pipelineQueueMax: number;
   readonly pipelineConnectionsMax: number;
-  /** The largest message that may precede the store in a snapshot. */
+  /** The size limit for the MsgSnap at the start of a snapshot transfer. */
   readonly snapshotMessageBytesMax: number;
   /** A snapshot transfer is aborted when it makes no progress for this long. */
   readonly snapshotIdleMs: number;
-  /** How long the receiver may take to convert the received file to a store. */
+  /** How long the sender of a snapshot waits for the response, while the receiver converts the file to a store. */
   readonly snapshotResponseMs: number;
-  /** The largest piece of a native transfer that this member accepts. */
+  /** The largest chunk that this member accepts in a snapshot transfer between etcdlike members. */
   readonly snapshotPieceBytesMax: number;
-  /** The sender of a native transfer retries a piece for this long after its first failure. */
+  /** How long the sender retries a failed chunk of a snapshot transfer between etcdlike members. */
   readonly snapshotResumeMs: number;
-  /** The receiver of a native transfer waits this long for each piece. */
-  readonly snapshotPieceMs: number;
+  /** How long the receiver waits for each chunk of a snapshot transfer between etcdlike members. */
+  readonly snapshotPieceTimeoutMs: number;
   /** How many unknown senders are remembered, so that replies can go to the URLs that they provided. */
   readonly remotesMax: number;
   /** The largest body of a non-Raft request. */
@@ -50,20 +50,20 @@ export interface PeerLimits {
   readonly hashResponseMs: number;
 }
 
-/** The size of the pieces in which this member sends and accepts pages. A piece takes one round trip. */
+/** The chunk size in which this member sends and accepts snapshots of LMDB pages. Each chunk takes one round trip. */
 export const snapshotPieceBytes = Math.min(4 * mebibyte, fitToMemory(16 * mebibyte));
 
-/** Values without a comment are etcd's. */
+/** The default limits. Values without a comment are the same as in etcd. */
 export const defaultLimits: PeerLimits = {
   readTimeoutMs: 5000,
   writeTimeoutMs: 5000,
   // One second plus an election timeout.
   dialTimeoutMs: 2000,
   retryMs: 100,
-  // A dead peer costs two dials per second. A restarted peer is noticed sooner, because it dials this member.
+  // A dead peer is dialed twice per second. A restarted peer is noticed sooner, because it dials this member.
   retryMsMax: 1000,
   probeIntervalMs: 4000,
-  // etcd accepts 512 MiB. A message is one batch of 1 MiB, or one entry, which --max-request-bytes bounds.
+  // etcd accepts 512 MiB, but a message holds only a 1 MiB batch or a single entry, which --max-request-bytes limits.
   messageBytesMax: 64 * 1024 * 1024,
   // This limit does not depend on this member's --max-request-bytes, because the leader may have a larger value, and
   // this member must accept all of the leader's entries.
@@ -80,14 +80,14 @@ export const defaultLimits: PeerLimits = {
   // Each piece waits for one round trip, so larger pieces are faster between distant members.
   snapshotPieceBytesMax: snapshotPieceBytes,
   snapshotResumeMs: 60_000,
-  // This covers the time that a sender needs to notice a dead connection and to resume.
-  snapshotPieceMs: 180_000,
+  // This gives the sender enough time to notice a dead connection and resume the transfer.
+  snapshotPieceTimeoutMs: 180_000,
   // No cluster has more than this many members.
   remotesMax: 16,
   requestBytesMax: 64 * 1024,
-  // The largest message arrives within this time at 9 Mbit/s.
+  // At 9 Mbit/s, a message of `messageBytesMax` arrives within this time.
   bodyTimeoutMs: 60_000,
-  // The callers of these requests time out earlier.
+  // This is only an upper bound, because the callers of non-Raft requests have shorter timeouts.
   responseTimeoutMs: 60_000,
   // Hashing 20 GB takes about a minute.
   hashResponseMs: 30 * 60_000,

@@ -16,7 +16,7 @@ import { rejectsMethod, sendError } from "./http-helpers.ts";
 import { sizeHeader } from "./native-protocol.ts";
 import { errorText } from "./peer-status.ts";
 import type { IncomingSnapshot, SnapshotFormat } from "./port.ts";
-import { noteSender, rejectsMessage, rejectsSender } from "./raft-routes.ts";
+import { rejectsMessage, rejectsSender, rememberSender } from "./raft-routes.ts";
 import type { PeerSettings } from "./settings.ts";
 import { digestTrailer } from "./snapshot-sender.ts";
 import type { Transport } from "./transport.ts";
@@ -24,12 +24,12 @@ import type { Transport } from "./transport.ts";
 const unknownSender = "UNKNOWN_SNAPSHOT_SENDER";
 const lengthBytes = 8;
 /**
- * A snapshot counts as stalled when fewer bytes than this arrive within the idle timeout. Even a slow network needs
- * only a moment for them.
+ * The minimum number of bytes that must arrive per idle timeout, or the snapshot transfer counts as stalled. Even a
+ * slow network delivers this much quickly.
  */
 const progressBytesMin = 64 * 1024;
 
-/** `onAccepted` is called before the file is read. */
+/** Receives a bbolt snapshot. `onAccepted` is called once its MsgSnap is validated, before the file is read. */
 export async function serveSnapshot(
   transport: Transport,
   request: IncomingMessage,
@@ -42,7 +42,7 @@ export async function serveSnapshot(
     metrics.snapshotReceiveRejected(unknownSender);
     return;
   }
-  noteSender(transport, request);
+  rememberSender(transport, request);
   const startMs = clock.nowMs();
   const body = new TimedBody(request, settings);
   const queue = new ByteQueue();
@@ -83,7 +83,7 @@ class TimedBody {
   readonly #request: IncomingMessage;
   readonly #chunks: AsyncIterator<Uint8Array>;
   readonly #settings: PeerSettings;
-  /** The time spent waiting for the sender, and the bytes received, since the last progress. */
+  /** The time spent waiting for the sender and the bytes received. Both are reset after each `progressBytesMin` bytes. */
   #waitedMs = 0;
   #bytes = 0;
 
@@ -167,7 +167,7 @@ async function receive(
   return undefined;
 }
 
-/** Logs the start of a transfer, and asks the snapshot port to prepare for the store. */
+/** Logs the start of a snapshot transfer, and opens the destination for its bytes. */
 export async function beginReceiving(
   { logger, snapshots }: PeerSettings,
   message: Message,
@@ -197,7 +197,7 @@ export function announcedBytes(request: IncomingMessage): number | undefined {
   return Number.isSafeInteger(bytes) && bytes >= 0 ? bytes : undefined;
 }
 
-/** Throws when the digest differs from the sender's. etcdlike members announce the trailer; a real etcd sends none. */
+/** Throws if the SHA-256 differs from that in the sender's HTTP trailer. etcd sends no trailer, and is not checked. */
 function checkDigest(request: IncomingMessage, digest: string): void {
   const isAnnounced = headerOf(request.headers, "trailer")?.toLowerCase() === digestTrailer.toLowerCase();
   const expected = request.trailers[digestTrailer.toLowerCase()];

@@ -19,7 +19,7 @@ export const digestTrailer = "X-Etcdlike-Snapshot-Sha256";
 
 /** A snapshot that is being sent. */
 export interface SnapshotSend {
-  /** Resolves with the index of the store when the peer has accepted it, or else with the error. */
+  /** Resolves with the snapshot's Raft index when the peer has accepted it, or else with the error. */
   readonly outcome: Promise<number | Error>;
   abort(): void;
 }
@@ -47,8 +47,8 @@ export function sendSnapshot(
   };
   const run = async (): Promise<number> => {
     if (snapshots === undefined) throw new Error("this member has no snapshots to send");
-    const format = native.isAccepted().then((isNative) => (isNative ? "pages" : "bbolt"));
-    // `snapshots.open` reports a rejection of `format`, unless it fails before it awaits the format.
+    const format = native.isSupported().then((isNative) => (isNative ? "pages" : "bbolt"));
+    // Avoid an unhandled rejection if `snapshots.open` fails before it awaits `format`.
     format.catch(() => {});
     const snapshot = await snapshots.open(message, format);
     try {
@@ -117,7 +117,7 @@ async function writeBody(
   request.end();
 }
 
-/** Resolves when more can be written. */
+/** Writes a chunk of the request body, and resolves when the next chunk may be written. */
 function write(request: ClientRequest, bytes: Uint8Array): Promise<void> {
   return new Promise((resolve, reject) => {
     if (request.destroyed) {

@@ -10,21 +10,21 @@ import type { Socket } from "node:net";
  * Returns the interval between checks. A connection is checked when Node has seen no activity for half the timeout, and
  * again at the end of the timeout.
  */
-function checkMsOf(timeoutMs: number): number {
-  // Timers may run a little early.
+function checkIntervalOf(timeoutMs: number): number {
+  // Add 1 ms, because timers may fire slightly early.
   return Math.ceil(timeoutMs / 2) + 1;
 }
 
 export interface StallOptions {
   /** Returns the current timeout. It is called at every check. */
   readonly timeoutMs: () => number;
-  /** Returns true while the caller is waiting on this connection. Otherwise it cannot count as stalled. */
+  /** Returns true while the caller is waiting for I/O on this connection. Only then can the connection be stalled. */
   readonly isAwaited?: () => boolean;
   /** Called when no byte was sent or received for the whole timeout. */
   readonly onStalled: () => void;
 }
 
-interface Silence {
+interface IdlePeriod {
   readonly sinceMs: number;
   readonly unacknowledged: number | undefined;
 }
@@ -39,30 +39,30 @@ export function watchForStall(message: ClientRequest | ServerResponse, options: 
 
 function watch(socket: Socket, message: ClientRequest | ServerResponse, options: StallOptions): void {
   const { timeoutMs, isAwaited = () => true, onStalled } = options;
-  let checkMs = checkMsOf(timeoutMs());
-  let silence: Silence | undefined;
+  let checkMs = checkIntervalOf(timeoutMs());
+  let idle: IdlePeriod | undefined;
   let lastCheckMs = 0;
-  let isOver = false;
+  let isClosed = false;
   const check = async (): Promise<void> => {
     // Node fires the next timeout after `checkMs`, so a late check means that Node saw activity. Reading the kernel's
     // TCP table also takes time on a host with many connections, and that time must not count as activity.
     const isLate = performance.now() - lastCheckMs > 1.5 * checkMs;
     const unacknowledged = isAwaited() ? await unacknowledgedBytes(socket) : undefined;
-    if (isOver) return;
+    if (isClosed) return;
     const nowMs = performance.now();
-    const hasMoved = isLate || unacknowledged !== silence?.unacknowledged;
+    const hasProgress = isLate || unacknowledged !== idle?.unacknowledged;
     lastCheckMs = nowMs;
-    if (!isAwaited()) silence = undefined;
-    else if (silence === undefined || hasMoved) silence = { sinceMs: nowMs - checkMs, unacknowledged };
-    else if (nowMs - silence.sinceMs >= timeoutMs()) onStalled();
-    checkMs = checkMsOf(timeoutMs());
-    if (!isOver) socket.setTimeout(checkMs);
+    if (!isAwaited()) idle = undefined;
+    else if (idle === undefined || hasProgress) idle = { sinceMs: nowMs - checkMs, unacknowledged };
+    else if (nowMs - idle.sinceMs >= timeoutMs()) onStalled();
+    checkMs = checkIntervalOf(timeoutMs());
+    if (!isClosed) socket.setTimeout(checkMs);
   };
   const onTimeout = (): void => void check();
   socket.on("timeout", onTimeout);
   socket.setTimeout(checkMs);
   message.once("close", () => {
-    isOver = true;
+    isClosed = true;
     socket.off("timeout", onTimeout);
   });
 }

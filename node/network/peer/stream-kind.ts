@@ -14,16 +14,16 @@ import type { PeerSettings } from "./settings.ts";
 
 export type StreamKind = "message" | "append";
 
-/** etcd's names in paths. */
+/** etcd's name for each stream type in URL paths. */
 const pathNames: Readonly<Record<StreamKind, string>> = { message: "message", append: "msgapp" };
 
-/** etcd's names in log lines. */
+/** etcd's name for each stream type in log lines. */
 export const streamNames: Readonly<Record<StreamKind, string>> = {
   message: "stream Message",
   append: "stream MsgApp v2",
 };
 
-/** Returns the path where the member `from` gets its messages of this kind. */
+/** Returns the URL path that the member `from` requests to open a stream of this kind. */
 export function streamPath(kind: StreamKind, from: NodeId): string {
   return `/raft/stream/${pathNames[kind]}/${hexId(from)}`;
 }

@@ -27,16 +27,16 @@ export interface StreamReaderOptions {
 export class StreamReader {
   readonly #options: StreamReaderOptions;
   #request: ClientRequest | undefined;
-  #retry: Timer | undefined;
-  #retryMs: number;
+  #retryTimer: Timer | undefined;
+  #backoffMs: number;
   #isStopped = false;
   #isConnected = false;
-  /** True if a stream was open since the last ECONNREFUSED. */
+  /** True if a stream was established after the last ECONNREFUSED. The next ECONNREFUSED then means the peer exited. */
   #hadStream = false;
 
   constructor(options: StreamReaderOptions) {
     this.#options = options;
-    this.#retryMs = options.settings.limits.retryMs;
+    this.#backoffMs = options.settings.limits.retryMs;
   }
 
   get isConnected(): boolean {
@@ -49,17 +49,17 @@ export class StreamReader {
 
   /** Skips any pending backoff and dials immediately. Called when the peer has connected to us, or its URLs changed. */
   retryNow(): void {
-    this.#retryMs = this.#options.settings.limits.retryMs;
-    if (this.#retry === undefined) return;
-    this.#retry.cancel();
-    this.#retry = undefined;
+    this.#backoffMs = this.#options.settings.limits.retryMs;
+    if (this.#retryTimer === undefined) return;
+    this.#retryTimer.cancel();
+    this.#retryTimer = undefined;
     this.#dial();
   }
 
   stop(): void {
     this.#isStopped = true;
-    this.#retry?.cancel();
-    this.#retry = undefined;
+    this.#retryTimer?.cancel();
+    this.#retryTimer = undefined;
     this.#request?.destroy();
   }
 
@@ -122,13 +122,13 @@ export class StreamReader {
     this.#hadStream = true;
     settings.logger.info("established TCP streaming connection with remote peer", {
       "stream-reader-type": streamNames[kind],
-      ...this.#ids,
+      ...this.#logFields,
     });
     status.activate();
     const from = hexId(peerId);
     const decoder = newDecoder(kind, settings, peerId, (message, bytes) => {
       if (this.#isStopped) return;
-      this.#retryMs = settings.limits.retryMs;
+      this.#backoffMs = settings.limits.retryMs;
       settings.metrics.receivedBytes(from, bytes);
       this.#options.deliver(message);
     });
@@ -168,7 +168,7 @@ export class StreamReader {
     if (action === "read") {
       settings.logger.warn("lost TCP streaming connection with remote peer", {
         "stream-reader-type": name,
-        ...this.#ids,
+        ...this.#logFields,
         error: errorText(error),
       });
     } else {
@@ -177,11 +177,11 @@ export class StreamReader {
     }
     status.deactivate(`${action} ${hexId(peerId)} on ${name}`, error);
     const { clock, limits } = settings;
-    this.#retry = clock.after(this.#retryMs, () => {
-      this.#retry = undefined;
+    this.#retryTimer = clock.after(this.#backoffMs, () => {
+      this.#retryTimer = undefined;
       this.#dial();
     });
-    this.#retryMs = Math.min(this.#retryMs * 2, limits.retryMsMax);
+    this.#backoffMs = Math.min(this.#backoffMs * 2, limits.retryMsMax);
   }
 
   /** Called on ECONNREFUSED, which means that no process is listening at the peer's address. */
@@ -191,7 +191,7 @@ export class StreamReader {
     this.#options.settings.raft.reportGone(this.#options.peerId);
   }
 
-  get #ids(): Readonly<Record<string, string>> {
+  get #logFields(): Readonly<Record<string, string>> {
     const { settings, peerId } = this.#options;
     return { "local-member-id": hexId(settings.local.nodeId), "remote-peer-id": hexId(peerId) };
   }

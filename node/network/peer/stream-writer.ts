@@ -14,7 +14,7 @@ import type { PeerSettings } from "./settings.ts";
 import { watchForStall } from "./stall.ts";
 import { newEncoder, type StreamKind, streamNames } from "./stream-kind.ts";
 
-/** How much is encoded at a time. While this much waits for the network, nothing more is encoded. */
+/** The target size of one write. No more messages are encoded while this many bytes are buffered for the socket. */
 const writeBytesMax = 1024 * 1024;
 /**
  * Batch buffers of at least this size are reused. Their length is rounded up, so that a slightly larger batch also
@@ -35,12 +35,12 @@ interface Connection {
   readonly response: ServerResponse;
   readonly encoder: FrameEncoder;
   /** The number of writes that have not completed. */
-  unwrittenCount: number;
+  pendingWrites: number;
   /**
    * The buffer of the previous batch, for reuse. While a peer catches up, a new buffer for each batch would cause
    * frequent GC pauses.
    */
-  spare: Uint8Array | undefined;
+  spareBuffer: Uint8Array | undefined;
   heartbeat: Timer;
 }
 
@@ -51,7 +51,7 @@ export class StreamWriter {
   /** The encoded size of each message in the queue. */
   #sizes: number[] = [];
   #queueBytes = 0;
-  #isFlushDue = false;
+  #isFlushScheduled = false;
 
   constructor(options: StreamWriterOptions) {
     this.#options = options;
@@ -62,8 +62,8 @@ export class StreamWriter {
   }
 
   /**
-   * Takes over a response whose headers were sent. An earlier response is closed, because the peer does not read it any
-   * more.
+   * Starts to stream messages on an HTTP response whose headers were sent. The previous stream is closed, because the
+   * peer no longer reads it.
    */
   attach(response: ServerResponse): void {
     const { settings, kind, status } = this.#options;
@@ -71,21 +71,21 @@ export class StreamWriter {
     const connection: Connection = {
       response,
       encoder: newEncoder(kind),
-      unwrittenCount: 0,
-      spare: undefined,
+      pendingWrites: 0,
+      spareBuffer: undefined,
       heartbeat: { cancel() {} },
     };
     this.#connection = connection;
-    this.#heartbeatLater(connection);
+    this.#scheduleHeartbeat(connection);
     response.on("close", () => this.#fail(connection, new Error("the peer closed the stream")));
     response.on("error", (error) => this.#fail(connection, error));
     const { writeTimeoutMs } = settings.limits;
     watchForStall(response, {
       timeoutMs: () => writeTimeoutMs,
-      isAwaited: () => connection.unwrittenCount > 0,
+      isAwaited: () => connection.pendingWrites > 0,
       onStalled: () => this.#fail(connection, new Error(`the peer took nothing for ${writeTimeoutMs} ms`)),
     });
-    settings.logger.info("established TCP streaming connection with remote peer", this.#fields);
+    settings.logger.info("established TCP streaming connection with remote peer", this.#logFields);
     status.activate();
   }
 
@@ -101,7 +101,7 @@ export class StreamWriter {
     this.#queue.push(message);
     this.#sizes.push(bytes);
     this.#queueBytes += bytes;
-    this.#flushBy(queueMicrotask);
+    this.#scheduleFlush(queueMicrotask);
     return true;
   }
 
@@ -110,15 +110,15 @@ export class StreamWriter {
     const connection = this.#connection;
     if (connection === undefined) return;
     this.#flush();
-    this.#forget(connection);
+    this.#detach(connection);
     connection.response.end();
   }
 
-  #flushBy(schedule: (flush: () => void) => void): void {
-    if (this.#isFlushDue) return;
-    this.#isFlushDue = true;
+  #scheduleFlush(schedule: (flush: () => void) => void): void {
+    if (this.#isFlushScheduled) return;
+    this.#isFlushScheduled = true;
     schedule(() => {
-      this.#isFlushDue = false;
+      this.#isFlushScheduled = false;
       this.#flush();
     });
   }
@@ -129,7 +129,7 @@ export class StreamWriter {
     while (this.#queue.length > 0 && connection.response.writableLength < writeBytesMax) {
       this.#write(connection, this.#nextBatch(connection));
     }
-    connection.spare = undefined;
+    connection.spareBuffer = undefined;
   }
 
   #nextBatch(connection: Connection): Uint8Array {
@@ -151,23 +151,23 @@ export class StreamWriter {
 
   #write(connection: Connection, bytes: Uint8Array): void {
     const { clock, metrics } = this.#options.settings;
-    connection.unwrittenCount++;
+    connection.pendingWrites++;
     connection.response.write(bytes, () => {
-      connection.unwrittenCount--;
+      connection.pendingWrites--;
       if (connection !== this.#connection || this.#queue.length === 0) return;
-      connection.spare = bytes;
+      connection.spareBuffer = bytes;
       // If the kernel accepts the write immediately, this callback runs in the same event loop turn. Without deferring,
       // batch after batch would block the loop until the peer has caught up.
-      this.#flushBy((flush) => clock.defer(flush));
+      this.#scheduleFlush((flush) => clock.defer(flush));
     });
     metrics.sentBytes(hexId(this.#options.peerId), bytes.length);
   }
 
-  #heartbeatLater(connection: Connection): void {
+  #scheduleHeartbeat(connection: Connection): void {
     const { clock, limits } = this.#options.settings;
     connection.heartbeat = clock.after(Math.floor(limits.readTimeoutMs / 3), () => {
-      if (connection.unwrittenCount === 0) this.#write(connection, connection.encoder.linkHeartbeat);
-      this.#heartbeatLater(connection);
+      if (connection.pendingWrites === 0) this.#write(connection, connection.encoder.linkHeartbeat);
+      this.#scheduleHeartbeat(connection);
     });
   }
 
@@ -183,24 +183,24 @@ export class StreamWriter {
     const connection = this.#connection;
     if (connection === undefined) return;
     this.#options.settings.logger.warn("lost TCP streaming connection with remote peer", {
-      ...this.#fields,
+      ...this.#logFields,
       error: reason,
     });
-    this.#forget(connection);
+    this.#detach(connection);
     connection.response.destroy();
   }
 
-  #forget(connection: Connection): void {
+  #detach(connection: Connection): void {
     connection.heartbeat.cancel();
     this.#connection = undefined;
-    const hasLost = this.#queue.length > 0 || connection.unwrittenCount > 0;
+    const hasLost = this.#queue.length > 0 || connection.pendingWrites > 0;
     this.#queue = [];
     this.#sizes = [];
     this.#queueBytes = 0;
     if (hasLost) this.#options.onLost();
   }
 
-  get #fields(): Readonly<Record<string, string>> {
+  get #logFields(): Readonly<Record<string, string>> {
     const { settings, kind, peerId } = this.#options;
     return {
       "stream-writer-type": streamNames[kind],
@@ -212,11 +212,11 @@ export class StreamWriter {
 
 function takeBuffer(connection: Connection, bytes: number): Uint8Array {
   if (bytes < reusedBytesMin) return new Uint8Array(bytes);
-  const { spare } = connection;
-  if (spare === undefined || spare.buffer.byteLength < bytes) {
+  const { spareBuffer } = connection;
+  if (spareBuffer === undefined || spareBuffer.buffer.byteLength < bytes) {
     const roundedBytes = Math.ceil(bytes / reusedBytesMin) * reusedBytesMin;
     return new Uint8Array(new ArrayBuffer(roundedBytes), 0, bytes);
   }
-  connection.spare = undefined;
-  return new Uint8Array(spare.buffer, 0, bytes);
+  connection.spareBuffer = undefined;
+  return new Uint8Array(spareBuffer.buffer, 0, bytes);
 }

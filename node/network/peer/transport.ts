@@ -29,7 +29,7 @@ export interface TransportOptions {
   readonly logger: Logger;
   readonly metrics: PeerMetrics;
   readonly limits?: Partial<PeerLimits>;
-  /** Opens connections instead of plain TCP. This is how TLS is added. */
+  /** A custom function that connects to peers. It replaces the plain TCP dial in order to add TLS. */
   readonly connect?: Connect;
 }
 
@@ -100,7 +100,7 @@ export class Transport {
     return this.#peers.has(id);
   }
 
-  /** Takes over a stream that a peer has opened. Its headers have been sent. */
+  /** Starts to send messages on a stream that a peer has opened. The response headers must have been sent. */
   attach(id: NodeId, kind: StreamKind, response: ServerResponse): void {
     const peer = this.#peers.get(id);
     assert(peer !== undefined, "streams are opened by peers", { id });

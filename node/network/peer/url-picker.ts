@@ -5,24 +5,24 @@ import { peerUrlOf } from "../../lib/net/peer-url.ts";
 
 export class UrlPicker {
   #urls: readonly URL[];
-  #at = 0;
+  #index = 0;
 
   constructor(urls: readonly string[]) {
     this.#urls = parse(urls);
   }
 
   get(): URL {
-    return must(this.#urls[this.#at], "a peer has a URL");
+    return must(this.#urls[this.#index], "a peer has a URL");
   }
 
-  /** Moves on to the next URL, unless another failure has done so already. */
+  /** Switches to the next URL after `url` has failed, unless an earlier failure has already switched away from it. */
   failed(url: URL): void {
-    if (this.get() === url) this.#at = (this.#at + 1) % this.#urls.length;
+    if (this.get() === url) this.#index = (this.#index + 1) % this.#urls.length;
   }
 
   update(urls: readonly string[]): void {
     this.#urls = parse(urls);
-    this.#at = 0;
+    this.#index = 0;
   }
 }
 

@@ -30,7 +30,7 @@ const tagBytes = 16;
 const ivBytes = 12;
 
 interface Suite {
-  /** Node's types have no common type for all AEAD ciphers. */
+  /** The cipher's name. ChaCha20 is cast to this type, because Node has no common type for all AEAD ciphers. */
   readonly cipher: CipherGCMTypes;
   readonly keyBytes: number;
   readonly hash: "sha256" | "sha384";
@@ -69,8 +69,8 @@ export class AlertRecords {
     const suite = suites[this.#socket.getCipher().standardName];
     if (this.#secret === undefined || suite === undefined) return undefined;
     const { cipher: name, keyBytes, hash } = suite;
-    const key = derived(this.#secret, "key", keyBytes, hash);
-    const iv = derived(this.#secret, "iv", ivBytes, hash);
+    const key = hkdfExpandLabel(this.#secret, "key", keyBytes, hash);
+    const iv = hkdfExpandLabel(this.#secret, "iv", ivBytes, hash);
     const content = Buffer.from([fatalLevel, alert, alertRecordType]);
     const header = Buffer.from([dataRecordType, 3, 3, 0, content.length + tagBytes]);
     const cipher = createCipheriv(name, key, iv, { authTagLength: tagBytes }).setAAD(header);
@@ -79,7 +79,7 @@ export class AlertRecords {
 }
 
 /** Computes HKDF-Expand-Label without a context, for lengths up to that of the hash. */
-function derived(secret: Buffer, purpose: string, length: number, hash: Suite["hash"]): Buffer {
+function hkdfExpandLabel(secret: Buffer, purpose: string, length: number, hash: Suite["hash"]): Buffer {
   const label = Buffer.from(`tls13 ${purpose}`);
   const info = Buffer.concat([Buffer.from([0, length, label.length]), label, Buffer.from([0, 1])]);
   return createHmac(hash, secret).update(info).digest().subarray(0, length);

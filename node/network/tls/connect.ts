@@ -11,9 +11,9 @@ import { serverCertificateError } from "./peer-check.ts";
 const badCertificate = 42;
 
 export interface ConnectOptions {
-  /** The source address of connections; when it is undefined, the system chooses. */
+  /** The source address for outgoing connections. If undefined, the OS chooses it. */
   readonly localAddress?: string | undefined;
-  /** The name that every certificate has to be valid for; when it is undefined, the host of the URL. */
+  /** The name that server certificates are verified against. Defaults to the host of the URL. */
   readonly serverName?: string | undefined;
 }
 
@@ -28,14 +28,14 @@ export function connectWith(
   return (url) => {
     const host = url.hostname.replace(/^\[|\]$/g, "");
     const isSecure = url.protocol === "https:" || url.protocol === "unixs:";
-    const place: TcpNetConnectOpts | { readonly path: string } = url.protocol.startsWith("unix")
+    const target: TcpNetConnectOpts | { readonly path: string } = url.protocol.startsWith("unix")
       ? { path: socketPathOf(url) }
       : {
           host,
           port: Number(url.port) || (isSecure ? 443 : 80),
           ...(localAddress === undefined ? {} : { localAddress }),
         };
-    if (!isSecure) return connectPlain({ ...place, noDelay: true }).on("error", explainAttempts);
+    if (!isSecure) return connectPlain({ ...target, noDelay: true }).on("error", fillAggregateMessage);
     if (credentials === undefined) throw new Error(`cannot reach ${url.href}: TLS is not set up for peers`);
     const { settings } = credentials;
     const name = serverName ?? host;
@@ -43,10 +43,10 @@ export function connectWith(
     // The option `socket` must not be used here. Node replaces the handle of a plain socket when it tries a host's next
     // address, and TLS on top of the old handle crashes the process with SIGSEGV.
     const socket = connectTls({
-      ...place,
+      ...target,
       secureContext: context,
       ...(isIP(name) === 0 ? { servername: name } : {}),
-      // The other side is verified below, by Go's rules.
+      // The server's certificate is verified below, by the rules of Go's crypto/x509.
       rejectUnauthorized: false,
       ALPNProtocols: ["http/1.1"],
     }).setNoDelay(true);
@@ -54,8 +54,8 @@ export function connectWith(
     socket.once("connect", () => {
       alerts = new AlertRecords(socket, "CLIENT");
     });
-    // These listeners are registered first, so that all others see the rewritten message.
-    socket.on("error", explainTlsError).on("error", explainAttempts);
+    // These listeners rewrite error messages. They are registered first, so that all others see the new message.
+    socket.on("error", explainTlsError).on("error", fillAggregateMessage);
     // Buffer all writes until the server's certificate is verified.
     socket.cork();
     socket.once("secureConnect", () => {
@@ -69,7 +69,7 @@ export function connectWith(
       // The last handshake message is sent after this event, and the alert must follow it.
       setImmediate(() => {
         const last = socket.destroyed ? undefined : alerts?.first(badCertificate);
-        if (last !== undefined) writeBelowTls(socket, last);
+        if (last !== undefined) writeRawRecord(socket, last);
         socket.destroy(new Error(rejection));
       });
     });
@@ -78,12 +78,12 @@ export function connectWith(
 }
 
 /** Fills in the message of the AggregateError for a host with several addresses, which Node leaves empty. */
-function explainAttempts(error: Error): void {
+function fillAggregateMessage(error: Error): void {
   if (error instanceof AggregateError)
     error.message ||= error.errors.map(({ message }) => message).join("; ");
 }
 
-function writeBelowTls(socket: TLSSocket, record: Buffer): void {
+function writeRawRecord(socket: TLSSocket, record: Buffer): void {
   try {
     writeSync((socket as unknown as { _handle: { fd: number } })._handle.fd, record);
   } catch {

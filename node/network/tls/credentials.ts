@@ -28,17 +28,15 @@ export type RevokedSerials =
   | { readonly ok: true; readonly serials: ReadonlySet<string> }
   | { readonly ok: false };
 
-export interface Loaded {
+export interface LoadedCredentials {
   readonly context: SecureContext;
-  /**
-   * The trusted certificates. The certificate of the other side must be one of them, or be issued under one of them.
-   */
+  /** The trust anchors. The remote certificate must be one of them, or chain to one of them. */
   readonly trusted: readonly Certificate[];
 }
 
 /**
- * OpenSSL needs this value to let clients resume sessions. Clients that presented a certificate cannot resume; see
- * `noTickets`.
+ * The session ID context, which OpenSSL requires for session resumption. Clients that present a certificate cannot
+ * resume; see `noTickets`.
  */
 const sessionIdContext = "etcdlike";
 
@@ -47,7 +45,7 @@ export class Credentials {
   readonly #side: Side;
   readonly #log: Logger;
   #fingerprint = "";
-  #loaded: Loaded | undefined;
+  #loaded: LoadedCredentials | undefined;
   #crlFingerprint = "";
   #revoked: RevokedSerials = { ok: true, serials: new Set() };
 
@@ -72,7 +70,7 @@ export class Credentials {
   }
 
   /** Returns the key pair and CAs from the current files. While the files are invalid, returns the last valid ones. */
-  current(): Loaded {
+  current(): LoadedCredentials {
     try {
       this.#load();
     } catch (error) {
@@ -82,7 +80,7 @@ export class Credentials {
         error,
       });
     }
-    return this.#loaded as Loaded;
+    return this.#loaded as LoadedCredentials;
   }
 
   /** Returns the revoked serial numbers from the current CRL file. */
@@ -104,14 +102,14 @@ export class Credentials {
 
   #load(): void {
     const { minVersion, maxVersion, ciphers, trustedCaFile } = this.settings;
-    const pair = this.#pair();
+    const pair = this.#keyPairFiles();
     const fingerprint = [pair.certificate.path, pair.key.path, trustedCaFile].map(fingerprintOf).join();
     if (fingerprint === this.#fingerprint) return;
-    // This is set before the attempt, so that a broken file is logged only once until it changes again.
+    // The fingerprint is stored before loading, so that an invalid file is logged only once until it changes again.
     this.#fingerprint = fingerprint;
-    const trusted = this.#trusted();
-    // Session resumption would skip the checks of the certificate chain. So would a renegotiation that presents another
-    // certificate.
+    const trusted = this.#loadTrustedCas();
+    // Session tickets are disabled with client certificates, because resumption would skip the chain verification.
+    // Renegotiation is disabled too, because it could present another certificate.
     const noTickets = this.#side === "server" && this.needsClientCert ? constants.SSL_OP_NO_TICKET : 0;
     const context = secureContextOf(pair, {
       minVersion,
@@ -131,7 +129,7 @@ export class Credentials {
    * Returns the CAs in the file, or the system's CAs when no file is configured. Returns none when no certificates are
    * verified.
    */
-  #trusted(): readonly Certificate[] {
+  #loadTrustedCas(): readonly Certificate[] {
     const { trustedCaFile, isSelfSigned, flagPrefix } = this.settings;
     if (trustedCaFile !== "") {
       return readCaFile({ flag: `${flagPrefix}trusted-ca-file`, path: trustedCaFile });
@@ -149,13 +147,13 @@ export class Credentials {
     });
   }
 
-  #pair(): PairFiles {
+  #keyPairFiles(): PairFiles {
     const { certFile, keyFile, clientCertFile, clientKeyFile, flagPrefix } = this.settings;
-    const isOwn = this.#side === "server" || clientCertFile === "";
-    const prefix = isOwn ? flagPrefix : `${flagPrefix}client-`;
+    const isMainPair = this.#side === "server" || clientCertFile === "";
+    const prefix = isMainPair ? flagPrefix : `${flagPrefix}client-`;
     return {
-      certificate: { flag: `${prefix}cert-file`, path: isOwn ? certFile : clientCertFile },
-      key: { flag: `${prefix}key-file`, path: isOwn ? keyFile : clientKeyFile },
+      certificate: { flag: `${prefix}cert-file`, path: isMainPair ? certFile : clientCertFile },
+      key: { flag: `${prefix}key-file`, path: isMainPair ? keyFile : clientKeyFile },
     };
   }
 

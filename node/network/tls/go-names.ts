@@ -5,10 +5,10 @@ import type { SecureVersion } from "node:tls";
 const versions: Readonly<Record<string, SecureVersion>> = { "TLS1.2": "TLSv1.2", "TLS1.3": "TLSv1.3" };
 
 /** The TLS 1.3 suites. Go offers all of them regardless of the flags, and OpenSSL uses the same names. */
-const newestSuites = ["TLS_AES_128_GCM_SHA256", "TLS_AES_256_GCM_SHA384", "TLS_CHACHA20_POLY1305_SHA256"];
+const tls13Suites = ["TLS_AES_128_GCM_SHA256", "TLS_AES_256_GCM_SHA384", "TLS_CHACHA20_POLY1305_SHA256"];
 
 /** Suites that Go supports but OpenSSL has removed. The flags accept them, but no connection uses them. */
-const brokenSuites: readonly string[] = [
+const removedSuites: readonly string[] = [
   "TLS_RSA_WITH_RC4_128_SHA",
   "TLS_RSA_WITH_3DES_EDE_CBC_SHA",
   "TLS_ECDHE_ECDSA_WITH_RC4_128_SHA",
@@ -17,7 +17,7 @@ const brokenSuites: readonly string[] = [
 ];
 
 /** Go's default TLS 1.2 suites. All of them have forward secrecy. */
-const usualSuites = [
+const defaultSuites = [
   "TLS_ECDHE_ECDSA_WITH_AES_128_GCM_SHA256",
   "TLS_ECDHE_RSA_WITH_AES_128_GCM_SHA256",
   "TLS_ECDHE_ECDSA_WITH_AES_256_GCM_SHA384",
@@ -30,8 +30,8 @@ const usualSuites = [
   "TLS_ECDHE_RSA_WITH_AES_256_CBC_SHA",
 ];
 
-/** Turns off OpenSSL's security levels, which Go does not have. `go/chain.ts` decides which keys are too weak. */
-const noLevel = "@SECLEVEL=0";
+/** The cipher list entry that disables OpenSSL's security levels. As in Go, `go/chain.ts` rejects weak keys instead. */
+const securityLevelZero = "@SECLEVEL=0";
 
 /** The signature algorithms that Go offers for handshakes. */
 export const signatureAlgorithms = [
@@ -75,11 +75,11 @@ export function tlsVersionOf(text: string): SecureVersion | undefined {
  * an unknown suite.
  */
 export function ciphersOf(names: readonly string[]): string {
-  const found = (names.length === 0 ? usualSuites : names).flatMap((name) => {
-    if (newestSuites.includes(name) || brokenSuites.includes(name)) return [];
+  const found = (names.length === 0 ? defaultSuites : names).flatMap((name) => {
+    if (tls13Suites.includes(name) || removedSuites.includes(name)) return [];
     const suite = suites[name];
     if (suite === undefined) throw new Error(`unexpected TLS cipher suite "${name}"`);
     return [suite];
   });
-  return [...newestSuites, ...found, ...(found.length === 0 ? [] : [noLevel])].join(":");
+  return [...tls13Suites, ...found, ...(found.length === 0 ? [] : [securityLevelZero])].join(":");
 }

@@ -15,7 +15,7 @@ export class HandshakeGate {
     this.#log = log;
   }
 
-  /** Returns a function to call once the connection is verified. Returns undefined when the connection was closed. */
+  /** Admits a connection and returns a function to call once it is verified. At the limit, closes it instead. */
   enter(socket: Socket): (() => void) | undefined {
     if (this.#pendingCount >= this.#max) {
       // This is logged once each time the limit is reached, not for each connection.

@@ -4,13 +4,13 @@
 
 import { lookup, Resolver } from "node:dns/promises";
 
-/** Both methods reject when the resolver does not know the name or address. */
+/** Does forward and reverse DNS lookups. Both methods reject when the name or address does not resolve. */
 export interface NameResolver {
   addressesOf(host: string): Promise<readonly string[]>;
   namesOf(address: string): Promise<readonly string[]>;
 }
 
-/** The same as the handshake timeout. */
+/** The default timeout for DNS lookups, which equals the TLS handshake timeout. */
 const deadlineMsDefault = 10_000;
 
 export class HostNames {
@@ -23,7 +23,7 @@ export class HostNames {
     this.#deadlineMs = deadlineMs;
   }
 
-  /** Returns "late" when the lookups did not finish before the deadline. */
+  /** Checks whether `address` belongs to one of `hosts`. Returns "late" if the DNS lookups time out. */
   async find(hosts: readonly string[], address: string): Promise<"yes" | "no" | "late"> {
     if (hosts.length === 0) return "no";
     let timer: NodeJS.Timeout | undefined;
@@ -31,7 +31,7 @@ export class HostNames {
       timer = setTimeout(resolve, this.#deadlineMs, "late");
     });
     try {
-      return await Promise.race([late, this.#isNamed(hosts, address)]);
+      return await Promise.race([late, this.#matchesDns(hosts, address)]);
     } finally {
       clearTimeout(timer);
     }
@@ -41,20 +41,20 @@ export class HostNames {
    * Does forward lookups of the names and a reverse lookup of the address, as etcd does. Wildcards can only match the
    * reverse lookup.
    */
-  async #isNamed(hosts: readonly string[], address: string): Promise<"yes" | "no"> {
+  async #matchesDns(hosts: readonly string[], address: string): Promise<"yes" | "no"> {
     const wildcards = hosts.filter((host) => host.startsWith("*.")).map((host) => host.slice(1));
     const names = hosts.filter((host) => !host.startsWith("*."));
     const forward = names.map(async (name) => {
-      const addresses = await this.#once(`name ${name}`, () => this.#resolver.addressesOf(name));
+      const addresses = await this.#sharedLookup(`name ${name}`, () => this.#resolver.addressesOf(name));
       return addresses.includes(address);
     });
-    const reverse = this.#once(`address ${address}`, () => this.#resolver.namesOf(address)).then((found) =>
-      found.some((name) => names.includes(name) || wildcards.some((end) => name.endsWith(end))),
+    const reverse = this.#sharedLookup(`address ${address}`, () => this.#resolver.namesOf(address)).then(
+      (found) => found.some((name) => names.includes(name) || wildcards.some((end) => name.endsWith(end))),
     );
     return anyOf([...forward, reverse]);
   }
 
-  #once(key: string, query: () => Promise<readonly string[]>): Promise<readonly string[]> {
+  #sharedLookup(key: string, query: () => Promise<readonly string[]>): Promise<readonly string[]> {
     const pending = this.#inFlight.get(key);
     if (pending !== undefined) return pending;
     // A failed lookup counts as an empty result.

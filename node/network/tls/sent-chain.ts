@@ -8,16 +8,16 @@ import { type Certificate, readCertificate } from "./go/certificate.ts";
 import { chainError, type Usage } from "./go/chain.ts";
 
 export interface SentChain {
-  /** The leaf certificate is first. */
+  /** The certificates that the other side presented, leaf first. */
   readonly sent: readonly [Certificate, ...Certificate[]];
   /** The verification error, or undefined if the chain is trusted. */
   readonly trustError: string | undefined;
 }
 
-/** How many more certificate bytes getPeerX509Certificate may leak for rejected connections before it is disabled. */
-let wastedBytesLeft = 2 ** 20;
+/** The remaining budget for memory that getPeerX509Certificate leaks on rejected connections. At 0 it is not called. */
+let leakBudgetBytes = 2 ** 20;
 
-/** Returns undefined if no certificate was sent, or an error message if parsing fails. Call it once per socket. */
+/** Verifies the remote chain; call it once per socket. Returns undefined if none was sent, or a parse error's text. */
 export function sentChainOf(
   socket: TLSSocket,
   trusted: readonly Certificate[],
@@ -30,30 +30,30 @@ export function sentChainOf(
     } catch (error) {
       return `tls: failed to parse certificate: ${error instanceof Error ? error.message : String(error)}`;
     }
-    const [own, ...intermediates] = sent;
-    if (own === undefined) return undefined;
-    const reason = chainError({ sent: [own, ...intermediates], trusted, usage, nowMs: Date.now() });
+    const [leaf, ...intermediates] = sent;
+    if (leaf === undefined) return undefined;
+    const reason = chainError({ sent: [leaf, ...intermediates], trusted, usage, nowMs: Date.now() });
     return {
-      sent: [own, ...intermediates],
+      sent: [leaf, ...intermediates],
       trustError: reason && `tls: failed to verify certificate: ${reason}`,
     };
   };
-  const first = verified(linked(socket.getPeerCertificate(!hasCycle(trusted)) as DetailedPeerCertificate));
-  if (typeof first !== "object" || first.trustError === undefined || wastedBytesLeft <= 0) return first;
+  const first = verified(chainOf(socket.getPeerCertificate(!hasCycle(trusted)) as DetailedPeerCertificate));
+  if (typeof first !== "object" || first.trustError === undefined || leakBudgetBytes <= 0) return first;
 
   const all: Buffer[] = [];
   for (let next = socket.getPeerX509Certificate(); next; next = next.issuerCertificate) all.push(next.raw);
   const second = verified(all);
   if (typeof second !== "object" || second.trustError !== undefined)
-    wastedBytesLeft -= Buffer.concat(all).length;
+    leakBudgetBytes -= Buffer.concat(all).length;
   return second;
 }
 
 /** Returns the leaf and its issuers, except the self-issued root, which Node adds from the CA file if it was not sent. */
-function linked(own: DetailedPeerCertificate): Buffer[] {
-  const chain = own.raw === undefined ? [] : [own.raw];
+function chainOf(leaf: DetailedPeerCertificate): Buffer[] {
+  const chain = leaf.raw === undefined ? [] : [leaf.raw];
   for (
-    let next = own.issuerCertificate;
+    let next = leaf.issuerCertificate;
     next && next.issuerCertificate !== next;
     next = next.issuerCertificate
   ) {

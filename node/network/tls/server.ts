@@ -12,9 +12,9 @@ import { HostNames } from "./host-names.ts";
 import { clientRejection, type Rejection } from "./peer-check.ts";
 
 const handshakeTimeoutMsDefault = 10_000;
-/** A rejected client has this long to close its side. */
+/** How long a rejected client has to close the connection before its socket is destroyed. */
 const lingerMs = 1_000;
-/** Concurrent handshakes are limited because each takes tens of kilobytes of memory. Rejected clients retry. */
+/** The default limit on concurrent handshakes. Each takes tens of kilobytes of memory, and rejected clients retry. */
 const handshakesMaxDefault = 1_000;
 
 export interface TlsServerOptions {
@@ -33,7 +33,7 @@ export interface TlsServerOptions {
   readonly hostNames?: HostNames;
 }
 
-/** Returns a server that does not listen yet. */
+/** Creates a TLS server. The caller makes it listen, or passes connections to it. */
 export function createTlsServer(options: TlsServerOptions): Server {
   const { log, hostNames = new HostNames() } = options;
   const gate = new HandshakeGate(options.handshakesMax ?? handshakesMaxDefault, log);
@@ -45,7 +45,7 @@ export function createTlsServer(options: TlsServerOptions): Server {
 
 interface AcceptOptions extends TlsServerOptions {
   readonly hostNames: HostNames;
-  /** Call this once the connection is verified, so that it does not count as unverified any more. */
+  /** Releases the connection's slot in the handshake limit. Call it once the connection is verified. */
   readonly leave: () => void;
 }
 
@@ -61,7 +61,7 @@ function accept(raw: Socket, options: AcceptOptions): void {
     isServer: true,
     secureContext: context,
     requestCert: credentials.needsClientCert,
-    // The client is verified below, by Go's rules.
+    // The client's certificate is verified below, by the rules of Go's crypto/x509.
     rejectUnauthorized: false,
     ALPNProtocols: [...protocols],
   });
@@ -84,7 +84,7 @@ function accept(raw: Socket, options: AcceptOptions): void {
     logRejection(rejection.text);
     const last = rejection.alert === undefined ? undefined : alerts?.first(rejection.alert);
     if (last === undefined) socket.destroy();
-    else endWith(last, raw, socket);
+    else closeWithAlert(last, raw, socket);
   };
   const deadline = setTimeout(decide, handshakeTimeoutMs, { text: "TLS handshake timeout" });
   // If a certificate makes the checks throw, only this connection fails.
@@ -113,7 +113,7 @@ function accept(raw: Socket, options: AcceptOptions): void {
  * Sends an alert and closes the connection. Pending client data is drained, because closing with unread bytes would
  * make the kernel drop the alert.
  */
-function endWith(alert: Buffer, raw: Socket, socket: TLSSocket): void {
+function closeWithAlert(alert: Buffer, raw: Socket, socket: TLSSocket): void {
   const timer = setTimeout(() => socket.destroy(), lingerMs);
   socket.once("close", () => clearTimeout(timer));
   socket.resume();

@@ -2,18 +2,18 @@
 
 import { TokenBucket } from "./token-bucket.ts";
 
-/** Streams that the client reset or made us reset, which wastes the work on them (the "rapid reset" attack). */
-const resets = { burst: 2000, perSecond: 200 } as const;
-/** No-op frames: repeated SETTINGS, empty DATA, PRIORITY, unknown types and tiny CONTINUATION frames. */
-const glitches = { burst: 1000, perSecond: 100 } as const;
+/** The rate limit for stream resets that the client sends or provokes. It stops the "rapid reset" attack. */
+const resetRateLimit = { burst: 2000, perSecond: 200 } as const;
+/** The rate limit for no-op frames: repeated SETTINGS, empty DATA, PRIORITY, unknown types and tiny CONTINUATIONs. */
+const noopFrameRateLimit = { burst: 1000, perSecond: 100 } as const;
 
-export class Abuse {
+export class AbuseLimiter {
   readonly #resets: TokenBucket;
-  readonly #glitches: TokenBucket;
+  readonly #noopFrames: TokenBucket;
 
   constructor(nowMs: number) {
-    this.#resets = new TokenBucket(resets, nowMs);
-    this.#glitches = new TokenBucket(glitches, nowMs);
+    this.#resets = new TokenBucket(resetRateLimit, nowMs);
+    this.#noopFrames = new TokenBucket(noopFrameRateLimit, nowMs);
   }
 
   /** Returns false when there were too many resets. */
@@ -22,7 +22,7 @@ export class Abuse {
   }
 
   /** Returns false when there were too many no-op frames. */
-  onGlitch(nowMs: number): boolean {
-    return this.#glitches.take(nowMs);
+  onNoopFrame(nowMs: number): boolean {
+    return this.#noopFrames.take(nowMs);
   }
 }

@@ -12,17 +12,17 @@ import { ReceiveWindows } from "./receive-windows.ts";
 import type { RequestHead } from "./request-head.ts";
 import { type MessageWriter, okTrailers, Sender } from "./sender.ts";
 import { applySettings, initialWindowSetting, ourSettings } from "./settings.ts";
-import { type Source, Stream, type StreamOwner } from "./stream.ts";
+import { type BodySource, Stream, type StreamOwner } from "./stream.ts";
 import { headerListBytesMax, StreamReceiver } from "./stream-receiver.ts";
 import { StreamTable } from "./stream-table.ts";
 
 /**
- * New requests are queued while more response bytes than this wait for a client's window. In-flight requests may still
- * add their responses. Of a response with a reservation in the memory budget, only the next piece counts.
+ * The limit on response bytes that wait for one client's flow-control window. Above it, new requests are queued, but
+ * in-flight ones may still respond. A response with its own memory reservation counts only with its next chunk.
  */
 const queuedBytesMax = 64 * 1024 * 1024;
-/** Replaces `queuedBytesMax` while the server's unsent responses exceed their limit. A few of the largest values fit. */
-const tightBytesMax = 4 * 1024 * 1024;
+/** The lower per-connection limit while the server as a whole has too many unsent bytes. It fits a few large values. */
+const reducedQueueBytesMax = 4 * 1024 * 1024;
 /** How long a client has to read the final GOAWAY before its socket is destroyed. */
 const goawayLingerMs = 1000;
 
@@ -31,10 +31,10 @@ export interface ConnectionHost {
   /** Reports an exception that is a bug. If this returns, only the connection fails. */
   onUnexpected(error: unknown): void;
   /**
-   * Handles a request and its whole body, bytes [start, end), which the host may use only until it returns. This runs
-   * for every unary request.
+   * Handles a request that arrived together with its whole body, `bytes[start, end)`. The host may use the bytes only
+   * until it returns. This is the hot path of unary requests.
    */
-  onWhole(
+  onFullRequest(
     connection: Connection,
     streamId: number,
     head: RequestHead,
@@ -42,10 +42,10 @@ export interface ConnectionHost {
     start: number,
     end: number,
   ): void;
-  /** Handles a request whose body may follow. The host opens a stream for it, or responds without one. */
+  /** Handles a request whose body has not arrived yet or is empty. The host opens a Stream, or responds immediately. */
   onRequest(connection: Connection, streamId: number, head: RequestHead, isRemoteOpen: boolean): void;
   /** Called when a connection is no longer overloaded. */
-  onRelieved(): void;
+  onOverloadEnded(): void;
   onClosed(connection: Connection): void;
 }
 
@@ -57,7 +57,7 @@ export interface ConnectionOptions {
   readonly messageBytesMax: number;
   readonly keepalive: KeepaliveOptions;
   /** The unsent response bytes on all connections of the server, and their limit. */
-  readonly waiting: { bytes: number; readonly bytesMax: number };
+  readonly unsent: { bytes: number; readonly bytesMax: number };
   readonly nowMs: () => number;
 }
 
@@ -66,7 +66,7 @@ type Phase = "open" | "closing" | "closed";
 export class Connection implements Flushable {
   readonly sender: Sender;
   readonly windows: ReceiveWindows;
-  /** The arrival time of the bytes that are being handled. */
+  /** The time at which the chunk that is currently being parsed arrived. */
   receivedMs = 0;
   readonly #socket: Socket;
   readonly #options: ConnectionOptions;
@@ -77,7 +77,7 @@ export class Connection implements Flushable {
   readonly #receiver: StreamReceiver;
   #wasOverloaded = false;
   #phase: Phase = "open";
-  #isFlushDue = false;
+  #isFlushScheduled = false;
   /** True after either side has sent GOAWAY. The connection closes when its last stream is closed. */
   #isDraining = false;
 
@@ -88,7 +88,7 @@ export class Connection implements Flushable {
     this.#pings = new PingPolicy(options.keepalive.minIntervalMs);
     this.#keepalive = new Keepalive(options.keepalive, nowMs);
     this.sender = new Sender({
-      waiting: options.waiting,
+      unsent: options.unsent,
       onDirty: () => this.#flushSoon(),
       onSent: (stream) => this.#onSent(stream),
     });
@@ -107,10 +107,10 @@ export class Connection implements Flushable {
       streams: this.#streams,
       streamsMax,
       nowMs: options.nowMs,
-      onWhole: (id, head, bytes, start, end) => host.onWhole(this, id, head, bytes, start, end),
+      onFullRequest: (id, head, bytes, start, end) => host.onFullRequest(this, id, head, bytes, start, end),
       onRequest: (id, head, isRemoteOpen) => host.onRequest(this, id, head, isRemoteOpen),
-      onStreamOver: () => {
-        this.#checkRelieved();
+      onStreamAborted: () => {
+        this.#checkOverloadEnded();
         this.#closeIfDone();
       },
     });
@@ -131,8 +131,8 @@ export class Connection implements Flushable {
         this.#closeIfDone();
       },
       onWindowUpdate: (id, increment) => this.#receiver.onWindowUpdate(id, increment),
-      onIdleFrame: () => this.#receiver.countGlitch(),
-      onBeginning: () => this.#keepalive.onFrameBegins(this.#options.nowMs()),
+      onNoopFrame: () => this.#receiver.countNoopFrame(),
+      onPartialFrame: () => this.#keepalive.onFrameBegins(this.#options.nowMs()),
     });
     socket.on("data", (chunk: Buffer) => this.#onBytes(chunk));
     socket.on("drain", () => this.#onDrain());
@@ -152,20 +152,20 @@ export class Connection implements Flushable {
 
   /** True while so many response bytes are queued for the client that no new call may start. */
   get isOverloaded(): boolean {
-    const { waiting } = this.#options;
+    const { unsent } = this.#options;
     const isOver =
-      this.sender.queuedBytes > (waiting.bytes > waiting.bytesMax ? tightBytesMax : queuedBytesMax);
+      this.sender.queuedBytes > (unsent.bytes > unsent.bytesMax ? reducedQueueBytesMax : queuedBytesMax);
     if (isOver) this.#wasOverloaded = true;
     return isOver;
   }
 
-  #checkRelieved(): void {
+  #checkOverloadEnded(): void {
     if (!this.#wasOverloaded || this.isOverloaded) return;
     this.#wasOverloaded = false;
-    this.#options.host.onRelieved();
+    this.#options.host.onOverloadEnded();
   }
 
-  /** Host and port of the client; `@` on a unix socket, where clients have none. */
+  /** The client's host and port, or `@` on a unix socket, where clients have no address. */
   get peer(): string {
     const address = remoteAddressOf(this.#socket);
     return address === undefined ? "@" : hostPort(address, this.#socket.remotePort ?? 0);
@@ -175,7 +175,7 @@ export class Connection implements Flushable {
     return this.#socket;
   }
 
-  /** Opens a stream for the request that the host was just given. */
+  /** Creates the Stream for the request that was just passed to `onFullRequest` or `onRequest`. */
   open(streamId: number, owner: StreamOwner, isRemoteOpen: boolean, bodyBytes?: number): Stream {
     const stream = new Stream({
       id: streamId,
@@ -188,7 +188,7 @@ export class Connection implements Flushable {
     return stream;
   }
 
-  /** Ends the body of a request that arrived in one piece, after the stream's owner has received the bytes. */
+  /** Ends the body of a request passed to `onFullRequest`, after the stream's owner has received the bytes. */
   endOfBody(streamId: number, owner: StreamOwner): void {
     const stream = this.#streams.get(streamId);
     if (stream?.owner !== owner) return;
@@ -197,8 +197,8 @@ export class Connection implements Flushable {
   }
 
   /**
-   * Responds with one message, on `stream` if one was opened. Returns false when the response does not fit in the
-   * client's window; the caller must then queue it on a stream.
+   * Sends a complete unary response. `stream` is undefined if the call has no Stream object. Returns false when the
+   * response does not fit in the client's flow-control window; the caller must then queue it on a stream.
    */
   respond(streamId: number, stream: Stream | undefined, message: Uint8Array): boolean {
     if (!this.isOpen) return true;
@@ -252,7 +252,7 @@ export class Connection implements Flushable {
     this.sender.body(stream, bytes);
   }
 
-  /** Encodes a message of a stream into the output, without a copy. Returns false when it has to be queued instead. */
+  /** Encodes a streamed message directly into the output buffer. Returns false if the caller must queue it instead. */
   sendEncoded<T>(stream: Stream, encoding: MessageWriter<T>, message: T, messageBytes: number): boolean {
     if (!stream.isLocalOpen || !this.isOpen) return true;
     const at = this.sender.reserveMessage(stream, messageBytes);
@@ -262,9 +262,9 @@ export class Connection implements Flushable {
   }
 
   /** Sends a body whose pieces are produced on demand. */
-  sendBodyFrom(stream: Stream, source: Source): void {
+  sendBodyFrom(stream: Stream, source: BodySource): void {
     if (!stream.isLocalOpen || !this.isOpen) {
-      source.onGone?.();
+      source.onDone?.();
       return;
     }
     this.sender.bodyFrom(stream, source);
@@ -298,11 +298,11 @@ export class Connection implements Flushable {
   /** Enforces timeouts and sends keepalive pings. The server calls this once per second. */
   sweep(nowMs: number): void {
     if (!this.isOpen) return;
-    // This connection's limit on queued bytes rises when other connections have sent their responses.
-    this.#checkRelieved();
+    // The overload may have ended: this connection's queue limit rises once other connections have drained theirs.
+    this.#checkOverloadEnded();
     const verdict = this.#keepalive.sweep(nowMs, {
-      isHandshakeOpen: this.#reader.isHandshakeOpen,
-      isFrameOpen: this.#reader.isFrameOpen,
+      isInHandshake: this.#reader.isInHandshake,
+      isMidFrame: this.#reader.isMidFrame,
       isStalled: this.sender.isCongested,
     });
     switch (verdict) {
@@ -319,15 +319,15 @@ export class Connection implements Flushable {
     }
   }
 
-  get waitingBytes(): number {
+  get pendingBytes(): number {
     return this.sender.output.size;
   }
 
   flush(): void {
-    this.#isFlushDue = false;
+    this.#isFlushScheduled = false;
     if (this.#phase === "closed") return;
     this.sender.pump();
-    this.#checkRelieved();
+    this.#checkOverloadEnded();
     const parts = this.sender.output.take();
     if (parts.length === 0) return;
     let isWritable = true;
@@ -358,8 +358,8 @@ export class Connection implements Flushable {
   }
 
   #flushSoon(): void {
-    if (this.#isFlushDue || this.#phase === "closed") return;
-    this.#isFlushDue = true;
+    if (this.#isFlushScheduled || this.#phase === "closed") return;
+    this.#isFlushScheduled = true;
     this.#options.flushQueue.add(this);
   }
 
@@ -394,7 +394,7 @@ export class Connection implements Flushable {
   }
 
   #onSettings(bytes: Uint8Array, start: number, end: number): void {
-    this.#receiver.countGlitch();
+    this.#receiver.countNoopFrame();
     applySettings(bytes, start, end, {
       headerTableSize: (value) => this.sender.encoder.onTableSize(value),
       initialWindowSize: (value) => this.sender.setInitialWindow(value, this.#streams.all()),
@@ -440,7 +440,7 @@ export class Connection implements Flushable {
     this.sender.frame(FrameType.goaway, 0, 0, payload);
   }
 
-  /** Flushes the output and closes the connection. The socket is destroyed if the client does not read in time. */
+  /** Flushes the output and closes the connection. The socket is destroyed if it is still open after `goawayLingerMs`. */
   #close(): void {
     this.#phase = "closing";
     this.#reader.end();

@@ -8,14 +8,14 @@ class FakeConnection implements Flushable {
   readonly writes: number[] = [];
   readonly #queue: FlushQueue;
   #isDue = false;
-  waitingBytes = 0;
+  pendingBytes = 0;
 
   constructor(queue: FlushQueue) {
     this.#queue = queue;
   }
 
   send(bytes: number): void {
-    this.waitingBytes += bytes;
+    this.pendingBytes += bytes;
     if (this.#isDue) return;
     this.#isDue = true;
     this.#queue.add(this);
@@ -23,8 +23,8 @@ class FakeConnection implements Flushable {
 
   flush(): void {
     this.#isDue = false;
-    this.writes.push(this.waitingBytes);
-    this.waitingBytes = 0;
+    this.writes.push(this.pendingBytes);
+    this.pendingBytes = 0;
   }
 }
 

@@ -1,45 +1,45 @@
-// Batches the output of each connection into one write at the end of the event loop turn. A connection may be flushed
-// earlier: responses are produced in request order, so when another connection starts to respond, the previous one
-// usually has all its responses, and its client need not wait.
+// Batches the output of each connection into one write at the end of the event loop turn. A connection is flushed early
+// when the next connection starts to respond: responses are produced in request order, so the first connection usually
+// has no more output coming in this turn.
 
 export interface Flushable {
   /** How many bytes a flush would send now. */
-  readonly waitingBytes: number;
+  readonly pendingBytes: number;
   flush(): void;
 }
 
-/** Smaller outputs wait for the end of the turn, because they are not worth a separate write. */
-const earlyBytesMin = 512;
+/** The minimum output for an early flush. Less is not worth an extra write, and waits for the end of the turn. */
+const earlyFlushBytesMin = 512;
 
-const settled = Promise.resolve();
+const resolvedPromise = Promise.resolve();
 
 export class FlushQueue {
-  #due: Flushable[] = [];
-  #isPlanned = false;
+  #pending: Flushable[] = [];
+  #isScheduled = false;
 
   /** Adds a connection that has something to send. A connection must not be added again before it was flushed. */
   add(connection: Flushable): void {
-    const before = this.#due.at(-1);
-    if (before !== undefined && before.waitingBytes >= earlyBytesMin) {
-      this.#due.pop();
+    const before = this.#pending.at(-1);
+    if (before !== undefined && before.pendingBytes >= earlyFlushBytesMin) {
+      this.#pending.pop();
       before.flush();
     }
-    this.#due.push(connection);
-    if (this.#isPlanned) return;
-    this.#isPlanned = true;
-    void settled.then(this.#runAfterPromises);
+    this.#pending.push(connection);
+    if (this.#isScheduled) return;
+    this.#isScheduled = true;
+    void resolvedPromise.then(this.#runAfterPromises);
   }
 
   /**
-   * Streams respond through promises. Node runs a nextTick callback scheduled from a promise after all other promise
-   * callbacks, so a write's watch event is flushed together with its response.
+   * Schedules the flush after all pending promise callbacks, which is when Node runs a nextTick queued from a promise.
+   * Streams respond through promises, so the watch event of a write is flushed together with the write's response.
    */
   readonly #runAfterPromises = (): void => process.nextTick(() => this.#run());
 
   #run(): void {
-    this.#isPlanned = false;
-    const due = this.#due;
-    this.#due = [];
+    this.#isScheduled = false;
+    const due = this.#pending;
+    this.#pending = [];
     for (const connection of due) connection.flush();
   }
 }

@@ -30,8 +30,8 @@ function reader(): { readonly reader: FrameReader; readonly seen: string[] } {
     onPingAck: (payload) => seen.push(`ping ack ${text(payload, 0, 8)}`),
     onGoaway: () => seen.push("goaway"),
     onWindowUpdate: (id, increment) => seen.push(`window ${id} ${increment}`),
-    onIdleFrame: () => {},
-    onBeginning: () => {},
+    onNoopFrame: () => {},
+    onPartialFrame: () => {},
   };
   return { reader: new FrameReader(sink), seen };
 }
@@ -56,8 +56,8 @@ test("parses the same frames wherever the input is split", () => {
     split.read(bytes.subarray(0, at));
     split.read(bytes.subarray(at));
     assert.deepEqual(seen, expected, `parted at ${at}`);
-    assert.equal(split.isFrameOpen, false);
-    assert.equal(split.isHandshakeOpen, false);
+    assert.equal(split.isMidFrame, false);
+    assert.equal(split.isInHandshake, false);
   }
 });
 
@@ -86,9 +86,9 @@ test("end() stops parsing and discards buffered bytes", () => {
   const { reader: ended, seen } = reader();
   ended.read(Buffer.concat(opening));
   ended.read(frame(FrameType.ping, 0, 0, "12345678").subarray(0, 12));
-  assert.equal(ended.isFrameOpen, true);
+  assert.equal(ended.isMidFrame, true);
   ended.end();
   ended.read(frame(FrameType.ping, 0, 0, "12345678"));
   assert.deepEqual(seen, ["settings 0"]);
-  assert.equal(ended.isFrameOpen, false);
+  assert.equal(ended.isMidFrame, false);
 });

@@ -15,16 +15,16 @@ import {
 
 /** The bytes that every HTTP/2 client sends first (RFC 9113, section 3.4). */
 const preface = Buffer.from("PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n", "latin1");
-/** The compressed header fields of a request may not be longer than this. */
+/** The maximum size of a request's HPACK-encoded header block. */
 const headerBlockBytesMax = 64 * 1024;
-/** Smaller CONTINUATION frames count as abuse, because they only cause work. */
+/** CONTINUATION frames below this size count against the rate limit for no-op frames. */
 const continuationBytesMin = 1024;
 
 /** Receives the frames. The sink may use the bytes only during the call, and every method may throw ConnectionError. */
 export interface FrameSink {
   /**
-   * Receives bytes [start, end) of a body. The windows are charged with `frameBytes`, which includes the padding.
-   * Called for every body frame.
+   * Receives the payload of a DATA frame, `bytes[start, end)`. `frameBytes` is the size that counts for flow control,
+   * which includes the padding. This is a hot path.
    */
   onData(
     streamId: number,
@@ -48,9 +48,9 @@ export interface FrameSink {
   onGoaway(): void;
   onWindowUpdate(streamId: number, increment: number): void;
   /** Called for a frame that has no effect. */
-  onIdleFrame(): void;
-  /** Called when the beginning of a frame or a header block has arrived without the rest. */
-  onBeginning(): void;
+  onNoopFrame(): void;
+  /** Called when only the first part of a frame or header block has arrived. */
+  onPartialFrame(): void;
 }
 
 interface HeaderBlock {
@@ -63,8 +63,8 @@ interface HeaderBlock {
 export class FrameReader {
   readonly #sink: FrameSink;
   #expects: "preface" | "settings" | "any" | "nothing" = "preface";
-  /** The beginning of a frame whose rest has not arrived. */
-  #rest: Uint8Array | undefined;
+  /** The bytes received so far of an incomplete frame. */
+  #partialFrame: Uint8Array | undefined;
   /** A header block that continues in CONTINUATION frames. */
   #block: HeaderBlock | undefined;
 
@@ -72,20 +72,20 @@ export class FrameReader {
     this.#sink = sink;
   }
 
-  /** True until the client's first settings have arrived. */
-  get isHandshakeOpen(): boolean {
+  /** True until the client's first SETTINGS frame has arrived. */
+  get isInHandshake(): boolean {
     return this.#expects === "preface" || this.#expects === "settings";
   }
 
-  /** True while the rest of a frame or of a header block is missing. */
-  get isFrameOpen(): boolean {
-    return this.#rest !== undefined || this.#block !== undefined;
+  /** True while a frame or header block is only partially received. */
+  get isMidFrame(): boolean {
+    return this.#partialFrame !== undefined || this.#block !== undefined;
   }
 
   /** Passes every complete frame to the sink, and buffers the remaining bytes. Throws ConnectionError. */
   read(chunk: Buffer): void {
-    const rest = this.#rest;
-    this.#rest = undefined;
+    const rest = this.#partialFrame;
+    this.#partialFrame = undefined;
     if (rest === undefined) {
       this.#readFrom(chunk, 0, false);
       return;
@@ -102,19 +102,19 @@ export class FrameReader {
   #readFrom(bytes: Buffer, start: number, hasBegun: boolean): void {
     const at = this.#readFrames(bytes, start);
     if (at === bytes.length || this.#expects === "nothing") return;
-    if (!hasBegun || at > 0) this.#sink.onBeginning();
-    // The rest is copied, because a view of a few bytes would keep the whole chunk in memory.
-    this.#rest = Uint8Array.prototype.slice.call(bytes, at);
+    if (!hasBegun || at > 0) this.#sink.onPartialFrame();
+    // The partial frame is copied, because a view of a few bytes would keep the whole chunk in memory.
+    this.#partialFrame = Uint8Array.prototype.slice.call(bytes, at);
   }
 
   /** Stops reading. Frames that have arrived but were not read are ignored. */
   end(): void {
     this.#expects = "nothing";
-    this.#rest = undefined;
+    this.#partialFrame = undefined;
     this.#block = undefined;
   }
 
-  /** Reads the frames that begin at `start`. Returns the offset of the first byte that belongs to no whole frame. */
+  /** Reads all complete frames from `start` on. Returns the offset after the last one. */
   #readFrames(bytes: Buffer, start: number): number {
     let at = start;
     if (this.#expects === "preface") {
@@ -190,7 +190,7 @@ export class FrameReader {
       case FrameType.continuation:
         return this.#onContinuation(flags, bytes, start, end);
       default:
-        this.#sink.onIdleFrame();
+        this.#sink.onNoopFrame();
     }
     return end;
   }
@@ -222,7 +222,7 @@ export class FrameReader {
     if ((flags & Flag.endHeaders) !== 0) return this.#sink.onFields(streamId, isEnd, bytes, from, to, end);
     const part: Uint8Array = Uint8Array.prototype.slice.call(bytes, from, to);
     this.#block = { streamId, isEnd, parts: [part], bytes: to - from };
-    this.#sink.onBeginning();
+    this.#sink.onPartialFrame();
     return end;
   }
 
@@ -231,7 +231,7 @@ export class FrameReader {
     if (block === undefined) {
       throw new ConnectionError(ErrorCode.protocolError, "CONTINUATION without HEADERS");
     }
-    if (end - start < continuationBytesMin) this.#sink.onIdleFrame();
+    if (end - start < continuationBytesMin) this.#sink.onNoopFrame();
     block.bytes += end - start;
     if (block.bytes > headerBlockBytesMax) {
       throw new ConnectionError(
@@ -251,7 +251,7 @@ export class FrameReader {
     if (streamId === 0) throw new ConnectionError(ErrorCode.protocolError, "PRIORITY on stream 0");
     expectBytes("PRIORITY", end - start, 5);
     rejectSelfDependency(streamId, bytes, start);
-    this.#sink.onIdleFrame();
+    this.#sink.onNoopFrame();
   }
 
   #onSettings(flags: number, streamId: number, bytes: Uint8Array, start: number, end: number): void {
@@ -266,9 +266,9 @@ export class FrameReader {
 }
 
 /**
- * Returns how many bytes of an incomplete DATA frame are missing. Only those bytes are copied from the next chunk,
- * because large requests consist of many DATA frames. Returns zero for other frame types, which are joined with the
- * whole next chunk, because a request is handled fastest in one piece.
+ * Returns how many bytes an incomplete DATA frame lacks, so that only those are copied from the next chunk; large
+ * requests consist of many DATA frames. Returns zero for other frame types. They are concatenated with the whole next
+ * chunk, because the fast path needs a request's headers and body in one buffer.
  */
 function missingBytes(rest: Uint8Array): number {
   if (rest.length < frameHeadBytes || rest[3] !== FrameType.data) return 0;

@@ -1,4 +1,4 @@
-// Inspects a frame's bytes for its padding length, and for whether it holds the whole body of a request.
+// Helpers that inspect a raw frame: they read its padding length, and detect a request body in a single DATA frame.
 
 import {
   ConnectionError,
@@ -11,7 +11,7 @@ import {
   uint32At,
 } from "./protocol.ts";
 
-/** Returns the number of padding bytes, without the byte that holds this number. Throws ConnectionError. */
+/** Returns the number of padding bytes in a frame, excluding the Pad Length byte. Throws ConnectionError. */
 export function paddingOf(bytes: Uint8Array, start: number, end: number): number {
   const padding = end > start ? (bytes[start] as number) : 0;
   if (end === start || padding >= end - start) {
@@ -20,8 +20,8 @@ export function paddingOf(bytes: Uint8Array, start: number, end: number): number
   return padding;
 }
 
-/** Returns the end of the DATA frame at `at` if it is the whole body of the stream, else zero. */
-export function wholeBodyEnd(bytes: Uint8Array, at: number, streamId: number): number {
+/** Returns the end offset of the frame at `at` if it is a DATA frame with the stream's whole body, or else zero. */
+export function singleFrameBodyEnd(bytes: Uint8Array, at: number, streamId: number): number {
   const start = at + frameHeadBytes;
   if (bytes.length < start || bytes[at + 3] !== FrameType.data || bytes[at + 4] !== Flag.endStream) return 0;
   if ((uint32At(bytes, at + 5) & streamIdMax) !== streamId) return 0;

@@ -2,15 +2,15 @@
 // unchanged, equal bytes mean equal fields, so a block that did not change the table is decoded once. Every request
 // checks this cache first.
 //
-// A call with a deadline sends the remaining time, so its block differs every time. Such blocks are decoded and then
-// compared with earlier headers, which saves validating and parsing all other fields again.
+// The block of a call with a deadline differs every time, because `grpc-timeout` holds the remaining time. Such blocks
+// are decoded and then matched against earlier headers, which saves validating and parsing all other fields again.
 
 import type { HpackDecoder } from "./hpack-decoder.ts";
 import { type RequestHead, requestHead, variantOf } from "./request-head.ts";
 
-/** A few entries suffice, because the calls of a connection differ little: a few methods, with and without a token. */
+/** The cache size. It can be small, because a connection typically calls a few methods, with or without a token. */
 const entriesMax = 8;
-/** Longer header blocks are not cached. */
+/** The size of the largest header block that is cached. */
 const blockBytesMax = 512;
 
 interface Entry {
@@ -19,12 +19,12 @@ interface Entry {
   readonly head: RequestHead;
 }
 
-const varyingName = "grpc-timeout";
+const timeoutHeader = "grpc-timeout";
 
-/** Parsed headers that include the varying field, and the decoded list that they were parsed from. */
-interface Pattern {
+/** An earlier request's headers, raw and parsed. The parse is reused for requests that differ only in `grpc-timeout`. */
+interface HeaderTemplate {
   readonly fields: readonly string[];
-  /** The position of the varying value in the list. */
+  /** The index of the `grpc-timeout` value in `fields`. */
   readonly valueAt: number;
   readonly head: RequestHead;
 }
@@ -32,9 +32,9 @@ interface Pattern {
 export class HeadCache {
   readonly #decoder: HpackDecoder;
   readonly #entries: Entry[] = [];
-  readonly #patterns: Pattern[] = [];
-  #next = 0;
-  #last: Entry | undefined;
+  readonly #templates: HeaderTemplate[] = [];
+  #nextSlot = 0;
+  #lastHit: Entry | undefined;
 
   constructor(decoder: HpackDecoder) {
     this.#decoder = decoder;
@@ -45,11 +45,11 @@ export class HeadCache {
    * malformed.
    */
   head(bytes: Uint8Array, start: number, end: number): RequestHead {
-    const last = this.#last;
-    if (last !== undefined && this.#isSame(last, bytes, start, end)) return last.head;
+    const last = this.#lastHit;
+    if (last !== undefined && this.#matchesBlock(last, bytes, start, end)) return last.head;
     for (const entry of this.#entries) {
-      if (!this.#isSame(entry, bytes, start, end)) continue;
-      this.#last = entry;
+      if (!this.#matchesBlock(entry, bytes, start, end)) continue;
+      this.#lastHit = entry;
       return entry.head;
     }
     const { generation } = this.#decoder;
@@ -57,29 +57,29 @@ export class HeadCache {
     if (isTooLarge || end - start > blockBytesMax) return requestHead(fields, isTooLarge);
     const head = this.#headOf(fields);
     if (this.#decoder.generation === generation) {
-      this.#keep({ block: bytes.slice(start, end), generation, head });
+      this.#insert({ block: bytes.slice(start, end), generation, head });
     }
     return head;
   }
 
   #headOf(fields: readonly string[]): RequestHead {
-    for (const pattern of this.#patterns) {
-      if (fits(pattern, fields)) return variantOf(pattern.head, fields, pattern.valueAt);
+    for (const template of this.#templates) {
+      if (matches(template, fields)) return variantOf(template.head, fields, template.valueAt);
     }
     const head = requestHead(fields, false);
-    const nameAt = fields.findIndex((text, i) => i % 2 === 0 && text === varyingName);
-    if (nameAt >= 0 && this.#patterns.unshift({ fields, valueAt: nameAt + 1, head }) > entriesMax)
-      this.#patterns.pop();
+    const nameAt = fields.findIndex((text, i) => i % 2 === 0 && text === timeoutHeader);
+    if (nameAt >= 0 && this.#templates.unshift({ fields, valueAt: nameAt + 1, head }) > entriesMax)
+      this.#templates.pop();
     return head;
   }
 
-  #keep(entry: Entry): void {
-    this.#entries[this.#next] = entry;
-    this.#next = (this.#next + 1) % entriesMax;
-    this.#last = entry;
+  #insert(entry: Entry): void {
+    this.#entries[this.#nextSlot] = entry;
+    this.#nextSlot = (this.#nextSlot + 1) % entriesMax;
+    this.#lastHit = entry;
   }
 
-  #isSame({ block, generation }: Entry, bytes: Uint8Array, start: number, end: number): boolean {
+  #matchesBlock({ block, generation }: Entry, bytes: Uint8Array, start: number, end: number): boolean {
     const { length } = block;
     if (length !== end - start || generation !== this.#decoder.generation) return false;
     for (let i = 0; i < length; i++) if (block[i] !== bytes[start + i]) return false;
@@ -87,7 +87,7 @@ export class HeadCache {
   }
 }
 
-function fits({ fields: known, valueAt }: Pattern, fields: readonly string[]): boolean {
+function matches({ fields: known, valueAt }: HeaderTemplate, fields: readonly string[]): boolean {
   if (fields.length !== known.length) return false;
   for (let i = 0; i < known.length; i++) if (fields[i] !== known[i] && i !== valueAt) return false;
   return true;

@@ -1,5 +1,5 @@
-// Encodes response header blocks. The two fields that every gRPC response carries are added to the peer's dynamic table
-// once, and take one byte each after that. All other fields are written as literals.
+// Encodes response header blocks with HPACK. `content-type: application/grpc` and `grpc-status: 0` are added to the
+// client's dynamic table once, and take one byte each after that. All other fields are written as literals.
 
 import { concatBytes } from "../../../lib/bytes.ts";
 import { StaticIndex } from "./static-table.ts";
@@ -14,22 +14,22 @@ const okStatusName = latin1("grpc-status");
 const okStatusValue = latin1("0");
 
 const status200 = Uint8Array.of(0x80 | StaticIndex.status200);
-/** These literals have incremental indexing, so the peer adds them to its table. */
+/** HPACK literals with incremental indexing, which make the client add these fields to its dynamic table. */
 const addContentType = concatBytes([Uint8Array.of(0x40 | StaticIndex.contentType), text(grpcContentType)]);
 const addOkStatus = concatBytes([Uint8Array.of(0x40), text(okStatusName), text(okStatusValue)]);
-const plainContentType = plainField("content-type", "application/grpc");
-const plainOkStatus = plainField("grpc-status", "0");
-const dropTable = Uint8Array.of(0x20);
+const literalContentType = literalField("content-type", "application/grpc");
+const literalOkStatus = literalField("grpc-status", "0");
+const zeroTableSizeUpdate = Uint8Array.of(0x20);
 
 /** The index of the newest entry in the dynamic table. */
 const newestIndex = 62;
 
 export class HpackEncoder {
-  /** For each of the two fields, the number of newer table entries; undefined while the field is not in the table. */
-  #contentTypeAge: number | undefined;
-  #okStatusAge: number | undefined;
+  /** The positions of `content-type` and `grpc-status` in the dynamic table (0 is newest); undefined until added. */
+  #contentTypeIndex: number | undefined;
+  #okStatusIndex: number | undefined;
   #hasTable = true;
-  #isDropDue = false;
+  #needsSizeUpdate = false;
   #grpcHead: Uint8Array | undefined;
   #okTrailers: Uint8Array | undefined;
 
@@ -37,7 +37,7 @@ export class HpackEncoder {
   onTableSize(bytes: number): void {
     if (bytes >= defaultTableBytes || !this.#hasTable) return;
     this.#hasTable = false;
-    this.#isDropDue = true;
+    this.#needsSizeUpdate = true;
     this.#grpcHead = undefined;
     this.#okTrailers = undefined;
   }
@@ -46,8 +46,8 @@ export class HpackEncoder {
   grpcHead(): Uint8Array {
     const known = this.#grpcHead;
     if (known !== undefined) return known;
-    const block = concatBytes([...this.#preamble(), status200, this.#contentType()]);
-    this.#settle();
+    const block = concatBytes([...this.#takeSizeUpdate(), status200, this.#contentType()]);
+    this.#cacheStableBlocks();
     return block;
   }
 
@@ -55,62 +55,62 @@ export class HpackEncoder {
   okTrailers(): Uint8Array {
     const known = this.#okTrailers;
     if (known !== undefined) return known;
-    const block = concatBytes([...this.#preamble(), this.#okStatus()]);
-    this.#settle();
+    const block = concatBytes([...this.#takeSizeUpdate(), this.#okStatus()]);
+    this.#cacheStableBlocks();
     return block;
   }
 
   /** Encodes any fields, given as alternating names and values, without the dynamic table. */
   plain(fields: readonly string[]): Uint8Array {
-    const parts = this.#preamble();
+    const parts = this.#takeSizeUpdate();
     for (let i = 0; i < fields.length; i += 2)
-      parts.push(plainField(fields[i] as string, fields[i + 1] as string));
+      parts.push(literalField(fields[i] as string, fields[i + 1] as string));
     return concatBytes(parts);
   }
 
   /** Caches the default response headers and the OK trailers once their encoding no longer changes. */
-  #settle(): void {
+  #cacheStableBlocks(): void {
     if (!this.#hasTable) {
-      this.#grpcHead = concatBytes([status200, plainContentType]);
-      this.#okTrailers = plainOkStatus;
-    } else if (this.#contentTypeAge !== undefined && this.#okStatusAge !== undefined) {
-      this.#grpcHead = concatBytes([status200, indexed(this.#contentTypeAge)]);
-      this.#okTrailers = indexed(this.#okStatusAge);
+      this.#grpcHead = concatBytes([status200, literalContentType]);
+      this.#okTrailers = literalOkStatus;
+    } else if (this.#contentTypeIndex !== undefined && this.#okStatusIndex !== undefined) {
+      this.#grpcHead = concatBytes([status200, indexed(this.#contentTypeIndex)]);
+      this.#okTrailers = indexed(this.#okStatusIndex);
     }
   }
 
-  #preamble(): Uint8Array[] {
-    if (!this.#isDropDue) return [];
-    this.#isDropDue = false;
-    return [dropTable];
+  #takeSizeUpdate(): Uint8Array[] {
+    if (!this.#needsSizeUpdate) return [];
+    this.#needsSizeUpdate = false;
+    return [zeroTableSizeUpdate];
   }
 
   #contentType(): Uint8Array {
-    if (!this.#hasTable) return plainContentType;
-    if (this.#contentTypeAge !== undefined) return indexed(this.#contentTypeAge);
-    this.#contentTypeAge = 0;
-    if (this.#okStatusAge !== undefined) this.#okStatusAge += 1;
+    if (!this.#hasTable) return literalContentType;
+    if (this.#contentTypeIndex !== undefined) return indexed(this.#contentTypeIndex);
+    this.#contentTypeIndex = 0;
+    if (this.#okStatusIndex !== undefined) this.#okStatusIndex += 1;
     return addContentType;
   }
 
   #okStatus(): Uint8Array {
-    if (!this.#hasTable) return plainOkStatus;
-    if (this.#okStatusAge !== undefined) return indexed(this.#okStatusAge);
-    this.#okStatusAge = 0;
-    if (this.#contentTypeAge !== undefined) this.#contentTypeAge += 1;
+    if (!this.#hasTable) return literalOkStatus;
+    if (this.#okStatusIndex !== undefined) return indexed(this.#okStatusIndex);
+    this.#okStatusIndex = 0;
+    if (this.#contentTypeIndex !== undefined) this.#contentTypeIndex += 1;
     return addOkStatus;
   }
 }
 
-function indexed(age: number): Uint8Array {
-  return Uint8Array.of(0x80 | (newestIndex + age));
+function indexed(position: number): Uint8Array {
+  return Uint8Array.of(0x80 | (newestIndex + position));
 }
 
 /**
- * Encodes a field as a literal without indexing. It is not Huffman-coded, because these fields are short and time
- * matters more than bytes.
+ * Encodes a field as a literal without indexing. It is not Huffman-coded, because response headers are short and CPU
+ * time matters more than size.
  */
-function plainField(name: string, value: string): Uint8Array {
+function literalField(name: string, value: string): Uint8Array {
   return concatBytes([Uint8Array.of(0), text(latin1(name)), text(latin1(value))]);
 }
 

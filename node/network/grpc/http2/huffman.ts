@@ -1,10 +1,10 @@
-// Decodes HPACK's Huffman code (RFC 7541, appendix B). The code is canonical, so the lengths alone define it: codes of
-// one length count up in the order of their symbols.
+// Decodes HPACK's Huffman code (RFC 7541, appendix B). The code is canonical, so the code lengths alone define it:
+// codes of the same length are consecutive numbers, in symbol order.
 
 import { ConnectionError, ErrorCode } from "./protocol.ts";
 
 /** The code length in bits of each byte value, followed by that of the EOS symbol. */
-const lengths = [
+const codeLengths = [
   13, 23, 28, 28, 28, 28, 28, 28, 28, 24, 30, 28, 28, 30, 28, 28, 28, 28, 28, 28, 28, 28, 30, 28, 28, 28, 28,
   28, 28, 28, 28, 28, 6, 10, 10, 12, 13, 6, 8, 11, 10, 10, 8, 11, 8, 6, 6, 6, 5, 5, 5, 6, 6, 6, 6, 6, 6, 6, 7,
   8, 15, 6, 12, 10, 13, 6, 7, 7, 7, 7, 7, 7, 7, 7, 7, 7, 7, 7, 7, 7, 7, 7, 7, 7, 7, 7, 7, 7, 8, 7, 8, 13, 19,
@@ -16,28 +16,28 @@ const lengths = [
   25, 24, 24, 26, 23, 26, 27, 26, 26, 27, 27, 27, 27, 27, 28, 27, 27, 27, 27, 27, 26, 30,
 ];
 
-const endMarker = 256;
+const eosSymbol = 256;
 const lengthMax = 30;
 
-/** For each code length: its first code, and where its symbols begin in `symbols`. */
+/** Tables indexed by code length: the first code of that length, and the index of its symbol in `symbols`. */
 const firstCode = new Int32Array(lengthMax + 2);
 const firstSymbol = new Int32Array(lengthMax + 2);
 const symbolCounts = new Int32Array(lengthMax + 2);
-const symbols = new Int32Array(lengths.length);
+const symbols = new Int32Array(codeLengths.length);
 /** Maps the next 8 bits to symbol * 16 + length for codes of up to 8 bits, and to zero for longer codes. */
 const shortCodes = new Int32Array(256);
 
 buildTables();
 
 function buildTables(): void {
-  for (const length of lengths) symbolCounts[length] = (symbolCounts[length] as number) + 1;
+  for (const length of codeLengths) symbolCounts[length] = (symbolCounts[length] as number) + 1;
   let code = 0;
   let position = 0;
   for (let length = 1; length <= lengthMax; length++) {
     firstCode[length] = code;
     firstSymbol[length] = position;
-    for (let symbol = 0; symbol < lengths.length; symbol++) {
-      if (lengths[symbol] !== length) continue;
+    for (let symbol = 0; symbol < codeLengths.length; symbol++) {
+      if (codeLengths[symbol] !== length) continue;
       symbols[position++] = symbol;
       if (length <= 8) {
         const first = code << (8 - length);
@@ -75,8 +75,8 @@ export function decodeHuffman(bytes: Uint8Array, start: number, end: number): st
     text += String.fromCharCode(symbolAt(bytes, bit, length));
     bit += length;
   }
-  if (endBit - bit >= 8) throw badCode("ends in the middle of a code");
-  for (; bit < endBit; bit++) if (bitAt(bytes, bit) === 0) throw badCode("ends in wrong padding");
+  if (endBit - bit >= 8) throw huffmanError("ends in the middle of a code");
+  for (; bit < endBit; bit++) if (bitAt(bytes, bit) === 0) throw huffmanError("ends in wrong padding");
   return text;
 }
 
@@ -94,7 +94,7 @@ function symbolAt(bytes: Uint8Array, bit: number, length: number): number {
   let code = 0;
   for (let i = bit; i < bit + length; i++) code = (code << 1) | bitAt(bytes, i);
   const symbol = symbols[(firstSymbol[length] as number) + code - (firstCode[length] as number)] as number;
-  if (symbol === endMarker) throw badCode("holds the end marker");
+  if (symbol === eosSymbol) throw huffmanError("holds the end marker");
   return symbol;
 }
 
@@ -102,6 +102,6 @@ function bitAt(bytes: Uint8Array, bit: number): number {
   return ((bytes[bit >>> 3] as number) >>> (7 - (bit & 7))) & 1;
 }
 
-function badCode(what: string): ConnectionError {
+function huffmanError(what: string): ConnectionError {
   return new ConnectionError(ErrorCode.compressionError, `a Huffman-coded text ${what}`);
 }

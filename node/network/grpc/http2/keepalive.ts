@@ -10,22 +10,22 @@ export interface KeepaliveOptions {
 }
 
 /** The first settings of a client must arrive within this time after its connection was accepted. */
-const handshakeMsMax = 10_000;
+const handshakeTimeoutMs = 10_000;
 /** The time limit for receiving the rest of a frame or header block after it has started. */
-const frameMsMax = 30_000;
+const frameTimeoutMs = 30_000;
 /** A client that reads nothing for this long is considered dead, and its connection is closed. */
-const stallMsMax = 60_000;
+const stallTimeoutMs = 60_000;
 
-export type Verdict = "fine" | "ping" | "slow" | "gone";
+export type KeepaliveVerdict = "fine" | "ping" | "slow" | "gone";
 
 export class Keepalive {
   readonly #options: KeepaliveOptions;
   readonly #startedMs: number;
-  #frameBeganMs = 0;
-  #congestedMs = 0;
+  #frameStartMs = 0;
+  #congestedAtMs = 0;
   #lastActiveMs: number;
-  #hadBytes = false;
-  #pingedMs: number | undefined;
+  #hasReceivedBytes = false;
+  #pingSentAtMs: number | undefined;
 
   constructor(options: KeepaliveOptions, nowMs: number) {
     this.#options = options;
@@ -33,36 +33,36 @@ export class Keepalive {
     this.#lastActiveMs = nowMs;
   }
 
-  /** This runs for every received chunk, so it does not read the clock. */
+  /** Records that the client is active. This runs for every received chunk, so it does not read the clock. */
   onBytes(): void {
-    this.#hadBytes = true;
+    this.#hasReceivedBytes = true;
   }
 
   onFrameBegins(nowMs: number): void {
-    this.#frameBeganMs = nowMs;
+    this.#frameStartMs = nowMs;
   }
 
   onCongested(nowMs: number): void {
-    this.#congestedMs = nowMs;
+    this.#congestedAtMs = nowMs;
   }
 
   sweep(
     nowMs: number,
-    state: { readonly isHandshakeOpen: boolean; readonly isFrameOpen: boolean; readonly isStalled: boolean },
-  ): Verdict {
-    if (state.isHandshakeOpen && nowMs - this.#startedMs > handshakeMsMax) return "slow";
-    if (state.isFrameOpen && nowMs - this.#frameBeganMs > frameMsMax) return "slow";
-    if (state.isStalled) return nowMs - this.#congestedMs > stallMsMax ? "gone" : "fine";
-    if (this.#hadBytes) {
-      this.#hadBytes = false;
-      this.#pingedMs = undefined;
+    state: { readonly isInHandshake: boolean; readonly isMidFrame: boolean; readonly isStalled: boolean },
+  ): KeepaliveVerdict {
+    if (state.isInHandshake && nowMs - this.#startedMs > handshakeTimeoutMs) return "slow";
+    if (state.isMidFrame && nowMs - this.#frameStartMs > frameTimeoutMs) return "slow";
+    if (state.isStalled) return nowMs - this.#congestedAtMs > stallTimeoutMs ? "gone" : "fine";
+    if (this.#hasReceivedBytes) {
+      this.#hasReceivedBytes = false;
+      this.#pingSentAtMs = undefined;
       this.#lastActiveMs = nowMs;
       return "fine";
     }
     const { intervalMs, timeoutMs } = this.#options;
-    if (this.#pingedMs !== undefined) return nowMs - this.#pingedMs > timeoutMs ? "gone" : "fine";
+    if (this.#pingSentAtMs !== undefined) return nowMs - this.#pingSentAtMs > timeoutMs ? "gone" : "fine";
     if (intervalMs <= 0 || nowMs - this.#lastActiveMs < intervalMs) return "fine";
-    this.#pingedMs = nowMs;
+    this.#pingSentAtMs = nowMs;
     return "ping";
   }
 }

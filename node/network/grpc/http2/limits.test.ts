@@ -5,14 +5,14 @@ import { PingPolicy } from "./ping-policy.ts";
 import { TokenBucket } from "./token-bucket.ts";
 
 const options = { intervalMs: 60_000, timeoutMs: 20_000, minIntervalMs: 5000 };
-const quiet = { isHandshakeOpen: false, isFrameOpen: false, isStalled: false };
+const quiet = { isInHandshake: false, isMidFrame: false, isStalled: false };
 
 test("an unfinished handshake times out after 10 seconds", () => {
   const keepalive = new Keepalive(options, 0);
   keepalive.onBytes();
-  assert.equal(keepalive.sweep(10_000, { ...quiet, isHandshakeOpen: true }), "fine");
+  assert.equal(keepalive.sweep(10_000, { ...quiet, isInHandshake: true }), "fine");
   keepalive.onBytes();
-  assert.equal(keepalive.sweep(10_001, { ...quiet, isHandshakeOpen: true }), "slow");
+  assert.equal(keepalive.sweep(10_001, { ...quiet, isInHandshake: true }), "slow");
 });
 
 test("a frame or header block that arrives byte by byte times out after 30 seconds", () => {
@@ -20,9 +20,9 @@ test("a frame or header block that arrives byte by byte times out after 30 secon
   keepalive.onFrameBegins(5000);
   for (let ms = 6000; ms <= 35_000; ms += 1000) {
     keepalive.onBytes();
-    assert.equal(keepalive.sweep(ms, { ...quiet, isFrameOpen: true }), "fine");
+    assert.equal(keepalive.sweep(ms, { ...quiet, isMidFrame: true }), "fine");
   }
-  assert.equal(keepalive.sweep(35_001, { ...quiet, isFrameOpen: true }), "slow");
+  assert.equal(keepalive.sweep(35_001, { ...quiet, isMidFrame: true }), "slow");
 });
 
 test("a client that reads nothing for a minute is considered dead", () => {

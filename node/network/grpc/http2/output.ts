@@ -5,36 +5,36 @@ import { writeFrameHead } from "./protocol.ts";
 
 const bufferBytesMin = 512;
 const bufferBytesMax = 64 * 1024;
-/** The unused end of a buffer is kept for the next turn if its size is within this range. */
-const keptBytes = { min: 256, max: 4096 } as const;
+/** The size range in which the unused tail of a buffer is reused in the next event loop turn. */
+const reusedTailBytes = { min: 256, max: 4096 } as const;
 /** Messages of at least this size are sent without a copy; smaller ones are copied into the buffer. */
-const sharedBytesMin = 4096;
+const zeroCopyBytesMin = 4096;
 
 export class Output {
   /** Full buffers and uncopied messages, in send order. */
   #parts: Buffer[] = [];
-  #buffer: Buffer = empty;
+  #buffer: Buffer = emptyBuffer;
   /** Bytes [start, at) of `#buffer` are written but not yet in `#parts`. */
   #start = 0;
-  #at = 0;
+  #offset = 0;
   #partBytes = 0;
   /** The size of the next buffer, estimated from the output size of the previous turn. */
-  #expectedBytes = bufferBytesMin;
+  #nextBufferBytes = bufferBytesMin;
 
   /** How many bytes wait to be sent. */
   get size(): number {
-    return this.#partBytes + this.#at - this.#start;
+    return this.#partBytes + this.#offset - this.#start;
   }
 
-  /** Returns everything that was written since the last call. */
+  /** Removes and returns all buffered output. */
   take(): readonly Buffer[] {
     const bytes = this.size;
-    this.#expectedBytes = Math.min(bufferBytesMax, Math.max(bufferBytesMin, bytes + (bytes >>> 2)));
-    this.#closePart();
-    const restBytes = this.#buffer.length - this.#at;
-    if (restBytes < keptBytes.min || restBytes > keptBytes.max) {
-      this.#buffer = empty;
-      this.#start = this.#at = 0;
+    this.#nextBufferBytes = Math.min(bufferBytesMax, Math.max(bufferBytesMin, bytes + (bytes >>> 2)));
+    this.#sealPart();
+    const restBytes = this.#buffer.length - this.#offset;
+    if (restBytes < reusedTailBytes.min || restBytes > reusedTailBytes.max) {
+      this.#buffer = emptyBuffer;
+      this.#start = this.#offset = 0;
     }
     const parts = this.#parts;
     this.#parts = [];
@@ -54,41 +54,41 @@ export class Output {
 
   /** Returns the offset of `length` free bytes in `target`, which the caller must fill. They count as written. */
   reserve(length: number): number {
-    if (this.#buffer.length - this.#at < length) this.#renew(length);
-    const at = this.#at;
-    this.#at = at + length;
+    if (this.#buffer.length - this.#offset < length) this.#allocateBuffer(length);
+    const at = this.#offset;
+    this.#offset = at + length;
     return at;
   }
 
-  /** The buffer in which `reserve` reserved space. */
+  /** The buffer that the offset returned by `reserve` refers to. */
   get target(): Buffer {
     return this.#buffer;
   }
 
-  /** Appends bytes. Large ones are not copied, so the caller must not change them until they were sent. */
+  /** Appends bytes. A large array is not copied, so the caller must not modify it until it was sent. */
   bytes(bytes: Uint8Array): void {
-    if (bytes.length < sharedBytesMin) {
+    if (bytes.length < zeroCopyBytesMin) {
       const at = this.reserve(bytes.length);
       this.#buffer.set(bytes, at);
       return;
     }
-    this.#closePart();
+    this.#sealPart();
     this.#parts.push(Buffer.from(bytes.buffer, bytes.byteOffset, bytes.length));
     this.#partBytes += bytes.length;
   }
 
-  #closePart(): void {
-    if (this.#at === this.#start) return;
-    this.#parts.push(this.#buffer.subarray(this.#start, this.#at));
-    this.#partBytes += this.#at - this.#start;
-    this.#start = this.#at;
+  #sealPart(): void {
+    if (this.#offset === this.#start) return;
+    this.#parts.push(this.#buffer.subarray(this.#start, this.#offset));
+    this.#partBytes += this.#offset - this.#start;
+    this.#start = this.#offset;
   }
 
-  #renew(length: number): void {
-    this.#closePart();
-    this.#buffer = Buffer.allocUnsafe(Math.max(length, this.#expectedBytes));
-    this.#start = this.#at = 0;
+  #allocateBuffer(length: number): void {
+    this.#sealPart();
+    this.#buffer = Buffer.allocUnsafe(Math.max(length, this.#nextBufferBytes));
+    this.#start = this.#offset = 0;
   }
 }
 
-const empty = Buffer.alloc(0);
+const emptyBuffer = Buffer.alloc(0);

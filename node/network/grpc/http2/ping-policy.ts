@@ -1,6 +1,6 @@
-// Enforces the keepalive policy as a Go server does: more than two early pings close the connection.
-// Clients also ping once per round trip while they receive a large response, to estimate the bandwidth-delay product.
-// These pings are accepted, because sending a response to the client resets the count of early pings.
+// Enforces the keepalive policy as grpc-go does: the third ping that violates the minimum interval closes the
+// connection. Clients also ping once per round trip during a large response, to estimate the bandwidth-delay product.
+// Those pings are accepted, because sending a response resets the count of violations.
 
 const strikesMax = 2;
 /** The minimum interval between pings of a client without active calls. */
@@ -9,7 +9,7 @@ const idleIntervalMs = 2 * 60 * 60 * 1000;
 export class PingPolicy {
   readonly #minIntervalMs: number;
   #strikes = 0;
-  #lastMs = Number.NEGATIVE_INFINITY;
+  #lastPingMs = Number.NEGATIVE_INFINITY;
 
   constructor(minIntervalMs: number) {
     this.#minIntervalMs = minIntervalMs;
@@ -20,8 +20,8 @@ export class PingPolicy {
    * last ping.
    */
   onPing(nowMs: number, client: { readonly hasCalls: boolean; readonly hadResponse: boolean }): boolean {
-    const intervalMs = nowMs - this.#lastMs;
-    this.#lastMs = nowMs;
+    const intervalMs = nowMs - this.#lastPingMs;
+    this.#lastPingMs = nowMs;
     if (client.hadResponse) this.#strikes = 0;
     else if (intervalMs < (client.hasCalls ? this.#minIntervalMs : idleIntervalMs)) this.#strikes += 1;
     return this.#strikes <= strikesMax;

@@ -6,12 +6,12 @@
 
 export const frameHeadBytes = 9;
 /**
- * The longest frame that we accept and send. It is the smallest limit that the protocol allows, so every peer accepts
- * it, and a larger one gains nothing.
+ * The maximum frame payload that we accept and send. It is the lowest SETTINGS_MAX_FRAME_SIZE that HTTP/2 allows, so
+ * every client accepts it. Larger frames would gain nothing.
  */
 export const frameBytesMax = 16_384;
 export const windowBytesMax = 0x7fff_ffff;
-/** The size of all windows until one side changes it. */
+/** The default size of connection and stream flow-control windows. */
 export const initialWindowBytes = 65_535;
 export const streamIdMax = 0x7fff_ffff;
 

@@ -26,7 +26,7 @@ class Link {
   readonly #down: (() => void)[] = [];
   #connectionWindow = initialWindowBytes;
   initialWindow = initialWindowBytes;
-  heldBytes = 0;
+  bufferedBytes = 0;
   heldBytesHighest = 0;
   roundTrips = 0;
 
@@ -107,17 +107,17 @@ class Link {
     assert.ok(this.windows.onConnectionBytes(bytes));
     assert.ok(this.windows.onStreamBytes(stream, bytes));
     assert.ok(this.windows.hold(stream, bytes));
-    this.heldBytes += bytes;
-    this.heldBytesHighest = Math.max(this.heldBytesHighest, this.heldBytes);
+    this.bufferedBytes += bytes;
+    this.heldBytesHighest = Math.max(this.heldBytesHighest, this.bufferedBytes);
     upload.missingBytes -= bytes;
     while (upload.missingBytes <= 0 && messages.length > 0) {
       const whole = messages.shift() as number;
-      this.heldBytes -= whole;
+      this.bufferedBytes -= whole;
       this.windows.release(stream, whole);
       upload.missingBytes += messages[0] ?? 0;
     }
     if (messages.length === 0) this.windows.forget(stream);
-    else this.windows.grant(stream, stream.heldBytes === 0 ? 0 : upload.missingBytes);
+    else this.windows.grant(stream, stream.bufferedBytes === 0 ? 0 : upload.missingBytes);
   }
 }
 

@@ -1,9 +1,9 @@
 // Receive-side flow control. The connection window is replenished as soon as bytes arrive; memory is bounded by the
 // stream windows.
 //
-// A stream starts with a small window. When the length prefix announces a larger message, the stream gets a window for
-// the whole message, so that it arrives without further round trips. While many bytes are buffered or promised, streams
-// queue for such windows. At least one stream always gets its window, so that its message can be completed.
+// A stream starts with a small window. When gRPC's length prefix announces a larger message, the stream gets a window
+// for the whole message, which saves round trips. While many bytes are buffered or already granted, streams queue for
+// these whole-message windows. At least one stream always gets its window, so that its message can be completed.
 //
 // A ping is sent together with such a window. If the client has used up its old window by the time it acknowledges the
 // ping, the old window was the bottleneck, and the initial window size is increased. It is reduced again when many
@@ -12,23 +12,23 @@
 import { frameBytesMax, initialWindowBytes } from "./protocol.ts";
 import type { Stream } from "./stream.ts";
 
-/** The connection window exceeds the bandwidth-delay product of a high-latency link. */
+/** The connection's receive window. It exceeds the bandwidth-delay product of a high-latency link. */
 const connectionWindowBytes = 16 * 1024 * 1024;
 /** The window of a stream on a new connection. */
 export const streamWindowBytes = 256 * 1024;
-/** The largest initial stream window. It fits a request of the usual maximum size. */
+/** The upper bound for the initial stream window. It fits a request of the default maximum size. */
 const streamWindowBytesMax = 2 * 1024 * 1024;
-/** The initial stream window while many large requests arrive concurrently. */
+/** The lower bound for the initial stream window, used while many large requests arrive concurrently. */
 const streamWindowBytesMin = frameBytesMax;
 /** When more bytes than this are buffered, the initial stream window drops to the minimum. */
-const heldBytesLowMax = 16 * 1024 * 1024;
-/** While more bytes than this are buffered or granted for whole messages, streams wait for larger windows. */
-const dueBytesMax = 32 * 1024 * 1024;
+const shrinkThresholdBytes = 16 * 1024 * 1024;
+/** The limit on buffered plus granted bytes. Above it, streams have to wait for a window for their whole message. */
+const reservedBytesMax = 32 * 1024 * 1024;
 /**
- * When more bytes than this are buffered, the stream that exceeded the limit fails. The limit is raised if needed, so
- * that the largest request fits twice.
+ * The limit on buffered request bytes per connection. The stream that exceeds it fails. The limit is raised if needed,
+ * so that two requests of the maximum size fit.
  */
-const heldBytesMax = 128 * 1024 * 1024;
+const bufferedBytesMax = 128 * 1024 * 1024;
 
 /** Sends flow-control frames to the client. */
 export interface WindowSink {
@@ -43,48 +43,45 @@ export interface WindowSink {
 
 export class ReceiveWindows {
   readonly #sink: WindowSink;
-  readonly #heldBytesMax: number;
+  readonly #bufferedBytesMax: number;
   /** Received bytes that were not yet returned to the connection window. */
-  #owedBytes = 0;
+  #pendingUpdateBytes = 0;
   #connectionWindow = connectionWindowBytes;
   /** The initial stream window. Changing it also changes the windows of open streams, as the protocol requires. */
   #initialWindow = streamWindowBytes;
-  /** The window that the client assumes until it acknowledges our settings. */
+  /** The previous initial stream window, which the client may use until it acknowledges our SETTINGS. */
   #formerInitialWindow = streamWindowBytes;
-  #isSettled = false;
-  #heldBytes = 0;
-  /** The outstanding bytes of messages whose streams were granted a window for the whole message. */
-  #promisedBytes = 0;
-  #waiting: Stream[] = [];
+  #isSettingsAcked = false;
+  #bufferedBytes = 0;
+  /** The bytes not yet received of all messages whose streams were granted a window for the whole message. */
+  #grantedBytes = 0;
+  #waitingStreams: Stream[] = [];
   /**
-   * The stream that the pending ping measures. When its `receiveWindow` is down to `usedUp`, the client has used up its
-   * previous window.
+   * The bandwidth probe in flight: a PING sent together with a window update for `stream`. If the stream's
+   * `receiveWindow` has dropped to `emptyAt` when the ACK arrives, the client exhausted its previous window.
    */
-  #probe: { readonly stream: Stream; readonly usedUp: number; readonly messageBytes: number } | undefined;
+  #probe: { readonly stream: Stream; readonly emptyAt: number; readonly messageBytes: number } | undefined;
 
   constructor(sink: WindowSink, messageBytesMax: number) {
     this.#sink = sink;
-    this.#heldBytesMax = Math.max(heldBytesMax, 2 * messageBytesMax);
+    this.#bufferedBytesMax = Math.max(bufferedBytesMax, 2 * messageBytesMax);
   }
 
-  /** Raises the connection's window from the protocol's initial size to ours. */
+  /** Sends the WINDOW_UPDATE that raises the connection window from HTTP/2's default to `connectionWindowBytes`. */
   open(): void {
     this.#sink.windowUpdate(0, connectionWindowBytes - initialWindowBytes);
   }
 
-  /**
-   * Counts a DATA frame of `bytes` bytes, padding included. Returns false when the connection had no window for it.
-   * Called for every body frame.
-   */
+  /** Charges a DATA frame, padding included, to the connection window. Returns false if the frame exceeds the window. */
   onConnectionBytes(bytes: number): boolean {
     this.#connectionWindow -= bytes;
     if (this.#connectionWindow < 0) return false;
-    this.#owedBytes += bytes;
-    if (this.#owedBytes >= connectionWindowBytes / 2) this.#giveConnection();
+    this.#pendingUpdateBytes += bytes;
+    if (this.#pendingUpdateBytes >= connectionWindowBytes / 2) this.#updateConnectionWindow();
     return true;
   }
 
-  /** Counts the same bytes for their stream. Returns false when the stream had no window for them. */
+  /** Charges a DATA frame to its stream's window. Returns false if the frame exceeds the window. */
   onStreamBytes(stream: Stream, bytes: number): boolean {
     stream.receiveWindow -= bytes;
     return stream.receiveWindow + Math.max(this.#initialWindow, this.#formerInitialWindow) >= 0;
@@ -92,107 +89,106 @@ export class ReceiveWindows {
 
   /** Called when the client has acknowledged our latest settings. */
   onSettingsAck(): void {
-    this.#isSettled = true;
+    this.#isSettingsAcked = true;
     this.#formerInitialWindow = this.#initialWindow;
-    if (this.#owedBytes >= connectionWindowBytes / 2) this.#giveConnection();
+    if (this.#pendingUpdateBytes >= connectionWindowBytes / 2) this.#updateConnectionWindow();
   }
 
   onProbeAck(): void {
     const probe = this.#probe;
     this.#probe = undefined;
-    if (probe === undefined || probe.stream.receiveWindow > probe.usedUp) return;
-    if (this.#heldBytes > heldBytesLowMax / 2) return;
+    if (probe === undefined || probe.stream.receiveWindow > probe.emptyAt) return;
+    if (this.#bufferedBytes > shrinkThresholdBytes / 2) return;
     const bytes = Math.min(streamWindowBytesMax, Math.max(2 * this.#initialWindow, probe.messageBytes));
     if (bytes > this.#initialWindow) this.#changeInitialWindow(bytes);
   }
 
   /** Records that the stream's owner buffers `bytes` more bytes. Returns false when the connection is over its limit. */
   hold(stream: Stream, bytes: number): boolean {
-    stream.heldBytes += bytes;
-    this.#heldBytes += bytes;
+    stream.bufferedBytes += bytes;
+    this.#bufferedBytes += bytes;
     this.#setMissing(stream, Math.max(0, stream.missingBytes - bytes));
-    if (this.#heldBytes > heldBytesLowMax) this.#changeInitialWindow(streamWindowBytesMin);
-    return this.#heldBytes <= this.#heldBytesMax;
+    if (this.#bufferedBytes > shrinkThresholdBytes) this.#changeInitialWindow(streamWindowBytesMin);
+    return this.#bufferedBytes <= this.#bufferedBytesMax;
   }
 
   release(stream: Stream, bytes: number): void {
-    stream.heldBytes -= bytes;
-    this.#heldBytes -= bytes;
+    stream.bufferedBytes -= bytes;
+    this.#bufferedBytes -= bytes;
     this.#grantWaiting();
   }
 
   /**
-   * Lets the client send more on this stream. `missingBytes` is how much the owner needs to complete a partially
-   * received message. If it is zero, the window is replenished in large steps. Called for every frame of a large
-   * request.
+   * Extends a stream's receive window. `missingBytes` is how many bytes a partially received message still lacks. If it
+   * is zero, the window is refilled once half of it is used. Called for every frame of a large request.
    */
   grant(stream: Stream, missingBytes: number): void {
     if (!stream.isRemoteOpen) return;
     this.#setMissing(stream, missingBytes);
     const window = this.#initialWindow + stream.receiveWindow;
     if (missingBytes === 0) {
-      if (window <= this.#initialWindow / 2) this.#give(stream, this.#initialWindow - window);
+      if (window <= this.#initialWindow / 2) this.#updateStreamWindow(stream, this.#initialWindow - window);
       return;
     }
     if (missingBytes <= window || stream.isWaiting) return;
-    if (stream.isPromised) this.#promisedBytes -= missingBytes;
-    stream.isPromised = false;
+    if (stream.hasMessageWindow) this.#grantedBytes -= missingBytes;
+    stream.hasMessageWindow = false;
     stream.isWaiting = true;
-    this.#waiting.push(stream);
+    this.#waitingStreams.push(stream);
     this.#grantWaiting();
   }
 
-  /** Releases all bytes that are buffered or promised for a closed stream. */
+  /** Releases the buffered bytes and the granted window of a closed stream. */
   forget(stream: Stream): void {
     stream.isRemoteOpen = false;
     this.#setMissing(stream, 0);
-    this.release(stream, stream.heldBytes);
+    this.release(stream, stream.bufferedBytes);
   }
 
   #setMissing(stream: Stream, bytes: number): void {
-    if (stream.isPromised) this.#promisedBytes += bytes - stream.missingBytes;
+    if (stream.hasMessageWindow) this.#grantedBytes += bytes - stream.missingBytes;
     stream.missingBytes = bytes;
-    if (bytes === 0) stream.isPromised = false;
+    if (bytes === 0) stream.hasMessageWindow = false;
   }
 
-  /** Grants waiting streams windows for their whole messages, in FIFO order. */
+  /** Gives each waiting stream a window for its whole message, in FIFO order. */
   #grantWaiting(): void {
-    while (this.#waiting.length > 0) {
-      const stream = this.#waiting[0] as Stream;
+    while (this.#waitingStreams.length > 0) {
+      const stream = this.#waitingStreams[0] as Stream;
       const { missingBytes } = stream;
-      const dueBytes = this.#heldBytes + this.#promisedBytes + missingBytes;
-      if (missingBytes > 0 && this.#promisedBytes > 0 && dueBytes > dueBytesMax) return;
-      this.#waiting.shift();
+      const reservedBytes = this.#bufferedBytes + this.#grantedBytes + missingBytes;
+      if (missingBytes > 0 && this.#grantedBytes > 0 && reservedBytes > reservedBytesMax) return;
+      this.#waitingStreams.shift();
       stream.isWaiting = false;
       const window = this.#initialWindow + stream.receiveWindow;
       if (missingBytes === 0 || missingBytes <= window) continue;
-      stream.isPromised = true;
-      this.#promisedBytes += missingBytes;
-      this.#give(stream, missingBytes - window);
-      this.#measure(stream, window);
+      stream.hasMessageWindow = true;
+      this.#grantedBytes += missingBytes;
+      this.#updateStreamWindow(stream, missingBytes - window);
+      this.#sendProbe(stream, window);
     }
   }
 
   /** Sends a ping to find out whether the client uses up its old window before the window update reaches it. */
-  #measure(stream: Stream, window: number): void {
+  #sendProbe(stream: Stream, window: number): void {
     if (this.#probe !== undefined || this.#initialWindow >= streamWindowBytesMax) return;
-    // The window counts as used up when less than a frame is left, because a client may not send so small a frame.
-    const usedUp = stream.receiveWindow - window + frameBytesMax;
-    this.#probe = { stream, usedUp, messageBytes: stream.heldBytes + stream.missingBytes };
+    // The window counts as exhausted when less than one full frame is left, because a client might not send less.
+    const emptyAt = stream.receiveWindow - window + frameBytesMax;
+    this.#probe = { stream, emptyAt, messageBytes: stream.bufferedBytes + stream.missingBytes };
     this.#sink.probe();
   }
 
-  #give(stream: Stream, bytes: number): void {
+  #updateStreamWindow(stream: Stream, bytes: number): void {
     this.#sink.windowUpdate(stream.id, bytes);
     stream.receiveWindow += bytes;
   }
 
-  #giveConnection(): void {
+  #updateConnectionWindow(): void {
     // The connection window is not replenished until the client has acknowledged a reduced initial window.
     if (this.#initialWindow < this.#formerInitialWindow) return;
-    this.#sink.windowUpdate(0, this.#owedBytes);
-    this.#connectionWindow += this.#owedBytes;
-    this.#owedBytes = 0;
+    this.#sink.windowUpdate(0, this.#pendingUpdateBytes);
+    this.#connectionWindow += this.#pendingUpdateBytes;
+    this.#pendingUpdateBytes = 0;
   }
 
   /**
@@ -200,16 +196,16 @@ export class ReceiveWindows {
    * assumes.
    */
   #changeInitialWindow(bytes: number): void {
-    if (!this.#isSettled || bytes === this.#initialWindow) return;
-    this.#isSettled = false;
+    if (!this.#isSettingsAcked || bytes === this.#initialWindow) return;
+    this.#isSettingsAcked = false;
     this.#formerInitialWindow = this.#initialWindow;
     this.#initialWindow = bytes;
     this.#sink.initialWindow(bytes);
     if (bytes > this.#formerInitialWindow) return;
-    // Some streams may now be over their window and need an update. Streams that still buffer complete messages get the
-    // update when their owner consumes those messages.
+    // The smaller initial window may leave some streams without any window, so they get a WINDOW_UPDATE. Streams that
+    // still buffer complete messages get theirs when the handler consumes those messages.
     for (const stream of this.#sink.streams()) {
-      if (stream.missingBytes > 0 || stream.heldBytes === 0) this.grant(stream, stream.missingBytes);
+      if (stream.missingBytes > 0 || stream.bufferedBytes === 0) this.grant(stream, stream.missingBytes);
     }
   }
 }

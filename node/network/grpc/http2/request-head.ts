@@ -10,17 +10,17 @@ export interface RequestHead {
   readonly authority: string;
   /** The regular fields, as alternating names and values. */
   readonly fields: readonly string[];
-  /** Undefined when the request does not have the field. */
+  /** The value of the content-length header, or undefined if there is none. */
   readonly contentLength: number | undefined;
   /** True when the fields exceeded the size limit, in which case `fields` is truncated. */
   readonly isTooLarge: boolean;
   /** Set when an earlier request's headers differ from these only in the value of `grpc-timeout`. */
   readonly variant: { readonly of: RequestHead; readonly timeout: string } | undefined;
-  /** The gRPC server caches its parse of these headers here. Identical requests may share this object. */
-  extension: unknown;
+  /** A slot where the gRPC server caches its parsed form of these headers, which identical requests may share. */
+  parsed: unknown;
 }
 
-const forbidden: ReadonlySet<string> = new Set([
+const forbiddenHeaders: ReadonlySet<string> = new Set([
   "connection",
   "keep-alive",
   "proxy-connection",
@@ -45,7 +45,7 @@ export function requestHead(fields: readonly string[], isTooLarge: boolean): Req
     regularFrom += 2;
   }
   const regular = fields.slice(regularFrom);
-  const contentLength = checkRegular(regular);
+  const contentLength = checkRegularFields(regular);
   const { ":method": method, ":scheme": scheme, ":path": path, ":authority": authority } = pseudo;
   if (isTooLarge) {
     const known = {
@@ -54,7 +54,7 @@ export function requestHead(fields: readonly string[], isTooLarge: boolean): Req
       scheme: scheme ?? "",
       authority: authority ?? "",
     };
-    return { ...known, fields: regular, contentLength, isTooLarge, variant: undefined, extension: undefined };
+    return { ...known, fields: regular, contentLength, isTooLarge, variant: undefined, parsed: undefined };
   }
   if (method === undefined || scheme === undefined || path === undefined) {
     throw malformed("a request without one of :method, :scheme, :path");
@@ -69,11 +69,11 @@ export function requestHead(fields: readonly string[], isTooLarge: boolean): Req
     contentLength,
     isTooLarge,
     variant: undefined,
-    extension: undefined,
+    parsed: undefined,
   };
 }
 
-/** Like `requestHead`, for fields that differ from those of `of` only in the timeout at `valueAt`. */
+/** Copies the parsed headers `of` for a request whose `fields` differ only in the timeout at index `valueAt`. */
 export function variantOf(of: RequestHead, fields: readonly string[], valueAt: number): RequestHead {
   const timeout = checkedValue(fields[valueAt - 1] as string, fields[valueAt] as string);
   return {
@@ -85,22 +85,22 @@ export function variantOf(of: RequestHead, fields: readonly string[], valueAt: n
     contentLength: of.contentLength,
     isTooLarge: false,
     variant: { of, timeout },
-    extension: undefined,
+    parsed: undefined,
   };
 }
 
 /** Throws StreamError when trailers are malformed. They may not have pseudo-header fields. */
 export function checkTrailers(fields: readonly string[]): void {
-  checkRegular(fields);
+  checkRegularFields(fields);
 }
 
-function checkRegular(fields: readonly string[]): number | undefined {
+function checkRegularFields(fields: readonly string[]): number | undefined {
   let contentLength: number | undefined;
   for (let i = 0; i < fields.length; i += 2) {
     const name = fields[i] as string;
     const value = checkedValue(name, fields[i + 1] as string);
     if (!isToken(name)) throw malformed(`the field name ${JSON.stringify(name)}`);
-    if (forbidden.has(name)) throw malformed(`the connection-specific field ${name}`);
+    if (forbiddenHeaders.has(name)) throw malformed(`the connection-specific field ${name}`);
     if (name === "te" && value !== "trailers") throw malformed(`te: ${value}`);
     if (name === "content-length") {
       const length = /^\d{1,15}$/.test(value) ? Number(value) : Number.NaN;

@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { FrameType, frameHeadBytes, uint32At } from "./protocol.ts";
 import { Sender } from "./sender.ts";
-import { type Source, Stream } from "./stream.ts";
+import { type BodySource, Stream } from "./stream.ts";
 
 const windowBytes = 65_535;
 
@@ -36,7 +36,7 @@ const whole = Buffer.concat(pieces);
 const sizes = [16_384, 16_384, 16_384, whole.length - 3 * 16_384];
 
 test("DATA frames are as large as flow control allows, regardless of the size of the queued chunks", () => {
-  const sender = new Sender({ waiting: { bytes: 0 }, onDirty: () => {}, onSent: () => {} });
+  const sender = new Sender({ unsent: { bytes: 0 }, onDirty: () => {}, onSent: () => {} });
   const stream = openStream();
   for (const piece of pieces) sender.body(stream, piece);
   const bodies = dataIn(sender);
@@ -50,13 +50,13 @@ test("DATA frames are as large as flow control allows, regardless of the size of
 test("DATA frames are as large as flow control allows when the body is produced on demand", () => {
   const sent: Stream[] = [];
   const sender = new Sender({
-    waiting: { bytes: 0 },
+    unsent: { bytes: 0 },
     onDirty: () => {},
     onSent: (stream) => sent.push(stream),
   });
   const stream = openStream();
   const left = [...pieces];
-  const source: Source = { size: whole.length, next: () => left.shift(), onGone: undefined };
+  const source: BodySource = { size: whole.length, next: () => left.shift(), onDone: undefined };
   sender.bodyFrom(stream, source);
   sender.end(stream, []);
   const bodies = dataIn(sender);
@@ -70,7 +70,7 @@ test("DATA frames are as large as flow control allows when the body is produced 
 });
 
 test("a message is written directly to the output buffer only if it fits the flow-control windows and no earlier bytes are queued", () => {
-  const sender = new Sender({ waiting: { bytes: 0 }, onDirty: () => {}, onSent: () => {} });
+  const sender = new Sender({ unsent: { bytes: 0 }, onDirty: () => {}, onSent: () => {} });
   const stream = openStream();
   const at = sender.reserveMessage(stream, 2);
   sender.output.target.set([7, 8], at);

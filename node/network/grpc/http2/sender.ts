@@ -13,11 +13,11 @@ import {
   writeFrameHead,
   writeUint32,
 } from "./protocol.ts";
-import { lowWaterBytes, type Source, type Stream } from "./stream.ts";
+import { type BodySource, lowWaterBytes, type Stream } from "./stream.ts";
 
 /** gRPC prefixes a message with a 1-byte compressed flag and a 4-byte length. */
-const messageHeadBytes = 5;
-const frameHead = 9;
+const grpcPrefixBytes = 5;
+const frameHeaderBytes = 9;
 /** The limit on body bytes per event loop turn: enough to fill a socket, but not enough to delay other work for long. */
 const turnBytesMax = 256 * 1024;
 
@@ -25,8 +25,8 @@ const turnBytesMax = 256 * 1024;
 export const okTrailers: readonly string[] = ["grpc-status", "0"];
 
 export interface SenderOptions {
-  /** The bytes that are queued on all connections of a server. */
-  readonly waiting: { bytes: number };
+  /** The count of response bytes queued on all connections of the server. The connections share this object. */
+  readonly unsent: { bytes: number };
   /** Called when there is something to write. The connection should call `pump` soon and send the output. */
   readonly onDirty: () => void;
   /** Called when the last frame of a stream was written. */
@@ -42,17 +42,17 @@ export class Sender {
   readonly encoder = new HpackEncoder();
   readonly output = new Output();
   readonly #options: SenderOptions;
-  /** How many body bytes the client lets us send on all streams together. */
+  /** The connection's send window: how many body bytes the client lets us send on all streams together. */
   #window = initialWindowBytes;
   #initialWindow = initialWindowBytes;
   /** The round-robin queue of streams that can send. Entries before `#first` were already served. */
   #scheduled: Stream[] = [];
   #first = 0;
-  /** Bytes queued on streams, waiting for a window or the socket. Excludes bytes that a source has yet to produce. */
+  /** The bytes queued on all streams, waiting for a window or the socket. Excludes the unread rest of a BodySource. */
   queuedBytes = 0;
   /** The bytes that were sent from the queues of all streams. */
   sentBytes = 0;
-  /** True while the socket accepts no more. Bodies wait then, but control frames do not. */
+  /** True while the socket's write buffer is full. DATA frames wait meanwhile, but control frames do not. */
   isCongested = false;
   /** True after headers or body bytes were sent. The connection resets it at each client ping. */
   hasResponded = false;
@@ -78,7 +78,7 @@ export class Sender {
 
   uint32Frame(type: number, streamId: number, value: number): void {
     const { output } = this;
-    const at = output.reserve(frameHead + 4);
+    const at = output.reserve(frameHeaderBytes + 4);
     writeUint32(output.target, writeFrameHead(output.target, at, 4, type, 0, streamId), value);
     this.#options.onDirty();
   }
@@ -107,24 +107,24 @@ export class Sender {
   }
 
   /**
-   * Like `unary`, but only reserves space for the message: the caller writes it into `output.target` at the returned
-   * offset, before anything else is sent. Returns -1 when it cannot be sent immediately. Almost every unary response
-   * takes this path, and needs no stream object.
+   * Writes a whole unary response except for the message, and returns the offset in `output.target` where the caller
+   * must write the message before anything else is sent. Returns -1 if the response cannot be sent immediately. Almost
+   * every unary response takes this path, which needs no Stream object.
    */
   reserveUnary(streamId: number, streamWindow: number, messageBytes: number): number {
-    const bodyBytes = messageHeadBytes + messageBytes;
+    const bodyBytes = grpcPrefixBytes + messageBytes;
     if (!this.#canSendNow(bodyBytes, streamWindow)) return -1;
     this.#window -= bodyBytes;
     this.hasResponded = true;
     const head = this.encoder.grpcHead();
     const trailers = this.encoder.okTrailers();
     const { output } = this;
-    let at = output.reserve(3 * frameHead + head.length + bodyBytes + trailers.length);
+    let at = output.reserve(3 * frameHeaderBytes + head.length + bodyBytes + trailers.length);
     const { target } = output;
     at = writeFrameHead(target, at, head.length, FrameType.headers, Flag.endHeaders, streamId);
     for (let i = 0; i < head.length; i++) target[at + i] = head[i] as number;
     at = writeFrameHead(target, at + head.length, bodyBytes, FrameType.data, 0, streamId);
-    const messageAt = writeMessageHead(target, at, messageBytes);
+    const messageAt = writeGrpcPrefix(target, at, messageBytes);
     at = messageAt + messageBytes;
     const flags = Flag.endHeaders | Flag.endStream;
     at = writeFrameHead(target, at, trailers.length, FrameType.headers, flags, streamId);
@@ -133,19 +133,19 @@ export class Sender {
     return messageAt;
   }
 
-  /** Like `reserveUnary`, for a stream message. Also returns -1 if the stream has a backlog or the turn's limit is hit. */
+  /** Like `reserveUnary`, for a streamed message. Also returns -1 if the stream has queued bytes or the output is full. */
   reserveMessage(stream: Stream, messageBytes: number): number {
-    const bodyBytes = messageHeadBytes + messageBytes;
+    const bodyBytes = grpcPrefixBytes + messageBytes;
     const { output } = this;
     if (stream.queuedBytes > 0 || output.size >= turnBytesMax) return -1;
     if (!this.#canSendNow(bodyBytes, stream.sendWindow)) return -1;
     this.#window -= bodyBytes;
     stream.sendWindow -= bodyBytes;
     this.hasResponded = true;
-    const at = output.reserve(frameHead + bodyBytes);
+    const at = output.reserve(frameHeaderBytes + bodyBytes);
     const bodyAt = writeFrameHead(output.target, at, bodyBytes, FrameType.data, 0, stream.id);
     this.#options.onDirty();
-    return writeMessageHead(output.target, bodyAt, messageBytes);
+    return writeGrpcPrefix(output.target, bodyAt, messageBytes);
   }
 
   /** True when a body fits into one frame and both windows, and no other stream is waiting to send. */
@@ -159,20 +159,20 @@ export class Sender {
     if (bytes.length === 0) return;
     stream.queue ??= [];
     stream.queue.push(bytes);
-    this.#count(stream, bytes.length);
+    this.#addQueuedBytes(stream, bytes.length);
     this.#schedule(stream);
   }
 
   /** Queues a body whose pieces are produced on demand. Only the end of the stream may be queued after it. */
-  bodyFrom(stream: Stream, source: Source): void {
+  bodyFrom(stream: Stream, source: BodySource): void {
     stream.source = source;
-    this.#fill(stream, 0);
+    this.#fillQueue(stream, 0);
     this.#schedule(stream);
   }
 
   /**
-   * Ends the stream after its queued bytes, with a header block of `trailers`, or with the last body frame when there
-   * are none.
+   * Ends the stream once its queued bytes are sent: with a HEADERS frame of `trailers`, or with END_STREAM on the last
+   * DATA frame if `trailers` is empty.
    */
   end(stream: Stream, trailers: readonly string[]): void {
     stream.trailers = trailers;
@@ -180,11 +180,11 @@ export class Sender {
     else this.#schedule(stream);
   }
 
-  /** Drops what a stream has not sent yet. */
+  /** Discards the unsent body and trailers of a stream. */
   drop(stream: Stream): void {
-    this.#count(stream, -stream.queuedBytes);
+    this.#addQueuedBytes(stream, -stream.queuedBytes);
     stream.queue = undefined;
-    stream.source?.onGone?.();
+    stream.source?.onDone?.();
     stream.source = undefined;
     stream.trailers = undefined;
   }
@@ -244,14 +244,14 @@ export class Sender {
   }
 
   /**
-   * Sends one frame, as full as the windows allow regardless of the size of the queued pieces, because clients
-   * replenish windows frame by frame. This runs for every body frame.
+   * Sends one DATA frame, as large as the windows allow. It combines queued chunks if needed, because clients replenish
+   * windows frame by frame. This is a hot path.
    */
   #sendFrame(stream: Stream): void {
     const bytesMax = Math.min(frameBytesMax, this.#window, stream.sendWindow);
-    this.#fill(stream, bytesMax);
+    this.#fillQueue(stream, bytesMax);
     const length = Math.min(bytesMax, stream.queuedBytes);
-    this.#count(stream, -length);
+    this.#addQueuedBytes(stream, -length);
     stream.sentBytes += length;
     this.sentBytes += length;
     stream.sendWindow -= length;
@@ -261,7 +261,7 @@ export class Sender {
     const isLast = stream.queuedBytes === 0 && stream.source === undefined && trailers !== undefined;
     const isEnd = isLast && trailers.length === 0;
     const { output } = this;
-    const at = output.reserve(frameHead);
+    const at = output.reserve(frameHeaderBytes);
     writeFrameHead(output.target, at, length, FrameType.data, isEnd ? Flag.endStream : 0, stream.id);
     this.#writeQueued(stream, length);
     if (isEnd) this.#options.onSent(stream);
@@ -271,7 +271,7 @@ export class Sender {
     }
   }
 
-  /** Moves `length` bytes from a stream's queue to the output. The queue must have them. */
+  /** Moves `length` bytes from a stream's queue to the output. The queue must hold at least that many. */
   #writeQueued(stream: Stream, length: number): void {
     const queue = stream.queue as Uint8Array[];
     let missing = length;
@@ -293,26 +293,26 @@ export class Sender {
   }
 
   /** Takes pieces from the source until more than `bytes` bytes are queued, or the source has no more. */
-  #fill(stream: Stream, bytes: number): void {
+  #fillQueue(stream: Stream, bytes: number): void {
     while (stream.source !== undefined && stream.queuedBytes <= bytes) {
       const piece = stream.source.next();
       if (piece === undefined) {
-        stream.source.onGone?.();
+        stream.source.onDone?.();
         stream.source = undefined;
         return;
       }
       if (piece.length === 0) continue;
       stream.queue ??= [];
       stream.queue.push(piece);
-      this.#count(stream, piece.length);
+      this.#addQueuedBytes(stream, piece.length);
     }
   }
 
   /** Updates the queued byte counts of the stream, the connection and the server. */
-  #count(stream: Stream, bytes: number): void {
+  #addQueuedBytes(stream: Stream, bytes: number): void {
     stream.queuedBytes += bytes;
     this.queuedBytes += bytes;
-    this.#options.waiting.bytes += bytes;
+    this.#options.unsent.bytes += bytes;
   }
 
   #finish(stream: Stream, trailers: readonly string[]): void {
@@ -327,8 +327,8 @@ export class Sender {
 
 const noBytes = new Uint8Array(0);
 
-function writeMessageHead(target: Uint8Array, at: number, length: number): number {
+function writeGrpcPrefix(target: Uint8Array, at: number, length: number): number {
   target[at] = 0;
   writeUint32(target, at + 1, length);
-  return at + messageHeadBytes;
+  return at + grpcPrefixBytes;
 }

@@ -11,7 +11,7 @@ import {
 } from "./protocol.ts";
 import { streamWindowBytes } from "./receive-windows.ts";
 
-/** The size of the dynamic table that we keep for a client's fields. */
+/** The size of the HPACK dynamic table with which we decode a client's headers. */
 export const tableBytes = 4096;
 
 export function ourSettings(streamsMax: number, headerListBytesMax: number): Uint8Array {
@@ -54,15 +54,15 @@ export function applySettings(bytes: Uint8Array, start: number, end: number, sin
         sink.headerTableSize(value);
         break;
       case Setting.enablePush:
-        if (value > 1) throw bad(ErrorCode.protocolError, "ENABLE_PUSH", value);
+        if (value > 1) throw invalid(ErrorCode.protocolError, "ENABLE_PUSH", value);
         break;
       case Setting.initialWindowSize:
-        if (value > windowBytesMax) throw bad(ErrorCode.flowControlError, "INITIAL_WINDOW_SIZE", value);
+        if (value > windowBytesMax) throw invalid(ErrorCode.flowControlError, "INITIAL_WINDOW_SIZE", value);
         sink.initialWindowSize(value);
         break;
       case Setting.maxFrameSize:
         if (value < frameBytesMax || value > 0xff_ffff)
-          throw bad(ErrorCode.protocolError, "MAX_FRAME_SIZE", value);
+          throw invalid(ErrorCode.protocolError, "MAX_FRAME_SIZE", value);
         break;
       default:
         // MAX_CONCURRENT_STREAMS limits pushes, and MAX_HEADER_LIST_SIZE limits long header lists; we send neither.
@@ -72,6 +72,6 @@ export function applySettings(bytes: Uint8Array, start: number, end: number, sin
   }
 }
 
-function bad(code: number, name: string, value: number): ConnectionError {
+function invalid(code: number, name: string, value: number): ConnectionError {
   return new ConnectionError(code, `SETTINGS_${name} of ${value}`);
 }

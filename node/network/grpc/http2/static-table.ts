@@ -1,6 +1,6 @@
 // HPACK's static table (RFC 7541, appendix A): the header fields that both sides know from the start.
 
-/** Name and value by index; the first index is 1. */
+/** The name and value of each static table entry. HPACK's indexes start at 1, so entry 0 is a placeholder. */
 export const staticTable: readonly (readonly [name: string, value: string])[] = [
   ["", ""],
   [":authority", ""],

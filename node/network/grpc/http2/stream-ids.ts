@@ -1,8 +1,8 @@
-// Tracks the state of streams that are not open: the last id, the ids that were skipped, and the streams that we reset.
+// Remembers what HTTP/2 needs to know about closed streams: the highest ID, skipped IDs, and the streams that we reset.
 
-/** How many gaps in the stream ids are remembered. Gaps are rare; a client with more gaps gets a less exact error code. */
+/** How many ranges of skipped stream IDs are remembered. Forgetting an older range only affects an error code. */
 const gapsMax = 16;
-/** How many reset streams are remembered to ignore their late frames. Older streams have no frames in flight. */
+/** How many of the streams that we reset are remembered, so that their frames still in flight can be ignored. */
 const resetsMax = 1000;
 
 export class StreamIds {
@@ -11,7 +11,7 @@ export class StreamIds {
   count = 0;
   /** The ids that the client skipped, as [start, end). */
   readonly #gaps: (readonly [start: number, end: number])[] = [];
-  readonly #reset = new Set<number>();
+  readonly #resetIds = new Set<number>();
 
   open(id: number): void {
     if (id > this.last + 2 && this.last > 0) {
@@ -22,21 +22,21 @@ export class StreamIds {
     this.count += 1;
   }
 
-  /** True when the id is below the last one and was never used. */
+  /** True if the client skipped this stream ID and opened a higher one. */
   wasSkipped(id: number): boolean {
     return this.#gaps.some(([start, end]) => start <= id && id < end);
   }
 
   reset(id: number): void {
-    this.#reset.add(id);
-    if (this.#reset.size <= resetsMax) return;
-    for (const oldest of this.#reset) {
-      this.#reset.delete(oldest);
+    this.#resetIds.add(id);
+    if (this.#resetIds.size <= resetsMax) return;
+    for (const oldest of this.#resetIds) {
+      this.#resetIds.delete(oldest);
       return;
     }
   }
 
   wasReset(id: number): boolean {
-    return this.#reset.has(id);
+    return this.#resetIds.has(id);
   }
 }

@@ -2,8 +2,8 @@
 // connection's host, and bodies to the owner of their stream. A stream error resets the stream; a connection error, or
 // too many no-op frames, throws ConnectionError.
 
-import { Abuse } from "./abuse.ts";
-import { wholeBodyEnd } from "./frame-shape.ts";
+import { AbuseLimiter } from "./abuse.ts";
+import { singleFrameBodyEnd } from "./frame-shape.ts";
 import { HeadCache } from "./head-cache.ts";
 import { HpackDecoder } from "./hpack-decoder.ts";
 import {
@@ -25,15 +25,15 @@ import type { StreamTable } from "./stream-table.ts";
 /** The maximum size of a request's header list, as HPACK counts it. */
 export const headerListBytesMax = 64 * 1024;
 
-export interface StreamReceiverParts {
+export interface StreamReceiverOptions {
   readonly sender: Sender;
   readonly windows: ReceiveWindows;
   /** The open streams of the connection. */
   readonly streams: StreamTable;
   readonly streamsMax: number;
   readonly nowMs: () => number;
-  /** Handles a request and its whole body; see `ConnectionHost.onWhole`. */
-  readonly onWhole: (
+  /** Handles a request and its whole body; see `ConnectionHost.onFullRequest`. */
+  readonly onFullRequest: (
     streamId: number,
     head: RequestHead,
     bytes: Uint8Array,
@@ -43,29 +43,29 @@ export interface StreamReceiverParts {
   /** Handles a request whose body may follow; see `ConnectionHost.onRequest`. */
   readonly onRequest: (streamId: number, head: RequestHead, isRemoteOpen: boolean) => void;
   /** Called when a client's reset or protocol violation closes a stream before its response is complete. */
-  readonly onStreamOver: () => void;
+  readonly onStreamAborted: () => void;
 }
 
 export class StreamReceiver {
-  readonly #parts: StreamReceiverParts;
+  readonly #options: StreamReceiverOptions;
   readonly #sender: Sender;
   readonly #windows: ReceiveWindows;
   readonly #streams: StreamTable;
   readonly #ids = new StreamIds();
   readonly #decoder = new HpackDecoder({ tableBytes, listBytesMax: headerListBytesMax });
   readonly #heads = new HeadCache(this.#decoder);
-  readonly #abuse: Abuse;
+  readonly #abuseLimiter: AbuseLimiter;
   /** How many resets arrived for streams that were already closed. */
   #lateResets = 0;
   /** The highest stream id that is accepted. */
   #lastStreamId = streamIdMax;
 
-  constructor(parts: StreamReceiverParts) {
-    this.#parts = parts;
-    this.#sender = parts.sender;
-    this.#windows = parts.windows;
-    this.#streams = parts.streams;
-    this.#abuse = new Abuse(parts.nowMs());
+  constructor(options: StreamReceiverOptions) {
+    this.#options = options;
+    this.#sender = options.sender;
+    this.#windows = options.windows;
+    this.#streams = options.streams;
+    this.#abuseLimiter = new AbuseLimiter(options.nowMs());
   }
 
   /** The highest stream id that was or will be processed, as reported in GOAWAY. */
@@ -103,8 +103,8 @@ export class StreamReceiver {
       this.#failStream(stream, ErrorCode.flowControlError);
       return;
     }
-    if (start === end && !isEnd) this.countGlitch();
-    if (!this.#isBodyAsAnnounced(stream, end - start, isEnd)) {
+    if (start === end && !isEnd) this.countNoopFrame();
+    if (!this.#matchesContentLength(stream, end - start, isEnd)) {
       this.#failStream(stream, ErrorCode.protocolError);
       return;
     }
@@ -133,19 +133,19 @@ export class StreamReceiver {
       this.sendReset(streamId, error.code);
       return next;
     }
-    if (streamId > this.#lastStreamId || this.#streams.size >= this.#parts.streamsMax) {
+    if (streamId > this.#lastStreamId || this.#streams.size >= this.#options.streamsMax) {
       this.#countReset();
       this.sendReset(streamId, ErrorCode.refusedStream);
       return next;
     }
     if (isEnd) {
       if ((head.contentLength ?? 0) !== 0) this.#rejectBody(streamId);
-      else this.#parts.onRequest(streamId, head, false);
+      else this.#options.onRequest(streamId, head, false);
       return next;
     }
-    const wholeEnd = wholeBodyEnd(bytes, next, streamId);
+    const wholeEnd = singleFrameBodyEnd(bytes, next, streamId);
     if (wholeEnd === 0) {
-      this.#parts.onRequest(streamId, head, true);
+      this.#options.onRequest(streamId, head, true);
       return next;
     }
     const start = next + frameHeadBytes;
@@ -154,7 +154,7 @@ export class StreamReceiver {
     }
     if (head.contentLength !== undefined && head.contentLength !== wholeEnd - start) {
       this.#rejectBody(streamId);
-    } else this.#parts.onWhole(streamId, head, bytes, start, wholeEnd);
+    } else this.#options.onFullRequest(streamId, head, bytes, start, wholeEnd);
     return wholeEnd;
   }
 
@@ -166,14 +166,14 @@ export class StreamReceiver {
     if (stream === undefined) {
       // The reset raced with the end of the response, which happens at most once for each stream.
       this.#lateResets += 1;
-      if (this.#lateResets > this.#ids.count) this.countGlitch();
+      if (this.#lateResets > this.#ids.count) this.countNoopFrame();
       return;
     }
     // A reset after the response has started does not count as abuse.
     if (!stream.hasResponse) this.#countReset();
     this.forget(stream);
     stream.owner.onReset();
-    this.#parts.onStreamOver();
+    this.#options.onStreamAborted();
   }
 
   onWindowUpdate(streamId: number, increment: number): void {
@@ -213,19 +213,19 @@ export class StreamReceiver {
   }
 
   /** Counts a frame that has no effect. Throws ConnectionError when there were too many. */
-  countGlitch(): void {
-    if (!this.#abuse.onGlitch(this.#parts.nowMs())) {
+  countNoopFrame(): void {
+    if (!this.#abuseLimiter.onNoopFrame(this.#options.nowMs())) {
       throw new ConnectionError(ErrorCode.enhanceYourCalm, "too many frames that do nothing");
     }
   }
 
-  #isBodyAsAnnounced(stream: Stream, bodyBytes: number, isEnd: boolean): boolean {
+  #matchesContentLength(stream: Stream, bodyBytes: number, isEnd: boolean): boolean {
     if (stream.bodyBytesLeft === undefined) return true;
     stream.bodyBytesLeft -= bodyBytes;
     return isEnd ? stream.bodyBytesLeft === 0 : stream.bodyBytesLeft >= 0;
   }
 
-  /** Resets a stream whose body is not as long as content-length says. */
+  /** Resets a stream whose body length differs from its content-length header. */
   #rejectBody(streamId: number): void {
     this.#countReset();
     this.sendReset(streamId, ErrorCode.protocolError);
@@ -258,7 +258,7 @@ export class StreamReceiver {
       this.#failStream(stream, error.code);
       return;
     }
-    if (!isEnd || !this.#isBodyAsAnnounced(stream, 0, true)) {
+    if (!isEnd || !this.#matchesContentLength(stream, 0, true)) {
       this.#failStream(stream, ErrorCode.protocolError);
       return;
     }
@@ -282,11 +282,11 @@ export class StreamReceiver {
     this.forget(stream);
     this.sendReset(stream.id, code);
     stream.owner.onReset();
-    this.#parts.onStreamOver();
+    this.#options.onStreamAborted();
   }
 
   #countReset(): void {
-    if (!this.#abuse.onReset(this.#parts.nowMs())) {
+    if (!this.#abuseLimiter.onReset(this.#options.nowMs())) {
       throw new ConnectionError(ErrorCode.enhanceYourCalm, "too many streams that were reset");
     }
   }

@@ -1,12 +1,12 @@
-// Finds the open streams of a connection by id, in a hash table with linear probing. Ids are sequential, so a stream's
-// home slot follows from its id and is usually free. Every call that needs a stream is added and removed here; a Map
-// would constantly rehash and leave old tables to the garbage collector.
+// A hash table with linear probing that maps stream IDs to the open streams of a connection. IDs are sequential, so
+// collisions are rare. Streams are added and removed at a high rate, and a Map would constantly rehash and leave its
+// old tables to the garbage collector.
 
 import type { Stream } from "./stream.ts";
 
 const slotsMin = 8;
-/** An empty table with more slots than this is shrunk. Smaller tables are kept, because streams arrive in bursts. */
-const keptSlotsMax = 1024;
+/** The largest capacity that an empty table keeps. It does not always shrink, because streams arrive in bursts. */
+const emptyTableSlotsMax = 1024;
 
 export class StreamTable {
   // Invariant: the number of slots is a power of two, at most half of them are used, and no slot is empty between a
@@ -52,7 +52,7 @@ export class StreamTable {
     }
     slots[hole] = undefined;
     this.#size--;
-    if (this.#size === 0 && slots.length > keptSlotsMax) this.#slots = emptySlots(slotsMin);
+    if (this.#size === 0 && slots.length > emptyTableSlotsMax) this.#slots = emptySlots(slotsMin);
   }
 
   /** Returns the streams by ascending id. */

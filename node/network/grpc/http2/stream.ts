@@ -1,32 +1,32 @@
-// The state of one stream. A call that completes while its request bytes are being handled needs no Stream.
+// The state of one HTTP/2 stream. A unary call that arrives complete and responds synchronously needs no Stream object.
 
 /** Handles the events of a stream, and responds on it. */
 export interface StreamOwner {
   /**
-   * Receives bytes [start, end) of the body. If `isLast` is true, `onEnd` follows. The owner may keep the bytes, which
-   * are not changed later, but they keep a large block of memory alive.
+   * Receives `bytes[start, end)` of the request body. If `isLast` is true, `onEnd` follows. The bytes are never
+   * modified, so the owner may retain them, but that keeps the whole socket chunk in memory.
    */
   onData(bytes: Uint8Array, start: number, end: number, isLast: boolean): void;
-  /** Called when the client has sent everything. */
+  /** Called when the request body is complete (END_STREAM). */
   onEnd(): void;
   /** Called when the client has reset the stream or the connection is closed. Nothing more can be sent. */
   onReset(): void;
-  /** Called when no more than `lowWaterBytes` are left in the queue. */
+  /** Called when the stream's send queue has dropped to `lowWaterBytes` or less. */
   onDrain(): void;
-  /** Called when the connection's unread bytes exceed its limit. The stream must release its bytes and close. */
+  /** Called when the connection buffers too many request bytes. The owner must release its bytes and close the stream. */
   onOverload(): void;
 }
 
 /** A body whose pieces are produced on demand, as they are sent. */
-export interface Source {
+export interface BodySource {
   /** The size of all pieces together. */
   readonly size: number;
   next(): Uint8Array | undefined;
   /** Called when all pieces were produced, or when no more are needed. */
-  readonly onGone: (() => void) | undefined;
+  readonly onDone: (() => void) | undefined;
 }
 
-/** More may be queued when the queue has at most this many bytes. */
+/** The low-water mark of a stream's send queue. Writers pause above it. */
 export const lowWaterBytes = 64 * 1024;
 
 export class Stream {
@@ -41,30 +41,30 @@ export class Stream {
   /** Body bytes announced by content-length and not received yet; undefined when none were announced. */
   bodyBytesLeft: number | undefined;
 
-  /** How many bytes the client lets us send. It may be negative after a change of settings. */
+  /** The stream's send window in bytes. It may be negative after the client has lowered its initial window size. */
   sendWindow: number;
-  /** Created on the first write that has to wait, which is rare. */
+  /** The response chunks that wait to be sent. Created on demand, because most responses are sent immediately. */
   queue: Uint8Array[] | undefined;
-  /** How many bytes of the first item were sent. */
+  /** How many bytes of the first chunk in `queue` were already sent. */
   queueOffset = 0;
   queuedBytes = 0;
-  /** Produces the bytes that follow the queue. */
-  source: Source | undefined;
+  /** Produces the rest of the response body, which follows the chunks in `queue`. */
+  source: BodySource | undefined;
   /** The bytes that were sent from the queue. */
   sentBytes = 0;
-  /** The last header block of the stream, which follows the queue. */
+  /** The trailers to send after the queued body; undefined until the response is ended. */
   trailers: readonly string[] | undefined;
   isScheduled = false;
 
-  /** The receive window, relative to the initial window size. It is usually negative. */
+  /** The receive window minus the initial window size, so it is usually negative. */
   receiveWindow = 0;
   /** Received bytes that the owner keeps in memory. */
-  heldBytes = 0;
+  bufferedBytes = 0;
   /** How many bytes are missing from the owner's partially received message. */
   missingBytes = 0;
-  /** True when the client has a window for all missing bytes. */
-  isPromised = false;
-  /** True while the stream waits for a window for all missing bytes. */
+  /** True if the client was granted a window for the rest of the partially received message. */
+  hasMessageWindow = false;
+  /** True while the stream is queued for a window that covers the rest of its partially received message. */
   isWaiting = false;
 
   constructor(options: {

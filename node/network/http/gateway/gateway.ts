@@ -14,23 +14,23 @@ import { jsonMessageOf } from "../../../wire/json-fields.ts";
 import { JsonText } from "../../../wire/json-response.ts";
 import { JsonError } from "../../../wire/json-scanner.ts";
 import type { Method } from "../../../wire/services.ts";
-import { decoded, pathOf, redirectTo } from "../redirect.ts";
+import { decodePath, pathOf, redirectTo } from "../redirect.ts";
 import { methodByGatewayPath } from "./paths.ts";
 import { BodyDelivery, PulledBody } from "./pulled-body.ts";
 import { RequestBudget } from "./request-budget.ts";
 import { type MessageLimits, messagesOf } from "./request-messages.ts";
 import { ResponseLines } from "./response-lines.ts";
-import { asApiError, errorResponse, messageFields, streamErrorResponse } from "./responses.ts";
+import { asApiError, errorResponse, streamErrorResponse, successHeaders } from "./responses.ts";
 
 export interface GatewayOptions {
   readonly calls: LocalCalls;
   /** The largest request message, measured as protobuf. */
   readonly maxRequestBytes: number;
-  /** How long a message may take to arrive, and how long the client may take to read a piece of a response. */
+  /** The timeout for receiving one request message, and for the client to read one chunk of a response. */
   readonly ioTimeoutMs?: number;
 }
 
-/** JSON needs more bytes than protobuf: base64 expands data by a third, and field names and whitespace add more. */
+/** The expansion factor from protobuf to JSON: base64 adds a third, and field names and whitespace add more. */
 const jsonBytesPerByte = 2;
 const jsonOverheadBytes = 1024 * 1024;
 /** The memory budget for partially received messages. Messages that arrive in one piece do not count. */
@@ -54,7 +54,7 @@ export class Gateway {
 
   /** Returns true if this URL belongs to the gateway. */
   serves(url: string): boolean {
-    const path = decoded(pathOf(url)) ?? url;
+    const path = decodePath(pathOf(url)) ?? url;
     return path === "/v3" || path.startsWith("/v3/") || path.startsWith("/v3beta/");
   }
 
@@ -64,7 +64,7 @@ export class Gateway {
     const clean = raw === "/v3" ? "/v3/" : posix.normalize(raw);
     if (clean !== raw) return redirectTo(request, clean);
     try {
-      return await this.#call(overridden(request), decoded(raw));
+      return await this.#call(withMethodOverride(request), decodePath(raw));
     } catch (error) {
       return errorResponse(asApiError(error));
     }
@@ -74,23 +74,23 @@ export class Gateway {
     const method = methodByGatewayPath.get(path ?? "");
     if (method === undefined) throw new ApiError("NotFound", "Not Found");
     if (request.method !== "POST") throw new ApiError("Unimplemented", "Method Not Allowed");
-    const gone = new AbortController();
-    if (request.signal.aborted) gone.abort();
-    else request.signal.addEventListener("abort", () => gone.abort(), { once: true });
+    const aborter = new AbortController();
+    if (request.signal.aborted) aborter.abort();
+    else request.signal.addEventListener("abort", () => aborter.abort(), { once: true });
     const call = {
       path: method.path,
       metadata: metadataOf(request),
       timeoutMs: timeoutOf(request),
       peer: request.remoteAddress,
-      signal: gone.signal,
+      signal: aborter.signal,
     };
     return method.kind === "unary"
       ? this.#unary(request, method, call)
-      : this.#stream(request, method, call, () => gone.abort());
+      : this.#stream(request, method, call, () => aborter.abort());
   }
 
   async #unary(request: HttpRequest, method: Method, call: LocalCall): Promise<HttpResponse> {
-    const message = await this.#onlyMessage(request, method);
+    const message = await this.#firstMessage(request, method);
     const delivery = new BodyDelivery(call.peer);
     const { pieces, release } = await this.#calls.unary({ ...call, delivery }, message);
     const text = new JsonText(jsonMessageOf(method.responseType), pieces);
@@ -98,23 +98,23 @@ export class Gateway {
     const second = text.next();
     if (second === undefined) {
       release();
-      return bufferedResponse(200, messageFields, first);
+      return bufferedResponse(200, successHeaders, first);
     }
     const ready = [first, second];
     const next = async (): Promise<Uint8Array | undefined> => ready.shift() ?? text.next();
     const stallMs = this.#limits.ioTimeoutMs;
-    delivery.body = new PulledBody({ next, onGone: release, stallMs, signal: call.signal });
-    return { status: 200, fields: messageFields, body: delivery.body };
+    delivery.body = new PulledBody({ next, onDone: release, stallMs, signal: call.signal });
+    return { status: 200, fields: successHeaders, body: delivery.body };
   }
 
   /** Returns the first message of the body. If the body has none, it returns an empty message. */
-  async #onlyMessage(request: HttpRequest, method: Method): Promise<Uint8Array> {
+  async #firstMessage(request: HttpRequest, method: Method): Promise<Uint8Array> {
     const messages = this.#messages(request, method);
     try {
       const first = await messages.next();
       return first.done === true ? emptyMessage : first.value;
     } catch (error) {
-      if (isBroken(request.body)) throw new ApiError("Canceled", "context canceled");
+      if (isTruncated(request.body)) throw new ApiError("Canceled", "context canceled");
       throw error;
     } finally {
       await messages.return(undefined);
@@ -122,7 +122,7 @@ export class Gateway {
   }
 
   #messages({ body }: HttpRequest, { requestType, kind }: Method): AsyncGenerator<Uint8Array> {
-    return messagesOf(body, jsonMessageOf(requestType), this.#limits, { isFirstDue: kind !== "bidi" });
+    return messagesOf(body, jsonMessageOf(requestType), this.#limits, { isRequired: kind !== "bidi" });
   }
 
   async #stream(
@@ -134,25 +134,25 @@ export class Gateway {
     const requests =
       method.kind === "bidi"
         ? untilMalformed(this.#messages(request, method), request.body)
-        : only(await this.#onlyMessage(request, method));
+        : singleMessage(await this.#firstMessage(request, method));
     const lines = new ResponseLines(this.#calls.stream(call, requests), jsonMessageOf(method.responseType));
     let fields: readonly string[];
     try {
       // The response has no content type if the stream ends without a message.
-      fields = (await lines.begin()) ? messageFields : [];
+      fields = (await lines.begin()) ? successHeaders : [];
     } catch (error) {
       return streamErrorResponse(asApiError(error));
     }
-    // A watch client may legitimately not read for a long time.
+    // Bidirectional streams have no stall timeout, because a watch client may legitimately pause reading.
     const stallMs = method.kind === "bidi" ? undefined : this.#limits.ioTimeoutMs;
-    const body = new PulledBody({ next: () => lines.next(), onGone: cancel, stallMs, signal: call.signal });
+    const body = new PulledBody({ next: () => lines.next(), onDone: cancel, stallMs, signal: call.signal });
     return { status: 200, fields, body };
   }
 }
 
 const emptyMessage = new Uint8Array(0);
 
-async function* only(message: Uint8Array): AsyncIterable<Uint8Array> {
+async function* singleMessage(message: Uint8Array): AsyncIterable<Uint8Array> {
   yield message;
 }
 
@@ -164,12 +164,12 @@ async function* untilMalformed(
   try {
     yield* messages;
   } catch (error) {
-    if (!(error instanceof JsonError || isBroken(body))) throw error;
+    if (!(error instanceof JsonError || isTruncated(body))) throw error;
   }
 }
 
 /** True when the client disconnected before the end of the body. */
-function isBroken(body: Readable): boolean {
+function isTruncated(body: Readable): boolean {
   return body.destroyed && !body.readableEnded;
 }
 
@@ -177,7 +177,7 @@ function isBroken(body: Readable): boolean {
  * Applies the X-HTTP-Method-Override header of a form POST. The body of such a request is form data, and is not parsed
  * as a message.
  */
-function overridden(request: HttpRequest): HttpRequest {
+function withMethodOverride(request: HttpRequest): HttpRequest {
   const { "x-http-method-override": method = "", "content-type": type } = request.headers;
   if (method === "" || request.method !== "POST" || type !== "application/x-www-form-urlencoded")
     return request;

@@ -62,5 +62,5 @@ const paths: Readonly<Record<string, Method>> = {
   "/v3/etcdlike/usage/top": usage.top,
 };
 
-/** A Map, because a lookup in an object would also find the properties of its prototype. */
+/** The gRPC method for each gateway path. It is a Map, because an object lookup would also find prototype properties. */
 export const methodByGatewayPath: ReadonlyMap<string, Method> = new Map(Object.entries(paths));

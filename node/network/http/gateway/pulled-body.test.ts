@@ -11,7 +11,7 @@ test("a large response to a fast client is spread over event loop turns", async 
   let left = count;
   const body = new PulledBody({
     next: async () => (left-- > 0 ? new Uint8Array(pieceBytes) : undefined),
-    onGone() {},
+    onDone() {},
     stallMs: undefined,
     signal: new AbortController().signal,
   });

@@ -3,14 +3,14 @@
 import { Readable } from "node:stream";
 import type { Delivery } from "../../../api/call.ts";
 
-/** Yield to the event loop after this many bytes. Otherwise a fast client would get the whole body in one turn. */
+/** How many bytes are sent before yielding to the event loop, so that a fast client cannot monopolize it. */
 const turnBytesMax = 256 * 1024;
 
 export interface PulledBodyOptions {
   /** Returns the next piece, or undefined after the last. */
   readonly next: () => Promise<Uint8Array | undefined>;
   /** Called once, when the body is complete or destroyed. */
-  readonly onGone: () => void;
+  readonly onDone: () => void;
   /** The body is aborted if the client reads nothing for this long. Undefined means no limit. */
   readonly stallMs: number | undefined;
   /** Aborted when the client disconnects, which may happen before the body is first read. */
@@ -20,17 +20,17 @@ export interface PulledBodyOptions {
 /** Lets admission control monitor the progress of a response body, and evict it. */
 export class BodyDelivery implements Delivery {
   readonly remote: string;
-  /** Undefined until the response has begun. */
+  /** The response body, or undefined until the response has started. */
   body: PulledBody | undefined;
-  #bytesBefore = 0;
+  #reportedBytes = 0;
 
   constructor(remote: string) {
     this.remote = remote;
   }
 
   takeReadBytes(): number {
-    const bytes = (this.body?.pushedBytes ?? 0) - this.#bytesBefore;
-    this.#bytesBefore += bytes;
+    const bytes = (this.body?.pushedBytes ?? 0) - this.#reportedBytes;
+    this.#reportedBytes += bytes;
     return bytes;
   }
 
@@ -42,12 +42,12 @@ export class BodyDelivery implements Delivery {
 export class PulledBody extends Readable {
   /** The bytes pushed to the reader so far. */
   pushedBytes = 0;
-  /** Cleared on destroy, so that a lingering connection does not keep the response in memory. */
+  /** The options are dropped on destroy, so that a lingering connection does not keep the response in memory. */
   #options: PulledBodyOptions | undefined;
   readonly #onSignal = (): void => {
     this.destroy();
   };
-  #stall: NodeJS.Timeout | undefined;
+  #stallTimer: NodeJS.Timeout | undefined;
   /** The bytes pushed since the last yield to the event loop. */
   #turnBytes = 0;
 
@@ -59,7 +59,7 @@ export class PulledBody extends Readable {
   }
 
   override _read(): void {
-    clearTimeout(this.#stall);
+    clearTimeout(this.#stallTimer);
     if (this.#turnBytes < turnBytesMax) {
       this.#pull();
       return;
@@ -70,24 +70,24 @@ export class PulledBody extends Readable {
 
   #pull(): void {
     this.#options?.next().then(
-      (piece) => this.#give(piece),
+      (piece) => this.#pushChunk(piece),
       (error) => this.destroy(error),
     );
   }
 
   override _destroy(error: Error | null, done: (error: Error | null) => void): void {
-    clearTimeout(this.#stall);
+    clearTimeout(this.#stallTimer);
     this.#options?.signal.removeEventListener("abort", this.#onSignal);
-    this.#options?.onGone();
+    this.#options?.onDone();
     this.#options = undefined;
     done(error);
   }
 
-  #give(piece: Uint8Array | undefined): void {
+  #pushChunk(piece: Uint8Array | undefined): void {
     if (this.#options === undefined) return;
     const { stallMs } = this.#options;
     if (stallMs !== undefined) {
-      this.#stall = setTimeout(() => this.destroy(new Error("the client takes nothing")), stallMs);
+      this.#stallTimer = setTimeout(() => this.destroy(new Error("the client takes nothing")), stallMs);
     }
     this.#turnBytes += piece?.length ?? 0;
     this.pushedBytes += piece?.length ?? 0;

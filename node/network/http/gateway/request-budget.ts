@@ -2,26 +2,26 @@
 // that have been unfinished for a while are evicted, so that slow clients cannot lock out the others.
 
 export interface RequestShare {
-  /** Returns false when there is not enough memory left. */
+  /** Reserves bytes from the budget. Returns false when not enough are left. */
   take(bytes: number): boolean;
-  /** Returns bytes to the budget, at most as many as the share holds. */
-  give(bytes: number): void;
+  /** Releases reserved bytes to the budget, at most as many as this share has reserved. */
+  release(bytes: number): void;
 }
 
-interface Holder {
+interface Reservation {
   bytes: number;
   /** When the current message started to arrive. */
   sinceMs: number;
   readonly evict: () => void;
 }
 
-/** A message that is unfinished for this long is evicted when another one needs its memory. */
+/** The age after which a partially received message may be evicted to free memory for another message. */
 const evictableAfterMs = 5000;
 
 export class RequestBudget {
   readonly #nowMs: () => number;
   /** The shares that hold memory, oldest first. */
-  readonly #holders = new Set<Holder>();
+  readonly #reservations = new Set<Reservation>();
   #freeBytes: number;
 
   constructor(bytes: number, nowMs = (): number => performance.now()) {
@@ -29,31 +29,31 @@ export class RequestBudget {
     this.#nowMs = nowMs;
   }
 
-  /** `evict` must drop the unfinished message and fail its request. The share's bytes are released before `evict` runs. */
+  /** Creates a request's share. On eviction its bytes are released, then `evict` must drop the message and fail it. */
   open(evict: () => void): RequestShare {
     const holder = { bytes: 0, sinceMs: 0, evict };
-    return { take: (bytes) => this.#take(holder, bytes), give: (bytes) => this.#give(holder, bytes) };
+    return { take: (bytes) => this.#take(holder, bytes), release: (bytes) => this.#release(holder, bytes) };
   }
 
-  #take(holder: Holder, bytes: number): boolean {
-    for (const other of this.#holders) {
+  #take(holder: Reservation, bytes: number): boolean {
+    for (const other of this.#reservations) {
       if (bytes <= this.#freeBytes || this.#nowMs() - other.sinceMs < evictableAfterMs) break;
       if (other === holder) continue;
-      this.#give(other, other.bytes);
+      this.#release(other, other.bytes);
       other.evict();
     }
     if (bytes > this.#freeBytes) return false;
     if (holder.bytes === 0) holder.sinceMs = this.#nowMs();
-    this.#holders.add(holder);
+    this.#reservations.add(holder);
     holder.bytes += bytes;
     this.#freeBytes -= bytes;
     return true;
   }
 
-  #give(holder: Holder, bytes: number): void {
+  #release(holder: Reservation, bytes: number): void {
     const given = Math.min(bytes, holder.bytes);
     holder.bytes -= given;
     this.#freeBytes += given;
-    if (holder.bytes === 0) this.#holders.delete(holder);
+    if (holder.bytes === 0) this.#reservations.delete(holder);
   }
 }

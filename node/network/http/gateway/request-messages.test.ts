@@ -10,7 +10,7 @@ import { type MessageLimits, messagesOf } from "./request-messages.ts";
 
 const type = jsonMessageOf(services.lease.leaseKeepAlive.requestType);
 
-function reading({ isFirstDue = false, ...changes }: Partial<MessageLimits> & { isFirstDue?: boolean } = {}) {
+function reading({ isRequired = false, ...changes }: Partial<MessageLimits> & { isRequired?: boolean } = {}) {
   const body = new PassThrough();
   const limits = {
     jsonBytesMax: 100_000,
@@ -18,7 +18,7 @@ function reading({ isFirstDue = false, ...changes }: Partial<MessageLimits> & { 
     budget: new RequestBudget(1_000_000),
     ...changes,
   };
-  const messages = messagesOf(body, type, limits, { isFirstDue });
+  const messages = messagesOf(body, type, limits, { isRequired });
   const next = async (): Promise<bigint | undefined> => {
     const { value, done } = await messages.next();
     return done === true ? undefined : codecs.LeaseKeepAliveRequest.decode(value).ID;
@@ -98,7 +98,7 @@ test("an incomplete message or a missing required first message causes a timeout
   begun.body.write(`{"ID":1}{"ID"`);
   assert.equal(await begun.next(), 1n);
   await assert.rejects(begun.next(), code("DeadlineExceeded"));
-  await assert.rejects(reading({ ioTimeoutMs, isFirstDue: true }).next(), code("DeadlineExceeded"));
+  await assert.rejects(reading({ ioTimeoutMs, isRequired: true }).next(), code("DeadlineExceeded"));
   const silent = reading({ ioTimeoutMs });
   const first = silent.next();
   await new Promise((resolve) => setTimeout(resolve, 3 * ioTimeoutMs));

@@ -10,32 +10,32 @@ import type { RequestBudget, RequestShare } from "./request-budget.ts";
 
 export interface MessageLimits {
   readonly jsonBytesMax: number;
-  /** How long a message may take from its first byte to its last. */
+  /** The timeout for receiving one message, from its first byte to its last. */
   readonly ioTimeoutMs: number;
   /** The memory budget that all request bodies share while they are being read. */
   readonly budget: RequestBudget;
 }
 
 /**
- * Yields each message as protobuf. If `isFirstDue` is true, the first message must also begin within the time limit.
+ * Yields each message as protobuf. If `isRequired` is true, the first message must also begin within the time limit.
  * Throws JsonError, ApiError when a limit is exceeded, and any error of the body stream.
  */
 export async function* messagesOf(
   body: Readable,
   type: JsonMessage,
   limits: MessageLimits,
-  { isFirstDue }: { readonly isFirstDue: boolean },
+  { isRequired }: { readonly isRequired: boolean },
 ): AsyncGenerator<Uint8Array> {
   const scanner = new JsonScanner();
   let interrupt = (_error: ApiError): void => {};
-  const held = new HeldBytes(limits.budget.open(() => interrupt(apiError("tooManyRequests"))));
+  const partial = new PartialValueBuffer(limits.budget.open(() => interrupt(apiError("tooManyRequests"))));
   const chunks = body.iterator({ destroyOnReturn: false }) as AsyncIterator<Uint8Array>;
-  let dueMs = isFirstDue ? performance.now() + limits.ioTimeoutMs : undefined;
+  let deadlineMs = isRequired ? performance.now() + limits.ioTimeoutMs : undefined;
   try {
     for (;;) {
       const next = await new Promise<IteratorResult<Uint8Array>>((resolve, reject) => {
         interrupt = reject;
-        inTime(chunks.next(), dueMs).then(resolve, reject);
+        withDeadline(chunks.next(), deadlineMs).then(resolve, reject);
       });
       if (next.done === true) break;
       const chunk = next.value;
@@ -43,34 +43,34 @@ export async function* messagesOf(
         const end = scanner.scan(chunk, at);
         if (end === undefined) {
           if (!scanner.isBegun) break;
-          dueMs ??= performance.now() + limits.ioTimeoutMs;
-          held.append(chunk.subarray(at));
-          if (held.length > limits.jsonBytesMax) throw tooLarge(limits.jsonBytesMax);
+          deadlineMs ??= performance.now() + limits.ioTimeoutMs;
+          partial.append(chunk.subarray(at));
+          if (partial.length > limits.jsonBytesMax) throw tooLarge(limits.jsonBytesMax);
           break;
         }
-        yield protobufOf(type, withoutLeadingSpace(held.takeWith(chunk.subarray(at, end))));
+        yield protobufOf(type, withoutLeadingSpace(partial.takeWith(chunk.subarray(at, end))));
         scanner.reset();
-        dueMs = undefined;
+        deadlineMs = undefined;
         at = end;
       }
     }
-    if (scanner.end()) yield protobufOf(type, withoutLeadingSpace(held.takeWith(noBytes)));
+    if (scanner.end()) yield protobufOf(type, withoutLeadingSpace(partial.takeWith(noBytes)));
   } finally {
-    held.clear();
-    // The unread rest is dropped, so that the connection can be used for the next request.
+    partial.clear();
+    // Discard the rest of the body, so that the connection can be used for the next request.
     body.resume();
   }
 }
 
 const noBytes = new Uint8Array(0);
 
-/** Returns the result of `work`, or rejects with an ApiError at `dueMs`. */
-async function inTime<T>(work: Promise<T>, dueMs: number | undefined): Promise<T> {
-  if (dueMs === undefined) return work;
+/** Returns the result of `work`, or rejects with an ApiError at `deadlineMs`. */
+async function withDeadline<T>(work: Promise<T>, deadlineMs: number | undefined): Promise<T> {
+  if (deadlineMs === undefined) return work;
   let timer: NodeJS.Timeout | undefined;
   const late = new Promise<never>((_resolve, reject) => {
     const error = new ApiError("DeadlineExceeded", "etcdserver: the body of the request took too long");
-    timer = setTimeout(() => reject(error), Math.max(0, dueMs - performance.now()));
+    timer = setTimeout(() => reject(error), Math.max(0, deadlineMs - performance.now()));
   });
   return Promise.race([work, late]).finally(() => clearTimeout(timer));
 }
@@ -88,12 +88,10 @@ function withoutLeadingSpace(json: Uint8Array): Uint8Array {
   return json.subarray(start);
 }
 
-const firstBytes = 1024;
+const initialCapacity = 1024;
 
-/**
- * Holds the bytes of an incomplete value. They are copied, so that a body in tiny pieces costs no more than its bytes.
- */
-class HeldBytes {
+/** Buffers an incomplete JSON value. The bytes are copied, so that many tiny chunks add no memory overhead. */
+class PartialValueBuffer {
   readonly #share: RequestShare;
   #buffer = noBytes;
   length = 0;
@@ -105,12 +103,12 @@ class HeldBytes {
   /** Throws ApiError when there is no memory left. */
   append(bytes: Uint8Array): void {
     const length = this.length + bytes.length;
-    if (length > this.#buffer.length) this.#grow(Math.max(length, 2 * this.#buffer.length, firstBytes));
+    if (length > this.#buffer.length) this.#grow(Math.max(length, 2 * this.#buffer.length, initialCapacity));
     this.#buffer.set(bytes, this.length);
     this.length = length;
   }
 
-  /** Returns all held bytes followed by `last`. None are held afterwards. */
+  /** Returns all buffered bytes followed by `last`, and empties the buffer. */
   takeWith(last: Uint8Array): Uint8Array {
     if (this.length === 0) return last;
     this.append(last);
@@ -120,7 +118,7 @@ class HeldBytes {
   }
 
   clear(): void {
-    this.#share.give(this.#buffer.length);
+    this.#share.release(this.#buffer.length);
     this.#buffer = noBytes;
     this.length = 0;
   }

@@ -11,9 +11,9 @@ const lineFormat = { prefix: `{"result":`, suffix: "}\n", isHtmlSafe: true };
 export class ResponseLines {
   readonly #stream: LocalStream;
   readonly #type: JsonMessage;
-  /** The line that is being written. Undefined after the last one. */
+  /** The JSON line of the current response, or undefined after the last response. */
   #text: JsonText | undefined;
-  /** The next message bytes to convert for the current line. */
+  /** The next chunk of the current protobuf response, not yet converted to JSON. */
   #bytes: Uint8Array | undefined;
 
   constructor(stream: LocalStream, type: JsonMessage) {

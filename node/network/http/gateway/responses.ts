@@ -6,7 +6,7 @@ import { bufferedResponse, type HttpResponse } from "../../../lib/net/http-excha
 import { htmlSafe } from "../../../wire/json-response.ts";
 import { JsonError } from "../../../wire/json-scanner.ts";
 
-const statuses: Readonly<Record<ErrorCode, number>> = {
+const httpStatuses: Readonly<Record<ErrorCode, number>> = {
   OK: 200,
   Canceled: 499,
   Unknown: 500,
@@ -28,8 +28,8 @@ const statuses: Readonly<Record<ErrorCode, number>> = {
 
 const jsonType = ["content-type", "application/json"];
 
-/** The headers of a response with messages. Grpc-Metadata-Content-Type forwards the gRPC service's content type. */
-export const messageFields: readonly string[] = [
+/** The HTTP headers of a successful response. Grpc-Metadata-Content-Type forwards the gRPC service's content type. */
+export const successHeaders: readonly string[] = [
   ...jsonType,
   "grpc-metadata-content-type",
   "application/grpc",
@@ -43,9 +43,9 @@ export function asApiError(error: unknown): ApiError {
 }
 
 export function errorResponse(error: ApiError): HttpResponse {
-  const challenge = error.code === "Unauthenticated" ? ["www-authenticate", fieldValue(error.message)] : [];
+  const challenge = error.code === "Unauthenticated" ? ["www-authenticate", asciiOnly(error.message)] : [];
   return bufferedResponse(
-    statuses[error.code],
+    httpStatuses[error.code],
     [...jsonType, ...challenge],
     errorText(error, JSON.stringify),
   );
@@ -53,10 +53,10 @@ export function errorResponse(error: ApiError): HttpResponse {
 
 /** Returns the response of a stream that failed before its first message. */
 export function streamErrorResponse(error: ApiError): HttpResponse {
-  return { status: statuses[error.code], fields: jsonType, body: Readable.from([errorChunk(error)]) };
+  return { status: httpStatuses[error.code], fields: jsonType, body: Readable.from([errorChunk(error)]) };
 }
 
-/** Returns the line that ends a stream when it fails after a message. */
+/** Returns the final JSON line of a stream that fails after its first response. */
 export function errorChunk(error: ApiError): Uint8Array {
   return Buffer.from(`{"error":${errorText(error, htmlSafe)}}\n`);
 }
@@ -66,6 +66,6 @@ function errorText({ code, message }: ApiError, quote: (text: string) => string)
 }
 
 /** Replaces everything but printable ASCII, which is all that a header value may contain. */
-function fieldValue(text: string): string {
+function asciiOnly(text: string): string {
   return text.replaceAll(/[^ -~]/g, "?");
 }

@@ -12,10 +12,10 @@ import { type Guard, requestInfoOf } from "../guard.ts";
 import type { Gateway } from "./gateway.ts";
 
 /** The WebSocket close code for an overloaded server. */
-const tryAgainLater = 1013;
+const tryAgainLaterCode = 1013;
 /** The size of a client's ping or pong without its data: flags, length and mask. */
-const controlHeadBytes = 6;
-/** While more than this many bytes wait for the client to read them, its pings get no pong. */
+const controlFrameHeaderBytes = 6;
+/** The limit on unsent bytes to a client. Above it, the client's pings get no pong. */
 const unreadBytesMax = 64 * 1024;
 
 export class GatewaySockets {
@@ -43,11 +43,11 @@ export class GatewaySockets {
   }
 
   /** Returns true if an upgrade request is a WebSocket request for a gateway path. */
-  wants({ headers, url = "" }: IncomingMessage): boolean {
+  canUpgrade({ headers, url = "" }: IncomingMessage): boolean {
     return headers.upgrade?.toLowerCase() === "websocket" && this.#gateway.serves(url);
   }
 
-  /** Handles a request for which `wants` returned true. `head` has the bytes that arrived after the headers. */
+  /** Handles a request for which `canUpgrade` returned true. `head` has the bytes that arrived after the headers. */
   upgrade(request: IncomingMessage, socket: Duplex, head: Buffer): void {
     socket.on("error", () => socket.destroy());
     const { reply, fields } = this.#guard(requestInfoOf(request));
@@ -60,10 +60,10 @@ export class GatewaySockets {
   }
 
   #serve(webSocket: WebSocket, request: IncomingMessage): void {
-    const gone = new AbortController();
+    const aborter = new AbortController();
     const body = new Readable({ read: () => webSocket.resume() });
     body.on("error", () => {});
-    this.#countUnfinished(webSocket, request.socket);
+    this.#chargePartialMessages(webSocket, request.socket);
     webSocket.on("message", (data: Buffer) => {
       if (body.destroyed) return;
       body.push(data);
@@ -74,10 +74,10 @@ export class GatewaySockets {
     });
     webSocket.on("error", () => webSocket.terminate());
     webSocket.on("close", () => {
-      gone.abort();
+      aborter.abort();
       body.destroy();
     });
-    this.#respond(webSocket, request, { body, signal: gone.signal }).catch((error) => {
+    this.#respond(webSocket, request, { body, signal: aborter.signal }).catch((error) => {
       this.#onUnexpected(error);
       webSocket.terminate();
     });
@@ -87,20 +87,20 @@ export class GatewaySockets {
    * Charges incoming bytes to the request budget until they form a whole message. Closes the connection when the budget
    * is exhausted.
    */
-  #countUnfinished(webSocket: WebSocket, socket: Socket): void {
+  #chargePartialMessages(webSocket: WebSocket, socket: Socket): void {
     const share = this.#gateway.requestBudget.open(() => webSocket.terminate());
-    // This listener runs before the one that turns the bytes into messages.
+    // The listener is prepended, so that bytes are charged before the WebSocket parser emits their message.
     socket.prependListener("data", (chunk: Buffer) => {
       if (share.take(chunk.length)) return;
-      webSocket.close(tryAgainLater, "too many unfinished messages");
+      webSocket.close(tryAgainLaterCode, "too many unfinished messages");
       socket.destroySoon();
     });
     // Pings and pongs may arrive between the fragments of a message, so they release only their own bytes.
     for (const name of ["ping", "pong"] as const) {
-      webSocket.on(name, (data: Buffer) => share.give(controlHeadBytes + data.length));
+      webSocket.on(name, (data: Buffer) => share.release(controlFrameHeaderBytes + data.length));
     }
     for (const name of ["message", "close"] as const) {
-      webSocket.on(name, () => share.give(Number.POSITIVE_INFINITY));
+      webSocket.on(name, () => share.release(Number.POSITIVE_INFINITY));
     }
   }
 
@@ -119,7 +119,7 @@ export class GatewaySockets {
       remoteAddress: remoteAddressOf(socket) ?? "",
       ...sent,
     });
-    // A send to a client that does not read never completes, so the loop would not notice that the body was aborted.
+    // Terminate on abort: `sendLines` would not notice it while blocked on a client that does not read.
     response.body.once("error", () => webSocket.terminate());
     try {
       await sendLines(webSocket, response.body);
@@ -134,19 +134,19 @@ export class GatewaySockets {
  * Sends each line of the body as one message. A long line is sent in fragments, so that it is never held as a whole.
  */
 async function sendLines(webSocket: WebSocket, body: Readable): Promise<void> {
-  let isWithin = false;
+  let isMidLine = false;
   for await (const chunk of body as AsyncIterable<Buffer>) {
     let start = 0;
     for (let end = chunk.indexOf("\n"); end >= 0; end = chunk.indexOf("\n", start)) {
       await send(webSocket, chunk.subarray(start, end), true);
-      isWithin = false;
+      isMidLine = false;
       start = end + 1;
     }
     if (start === chunk.length) continue;
     await send(webSocket, chunk.subarray(start), false);
-    isWithin = true;
+    isMidLine = true;
   }
-  if (isWithin) await send(webSocket, Buffer.alloc(0), true);
+  if (isMidLine) await send(webSocket, Buffer.alloc(0), true);
   webSocket.close(1000);
 }
 

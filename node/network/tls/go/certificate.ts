@@ -3,7 +3,7 @@
 
 import { X509Certificate } from "node:crypto";
 import { isAcceptedAlgorithm, type PublicKey, readPublicKey } from "./algorithms.ts";
-import { childrenOf, countOf, type Element, elementIn, hex, optionalFields, unsignedOf } from "./der.ts";
+import { childrenOf, type Element, elementIn, hex, intOf, optionalFields, unsignedOf } from "./der.ts";
 import { type Extensions, readExtensions } from "./extensions.ts";
 import { readDistinguishedName } from "./names.ts";
 
@@ -25,12 +25,12 @@ export interface Certificate extends Extensions {
   readonly serial: string;
 }
 
-/** Throws when the source is not a certificate, or when any part of it is malformed. */
+/** Parses a certificate in PEM or DER. Throws when any part of it is malformed. */
 export function readCertificate(source: Uint8Array | string): Certificate {
   const x509 = new X509Certificate(source);
   const [body, outerAlgorithm] = childrenOf(elementIn(x509.raw));
   const fields = [...childrenOf(body)];
-  const version = fields[0]?.tag === 0xa0 ? countOf(childrenOf(fields.shift(), 0xa0)[0]) + 1 : 1;
+  const version = fields[0]?.tag === 0xa0 ? intOf(childrenOf(fields.shift(), 0xa0)[0]) + 1 : 1;
   if (version > 3) throw new Error(`a certificate of version ${version}`);
   const [serial, algorithm, issuer, validity, subject, key, ...rest] = fields;
   if (encoded(algorithm) !== encoded(outerAlgorithm))
@@ -60,7 +60,7 @@ export function readCertificate(source: Uint8Array | string): Certificate {
 const utcTimeTag = 0x17;
 const generalizedTimeTag = 0x18;
 
-/** Accepts only the two forms of RFC 5280, section 4.1.2.5: in UTC, with seconds and without fractions. */
+/** Parses a validity time. Only the two forms of RFC 5280, 4.1.2.5 are valid: UTC, with seconds and no fractions. */
 function timeMsOf(element: Element | undefined): number {
   const text = Buffer.from(element?.content ?? []).toString("latin1");
   const century = element?.tag === generalizedTimeTag ? "" : text < "50" ? "20" : "19";

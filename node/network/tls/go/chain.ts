@@ -15,7 +15,7 @@ const usageIds: Readonly<Record<Usage | "any", string>> = {
   clientAuth: "2b06010505070302",
 };
 
-/** crypto/tls rejects a handshake with a larger RSA key in any certificate, because it is slow to verify. */
+/** The maximum RSA key size in any certificate, as in Go's crypto/tls. Larger keys are too slow to verify. */
 const rsaBitsMax = 8192;
 
 /** The limit on signature checks, regardless of how many intermediates the other side sends. */
@@ -34,15 +34,15 @@ export function chainError({ sent, trusted, usage, nowMs }: ChainOptions): strin
   const [leaf, ...intermediates] = sent;
   if (sent.some(({ key }) => key.rsaBits > rsaBitsMax))
     return `tls: an RSA key has more than ${rsaBitsMax} bits`;
-  const problem = validity(leaf, nowMs) ?? leaf.key.problem;
+  const problem = validityError(leaf, nowMs) ?? leaf.key.problem;
   if (problem !== undefined) return problem;
-  const search: Search = { intermediates, trusted, usage, nowMs, checks: 0, rejection: undefined };
+  const search: ChainSearch = { intermediates, trusted, usage, nowMs, checks: 0, rejection: undefined };
   const isTrusted = trusted.some(({ x509 }) => x509.raw.equals(leaf.x509.raw));
-  if (isTrusted ? allowsUsage([leaf], usage) : leadsToTrusted([leaf], search)) return undefined;
+  if (isTrusted ? allowsUsage([leaf], usage) : chainsToAnchor([leaf], search)) return undefined;
   return search.rejection ?? (isTrusted ? wrongUsage : "x509: certificate signed by unknown authority");
 }
 
-interface Search extends Omit<ChainOptions, "sent"> {
+interface ChainSearch extends Omit<ChainOptions, "sent"> {
   readonly intermediates: readonly Certificate[];
   checks: number;
   /** The most specific rejection reason found so far. */
@@ -56,7 +56,7 @@ const notCa = "x509: certificate is not authorized to sign other certificates";
  * Searches depth first for a chain that ends at a trusted certificate. Among the possible issuers of the last
  * certificate, trusted ones are tried before those that were sent.
  */
-function leadsToTrusted(chain: readonly Certificate[], search: Search): boolean {
+function chainsToAnchor(chain: readonly Certificate[], search: ChainSearch): boolean {
   const last = chain.at(-1) as Certificate;
   for (const pool of [search.trusted, search.intermediates]) {
     for (const issuer of candidatesFor(last, pool)) {
@@ -64,17 +64,18 @@ function leadsToTrusted(chain: readonly Certificate[], search: Search): boolean 
       if (isInChain(issuer, chain) || !hasSigned(issuer, last)) continue;
       // A certificate before version 3 has no basic constraints. It is a CA only if it is trusted directly.
       const isLeaf = pool === search.intermediates && !issuer.isCa;
-      const problem = validity(issuer, search.nowMs) ?? (isLeaf ? notCa : lengthProblem(issuer, chain));
+      const problem =
+        validityError(issuer, search.nowMs) ?? (isLeaf ? notCa : pathLengthError(issuer, chain));
       if (problem !== undefined) {
         search.rejection ??= problem;
         continue;
       }
       const longer = [...chain, issuer];
       if (pool === search.intermediates) {
-        if (leadsToTrusted(longer, search)) return true;
+        if (chainsToAnchor(longer, search)) return true;
         continue;
       }
-      const rejection = wholeChainProblem(longer, search.usage);
+      const rejection = chainConstraintError(longer, search.usage);
       if (rejection === undefined) return true;
       search.rejection = rejection;
     }
@@ -97,7 +98,7 @@ function candidatesFor(
   return pool.filter(({ subject }) => subject === issuer).sort((a, b) => rank(a) - rank(b));
 }
 
-function wholeChainProblem(chain: readonly Certificate[], usage: Usage): string | undefined {
+function chainConstraintError(chain: readonly Certificate[], usage: Usage): string | undefined {
   if (!hasValidPolicies(chain)) return "x509: no valid chains built: invalid policies";
   return allowsUsage(chain, usage) ? constraintProblem(chain) : wrongUsage;
 }
@@ -121,28 +122,28 @@ function hasSigned(issuer: Certificate, { hasAcceptedAlgorithm, x509 }: Certific
   );
 }
 
-function validity(
+function validityError(
   { notBeforeMs, notAfterMs, hasUnhandledCritical }: Certificate,
   nowMs: number,
 ): string | undefined {
   if (hasUnhandledCritical) return "x509: unhandled critical extension";
   const expired = (how: string, limitMs: number): string =>
-    `x509: certificate has expired or is not yet valid: current time ${seconds(nowMs)} is ${how} ${seconds(limitMs)}`;
+    `x509: certificate has expired or is not yet valid: current time ${formatTime(nowMs)} is ${how} ${formatTime(limitMs)}`;
   if (nowMs < notBeforeMs) return expired("before", notBeforeMs);
   return nowMs > notAfterMs ? expired("after", notAfterMs) : undefined;
 }
 
-function seconds(timeMs: number): string {
+function formatTime(timeMs: number): string {
   return new Date(timeMs).toISOString().replace(/\.\d+/, "");
 }
 
-function lengthProblem({ pathLengthMax }: Certificate, chain: readonly Certificate[]): string | undefined {
+function pathLengthError({ pathLengthMax }: Certificate, chain: readonly Certificate[]): string | undefined {
   return chain.length - 1 > pathLengthMax
     ? "x509: too many intermediates for path length constraint"
     : undefined;
 }
 
-/** Every certificate of the chain must allow the extended key usage. */
+/** Returns true if every certificate in the chain allows this extended key usage. */
 function allowsUsage(chain: readonly Certificate[], usage: Usage): boolean {
   return chain.every(
     ({ usages }) => usages.length === 0 || usages.includes(usageIds.any) || usages.includes(usageIds[usage]),

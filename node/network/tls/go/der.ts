@@ -3,9 +3,9 @@
 
 export interface Element {
   readonly tag: number;
-  /** The bytes without tag and length. */
+  /** The element's value, without its tag and length. */
   readonly content: Uint8Array;
-  /** The bytes with tag and length. */
+  /** The element's full encoding, including its tag and length. */
   readonly whole: Uint8Array;
 }
 
@@ -60,7 +60,7 @@ export function childrenOf(element: Element | undefined, tag: number = tags.sequ
   return elementsIn(contentOf(element, tag));
 }
 
-/** Returns the fields of a sequence whose fields are all optional. They must have these tags, in this order. */
+/** Returns the field for each tag in `order`, or undefined if it is absent. Throws for other or misordered fields. */
 export function optionalFields(
   fields: readonly Element[],
   order: readonly number[],
@@ -71,18 +71,18 @@ export function optionalFields(
   return found;
 }
 
-/** A missing boolean is false. */
+/** Parses a BOOLEAN. An absent element counts as false. */
 export function booleanOf(element: Element | undefined): boolean {
-  return element !== undefined && matching(element, tags.boolean, /^(00|ff)$/) === "ff";
+  return element !== undefined && checkedHex(element, tags.boolean, /^(00|ff)$/) === "ff";
 }
 
-/** Returns an integer that is neither negative nor padded. */
+/** Parses an INTEGER. Throws if it is negative or has superfluous leading zeros. */
 export function unsignedOf(element: Element | undefined, tag: number = tags.integer): bigint {
-  return BigInt(`0x${matching(element, tag, /^(?!00[0-7])[0-7]/)}`);
+  return BigInt(`0x${checkedHex(element, tag, /^(?!00[0-7])[0-7]/)}`);
 }
 
 /** Returns an unsigned integer that fits into Go's int. */
-export function countOf(element: Element | undefined, tag: number = tags.integer): number {
+export function intOf(element: Element | undefined, tag: number = tags.integer): number {
   const value = unsignedOf(element, tag);
   if (value >= 2n ** 63n) throw new Error("DER: an integer of more than 63 bits");
   return Number(value);
@@ -98,7 +98,7 @@ export function objectIdOf(element: Element | undefined, size: "limited" | "any"
     }
     if (byte < 0x80) value = 0;
   }
-  return matching(element, tags.objectId, /[0-7].$/);
+  return checkedHex(element, tags.objectId, /[0-7].$/);
 }
 
 /** Returns the bytes of a bit string, whose unused bits must be zero. */
@@ -115,7 +115,7 @@ export function hex(bytes: Uint8Array): string {
   return Buffer.from(bytes.buffer, bytes.byteOffset, bytes.length).toString("hex");
 }
 
-function matching(element: Element | undefined, tag: number, pattern: RegExp): string {
+function checkedHex(element: Element | undefined, tag: number, pattern: RegExp): string {
   const text = hex(contentOf(element, tag));
   if (!pattern.test(text)) throw new Error(`DER: an invalid value for the tag ${tag}: ${text.slice(0, 40)}`);
   return text;

@@ -6,10 +6,10 @@ import {
   booleanOf,
   childrenOf,
   contentOf,
-  countOf,
   type Element,
   elementIn,
   hex,
+  intOf,
   objectIdOf,
   optionalFields,
   tags,
@@ -30,7 +30,7 @@ export interface Extensions {
   readonly pathLengthMax: number;
   readonly constraints: NameConstraints | undefined;
   readonly policies: Policies;
-  /** The key ids in hex, or empty strings. */
+  /** The subject and authority key identifiers in hex, or empty strings if they are absent. */
   readonly subjectKeyId: string;
   readonly authorityKeyId: string;
   /** True when a critical extension is unknown, or has unsupported content. */
@@ -43,7 +43,7 @@ export interface NameConstraints {
   readonly excluded: readonly GeneralName[];
 }
 
-/** Each count is how many more certificates may follow before its constraint applies; infinite if there is none. */
+/** A certificate's policy extensions. The `...After` fields are RFC 5280's SkipCerts values, or Infinity if absent. */
 interface Policies {
   readonly ids: readonly string[];
   readonly mappings: readonly { readonly from: string; readonly to: string }[];
@@ -75,13 +75,13 @@ const neverCritical: ReadonlySet<string> = new Set([
   ids.authorityAccess,
 ]);
 
-/** The values of the known extensions by their ids. */
-type Values = ReadonlyMap<string, Element>;
+/** The values of the known extensions, by OID. */
+type ExtensionValues = ReadonlyMap<string, Element>;
 
-/** Throws when an extension is malformed or occurs twice. */
+/** Parses a certificate's extensions. Throws when one is malformed or occurs twice. */
 export function readExtensions(list: readonly Element[]): Extensions {
-  const { values, critical } = indexOf(list);
-  checkLocations(values);
+  const { values, critical } = indexExtensions(list);
+  checkUrlExtensions(values);
   const namesValue = values.get(ids.alternativeNames);
   const names = listOf(values, ids.alternativeNames).map(readAlternativeName);
   const constraints = constraintsOf(values);
@@ -113,8 +113,8 @@ export function readExtensions(list: readonly Element[]): Extensions {
   };
 }
 
-function indexOf(list: readonly Element[]): {
-  readonly values: Values;
+function indexExtensions(list: readonly Element[]): {
+  readonly values: ExtensionValues;
   readonly critical: readonly string[];
 } {
   const seen = new Set<string>();
@@ -139,21 +139,21 @@ function indexOf(list: readonly Element[]): {
 }
 
 /** Returns the elements of an extension whose value is a sequence, or none when the extension is missing. */
-function listOf(values: Values, id: string): readonly Element[] {
+function listOf(values: ExtensionValues, id: string): readonly Element[] {
   return values.has(id) ? childrenOf(values.get(id)) : [];
 }
 
 function limitOf(element: Element | undefined, tag: number = tags.integer): number {
-  return element === undefined ? Number.POSITIVE_INFINITY : countOf(element, tag);
+  return element === undefined ? Number.POSITIVE_INFINITY : intOf(element, tag);
 }
 
-/** The key usage extension has 9 bits. The sixth is keyCertSign. */
+/** Returns true if keyCertSign, the sixth of the 9 key usage bits, is set, or if no bit is set. */
 function allowsCertSign(keyUsage: Element | undefined): boolean {
   const [first = 0, second = 0] = keyUsage === undefined ? [] : bitsOf(keyUsage);
   return (first & 0x04) !== 0 || (first === 0 && second < 0x80);
 }
 
-function constraintsOf(values: Values): NameConstraints | undefined {
+function constraintsOf(values: ExtensionValues): NameConstraints | undefined {
   if (!values.has(ids.nameConstraints)) return undefined;
   const [permitted = [], excluded = []] = optionalFields(
     listOf(values, ids.nameConstraints),
@@ -165,7 +165,7 @@ function constraintsOf(values: Values): NameConstraints | undefined {
   return { permitted, excluded };
 }
 
-function policiesOf(values: Values): Policies {
+function policiesOf(values: ExtensionValues): Policies {
   const listed = listOf(values, ids.policies).map((policy) => objectIdOf(childrenOf(policy)[0], "any"));
   if (new Set(listed).size < listed.length) throw new Error("a certificate that lists a policy twice");
   const [requireExplicit, inhibitMapping] = optionalFields(
@@ -185,7 +185,7 @@ function policiesOf(values: Values): Policies {
 }
 
 /** Throws when the authority information access or CRL distribution points are malformed. Their URLs are not fetched. */
-function checkLocations(values: Values): void {
+function checkUrlExtensions(values: ExtensionValues): void {
   for (const access of listOf(values, ids.authorityAccess)) objectIdOf(childrenOf(access)[0]);
   for (const point of listOf(values, ids.distributionPoints)) {
     const [name] = childrenOf(point);

@@ -5,12 +5,12 @@ import { isIPv4, isIPv6 } from "node:net";
 import type { Certificate } from "./certificate.ts";
 import { ipv4Prefix } from "./names.ts";
 
-/** `host` is a DNS name, or an IP address with or without brackets. */
+/** Returns true if a SAN matches `host`, which is a DNS name, or an IP address with or without brackets. */
 export function isValidFor({ names }: Pick<Certificate, "names">, host: string): boolean {
   const address = addressBytes(/^\[.+\]$/.test(host) ? host.slice(1, -1) : host);
   const name = lowerCase(host);
   return names.some(({ kind, value }) => {
-    if (kind === "address") return sixteenBytes(value) === address;
+    if (kind === "address") return toIpv6Hex(value) === address;
     return kind === "host" && address === undefined && matches(lowerCase(value), name);
   });
 }
@@ -31,7 +31,7 @@ export function addressBytes(text: string): string | undefined {
   return [...front, ...zeros, ...after].map((group) => group.toLowerCase().padStart(4, "0")).join("");
 }
 
-function sixteenBytes(hex: string): string {
+function toIpv6Hex(hex: string): string {
   return hex.length === 8 ? ipv4Prefix + hex : hex;
 }
 
@@ -57,7 +57,7 @@ function isHostName(text: string): boolean {
   return text.split(".").every((label) => /^[a-z0-9_][a-z0-9_-]*$/.test(label));
 }
 
-/** Changes ASCII letters only. */
+/** Converts ASCII letters to lower case, and leaves all other characters unchanged. */
 export function lowerCase(text: string): string {
   return text.replace(/[A-Z]/g, (letter) => letter.toLowerCase());
 }
@@ -72,7 +72,7 @@ export function hostNameError(
   const kind = isAddress ? "address" : "host";
   const valid = certificate.names
     .filter((name) => name.kind === kind)
-    .map(({ value }) => (isAddress ? addressText(sixteenBytes(value)) : value));
+    .map(({ value }) => (isAddress ? addressText(toIpv6Hex(value)) : value));
   if (valid.length > 0) return `x509: certificate is valid for ${valid.join(", ")}, not ${host}`;
   if (isAddress)
     return `x509: cannot validate certificate for ${host} because it doesn't contain any IP SANs`;

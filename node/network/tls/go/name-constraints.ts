@@ -23,21 +23,22 @@ function isAllowed(name: GeneralName, constraints: NameConstraints): boolean {
   // A malformed name could bypass an exclusion: "a.example." does not end with "example".
   if (!isComparable(name)) return false;
   const { kind, value } = name;
-  const alike = (bases: readonly GeneralName[]): readonly string[] =>
+  const ofSameKind = (bases: readonly GeneralName[]): readonly string[] =>
     bases.filter((base) => base.kind === kind).map((base) => base.value);
-  const [permitted, excluded] = [alike(constraints.permitted), alike(constraints.excluded)];
+  const [permitted, excluded] = [ofSameKind(constraints.permitted), ofSameKind(constraints.excluded)];
   if (kind === "other" || permitted.length + excluded.length === 0) return true;
   if (kind === "host") {
     const host = lowerCase(value);
     const isPermitted = permitted.length === 0 || permitted.some((base) => isInDomain(host, lowerCase(base)));
     return (
-      isPermitted && !excluded.map(lowerCase).some((base) => isInDomain(host, base) || mayMatch(host, base))
+      isPermitted &&
+      !excluded.map(lowerCase).some((base) => isInDomain(host, base) || wildcardMayMatch(host, base))
     );
   }
   // An IPv4-mapped IPv6 address is rejected, because its address family is ambiguous.
   if (kind !== "address" || [value, ...permitted, ...excluded].some((text) => text.startsWith(ipv4Prefix)))
     return false;
-  // With several ranges, Go searches by each range's start address, so 10.0.0.5/8 may not match below 10.0.0.5.
+  // Go searches several ranges by their unmasked start address, so 10.0.0.5/8 might not match lower addresses.
   const isFound = (range: string): boolean => permitted.length === 1 || value >= range.slice(0, value.length);
   const isPermitted =
     permitted.length === 0 || permitted.some((range) => isInRange(value, range) && isFound(range));
@@ -49,16 +50,16 @@ function isInDomain(host: string, domain: string): boolean {
 }
 
 /** Returns true if a wildcard could match an excluded name. Go treats any first label starting with "*" as a wildcard. */
-function mayMatch(host: string, excluded: string): boolean {
-  return host.startsWith("*") && afterLabel(host) !== "" && afterLabel(host) === afterLabel(excluded);
+function wildcardMayMatch(host: string, excluded: string): boolean {
+  return host.startsWith("*") && parentDomain(host) !== "" && parentDomain(host) === parentDomain(excluded);
 }
 
-function afterLabel(domain: string): string {
+function parentDomain(domain: string): string {
   const dot = domain.indexOf(".");
   return dot < 0 ? "" : domain.slice(dot);
 }
 
-/** `range` is an address and its mask in hex. */
+/** Returns true if an IP address is in `range`, which is an address followed by its mask, in hex. */
 function isInRange(address: string, range: string): boolean {
   if (range.length !== 2 * address.length) return false;
   const mask = BigInt(`0x${range.slice(address.length)}`);

@@ -5,7 +5,7 @@ import { isUtf8 } from "node:buffer";
 import { isIP, isIPv6 } from "node:net";
 import { childrenOf, type Element, hex, objectIdOf, tags } from "./der.ts";
 
-/** An IP address is 4 or 16 bytes in hex. In an address range, a mask of the same length follows. */
+/** A SAN or a name constraint. An IP address is 4 or 16 bytes in hex; in a constraint, a mask of equal size follows. */
 export interface GeneralName {
   readonly kind: "host" | "address" | "email" | "uri" | "other";
   readonly value: string;
@@ -16,7 +16,7 @@ export const ipv4Prefix = "00000000000000000000ffff";
 
 const commonNameId = "550403";
 
-/** Throws when any attribute is malformed. If there are several common names, the last one is used. */
+/** Validates a distinguished name and returns its last common name. Throws when any attribute is malformed. */
 export function readDistinguishedName(name: Element | undefined): { readonly commonName: string } {
   let commonName = "";
   for (const attribute of childrenOf(name).flatMap((set) => childrenOf(set, tags.set))) {
@@ -33,7 +33,7 @@ const utf8StringTag = 0x0c;
 const bmpStringTag = 0x1e;
 const ascii = /^\p{ASCII}*$/u;
 
-/** The characters of NumericString, PrintableString, T61String and IA5String. */
+/** The characters allowed in NumericString, PrintableString, T61String and IA5String, by ASN.1 tag. */
 const alphabets = new Map([
   [0x12, /^[0-9 ]*$/],
   [0x13, /^[A-Za-z0-9 &'()*+,./:=?-]*$/],
@@ -68,7 +68,7 @@ function generalName({ tag, content }: Element): GeneralName {
   };
 }
 
-/** Throws when the name is malformed. */
+/** Parses a subject alternative name. Throws when it is malformed. */
 export function readAlternativeName(element: Element): GeneralName {
   const name = generalName(element);
   const { kind, value } = name;
@@ -77,14 +77,14 @@ export function readAlternativeName(element: Element): GeneralName {
   throw new Error(`a malformed alternative name (${kind}): ${JSON.stringify(value)}`);
 }
 
-/** Throws when the base name is missing or malformed. */
+/** Parses the base name of a name constraint. Throws when it is missing or malformed. */
 export function readConstraint(element: Element | undefined): GeneralName {
   const base = element === undefined ? undefined : generalName(element);
-  if (base !== undefined && isValidBase(base)) return base;
+  if (base !== undefined && isValidConstraint(base)) return base;
   throw new Error(`a malformed name constraint: ${JSON.stringify(base)}`);
 }
 
-function isValidBase({ kind, value }: GeneralName): boolean {
+function isValidConstraint({ kind, value }: GeneralName): boolean {
   if (kind === "other") return true;
   if (kind === "address") {
     return (value.length === 16 || value.length === 64) && /^f*[8ce]?0*$/.test(value.slice(value.length / 2));
@@ -102,7 +102,7 @@ export function isComparable({ kind, value }: GeneralName): boolean {
   return host !== "" && isIP(host) === 0;
 }
 
-/** A domain is empty, or consists of labels of visible ASCII characters. */
+/** Returns true if the text is empty, or consists of dot-separated labels of visible ASCII characters. */
 function isDomain(text: string): boolean {
   return text === "" || text.split(".").every((label) => /^[!-~]+$/.test(label));
 }

@@ -6,7 +6,7 @@ import type { Certificate } from "./certificate.ts";
 
 const anyPolicy = "551d2000";
 
-/** `chain` begins with the leaf. The policies of its last certificate, which is trusted, do not count. */
+/** Validates the policies of a chain that begins with the leaf. The trust anchor's own policies are ignored. */
 export function hasValidPolicies(chain: readonly Certificate[]): boolean {
   let expected: ReadonlySet<string> = new Set([anyPolicy]);
   let explicitAfter = Number.POSITIVE_INFINITY;
