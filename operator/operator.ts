@@ -8,7 +8,7 @@ import { accountKinds, CrdRevision, problemOfCrds } from "./clusters/crds.ts";
 import { ReconcileMemory } from "./clusters/memory.ts";
 import {
   clusterKeyOf,
-  isKnownByLabel,
+  isFoundByLabel,
   ownedKinds,
   readCaches,
   readFresh,
@@ -257,7 +257,7 @@ function createCache(of: {
   const reflector = new Reflector<KubeObject>({
     client,
     path: resourcePath(resource, { namespace }),
-    ...(isKnownByLabel(resource) ? { labelSelector: labels.cluster } : {}),
+    ...(isFoundByLabel(resource) ? { labelSelector: labels.cluster } : {}),
     clock: realClock,
     random: Math.random,
     log,

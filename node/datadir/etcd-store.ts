@@ -1,7 +1,7 @@
 // Reads the metadata that decides whether this member can take over a real etcd's store, `member/snap/db`: the last
 // applied entry, and the storage and cluster versions, which may be too new for this program.
 
-import { downgradeCommand, isAboveHighest } from "../core/membership/cluster-version.ts";
+import { downgradeCommand, isVersionTooNew } from "../core/membership/cluster-version.ts";
 import { decodeConfState } from "../core/replica/durable-state.ts";
 import { textOf } from "../lib/bytes.ts";
 import { FatalError } from "../lib/fatal.ts";
@@ -73,8 +73,8 @@ export function etcdStoreError(path: string, error: unknown): FatalError {
 export function checkTakeover(store: Pick<EtcdStore, "path" | "storageVersion" | "clusterVersion">): void {
   const { path } = store;
   const newer = [
-    isAboveHighest(store.storageVersion) ? `storage version ${store.storageVersion}` : undefined,
-    isAboveHighest(store.clusterVersion) ? `cluster version ${store.clusterVersion}` : undefined,
+    isVersionTooNew(store.storageVersion) ? `storage version ${store.storageVersion}` : undefined,
+    isVersionTooNew(store.clusterVersion) ? `cluster version ${store.clusterVersion}` : undefined,
   ].filter((text) => text !== undefined);
   if (newer.length > 0) {
     throw new FatalError(
@@ -87,7 +87,7 @@ export function checkTakeover(store: Pick<EtcdStore, "path" | "storageVersion" |
 }
 
 /** Checks a store from another member like `checkTakeover`. Also throws unless its applied index equals `index`. */
-export function checkReceived(
+export function checkReceivedStore(
   store: Parameters<typeof checkTakeover>[0] & { readonly index: number },
   index: number,
 ): void {

@@ -2,19 +2,19 @@
 // the same flags have the same IDs, and both write most of their entries in term 2. So the members and the last change
 // are also compared. A false rejection is an outage, so each rule rejects only an unexplainable mismatch.
 
-import { type ReadEntry, readEntry } from "../core/apply/entry.ts";
+import { type DecodedEntry, readEntry } from "../core/apply/entry.ts";
 import type { LogSnapshot } from "../core/replica/log-store.ts";
 import { updateCrc32c } from "../lib/crc32c.ts";
 import { FatalError } from "../lib/fatal.ts";
 import { hexId, type NodeId, noLease } from "../lib/ids.ts";
-import type { WalReading } from "../storage/wal/read.ts";
+import type { ParsedWal } from "../storage/wal/read.ts";
 import type { ConfState, Entry } from "../wire/raft.ts";
 import { raftCodecs } from "../wire/raft-codec.ts";
 import { AlarmAction, type PutRequest, type TxnRequest } from "../wire/rpc.ts";
 import type { StoreSummary } from "./store-summary.ts";
 
 export interface LoadedWal {
-  readonly reading: WalReading;
+  readonly reading: ParsedWal;
   /** The snapshot that the WAL starts from. */
   readonly snapshot: LogSnapshot;
 }
@@ -118,7 +118,7 @@ function classifyEntry(entry: Entry, store: StoreSummary): EntryEffect {
     return entry.term === 1 ? "other" : "mayBeLastChange";
   }
   if (entry.data.length === 0) return "other";
-  let request: ReadEntry;
+  let request: DecodedEntry;
   try {
     request = readEntry(entry);
   } catch (error) {
@@ -135,7 +135,7 @@ function classifyEntry(entry: Entry, store: StoreSummary): EntryEffect {
   return changesAlarm || authEnable !== undefined || authDisable !== undefined ? "gate" : "other";
 }
 
-function mayMakeLastChange(request: ReadEntry, { lastChange, memberIds }: StoreSummary): boolean {
+function mayMakeLastChange(request: DecodedEntry, { lastChange, memberIds }: StoreSummary): boolean {
   if (typeof lastChange === "string") return false;
   const { put, txn, deleteRange, leaseRevoke } = request;
   if (lastChange.isDeletion) return (txn ?? deleteRange ?? leaseRevoke) !== undefined;

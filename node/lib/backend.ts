@@ -139,7 +139,7 @@ export interface Engine extends BackendReader {
   flush(operations: FlushBatch, done: () => void): void;
   size(): EngineSize;
   /** Returns true if both keys are on the same page, so that a flush that changes both writes it once. */
-  sharePage(bucket: Bucket, one: Uint8Array, other: Uint8Array): boolean;
+  onSamePage(bucket: Bucket, one: Uint8Array, other: Uint8Array): boolean;
   /** Durably switches to the given store for all later reads and flushes. Must not be called during a flush. */
   install(generation: StoreGeneration): void;
   /**

@@ -126,7 +126,7 @@ export class FailpointMemory {
 }
 
 /** The longest string allowed in a gofail `return(value)` action, so that every response fits in the shared buffer. */
-export const returnedCharactersMax = 500;
+export const returnValueLengthMax = 500;
 
 export class Failpoints {
   readonly #memory: FailpointMemory;

@@ -10,7 +10,7 @@ export interface FileKind {
 }
 
 /** The number of leading bytes that are needed to recognise a file's format. */
-export const headBytes = 4096;
+export const sniffBytes = 4096;
 
 const compressed = (format: string, command: string): FileKind => ({
   name: `compressed with ${format}`,
@@ -64,7 +64,7 @@ const textSignatures: readonly (readonly [pattern: RegExp, kind: FileKind])[] = 
 
 /** Returns undefined for content of no known kind, which includes ordinary text. */
 export function fileKindOf(head: Uint8Array): FileKind | undefined {
-  const bytes = Buffer.from(head.buffer, head.byteOffset, Math.min(head.length, headBytes));
+  const bytes = Buffer.from(head.buffer, head.byteOffset, Math.min(head.length, sniffBytes));
   const binary = signatures.find(([at, pattern]) => pattern.test(bytes.toString("hex", at, at + 16)));
   return binary?.[2] ?? textSignatures.find(([pattern]) => pattern.test(bytes.toString("latin1")))?.[1];
 }

@@ -12,14 +12,14 @@ export interface Histogram {
 }
 
 /** The metrics that are reported only at cluster version 3.7. */
-export interface MetricsOf37 {
+export interface Etcd37Metrics {
   /** Records a request's duration. `type` is "Range", "ReadonlyTxn", or an InternalRaftRequest field such as "Put". */
   observeRequest(type: string, isSuccess: boolean, seconds: number): void;
   /** The time until the transport has accepted a watch response. */
   readonly watchSendSeconds: Readonly<Record<"events" | "perEvent" | "control" | "progress", Histogram>>;
 }
 
-export interface Metrics extends MetricsOf37 {
+export interface Metrics extends Etcd37Metrics {
   /** The time to write a batch to the WAL, without its fsync. */
   readonly walWriteSeconds: Histogram;
   readonly walFsyncSeconds: Histogram;

@@ -25,7 +25,7 @@ export function etcdRecordsOf(bucket: Bucket, key: Uint8Array, value: Uint8Array
   return isGroup ? [...packedRecords(value.subarray(1))] : [[key, value]];
 }
 
-export function getNamed(
+export function getByName(
   reader: BackendReader,
   bucket: NamedBucket,
   name: Uint8Array,
@@ -34,7 +34,7 @@ export function getNamed(
 }
 
 /** Stores a record whose name has at most `nameBytesMax` bytes, or deletes it where `value` is undefined. */
-export function setNamed(
+export function setByName(
   backend: Backend,
   bucket: NamedBucket,
   name: Uint8Array,

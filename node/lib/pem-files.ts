@@ -8,15 +8,15 @@ import { createSecureContext, type SecureContext, type SecureContextOptions } fr
 import { fileKindOf, wrongFormatText } from "./file-kind.ts";
 import { describeSystemError } from "./text/system-errors.ts";
 
-export interface NamedFile {
+export interface FlagFile {
   /** The name of the flag without dashes. */
   readonly flag: string;
   readonly path: string;
 }
 
-export interface PairFiles {
-  readonly certificate: NamedFile;
-  readonly key: NamedFile;
+export interface KeyPairFiles {
+  readonly certificate: FlagFile;
+  readonly key: FlagFile;
 }
 
 /** The content of a file, and its name in error messages. */
@@ -28,8 +28,11 @@ export interface PemSource {
 }
 
 /** Returns the chain and its key in plain PEM. Throws an Error that names the flag, the file and what is wrong with it. */
-export function readPair({ certificate, key }: PairFiles): { readonly cert: Buffer; readonly key: Buffer } {
-  const [certSource, keySource] = [readNamed(certificate), readNamed(key)];
+export function readKeyPair({ certificate, key }: KeyPairFiles): {
+  readonly cert: Buffer;
+  readonly key: Buffer;
+} {
+  const [certSource, keySource] = [readPemFile(certificate), readPemFile(key)];
   const chainBlocks = pemBlocks(
     { ...certSource, other: `--${key.flag}` },
     "certificate",
@@ -54,10 +57,13 @@ export function readPair({ certificate, key }: PairFiles): { readonly cert: Buff
   return { cert: pemOf(chain), key: Buffer.from(privateKey.export({ type: "pkcs8", format: "pem" })) };
 }
 
-/** Creates a TLS context that presents the pair, if there is one. Throws as `readPair` does. */
-export function secureContextOf(pair: PairFiles | undefined, options: SecureContextOptions): SecureContext {
+/** Creates a TLS context that presents the pair, if there is one. Throws as `readKeyPair` does. */
+export function secureContextOf(
+  pair: KeyPairFiles | undefined,
+  options: SecureContextOptions,
+): SecureContext {
   if (pair === undefined) return createSecureContext(options);
-  const files = readPair(pair);
+  const files = readKeyPair(pair);
   try {
     return createSecureContext({ ...options, ...files });
   } catch (cause) {
@@ -70,9 +76,9 @@ export function secureContextOf(pair: PairFiles | undefined, options: SecureCont
   }
 }
 
-/** Returns the certificates of a CA file in plain PEM. Throws as `readPair` does. */
-export function readCertificates(file: NamedFile): Buffer {
-  const source = readNamed(file);
+/** Returns the certificates of a CA file in plain PEM. Throws as `readKeyPair` does. */
+export function readCertificates(file: FlagFile): Buffer {
+  const source = readPemFile(file);
   // A TRUSTED CERTIFICATE block may mark its certificate as distrusted, so such blocks are not accepted here.
   const blocks = pemBlocks(source, "certificate", /^CERTIFICATE$/);
   // As in etcd, a certificate without an END line is skipped.
@@ -80,7 +86,7 @@ export function readCertificates(file: NamedFile): Buffer {
   return pemOf(certificatesOf(source, whole.length > 0 ? whole : blocks));
 }
 
-export function readNamed({ flag, path }: NamedFile): PemSource {
+export function readPemFile({ flag, path }: FlagFile): PemSource {
   const name = `--${flag}: ${path}`;
   return { name, bytes: readBytes(path, name) };
 }

@@ -13,7 +13,7 @@ export const noTraffic: Traffic = { readCount: 0, writeCount: 0, receivedBytes: 
 const bytesPerRequest = 4096;
 
 /** Returns a load score for ranking: the number of requests, plus one for every 4 KiB received or sent. */
-export function loadOf({ readCount, writeCount, receivedBytes, sentBytes }: Traffic = noTraffic): number {
+export function loadScore({ readCount, writeCount, receivedBytes, sentBytes }: Traffic = noTraffic): number {
   return readCount + writeCount + (receivedBytes + sentBytes) / bytesPerRequest;
 }
 

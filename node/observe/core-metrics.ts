@@ -1,6 +1,6 @@
 // Implements the core's metrics interface, and adds etcd metrics that tools expect but that are always zero here.
 
-import type { Metrics, MetricsOf37 } from "../lib/metrics.ts";
+import type { Etcd37Metrics, Metrics } from "../lib/metrics.ts";
 import type { MetricFactory } from "./families.ts";
 import {
   CounterValue,
@@ -18,7 +18,7 @@ export function coreMetrics({
   families,
   counter,
   histogram,
-}: MetricFactory): Omit<Metrics, keyof MetricsOf37> {
+}: MetricFactory): Omit<Metrics, keyof Etcd37Metrics> {
   const walWriteBytes = new CounterValue();
   const putBytes = new CounterValue();
   // etcd exports these two sums as gauges.

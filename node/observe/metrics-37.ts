@@ -1,12 +1,12 @@
 // The metrics that etcd 3.7 has added. They are exported only while the cluster is at that version.
 
-import type { Histogram, MetricsOf37 } from "../lib/metrics.ts";
+import type { Etcd37Metrics, Histogram } from "../lib/metrics.ts";
 import { expBuckets, type Family, HistogramValue, histogramFamily, type Labels } from "./instruments.ts";
 
 const latencyBuckets = expBuckets(0.001, 14);
 
 /** Creates the metrics that are new in etcd 3.7, and appends their families to `families`. */
-export function metricsOf37(families: Family[]): MetricsOf37 {
+export function metricsOf37(families: Family[]): Etcd37Metrics {
   const requests = new Map<string, readonly [Labels, HistogramValue]>();
   families.push(
     histogramFamily("etcd_server_request_duration_seconds", "Time of a request, by its type.", () =>

@@ -2,7 +2,7 @@
 // and a client merges the responses of several members, so both produce the same order.
 
 import { sortKeyOf } from "../lib/collections/sort-key.ts";
-import { loadOf, sumOfTraffic, type Traffic } from "../lib/traffic.ts";
+import { loadScore, sumOfTraffic, type Traffic } from "../lib/traffic.ts";
 import type { KeyLoad, TopResponse } from "./rpc.ts";
 
 export type TopLists = Omit<TopResponse, "header" | "windowMs">;
@@ -56,7 +56,7 @@ function trafficRules<Item extends { readonly traffic: Traffic | undefined }>(
   return {
     id,
     join: (a, b) => ({ ...a, traffic: sumOfTraffic(a.traffic, b.traffic) }),
-    rank: ({ traffic }) => loadOf(traffic),
+    rank: ({ traffic }) => loadScore(traffic),
   };
 }
 

@@ -53,7 +53,7 @@ const recoveryPoint = (description: string) =>
   object({ time: dateTime("Its time."), revision: revision("Its revision.") }, { description });
 
 export const rangesMax = 32;
-export const damageMax = 8;
+export const damagedFilesMax = 8;
 
 const range = object(
   {
@@ -88,7 +88,7 @@ export const archiveStatus = object(
     damage: optional(
       list(message("A file."), {
         description: "Some of the files inside the window that are missing or damaged.",
-        maxItems: damageMax,
+        maxItems: damagedFilesMax,
       }),
     ),
     lastDamageAt: optional(dateTime("Time when the archiver last found a missing or damaged file.")),

@@ -11,7 +11,7 @@ import { certificatesStatus } from "./tls-status.ts";
 export const accountsMax = 1_000;
 
 /** The maximum number of completed restores that status.restored lists. */
-export const restoredMax = 1_000;
+export const restoreHistoryMax = 1_000;
 
 export const operationReasonMax = 256;
 
@@ -290,7 +290,7 @@ export const clusterStatus = object(
     restored: optional(
       list(string({ description: "Hash of the name and source of an EtcdLikeRestore.", maxLength: 16 }), {
         description: "Restores that have been performed. The operator never runs one of them again.",
-        maxItems: restoredMax,
+        maxItems: restoreHistoryMax,
       }),
     ),
     revisionCeiling: optional(

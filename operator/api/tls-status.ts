@@ -31,7 +31,7 @@ const certificateStatus = object(
   { description: "Status of the peer or the client certificates." },
 );
 
-export type PlaneStatus = Infer<typeof certificateStatus>;
+export type CertificateStatus = Infer<typeof certificateStatus>;
 
 export const certificatesStatus = list(certificateStatus, {
   description: "Status of the certificates in use, with one entry each for peer and client TLS.",

@@ -2,7 +2,7 @@
 import { apiVersion, labels } from "../api/group.ts";
 import { ApiError, fieldManager, isStatus, type KubeClient } from "../kube/client.ts";
 import { type KubeObject, kinds, resourcePath } from "../kube/objects.ts";
-import { type CountedPod, fitsQuotaWithout } from "../kube/quota-headroom.ts";
+import { fitsQuotaWithout, type PodResources } from "../kube/quota-headroom.ts";
 import { rejectionOf } from "../kube/rejection.ts";
 import type { Observation } from "../model/observation.ts";
 import { podLabels, podOf } from "../render/pod.ts";
@@ -78,7 +78,7 @@ export async function dryRunPod(
     if (rejection?.reason !== "QuotaExceeded") throw error;
     const query = { labelSelector: `${labels.cluster}=${cluster}` };
     const { items } = (await client.request({ method: "GET", path, query })) as {
-      readonly items: readonly (KubeObject & { readonly spec: CountedPod })[];
+      readonly items: readonly (KubeObject & { readonly spec: PodResources })[];
     };
     const leaving = items.filter(({ metadata }) => leave.includes(metadata.name)).map(({ spec }) => spec);
     if (!fitsQuotaWithout(leaving, rejection.message)) throw error;

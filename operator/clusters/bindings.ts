@@ -8,7 +8,7 @@ import type * as k8s from "../lib/manifests.ts";
 import { type BindingRef, type Bindings, bindingKeys, bindingType, type Entries } from "../model/bindings.ts";
 import type { Observation } from "../model/observation.ts";
 import { ownerOf, ownerRefTo, secretLabelsOf } from "../model/owner.ts";
-import { wantedBindingsOf } from "../render/binding.ts";
+import { desiredBindingsOf } from "../render/binding.ts";
 import { create, ignoreGone, type Outcome, patch, remove } from "./requests.ts";
 import { encodeData, type Secret, textOf } from "./secrets.ts";
 
@@ -43,7 +43,7 @@ export function writeBinding(
   const { cluster, bindings } = observation;
   const matchesRef = ({ namespace, name }: BindingRef) => namespace === ref.namespace && name === ref.name;
   const { user, isCopy, entries } = must(
-    wantedBindingsOf(observation).find(matchesRef),
+    desiredBindingsOf(observation).find(matchesRef),
     "a binding that is written is wanted",
   );
   const data = encodeData(must(entries, "a binding is written once its entries are known"));

@@ -20,7 +20,7 @@ const referringKinds: readonly Resource[] = [kinds.defrag, ...accountKinds];
 const snapshotKinds: readonly Resource[] = [kinds.snapshot, kinds.restore];
 
 /** Whether the label identifies an object's cluster. Members name their cluster in their spec instead. */
-export function isKnownByLabel(resource: Resource): boolean {
+export function isFoundByLabel(resource: Resource): boolean {
   return ownedKinds.some(({ kind }) => kind === resource.kind) && resource.kind !== kinds.member.kind;
 }
 
@@ -87,7 +87,7 @@ export async function readFresh(client: KubeClient, namespace: string, name: str
       const request = client.request({
         method: "GET",
         path: resourcePath(resource, { namespace }),
-        ...(isKnownByLabel(resource) ? { query: { labelSelector: `${labels.cluster}=${name}` } } : {}),
+        ...(isFoundByLabel(resource) ? { query: { labelSelector: `${labels.cluster}=${name}` } } : {}),
       });
       const { items } = (await request.catch((error: unknown) => {
         if (!accountKinds.includes(resource) || !isForbiddenOrMissing(error)) throw error;

@@ -1,11 +1,11 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { type CountedPod, fitsQuotaWithout } from "./quota-headroom.ts";
+import { fitsQuotaWithout, type PodResources } from "./quota-headroom.ts";
 
 const rejection = (requested: string, used: string, limited: string) =>
   `pods "c-0" is forbidden: exceeded quota: q, requested: ${requested}, used: ${used}, limited: ${limited} (403 Forbidden)`;
 
-function podOf(cpu: string, memory: string): CountedPod {
+function podOf(cpu: string, memory: string): PodResources {
   return { containers: [{ resources: { requests: { cpu, memory }, limits: { memory } } }] };
 }
 
@@ -28,7 +28,7 @@ test("a Pod fits the ResourceQuota if the Pod that it replaces frees enough reso
 
 test("counts init containers when they need more than the other containers", () => {
   const resources = { requests: { memory: "3Gi" } };
-  const needs = (amount: string, pod: CountedPod) =>
+  const needs = (amount: string, pod: PodResources) =>
     fitsQuotaWithout([pod], rejection(`memory=${amount}`, "memory=9Gi", "memory=9Gi"));
   const restored = { ...podOf("1", "1Gi"), initContainers: [{ resources }] };
   assert.deepEqual([needs("3Gi", restored), needs("4Gi", restored)], [true, false]);

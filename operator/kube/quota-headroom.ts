@@ -10,7 +10,7 @@ interface Resources {
 }
 
 /** The parts of a Pod's spec that quotas count. */
-export interface CountedPod {
+export interface PodResources {
   readonly resources?: Resources;
   readonly overhead?: Amounts;
   readonly containers?: readonly { readonly resources?: Resources }[];
@@ -18,7 +18,7 @@ export interface CountedPod {
 }
 
 /** Whether the Pod fits once the `leaving` Pods are gone. False if the rejection message contains no amounts. */
-export function fitsQuotaWithout(leaving: readonly CountedPod[], rejection: string): boolean {
+export function fitsQuotaWithout(leaving: readonly PodResources[], rejection: string): boolean {
   const [, requested, used, limited] =
     /exceeded quota: .*, requested: (\S+), used: (\S+), limited: (\S+)/.exec(rejection) ?? [];
   if (requested === undefined || used === undefined || limited === undefined) return false;
@@ -36,7 +36,7 @@ function parseAmounts(list: string): ReadonlyMap<string, number> {
 }
 
 /** Returns a Pod's quota usage of one resource: the sum over its containers, or an init container's if larger. */
-function quotaUsageOf(pod: CountedPod, name: string): number {
+function quotaUsageOf(pod: PodResources, name: string): number {
   if (name === "pods" || name === "count/pods") return milliValueOf(1);
   const [, kind = "requests", resource = ""] = /^(?:(requests|limits)\.)?(.+)$/.exec(name) ?? [];
   const of = ({ resources = {} }: { readonly resources?: Resources }) =>

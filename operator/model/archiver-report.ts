@@ -1,5 +1,5 @@
 // Parses the archiver's response to /status. The response is untrusted, because users choose the archiver's image.
-import { type ArchiveRange, type ArchiveStatus, damageMax, rangesMax } from "../api/backup-spec.ts";
+import { type ArchiveRange, type ArchiveStatus, damagedFilesMax, rangesMax } from "../api/backup-spec.ts";
 import { plainLine } from "../lib/plain-text.ts";
 import { secondTime } from "../lib/time.ts";
 
@@ -33,7 +33,7 @@ export function archiverReportOf(text: string): ArchiverReport | undefined {
     archivedUntil: timeOf(completeAt),
     lastGapAt: timeOf(lastGapAt),
     isRestorable: typeof isRestorable === "boolean" ? isRestorable : undefined,
-    damage: damage === undefined ? undefined : textsOf(damage, damageMax).map(shortened),
+    damage: damage === undefined ? undefined : textsOf(damage, damagedFilesMax).map(toStatusText),
     lastDamageAt: timeOf(lastDamageAt),
     ranges: Array.isArray(ranges) ? ranges.slice(-rangesMax).flatMap(rangeOf) : undefined,
   };
@@ -46,7 +46,7 @@ export function archiverReportOf(text: string): ArchiverReport | undefined {
 }
 
 /** Truncates text to one line that fits into a field of status.archive. */
-export function shortened(text: string): string {
+export function toStatusText(text: string): string {
   return plainLine(text).slice(0, 1_024);
 }
 

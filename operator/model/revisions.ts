@@ -37,7 +37,7 @@ export function revisionCeilingOf({ cluster, probes, restores }: Observation): n
  * Returns the --bump-revision for the in-place restore in progress, raised to clear the revision ceiling. Every release
  * treats the flag as an increment. Call this after the old members stop, so the ceiling covers their last writes.
  */
-export function raisedBumpOf(observation: Observation, bumpRevision: number): number {
+export function revisionBumpOf(observation: Observation, bumpRevision: number): number {
   if (bumpRevision === 0) return 0;
   const { operation, members } = observation.cluster.status ?? {};
   // A lower bound of the restored revision is enough, because underestimating it only makes the bump larger.

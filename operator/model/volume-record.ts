@@ -1,6 +1,6 @@
 // Backup tools and Git recreate objects without their status. The part of a cluster's status that affects behaviour is therefore
 // also kept in an annotation on every member's PVC, where it stays with the data.
-import { accountsMax, restoredMax } from "../api/cluster-status.ts";
+import { accountsMax, restoreHistoryMax } from "../api/cluster-status.ts";
 import { shortHashOf } from "./certificates.ts";
 
 export interface VolumeRecord {
@@ -31,7 +31,7 @@ export function parseVolumeRecord(text: string | undefined): VolumeRecord | unde
   const { quotaBackendBytes, isOpen, isProtected, restored, accounts } = fields;
   if (
     typeof isOpen !== "boolean" ||
-    !areHashes(restored, restoredMax) ||
+    !areHashes(restored, restoreHistoryMax) ||
     !areHashes(accounts, 2 * accountsMax)
   ) {
     return undefined;

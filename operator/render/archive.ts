@@ -9,7 +9,7 @@ import type * as k8s from "../lib/manifests.ts";
 import { clientPort, clientServiceName, metricsPort, schemeOf } from "../model/names.ts";
 import type { Cluster } from "../model/objects.ts";
 import type { Settings } from "../model/observation.ts";
-import { secondsForStore, storeBytesOf } from "../model/time-limits.ts";
+import { maxDbBytesOf, scaledTimeoutOf } from "../model/time-limits.ts";
 import { clientSecretNameOf, hasTls } from "../model/tls-names.ts";
 import { agentMetadataOf, agentPodOf, jobWithPodSpec, scratchArg } from "./agent-job.ts";
 import { accessTo, packingArgsOf, sourceIn } from "./artifact.ts";
@@ -108,7 +108,7 @@ function deploymentOf(config: ArchiveConfig, hash: string, env: readonly k8s.Env
 export function rehearsalJobOf(config: ArchiveConfig, dueMs: number): ArchiveJob {
   const { cluster } = config;
   const name = `${rehearsalPrefixOf(cluster)}${Math.floor(dueMs / 60_000)}`;
-  const activeDeadlineSeconds = secondsForStore(rehearsalDeadlineSeconds, storeBytesOf(cluster));
+  const activeDeadlineSeconds = scaledTimeoutOf(rehearsalDeadlineSeconds, maxDbBytesOf(cluster));
   const pod = podOf(config, "rehearse", [scratchArg]);
   return {
     name,

@@ -1,7 +1,7 @@
 // User input reaches a Pod as literal text, and a Pod gets only the required keys of a Secret that the user names.
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { accessTo, problemOfIdentity } from "./artifact.ts";
+import { accessTo, serviceAccountError } from "./artifact.ts";
 
 const reference = "$(AWS_SECRET_ACCESS_KEY)";
 const s3 = {
@@ -35,9 +35,9 @@ test("S3 access can use a ServiceAccount instead of a Secret, but only if the op
   assert.ok(!JSON.stringify(env).includes("secretKeyRef"));
   assert.deepEqual(identity, { serviceAccountName: "backup" });
   const settings = { operator: "system/operator", memberImageRepository: "etcdlike" };
-  assert.match(problemOfIdentity(source, settings) ?? "", /ServiceAccount backup/);
-  assert.equal(problemOfIdentity(source, { ...settings, snapshotServiceAccounts: ["backup"] }), undefined);
-  assert.equal(problemOfIdentity({ s3 }, settings), undefined);
+  assert.match(serviceAccountError(source, settings) ?? "", /ServiceAccount backup/);
+  assert.equal(serviceAccountError(source, { ...settings, snapshotServiceAccounts: ["backup"] }), undefined);
+  assert.equal(serviceAccountError({ s3 }, settings), undefined);
 });
 
 test("mounts only ca.crt of the CA's Secret", () => {

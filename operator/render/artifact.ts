@@ -113,7 +113,7 @@ function escapeDollars(text: string): string {
 }
 
 /** Returns an error unless the ServiceAccount is allowlisted, since a user-chosen image would get its permissions. */
-export function problemOfIdentity(
+export function serviceAccountError(
   { s3 }: ArtifactSource,
   { snapshotServiceAccounts: allowed = [] }: Settings,
 ): string | undefined {

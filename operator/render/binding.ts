@@ -24,7 +24,7 @@ import {
   userSecretNameOf,
 } from "../model/tls-names.ts";
 
-export interface WantedBinding extends BindingRef {
+export interface DesiredBinding extends BindingRef {
   /** The user whose credentials the Secret holds; undefined for the cluster's own binding. */
   readonly user: User | undefined;
   readonly isCopy: boolean;
@@ -35,16 +35,16 @@ export interface WantedBinding extends BindingRef {
   readonly entries: Entries | undefined;
 }
 
-const bindingCache = new WeakMap<Observation, readonly WantedBinding[]>();
+const bindingCache = new WeakMap<Observation, readonly DesiredBinding[]>();
 
 /** Returns the cluster's binding first, then those of its users, then the copies. */
-export function wantedBindingsOf(observation: Observation): readonly WantedBinding[] {
+export function desiredBindingsOf(observation: Observation): readonly DesiredBinding[] {
   const wanted = bindingCache.get(observation) ?? render(observation);
   bindingCache.set(observation, wanted);
   return wanted;
 }
 
-function render(observation: Observation): readonly WantedBinding[] {
+function render(observation: Observation): readonly DesiredBinding[] {
   const { cluster, users } = observation;
   const { namespace } = cluster.metadata;
   const applied = new Set(appliedUsersOf(cluster, users));

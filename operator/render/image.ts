@@ -4,7 +4,7 @@ import type { Cluster } from "../model/objects.ts";
 import type { Settings } from "../model/observation.ts";
 
 /** Returns an error unless the cluster's image is allowlisted, since the image can read every Secret of its Pods. */
-export function problemOfImage(cluster: Cluster | undefined, settings: Settings): string | undefined {
+export function imageError(cluster: Cluster | undefined, settings: Settings): string | undefined {
   const repository = cluster?.spec.image.repository;
   return repository === undefined ? undefined : repositoryError(repository, settings);
 }

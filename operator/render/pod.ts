@@ -18,8 +18,8 @@ import {
 } from "../model/names.ts";
 import type { Cluster, Member } from "../model/objects.ts";
 import type { Observation, Settings } from "../model/observation.ts";
-import { raisedBumpOf } from "../model/revisions.ts";
-import { secondsForStore, storeBytesOf } from "../model/time-limits.ts";
+import { revisionBumpOf } from "../model/revisions.ts";
+import { maxDbBytesOf, scaledTimeoutOf } from "../model/time-limits.ts";
 import { type Access, accessTo, identityEnvOf, latestArgsOf, pointArgsOf } from "./artifact.ts";
 import { hashOf } from "./hash.ts";
 import { imageOf } from "./image.ts";
@@ -61,7 +61,7 @@ export function podOf(
     { name },
   );
   const templateMetadata = templateMetadataOf(cluster);
-  const startSeconds = secondsForStore(startSecondsMax, storeBytesOf(cluster));
+  const startSeconds = scaledTimeoutOf(startSecondsMax, maxDbBytesOf(cluster));
   // None of these additions is part of the template hash.
   let spec = withJwtCopy(podSpecOf(observation, member, startSeconds), cluster);
   spec = withPlacement(spec, cluster, name);
@@ -130,7 +130,7 @@ function withRestore(
       `--initial-cluster-token=${clusterToken}`,
       // Once the cluster is formed, this flag keeps a restart from restoring the old backup onto a wiped volume.
       "--initial-cluster-state=$(ETCD_INITIAL_CLUSTER_STATE)",
-      `--bump-revision=${isInPlace ? raisedBumpOf(observation, bumpRevision) : bumpRevision}`,
+      `--bump-revision=${isInPlace ? revisionBumpOf(observation, bumpRevision) : bumpRevision}`,
     ],
     env: [
       fromAnnotation("ETCD_INITIAL_CLUSTER_STATE", annotations.initialClusterState),

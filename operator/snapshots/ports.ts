@@ -14,8 +14,8 @@ import type { Cluster } from "../model/objects.ts";
 import type { Settings } from "../model/observation.ts";
 import { isAtLeast030 } from "../model/releases.ts";
 import type { JobFact } from "../model/snapshot-objects.ts";
-import { problemOfIdentity, referencesOf } from "../render/artifact.ts";
-import { problemOfImage } from "../render/image.ts";
+import { referencesOf, serviceAccountError } from "../render/artifact.ts";
+import { imageError } from "../render/image.ts";
 import type { Obstacle } from "./decide/decide-snapshot.ts";
 import { type Caches, jobsOf, type ObjectKey } from "./read.ts";
 
@@ -65,9 +65,9 @@ export async function findObstacle(
     readonly identitySecretRef?: SecretRef | undefined;
   },
 ): Promise<Obstacle | undefined> {
-  const image = problemOfImage(cluster, settings);
+  const image = imageError(cluster, settings);
   if (image !== undefined) return { reason: "ImageNotAllowed", message: image, mayAppear: false };
-  const identity = problemOfIdentity(source, settings);
+  const identity = serviceAccountError(source, settings);
   if (identity !== undefined)
     return { reason: "ServiceAccountNotAllowed", message: identity, mayAppear: false };
   // Agents before 0.3.0 would silently ignore serverSideEncryption and proxyUrl.

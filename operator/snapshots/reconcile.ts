@@ -11,11 +11,11 @@ import type { Cluster } from "../model/objects.ts";
 import { restoreOriginToWrite, snapshotOriginToWrite } from "../model/origin.ts";
 import { needsLoginCheck } from "../model/restore-login.ts";
 import type { Restore, Schedule, Snapshot } from "../model/snapshot-objects.ts";
-import { expectedBytesOf, secondsForStore, storeBytesOf } from "../model/time-limits.ts";
+import { dbBytesBoundOf, maxDbBytesOf, scaledTimeoutOf } from "../model/time-limits.ts";
 import { clientSecretNameOf, hasTls } from "../model/tls-names.ts";
 import { type AgentJob, agentJobOf, jobNameOf, restoreJobNameOf } from "../render/agent-job.ts";
 import { sourceOf, uriOf } from "../render/artifact.ts";
-import { problemOfImage } from "../render/image.ts";
+import { imageError } from "../render/image.ts";
 import { inspectJobOf } from "../render/inspect-job.ts";
 import {
   decideRestore,
@@ -173,9 +173,9 @@ async function actOnSnapshot(
           ...(revision === undefined ? {} : { revision }),
           ...(hash === undefined ? {} : { hash }),
         },
-        activeDeadlineSeconds: secondsForStore(
+        activeDeadlineSeconds: scaledTimeoutOf(
           snapshot.spec.activeDeadlineSeconds,
-          snapshot.status?.artifact?.sizeBytes ?? (storeBytesOf(cluster) || expectedBytesOf(cluster)),
+          snapshot.status?.artifact?.sizeBytes ?? (maxDbBytesOf(cluster) || dbBytesBoundOf(cluster)),
         ),
         ...{ cluster, endpoints, ...tlsOf(cluster), settings },
       });
@@ -294,7 +294,7 @@ export async function reconcileRestore(
       identitySecretRef: action.identitySecretRef,
       checksLogin: cluster !== undefined && needsLoginCheck(cluster),
       known: {},
-      activeDeadlineSeconds: secondsForStore(restore.spec.activeDeadlineSeconds, expectedBytesOf(cluster)),
+      activeDeadlineSeconds: scaledTimeoutOf(restore.spec.activeDeadlineSeconds, dbBytesBoundOf(cluster)),
       ...{ cluster, endpoints: [], tlsSecret: undefined, settings },
     });
     try {
@@ -324,7 +324,7 @@ async function unreachableVolumesFor(
     ({ health, role }) => health === "Healthy" && (role === "Leader" || role === "Follower"),
   );
   if (hasQuorum === true || survivor.acceptBehind !== undefined) return {};
-  if (problemOfImage(cluster, settings) !== undefined) return {};
+  if (imageError(cluster, settings) !== undefined) return {};
   return { unreachableVolumes: await findUnreachableVolumes(client, cluster) };
 }
 

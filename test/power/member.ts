@@ -29,7 +29,7 @@ function storingIndexFirst(engine: Engine): Engine {
     get: (bucket, key) => engine.get(bucket, key),
     cursor: (bucket, range) => engine.cursor(bucket, range),
     size: () => engine.size(),
-    sharePage: (bucket, one, other) => engine.sharePage(bucket, one, other),
+    onSamePage: (bucket, one, other) => engine.onSamePage(bucket, one, other),
     install: (generation) => engine.install(generation),
     defragment: (done) => engine.defragment(done),
     close: (done) => engine.close(done),

@@ -68,8 +68,8 @@ export class EngineWrapper implements Engine {
     return this.inner.size();
   }
 
-  sharePage(bucket: Bucket, one: Uint8Array, other: Uint8Array): boolean {
-    return this.inner.sharePage(bucket, one, other);
+  onSamePage(bucket: Bucket, one: Uint8Array, other: Uint8Array): boolean {
+    return this.inner.onSamePage(bucket, one, other);
   }
 
   defragment(done: (outcome: DefragmentOutcome) => void): void {

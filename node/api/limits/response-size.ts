@@ -2,8 +2,8 @@
 // results and sort buffers. It runs the write's reads in advance, and discards the results. Other writes may change the
 // size before the entry is applied, so the apply loop enforces a separate limit.
 
-import type { FixedView } from "../../core/mvcc/range/fixed-view.ts";
 import { endOf, type RangeJob, recordOverheadBytes, type SliceLimits } from "../../core/mvcc/range/range.ts";
+import type { RevisionView } from "../../core/mvcc/range/revision-view.ts";
 import { compareBytes } from "../../lib/bytes.ts";
 import { codecs } from "../../wire/codecs.ts";
 import type { DeleteRangeRequest, PutRequest, RangeRequest, RequestOp, TxnRequest } from "../../wire/rpc.ts";
@@ -38,7 +38,7 @@ function opsOf({ request }: RequestOp): readonly ResponseOperation[] {
 }
 
 export class ResponseSizeEstimator {
-  readonly #view: FixedView;
+  readonly #view: RevisionView;
   readonly #ops: readonly ResponseOperation[];
   #next = 0;
   /** The transaction's puts that precede the next operation. */
@@ -47,7 +47,7 @@ export class ResponseSizeEstimator {
   #bytes = 0;
   #peakBytes = 0;
 
-  constructor(view: FixedView, ops: readonly ResponseOperation[]) {
+  constructor(view: RevisionView, ops: readonly ResponseOperation[]) {
     this.#view = view;
     this.#ops = ops;
   }

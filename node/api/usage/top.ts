@@ -4,7 +4,7 @@
 // watchers. Other users' traffic is hidden even on readable prefixes, because their requests can also cover other keys.
 
 import type { KeyRanges } from "../../core/auth/key-ranges.ts";
-import { keptKeyBytes, type UsageRows } from "../../core/usage/recent-usage.ts";
+import { type UsageRows, usageKeyBytesMax } from "../../core/usage/recent-usage.ts";
 import { emptyBytes, prefixEnd } from "../../lib/bytes.ts";
 import { bytesOfSortKey } from "../../lib/collections/sort-key.ts";
 import type { KeyLoad, SlowWatcher } from "../../wire/rpc.ts";
@@ -27,7 +27,7 @@ export function buildTopLists(rows: UsageRows, viewer: Viewer, limit: number): T
     .map(
       ([key, row]): KeyLoad => ({
         key: bytesOfSortKey(key),
-        isTruncated: key.length >= keptKeyBytes,
+        isTruncated: key.length >= usageKeyBytesMax,
         ...row,
       }),
     )

@@ -43,7 +43,7 @@ import { Access, keysPerCheckMax } from "./access.ts";
 import { Alarms } from "./alarms.ts";
 import { applyAuthRequest } from "./auth-requests.ts";
 import type { ReadTxnOutcome } from "./long-reads.ts";
-import { hasLongChecks, isLongTxn, LongRequests, type Work } from "./long-requests.ts";
+import { type ApplySteps, hasLongChecks, isLongTxn, LongRequests } from "./long-requests.ts";
 import { countDeletes, countOps, countPut } from "./op-counts.ts";
 import { type Applied, type Outcome, type Rejection, rejected } from "./outcome.ts";
 import { defaultRecordsPerTurn, TurnBudget } from "./turn-budget.ts";
@@ -153,7 +153,7 @@ export class Applier {
    * which the caller must finish before any other request. `isAwaited` says whether a client of this member waits for
    * the response. `readEntry` has already rejected requests that this version does not know.
    */
-  begin(request: Operations, index: number, isAwaited: () => boolean): Outcome | Work {
+  begin(request: Operations, index: number, isAwaited: () => boolean): Outcome | ApplySteps {
     const alarm = this.alarms.isEmpty ? undefined : this.#checkAlarms(request);
     if (alarm !== undefined) return rejected(alarm);
     if (this.auth.isEnabled) {
@@ -188,7 +188,7 @@ export class Applier {
   }
 
   /** Finishes the permission check, yielding between its slices, and then applies the request. */
-  *#checkThenApply(request: Operations, index: number, isAwaited: () => boolean): Work {
+  *#checkThenApply(request: Operations, index: number, isAwaited: () => boolean): ApplySteps {
     const { username = "", authRevision = 0 } = request;
     do {
       this.budget.spend(keysPerCheckMax);

@@ -5,12 +5,12 @@ import { FatalError } from "../../lib/fatal.ts";
 import { nodeId } from "../../lib/ids.ts";
 import { codecs } from "../../wire/codecs.ts";
 import type { InternalRaftRequest, Request } from "../../wire/rpc.ts";
-import { type ReadEntry, readEntry } from "./entry.ts";
+import { type DecodedEntry, readEntry } from "./entry.ts";
 
 const header = { ID: 7n, username: "", authRevision: 0 };
 const encode = (fields: Partial<InternalRaftRequest>): Uint8Array =>
   codecs.InternalRaftRequest.encode(codecs.InternalRaftRequest.create({ header, ...fields }));
-const read = (data: Uint8Array): ReadEntry => readEntry({ index: 12, data });
+const read = (data: Uint8Array): DecodedEntry => readEntry({ index: 12, data });
 
 /** Returns the message of the FatalError that decoding throws, after checking its reason and index. */
 function fatalMessageOf(data: Uint8Array): string {

@@ -12,7 +12,7 @@ import { WireError } from "../../wire/error.ts";
 import { decodeHotEntry, type EntryHead } from "../../wire/hot-entry.ts";
 import type { Entry } from "../../wire/raft.ts";
 import type { InternalRaftRequest, Request, RequestHeader } from "../../wire/rpc.ts";
-import { formatVersion, isAboveHighest, parseVersion } from "../membership/cluster-version.ts";
+import { formatVersion, isVersionTooNew, parseVersion } from "../membership/cluster-version.ts";
 import { decodeAttributes } from "../membership/member.ts";
 
 type Operation = Exclude<keyof InternalRaftRequest, "ID" | "header">;
@@ -22,13 +22,13 @@ const v2AttributesPath = /^\/0\/members\/([0-9a-fA-F]{1,16})\/attributes$/;
 const v2VersionPath = "/0/version";
 
 /** A decoded request with its header fields. Without a header, the request ID is zero and the user name is empty. */
-export type ReadEntry = EntryHead & Partial<InternalRaftRequest>;
+export type DecodedEntry = EntryHead & Partial<InternalRaftRequest>;
 
 /**
  * Decodes a non-empty EntryNormal. Throws FatalError UNKNOWN_ENTRY with the unknown part and the entry's index. This
  * runs for every entry, so a put or a transaction is decoded without intermediate objects.
  */
-export function readEntry(entry: Pick<Entry, "index" | "data">): ReadEntry {
+export function readEntry(entry: Pick<Entry, "index" | "data">): DecodedEntry {
   const { index, data } = entry;
   const known = tryDecode(decodeHotEntry, data);
   if (known !== undefined) return known;
@@ -128,7 +128,7 @@ function hasClearPassword(
 function unsupportedVersion(text: string): string | undefined {
   const version = parseVersion(text);
   if (version === undefined) return `sets the cluster version to "${text}", expected one like 3.6.0`;
-  if (!isAboveHighest(text)) return undefined;
+  if (!isVersionTooNew(text)) return undefined;
   return `sets the cluster version to ${formatVersion(version)}, above ${highestDataVersion}, the highest of this version`;
 }
 

@@ -4,8 +4,8 @@
 import type { Metrics } from "../../lib/metrics.ts";
 import { decodeKeyValue } from "../../wire/hot-kv.ts";
 import type { Compare, OutgoingResponseOp, OutgoingTxnResponse, TxnRequest } from "../../wire/rpc.ts";
-import type { FixedView } from "../mvcc/range/fixed-view.ts";
 import type { SliceLimits } from "../mvcc/range/range.ts";
+import type { RevisionView } from "../mvcc/range/revision-view.ts";
 import { comparesOf } from "./long-requests.ts";
 import { countOps } from "./op-counts.ts";
 import { defaultRecordsPerTurn, TurnBudget } from "./turn-budget.ts";
@@ -27,7 +27,7 @@ export type ReadTxnOutcome =
 
 export interface LongReadOptions {
   /** The point-in-time view of the store that the transaction reads. The caller must close it. */
-  readonly view: FixedView;
+  readonly view: RevisionView;
   readonly metrics: Metrics;
   /** Called with the size of the response so far, in bytes. It may throw to abort the read. */
   readonly hold: (bytes: number) => void;

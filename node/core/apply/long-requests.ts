@@ -49,7 +49,7 @@ import {
 } from "./txn.ts";
 
 /** A request that is applied in slices. It yields whenever the TurnBudget is spent, and returns the outcome. */
-export type Work = Generator<undefined, Outcome, undefined>;
+export type ApplySteps = Generator<undefined, Outcome, undefined>;
 
 export interface LongRequestsDependencies {
   readonly store: Store;
@@ -168,7 +168,7 @@ export class LongRequests {
    * Deletes a range. `isAwaited` says whether a client of this member waits for the response. Otherwise no records are
    * read for it.
    */
-  *deleteRange(request: DeleteRangeRequest, isAwaited: () => boolean): Work {
+  *deleteRange(request: DeleteRangeRequest, isAwaited: () => boolean): ApplySteps {
     const txn = this.#begin();
     const meter = new ResponseMeter(isAwaited, this.#deps.responseBytesMax);
     const value = yield* this.#delete(txn, 0, request, meter);
@@ -176,7 +176,7 @@ export class LongRequests {
     return this.#deps.commit(txn, meter.isDropped ? droppedResponse : { case: "deleteRange", value });
   }
 
-  *txn(request: TxnRequest, isAwaited: () => boolean): Work {
+  *txn(request: TxnRequest, isAwaited: () => boolean): ApplySteps {
     const { metrics, view, commit } = this.#deps;
     const compared = new Map<Compare, boolean>();
     for (const compare of comparesOf(request)) compared.set(compare, yield* this.#compare(compare));
@@ -205,7 +205,7 @@ export class LongRequests {
   }
 
   /** Deletes the keys that are attached to a lease, in key order and as one revision, and then the lease. */
-  *leaseRevoke(id: LeaseId): Work {
+  *leaseRevoke(id: LeaseId): ApplySteps {
     const { lessor, metrics, commit } = this.#deps;
     if (!lessor.has(id)) return rejected("leaseNotFound");
     const txn = this.#begin();

@@ -5,14 +5,14 @@ import type { Backend } from "../../lib/backend.ts";
 import { emptyBytes, textOf, utf8 } from "../../lib/bytes.ts";
 import { FatalError } from "../../lib/fatal.ts";
 import { highestDataVersion } from "../../lib/version.ts";
-import { downgradeCommand, isAboveHighest } from "../membership/cluster-version.ts";
+import { downgradeCommand, isVersionTooNew } from "../membership/cluster-version.ts";
 
 const clusterVersionKey = utf8("clusterVersion");
 
 /** Throws FatalError UNKNOWN_ENTRY with the reason if this version cannot serve the store. Changes nothing. */
 export function checkStoreVersion(backend: Pick<Backend, "get">): void {
   const version = textOf(backend.get("cluster", clusterVersionKey) ?? emptyBytes);
-  if (isAboveHighest(version)) {
+  if (isVersionTooNew(version)) {
     throw new FatalError(
       "UNKNOWN_ENTRY",
       `the store is of a cluster at version ${version}, above ${highestDataVersion}, ` +

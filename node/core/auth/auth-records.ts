@@ -3,7 +3,7 @@
 import type { Backend } from "../../lib/backend.ts";
 import { emptyBytes, utf8 } from "../../lib/bytes.ts";
 import { sortKeyOf } from "../../lib/collections/sort-key.ts";
-import { etcdRecordsOf, getNamed, type NamedBucket, setNamed } from "../../lib/named-records.ts";
+import { etcdRecordsOf, getByName, type NamedBucket, setByName } from "../../lib/named-records.ts";
 import { bytesOfString, stringOfBytes } from "../../lib/text/go-string.ts";
 import { codecs } from "../../wire/codecs.ts";
 import type { Role, User } from "../../wire/rpc.ts";
@@ -74,24 +74,24 @@ export class AuthRecords {
   }
 
   putUser(user: User): void {
-    setNamed(this.#backend, "authUsers", user.name, codecs.User.encode(user));
+    setByName(this.#backend, "authUsers", user.name, codecs.User.encode(user));
   }
 
   deleteUser(name: string): void {
-    setNamed(this.#backend, "authUsers", bytesOfString(name), undefined);
+    setByName(this.#backend, "authUsers", bytesOfString(name), undefined);
   }
 
   putRole(role: Role): void {
-    setNamed(this.#backend, "authRoles", role.name, codecs.Role.encode(role));
+    setByName(this.#backend, "authRoles", role.name, codecs.Role.encode(role));
   }
 
   deleteRole(name: string): void {
-    setNamed(this.#backend, "authRoles", bytesOfString(name), undefined);
+    setByName(this.#backend, "authRoles", bytesOfString(name), undefined);
   }
 
   /** Reads a record by name. No record has an empty name. */
   #record(bucket: NamedBucket, name: string): Uint8Array | undefined {
-    return name === "" ? undefined : getNamed(this.#backend, bucket, bytesOfString(name));
+    return name === "" ? undefined : getByName(this.#backend, bucket, bytesOfString(name));
   }
 
   #names(bucket: NamedBucket): string[] {

@@ -57,7 +57,7 @@ export function dataVersionOf(
 }
 
 /** Says whether a version string such as "3.8.0" is above the highest data version that etcdlike supports. */
-export function isAboveHighest(text: string | undefined): boolean {
+export function isVersionTooNew(text: string | undefined): boolean {
   const [major = 0, minor = 0] = (text ?? "").split(".").map(Number);
   return compareVersions({ major, minor }, versionOf(highestDataVersion)) > 0;
 }

@@ -19,7 +19,6 @@ import { KeyTotal } from "./index/key-total.ts";
 import type { Version } from "./index/version.ts";
 import type { WalkRange } from "./index/version-walk.ts";
 import { Pins } from "./pins.ts";
-import { FixedView } from "./range/fixed-view.ts";
 import {
   endOf,
   RangeJob,
@@ -33,6 +32,7 @@ import { RangeCheck } from "./range/range-check.ts";
 import { RangeCount } from "./range/range-count.ts";
 import { readSingleKey } from "./range/range-one.ts";
 import { RangeStreamJob } from "./range/range-stream.ts";
+import { RevisionView } from "./range/revision-view.ts";
 import { assertRecordKey, mainOf, type Revision, recordKey, subOf } from "./revision.ts";
 import { readUnfinishedTxn } from "./unfinished.ts";
 import {
@@ -222,8 +222,8 @@ export class Store {
    * Opens a view of the store as it is now. The caller must close it, because later compactions remove no records until
    * then. An already scheduled compaction continues, since the view reads nothing below its revision.
    */
-  openView(): FixedView {
-    return new FixedView({
+  openView(): RevisionView {
+    return new RevisionView({
       reader: this.#backend,
       currentRevision: this.#currentRevision,
       compactRevision: this.compactRevision,

@@ -8,8 +8,8 @@ import type { Metrics } from "../../lib/metrics.ts";
 import type { ConfChange, ConfState, Entry, Message } from "../../wire/raft.ts";
 import { raftCodecs } from "../../wire/raft-codec.ts";
 import type { Applier } from "../apply/applier.ts";
-import { type ReadEntry, readEntry, unknownEntry } from "../apply/entry.ts";
-import type { Work } from "../apply/long-requests.ts";
+import { type DecodedEntry, readEntry, unknownEntry } from "../apply/entry.ts";
+import type { ApplySteps } from "../apply/long-requests.ts";
 import type { Outcome } from "../apply/outcome.ts";
 import type { AppliedConfChange } from "./conf-changes.ts";
 import type { DurableState } from "./durable-state.ts";
@@ -46,8 +46,8 @@ export interface ApplyLoopOptions {
 /** An entry that touches so many keys that it is applied in several batches. */
 interface LongEntry {
   readonly entry: Entry;
-  readonly request: ReadEntry;
-  readonly work: Work;
+  readonly request: DecodedEntry;
+  readonly work: ApplySteps;
   /** The time spent applying the entry so far. */
   tookMs: number;
 }
@@ -224,7 +224,7 @@ export class ApplyLoop {
     this.#options.afterEntry();
   }
 
-  #applyRequest(entry: Entry, request: ReadEntry): void {
+  #applyRequest(entry: Entry, request: DecodedEntry): void {
     const { applier, clock, isAwaited, logger } = this.#options;
     if (request.v2 !== undefined && !v2NoOpMethods.includes(request.v2.Method)) {
       const { Method: method, Path: path } = request.v2;
@@ -254,7 +254,7 @@ export class ApplyLoop {
     this.#notifyWaiters();
   }
 
-  #finish({ index, term, data }: Entry, request: ReadEntry, outcome: Outcome, tookMs: number): void {
+  #finish({ index, term, data }: Entry, request: DecodedEntry, outcome: Outcome, tookMs: number): void {
     const { metrics, logger, slowApplyMs, onApplied, afterEntry } = this.#options;
     metrics.observeApply(operationOf(request), outcome.ok, tookMs / 1000);
     if (tookMs > slowApplyMs) {
@@ -280,12 +280,12 @@ export class ApplyLoop {
 }
 
 /** Returns the operation's label in etcd's metric: its capitalized field name. Put and Txn are the hot path. */
-function operationOf(request: ReadEntry): string {
+function operationOf(request: DecodedEntry): string {
   if (request.put !== undefined) return "Put";
   if (request.txn !== undefined) return "Txn";
   for (const name in request) {
     if (headerFields.has(name)) continue;
-    if (request[name as keyof ReadEntry] !== undefined) {
+    if (request[name as keyof DecodedEntry] !== undefined) {
       return name.charAt(0).toUpperCase() + name.slice(1);
     }
   }

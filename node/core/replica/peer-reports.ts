@@ -3,7 +3,7 @@
 
 import type { NodeId } from "../../lib/ids.ts";
 import type { ApplyLoop } from "./apply-loop.ts";
-import { FastFailover } from "./leader/gone-leader.ts";
+import { FastFailover } from "./leader/fast-failover.ts";
 import type { ReplicaOptions } from "./options.ts";
 import type { RaftLoop } from "./raft-loop.ts";
 import { SnapshotReports } from "./snapshot/snapshot-reports.ts";

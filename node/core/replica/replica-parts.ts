@@ -13,7 +13,7 @@ import { LeaseRenewals } from "./leader/renewals.ts";
 import { createStateMachines, type StateMachines } from "./machines.ts";
 import type { ReplicaOptions } from "./options.ts";
 import { PeerReports } from "./peer-reports.ts";
-import { InternalProposer, type InternalProposerDependencies } from "./proposals/own-proposals.ts";
+import { InternalProposer, type InternalProposerDependencies } from "./proposals/internal-proposer.ts";
 import { Proposer } from "./proposals/proposer.ts";
 import { RequestIds } from "./proposals/request-ids.ts";
 import { RaftLoop } from "./raft-loop.ts";

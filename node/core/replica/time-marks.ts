@@ -10,7 +10,7 @@ const fine = { intervalMs: 100, countMax: 6_000 };
 const coarse = { intervalMs: 1_000, countMax: 14_400 };
 
 /** The smallest drift between the wall clock and the monotonic clock that counts as a clock jump. */
-export const jumpMsMin = 1_000;
+export const clockJumpMsMin = 1_000;
 
 export class TimeMarks {
   #fine = new TimeMarkSeries(fine);
@@ -40,7 +40,7 @@ export class TimeMarks {
   nowMs(): number {
     const timeMs = this.#clocks.wallMs();
     const offsetMs = timeMs - this.#clocks.monotonicMs();
-    if (Math.abs(offsetMs - this.#offsetMs) >= jumpMsMin) this.reset(timeMs);
+    if (Math.abs(offsetMs - this.#offsetMs) >= clockJumpMsMin) this.reset(timeMs);
     this.#offsetMs = offsetMs;
     return timeMs;
   }

@@ -6,7 +6,7 @@
 // neither requests nor permissions, and gets the time from its caller. It is tested against exact counts.
 
 import { type SortKey, sortKeyOf } from "../../lib/collections/sort-key.ts";
-import { loadOf, sumOfTraffic, type Traffic } from "../../lib/traffic.ts";
+import { loadScore, sumOfTraffic, type Traffic } from "../../lib/traffic.ts";
 import type { WatchRange } from "../watch/watch-index.ts";
 import type { StreamClient, WatchStream } from "../watch/watch-stream.ts";
 import { groupOf } from "./key-group.ts";
@@ -17,7 +17,7 @@ const windowMs = 60_000;
 const windowsMax = 5;
 const samplingPeriodMs = 1000;
 /** The maximum length of a key in the statistics. Longer keys are truncated. */
-export const keptKeyBytes = 512;
+export const usageKeyBytesMax = 512;
 /** The size from which a message bypasses sampling, because a few large messages can make up most of the bytes. */
 const largeMessageBytes = 32 * 1024;
 /** Values of this size or more bypass sampling for `largeWrites`. Checking every write would slow small puts by 3%. */
@@ -50,8 +50,8 @@ class Window {
   readonly writes = new Tally<KeyRow>((row) => row.writeCount);
   /** The keys with the largest values. A sampled or large write is added if its value size exceeds `Tally.floor`. */
   readonly largeWrites = new Tally<KeyRow>((row) => row.largestValueBytes);
-  readonly prefixes = new Tally<PrefixRow>((row) => loadOf(row.traffic));
-  readonly clients = new Tally<ClientRow>((row) => loadOf(row.traffic));
+  readonly prefixes = new Tally<PrefixRow>((row) => loadScore(row.traffic));
+  readonly clients = new Tally<ClientRow>((row) => loadScore(row.traffic));
   readonly watchers = new Tally<WatcherRow>((row) => row.lagRevisions);
 
   constructor(startMs: number) {
@@ -178,7 +178,7 @@ const emptyKeyRow: Readonly<KeyRow> = { writeCount: 0, largestValueBytes: 0 };
 // time would appear to have been written hundreds of times.
 
 function addWrite(tally: Tally<KeyRow>, key: Uint8Array, valueBytes: number, weight: number): void {
-  const name = sortKeyOf(key.length > keptKeyBytes ? key.subarray(0, keptKeyBytes) : key);
+  const name = sortKeyOf(key.length > usageKeyBytesMax ? key.subarray(0, usageKeyBytesMax) : key);
   const row = tally.rows.get(name);
   if (row === undefined) tally.set(name, { writeCount: 1, largestValueBytes: valueBytes });
   else {
@@ -202,5 +202,5 @@ function rowKeyOf(first: string, second: string): string {
 
 /** Truncates a long key. The result is a copy, because a substring would keep the whole key in memory. */
 function truncate(key: SortKey): SortKey {
-  return key.length > keptKeyBytes ? [...key.slice(0, keptKeyBytes)].join("") : key;
+  return key.length > usageKeyBytesMax ? [...key.slice(0, usageKeyBytesMax)].join("") : key;
 }

@@ -2,9 +2,9 @@
 // its stream has budget left.
 
 import type { EventChain } from "./event-chain.ts";
-import { concatEvents, wants } from "./interest.ts";
 import { type RevisionEvents, SharedEvent, type WatchHistory } from "./watch-event.ts";
 import { WatchIndex } from "./watch-index.ts";
+import { concatEvents, wants } from "./watch-spec.ts";
 import type { Watcher } from "./watch-stream.ts";
 
 export interface CatchUpRoundOptions {

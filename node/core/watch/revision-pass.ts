@@ -4,10 +4,10 @@
 // their first event.
 
 import type { EventChain } from "./event-chain.ts";
-import { wantsType } from "./interest.ts";
 import type { PartLimits } from "./revision-reader.ts";
 import { SharedEvent, type WatchHistory } from "./watch-event.ts";
 import { WatchIndex } from "./watch-index.ts";
+import { wantsType } from "./watch-spec.ts";
 import type { Watcher } from "./watch-stream.ts";
 
 /** The most events and bytes that one watcher may buffer during one scan of a large revision. */

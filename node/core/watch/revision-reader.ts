@@ -7,10 +7,10 @@
 
 import { must } from "../../lib/assert.ts";
 import type { EventBytes, EventChain } from "./event-chain.ts";
-import { isSameWatchSpec, type WatchSpec, wantsType } from "./interest.ts";
 import { SharedEvent, type WatchHistory } from "./watch-event.ts";
 import { WatchIndex } from "./watch-index.ts";
 import { eventsResponse, eventsSize, type WatchResponse } from "./watch-response.ts";
+import { isSameWatchSpec, type WatchSpec, wantsType } from "./watch-spec.ts";
 
 export interface PartLimits {
   /** The maximum number of records that one read from history returns. */

@@ -16,7 +16,6 @@ import { assert, must } from "../../lib/assert.ts";
 import type { Random } from "../../lib/random.ts";
 import { CatchUp } from "./catch-up.ts";
 import type { EventChain } from "./event-chain.ts";
-import { concatEvents, wants } from "./interest.ts";
 import { newWatcher } from "./new-watcher.ts";
 import { UnbufferedRevision } from "./unbuffered-revision.ts";
 import { type RevisionEvents, SharedEvent, type WatchEvent, type WatchHistory } from "./watch-event.ts";
@@ -31,6 +30,7 @@ import {
   progressResponse,
   rejectedResponse,
 } from "./watch-response.ts";
+import { concatEvents, wants } from "./watch-spec.ts";
 import {
   type CreateOutcome,
   type WatchCreateRequest,

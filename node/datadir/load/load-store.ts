@@ -12,7 +12,7 @@ import { type Backend, type Bucket, type Engine, smallBucketsByName } from "../.
 import { textOf } from "../../lib/bytes.ts";
 import { GarbageLimit } from "../../lib/memory/garbage.ts";
 import { fitToMemory, mebibyte } from "../../lib/memory-limit.ts";
-import { isNamedBucket, setNamed } from "../../lib/named-records.ts";
+import { isNamedBucket, setByName } from "../../lib/named-records.ts";
 import type { BoltRecord } from "../../storage/bbolt/reader.ts";
 import { withGeneration } from "../../storage/lmdb/build-generation.ts";
 import { RevisionLoad } from "./revision-load.ts";
@@ -74,7 +74,7 @@ async function writeRemainingData(
   for (const bucket of smallBucketsByName) {
     for (const { key, value } of source.records(bucket)) {
       if (!isCopied(bucket, textOf(key))) continue;
-      if (isNamedBucket(bucket)) setNamed(overlay, bucket, key, value);
+      if (isNamedBucket(bucket)) setByName(overlay, bucket, key, value);
       else overlay.put(bucket, key, value);
       await flushIfLarge();
     }

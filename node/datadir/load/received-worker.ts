@@ -11,7 +11,7 @@ import { BoltReader } from "../../storage/bbolt/reader.ts";
 import { StoredSnapshot } from "../../storage/bbolt/snapshot-file.ts";
 import { nodeDisk } from "../../storage/disk.ts";
 import { checkFreeSpace } from "../../storage/free-space.ts";
-import { checkReceived, readEtcdStore } from "../etcd-store.ts";
+import { checkReceivedStore, readEtcdStore } from "../etcd-store.ts";
 import { loadStore } from "./load-store.ts";
 
 export interface ReceivedWorkerData {
@@ -42,7 +42,7 @@ build().then(
 
 async function build(): Promise<void> {
   const store = readEtcdStore(nodeDisk, file);
-  checkReceived(store, state.index);
+  checkReceivedStore(store, state.index);
   const source = new StoredSnapshot(nodeDisk, file);
   try {
     await loadStore(generation, new BoltReader(source), {

@@ -9,11 +9,11 @@ import {
   chunkBytesMax,
   endings,
   headKeyOf,
+  indexKeyOf,
   rootTable,
   scratchHistoryKey,
-  textEnd,
   textOf,
-  wholeKey,
+  userKeyEnd,
 } from "../../core/mvcc/index/index-key.ts";
 import { decodeVersion, scratchVersion } from "../../core/mvcc/index/version.ts";
 import { checkRecordKey, versionOfRecord } from "../../core/mvcc/record-import.ts";
@@ -105,7 +105,7 @@ export class RevisionLoad {
         this.#longKeys.add(key, emptyBytes);
         return;
       }
-      const place = { bucket: "index", headKey: wholeKey(rootTable, kv.key, endings.head) } as const;
+      const place = { bucket: "index", headKey: indexKeyOf(rootTable, kv.key, endings.head) } as const;
       this.#versions.add(scratchHistoryKey(place, version.main, version.sub), scratchVersion(version));
     } catch (error) {
       throw fatalOfStoreError(error, this.#path);
@@ -172,7 +172,7 @@ export class RevisionLoad {
   #addLeaseAttachment(headKey: Uint8Array, head: Uint8Array): void {
     const { lease, main, sub } = decodeVersion(head);
     if (lease === noLease) return;
-    const key = textOf(rootTable, headKey, textEnd(rootTable, headKey));
+    const key = textOf(rootTable, headKey, userKeyEnd(rootTable, headKey));
     this.#attachments.add(attachmentKey(lease, recordKey(main, sub, false)), key);
   }
 

@@ -13,7 +13,7 @@ interface GcOptions {
 }
 
 /** The largest heap for which a full GC is triggered on demand. With more, the GC pause would delay heartbeats. */
-export const quickHeapBytesMax = 64 * mebibyte;
+export const fullGcHeapBytesMax = 64 * mebibyte;
 
 /**
  * The `resourceLimits` that every thread needs. V8 reserves 512 MiB of address space for a thread's code, and aborts the
@@ -74,7 +74,7 @@ export class GarbageLimit {
     this.#bytesAfterFullGc = Math.min(this.#bytesAfterFullGc, bytes);
     if (bytes - this.#bytesAfterAnyGc < this.#bytesMax / 4) return false;
     minorGc();
-    const isFull = bufferBytes() - this.#bytesAfterFullGc > this.#bytesMax && heapBytes <= quickHeapBytesMax;
+    const isFull = bufferBytes() - this.#bytesAfterFullGc > this.#bytesMax && heapBytes <= fullGcHeapBytesMax;
     if (isFull) majorGc();
     this.#bytesAfterAnyGc = bufferBytes();
     if (isFull) this.#bytesAfterFullGc = this.#bytesAfterAnyGc;

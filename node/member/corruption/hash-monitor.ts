@@ -33,7 +33,7 @@ export class HashMonitor {
   async checkBeforeServing(): Promise<void> {
     // A peer that is slow to respond is skipped, so that it does not delay startup.
     if (this.#options.config.featureGates.InitialCorruptCheck)
-      await this.#createCheck({ isPatient: false }).beforeServing();
+      await this.#createCheck({ isLongRunning: false }).beforeServing();
   }
 
   /** Runs the periodic corruption checks until `stop` is called. */
@@ -77,9 +77,9 @@ export class HashMonitor {
   #createCheck({
     log = this.#options.log,
     raiseAlarm = (id: NodeId) => this.#raiseAlarm(id),
-    isPatient = true,
+    isLongRunning = true,
   }: {
-    isPatient?: boolean;
+    isLongRunning?: boolean;
     log?: Logger;
     raiseAlarm?: (id: NodeId) => void;
   } = {}): HashCheck {
@@ -92,7 +92,7 @@ export class HashMonitor {
       compactionHashes: () => replica.store.compaction.hashes,
       peerHashes: (revision) => {
         const others = replica.members.list().filter(({ id }) => id !== replica.nodeId);
-        return Promise.all(others.map((member) => this.#hashOf(member, revision, { log, isPatient })));
+        return Promise.all(others.map((member) => this.#hashOf(member, revision, { log, isLongRunning })));
       },
       readBarrier: () => api.readBarrier(),
       raiseAlarm,
@@ -117,7 +117,7 @@ export class HashMonitor {
   async #hashOf(
     { id, peerUrls }: Member,
     revision: number,
-    { log, isPatient }: { readonly log: Logger; readonly isPatient: boolean },
+    { log, isLongRunning }: { readonly log: Logger; readonly isLongRunning: boolean },
   ): Promise<PeerHash> {
     let result: PeerHash["result"];
     for (const url of peerUrls) {
@@ -129,7 +129,7 @@ export class HashMonitor {
           error,
         });
       try {
-        result = await this.#options.calls.hashKv(new URL(url), revision, { isPatient });
+        result = await this.#options.calls.hashKv(new URL(url), revision, { isLongRunning });
         if (result.ok) break;
         failed(result.reason);
       } catch (error) {

@@ -7,7 +7,7 @@
 //   value   = "()" | "(" integer | quoted text | "true" | "false" ")"
 
 import { parseDurationMs } from "../../config/values.ts";
-import { returnedCharactersMax } from "../../lib/failpoints.ts";
+import { returnValueLengthMax } from "../../lib/failpoints.ts";
 
 export type TermValue = string | number | boolean | undefined;
 
@@ -97,8 +97,8 @@ function termValueOf(text: string | undefined): TermValue {
 function actionOf(name: string, value: TermValue): FailpointAction {
   switch (name) {
     case "return":
-      if (typeof value === "string" && value.length > returnedCharactersMax) {
-        throw new Error(`a returned text may have ${returnedCharactersMax} characters, got ${value.length}`);
+      if (typeof value === "string" && value.length > returnValueLengthMax) {
+        throw new Error(`a returned text may have ${returnValueLengthMax} characters, got ${value.length}`);
       }
       return { kind: "return", value };
     case "sleep":

@@ -15,7 +15,7 @@
 // real cgroup limit.
 
 import type { Clock, Timer } from "../../lib/clock.ts";
-import { quickHeapBytesMax } from "../../lib/memory/garbage.ts";
+import { fullGcHeapBytesMax } from "../../lib/memory/garbage.ts";
 import { mebibyte } from "../../lib/memory-limit.ts";
 import type { ProcessMemory } from "./process-memory.ts";
 
@@ -177,7 +177,7 @@ export class MemoryPolicy {
 
   #shrink(): void {
     const memory = this.#memory;
-    if (memory.heapBytes() > quickHeapBytesMax) return;
+    if (memory.heapBytes() > fullGcHeapBytesMax) return;
     memory.aggressiveGc();
     memory.returnFreedMemory();
     this.#lastShrink = { atMs: this.#clock.nowMs(), bufferBytes: memory.bufferBytes() };

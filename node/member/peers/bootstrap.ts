@@ -5,7 +5,7 @@
 import type { InitialMember, MemberConfig } from "../../config/member-config.ts";
 import { checkOwnMember } from "../../config/member-config.ts";
 import { isSameList, SameUrls } from "../../config/same-urls.ts";
-import { isAboveHighest } from "../../core/membership/cluster-version.ts";
+import { isVersionTooNew } from "../../core/membership/cluster-version.ts";
 import { bootstrapClusterId, bootstrapMemberId } from "../../core/membership/identity.ts";
 import { encodeMember, type Member } from "../../core/membership/member.ts";
 import type { LogContents } from "../../core/replica/log-store.ts";
@@ -179,7 +179,7 @@ async function checkVersions(urls: readonly string[], calls: PeerCalls, log: Log
       log.warn("failed to get version from remote peer", { address: url, error });
       continue;
     }
-    if (!isAboveHighest(cluster)) continue;
+    if (!isVersionTooNew(cluster)) continue;
     throw new Error(
       `incompatible with current running cluster: its version is ${cluster}, the highest of this member ${highestDataVersion}`,
     );

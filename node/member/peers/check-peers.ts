@@ -124,7 +124,7 @@ async function sendPreVote(url: string, advertiseUrl: string, dialer: Dialer, lo
     "Content-Type": "application/protobuf",
     "Content-Length": body.length,
   };
-  const request = { url: new URL(url), path: "/raft", method: "POST", headers, lane: "request" } as const;
+  const request = { url: new URL(url), path: "/raft", method: "POST", headers, pool: "request" } as const;
   const timeouts = { dialTimeoutMs: requestMs, idleTimeoutMs: requestMs };
   const { status } = await call(dialer, { ...request, ...timeouts }, body).response;
   if (status !== 204) throw new Error(`a Raft message was rejected with status ${status}`);

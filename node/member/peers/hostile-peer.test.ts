@@ -12,7 +12,7 @@ import { emptyBytes, utf8 } from "../../lib/bytes.ts";
 import { nodeId, noNode } from "../../lib/ids.ts";
 import { SeededRandom } from "../../lib/random.ts";
 import { isFull } from "../../lib/testing/mode.ts";
-import { counterMax, faultOf } from "../../network/peer/message-check.ts";
+import { checkMessage, termOrIndexMax } from "../../network/peer/message-check.ts";
 import { message } from "../../network/peer/testing/messages.ts";
 import { type Entry, type Message, type MessageType, messageTypes } from "../../wire/raft.ts";
 
@@ -140,7 +140,7 @@ test("Raft survives any validated peer message in every role, and its terms and 
     else if (seed % 3 === 1) victim.campaign();
     for (let i = 0; i < messagesPerSeed; i++) {
       const hostile = draw(random, victim);
-      if (faultOf(hostile, self) !== undefined) continue;
+      if (checkMessage(hostile, self) !== undefined) continue;
       seen.add(hostile.type);
       roles.add(victim.node.basicStatus().state);
       victim.node.step(hostile);
@@ -149,7 +149,10 @@ test("Raft survives any validated peer message in every role, and its terms and 
       victim.run();
     }
     const { term, commit } = victim.node.basicStatus().hardState;
-    assert.ok(Math.max(term, commit, victim.lastIndex) < 2 * counterMax - messagesPerSeed, `seed ${seed}`);
+    assert.ok(
+      Math.max(term, commit, victim.lastIndex) < 2 * termOrIndexMax - messagesPerSeed,
+      `seed ${seed}`,
+    );
   }
   assert.deepEqual([seen.size, roles.size], [14, 4], `${[...seen]}, ${[...roles]}`);
 });

@@ -11,7 +11,7 @@ import { readDurableState } from "../../core/replica/durable-state.ts";
 import type { Replica } from "../../core/replica/replica.ts";
 import type { SnapshotSource } from "../../core/replica/snapshot/snapshot-source.ts";
 import type { AppliedState } from "../../core/replica/snapshot/snapshotter.ts";
-import { checkReceived } from "../../datadir/etcd-store.ts";
+import { checkReceivedStore } from "../../datadir/etcd-store.ts";
 import { buildReceivedStore } from "../../datadir/load/received-store.ts";
 import { checkV2Snapshot, type V2Policy } from "../../datadir/v2-content.ts";
 import { must } from "../../lib/assert.ts";
@@ -237,7 +237,7 @@ export class PeerSnapshots implements SnapshotPort {
         this.#discardOnError(dir, async () => {
           await pages.finish();
           return readStoreFile(nodeDisk, pages.path, (reader) => {
-            checkReceived(storeMetadataOf(reader), metadata.index);
+            checkReceivedStore(storeMetadataOf(reader), metadata.index);
             return { dir, hasPostponed: hasPostponedChanges(reader) };
           });
         }),
@@ -294,7 +294,7 @@ function contentOf(file: SnapshotFile): Pick<OutgoingSnapshot, "sizeBytes" | "by
   return { sizeBytes: file.bytes, bytes: piecesOf(file), digest: () => file.digest };
 }
 
-function storeMetadataOf(reader: BackendReader): Parameters<typeof checkReceived>[0] {
+function storeMetadataOf(reader: BackendReader): Parameters<typeof checkReceivedStore>[0] {
   const textAt = (bucket: Bucket, name: string): string | undefined => {
     const value = reader.get(bucket, utf8(name));
     return value === undefined ? undefined : textOf(value);

@@ -16,7 +16,7 @@ test("requests to unusable peer URLs fail asynchronously instead of throwing", a
     ["https://localhost:1"],
   ]) {
     const url = new UrlPicker(urls).get();
-    const wanted = { url, path: "/", method: "GET", headers: {}, lane: "stream", ...timeouts } as const;
+    const wanted = { url, path: "/", method: "GET", headers: {}, pool: "stream", ...timeouts } as const;
     await assert.rejects(call(dialer, wanted).response, /cannot use the peer URL|only http is set up/);
   }
 });

@@ -20,7 +20,7 @@ export interface PeerRequest {
   readonly path: string;
   readonly method: "GET" | "POST";
   readonly headers: Readonly<Record<string, string | number>>;
-  readonly lane: PoolKind;
+  readonly pool: PoolKind;
   /** The connection must be open within this time. */
   readonly dialTimeoutMs: number;
   /** The request fails when no byte is sent or received for this long. A function is re-evaluated for every check. */
@@ -62,7 +62,7 @@ export class Dialer {
       throw new Error(`cannot reach ${url.href}: only http is set up`);
     }
     const options = {
-      agent: this.#agents[spec.lane],
+      agent: this.#agents[spec.pool],
       host: bareHost(url),
       port: url.port === "" ? defaultPort(url) : Number(url.port),
       path,

@@ -15,7 +15,7 @@ import {
   MessageDecoder,
   MessageEncoder,
 } from "./frames.ts";
-import { faultOf } from "./message-check.ts";
+import { checkMessage } from "./message-check.ts";
 import { append, entry, message } from "./testing/messages.ts";
 
 const local = nodeId(2);
@@ -265,7 +265,7 @@ test("a corrupted stream either decodes or throws FrameError or WireError", () =
       assert.ok(error instanceof FrameError || error instanceof WireError, String(error));
       counts.rejected++;
     }
-    for (const one of messages) faultOf(one, local);
+    for (const one of messages) checkMessage(one, local);
   }
   assert.ok(counts.rejected > 100 && counts.read > 100, JSON.stringify(counts));
 });

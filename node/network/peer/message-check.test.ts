@@ -3,7 +3,7 @@ import { test } from "node:test";
 import { emptyBytes } from "../../lib/bytes.ts";
 import { nodeId } from "../../lib/ids.ts";
 import { raftCodecs } from "../../wire/raft-codec.ts";
-import { faultOf } from "./message-check.ts";
+import { checkMessage } from "./message-check.ts";
 import { message } from "./testing/messages.ts";
 
 const self = nodeId(2n);
@@ -18,17 +18,17 @@ test("accepts an etcd 3.5 heartbeat, which carries an empty snapshot", () => {
   const bytes = Buffer.from("08081002180120022800300040004a0a12080a0228001000180050005800", "hex");
   const heartbeat = raftCodecs.Message.decode(bytes);
   assert.deepEqual([heartbeat.type, heartbeat.snapshot], ["MsgHeartbeat", snapshotAt(0, 0)]);
-  assert.equal(faultOf(heartbeat, self), undefined);
+  assert.equal(checkMessage(heartbeat, self), undefined);
 });
 
 test("MsgSnap requires a non-empty snapshot, and no other message type may have one", () => {
-  assert.equal(faultOf(message("MsgSnap", { ...fields, snapshot: snapshotAt(5, 2) }), self), undefined);
+  assert.equal(checkMessage(message("MsgSnap", { ...fields, snapshot: snapshotAt(5, 2) }), self), undefined);
   for (const malformed of [
     message("MsgSnap", fields),
     message("MsgSnap", { ...fields, snapshot: snapshotAt(0, 0) }),
     message("MsgSnap", { ...fields, snapshot: snapshotAt(5, 3) }),
     message("MsgHeartbeat", { ...fields, snapshot: snapshotAt(5, 2) }),
   ]) {
-    assert.equal(faultOf(malformed, self), "malformed");
+    assert.equal(checkMessage(malformed, self), "malformed");
   }
 });

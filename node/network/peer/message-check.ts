@@ -29,7 +29,7 @@ const reservedIdMin = 0xffff_ffff_ffff_fffen;
  * The highest accepted term or index. Both grow by one at a time, so no cluster comes near it. An accepted value is
  * stored and incremented later, so it needs headroom: 2^53 - 1 itself could not be read back.
  */
-export const counterMax = 2 ** 52;
+export const termOrIndexMax = 2 ** 52;
 
 export type MessageFault =
   /** The sender has this member's id: the message is an echo, or a second process runs with the same identity. */
@@ -37,10 +37,10 @@ export type MessageFault =
   /** The message is addressed to another member ID, for example because this member's address was reused. */
   | "toOther"
   | "malformed"
-  /** A term or index is above `counterMax`. */
+  /** A term or index is above `termOrIndexMax`. */
   | "outOfBounds";
 
-export function faultOf(message: Message, self: NodeId): MessageFault | undefined {
+export function checkMessage(message: Message, self: NodeId): MessageFault | undefined {
   if (message.from === self) return "fromSelf";
   if (message.to !== self) return "toOther";
   if (message.from === noNode || message.from >= reservedIdMin) return "malformed";
@@ -58,7 +58,7 @@ export function faultOf(message: Message, self: NodeId): MessageFault | undefine
 /** Checks the terms and indexes of a message. Those of MsgApp entries are bounded by `isContiguous` instead. */
 function isOutOfBounds({ term, logTerm, index, commit, rejectHint, snapshot }: Message): boolean {
   const { index: snapshotIndex, term: snapshotTerm } = snapshot?.metadata ?? { index: 0, term: 0 };
-  return Math.max(term, logTerm, index, commit, rejectHint, snapshotIndex, snapshotTerm) > counterMax;
+  return Math.max(term, logTerm, index, commit, rejectHint, snapshotIndex, snapshotTerm) > termOrIndexMax;
 }
 
 /** Returns true if the message has a real snapshot. etcd 3.5 puts an empty one, with index 0, into every message. */

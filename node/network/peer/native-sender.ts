@@ -114,7 +114,7 @@ export class NativeSender {
       path: nativePath,
       method: spec.method,
       headers: { ...spec.headers, ...identityHeaders(local) },
-      lane: "request",
+      pool: "request",
       dialTimeoutMs: limits.dialTimeoutMs,
       idleTimeoutMs: spec.idleTimeoutMs ?? limits.snapshotIdleMs,
     };

@@ -90,7 +90,7 @@ test("a HashKV request to another cluster returns clusterMismatch, and a request
   await assert.rejects(calls.members(new URL("http://127.0.0.1:1")), /ECONNREFUSED/);
 });
 
-test("a HashKV request with the isPatient option waits longer than the normal response timeout", async (t) => {
+test("a HashKV request with the isLongRunning option waits longer than the normal response timeout", async (t) => {
   let responds = false;
   const server = createServer((request, response) => {
     request.resume();
@@ -103,6 +103,6 @@ test("a HashKV request with the isPatient option waits longer than the normal re
   const calls = new PeerCalls({ ...settings, limits: { ...settings.limits, responseTimeoutMs: 1 } });
   await assert.rejects(calls.hashKv(url, 0), /was silent/);
   responds = true;
-  const result = await calls.hashKv(url, 0, { isPatient: true });
+  const result = await calls.hashKv(url, 0, { isLongRunning: true });
   assert.equal(result.ok && result.hash, 7);
 });

@@ -60,15 +60,15 @@ export class PeerCalls {
     return text === "true";
   }
 
-  /** Requests a peer's KV hash. With `isPatient`, the timeout is long enough to hash a very large store. */
+  /** Requests a peer's KV hash. With `isLongRunning`, the timeout is long enough to hash a very large store. */
   async hashKv(
     url: URL,
     revision: number,
-    { isPatient = false } = {},
+    { isLongRunning = false } = {},
   ): Promise<HashKvResult | { readonly ok: false; readonly reason: "clusterMismatch" }> {
     const body = utf8(JSON.stringify(revision === 0 ? {} : { revision }));
     const { hashResponseMs, responseTimeoutMs } = this.#settings.limits;
-    const timeoutMs = isPatient ? hashResponseMs : responseTimeoutMs;
+    const timeoutMs = isLongRunning ? hashResponseMs : responseTimeoutMs;
     const reply = await this.#call(url, { method: "GET", path: "/members/hashkv", body, timeoutMs });
     const text = textOf(reply.body);
     if (reply.status === 412 && text.includes(clusterMismatchText)) {
@@ -160,7 +160,7 @@ export class PeerCalls {
     const length = body === undefined ? {} : { "Content-Length": body.length };
     const headers = { ...identityHeaders(local), ...length, ...options.headers };
     const timeouts = { dialTimeoutMs: limits.dialTimeoutMs, idleTimeoutMs: timeoutMs };
-    return call(dialer, { url, path, method, headers, lane: "request", ...timeouts }, body, responseBytesMax)
+    return call(dialer, { url, path, method, headers, pool: "request", ...timeouts }, body, responseBytesMax)
       .response;
   }
 }

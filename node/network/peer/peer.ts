@@ -4,7 +4,7 @@ import type { ServerResponse } from "node:http";
 import { assert } from "../../lib/assert.ts";
 import { hexId, type NodeId } from "../../lib/ids.ts";
 import type { Message } from "../../wire/raft.ts";
-import { faultOf, logFieldsOf } from "./message-check.ts";
+import { checkMessage, logFieldsOf } from "./message-check.ts";
 import { errorText, PeerStatus } from "./peer-status.ts";
 import { Pipeline } from "./pipeline.ts";
 import { Prober } from "./prober.ts";
@@ -124,7 +124,7 @@ export class Peer {
 
   #deliver(message: Message): void {
     const { local, logger, metrics, raft } = this.#settings;
-    const fault = raft.isRemoved(message.from) ? "fromRemoved" : faultOf(message, local.nodeId);
+    const fault = raft.isRemoved(message.from) ? "fromRemoved" : checkMessage(message, local.nodeId);
     // A MsgSnap on a stream is rejected: it has no snapshot data, so Raft would discard its log and restore nothing.
     if (fault === undefined && message.type !== "MsgSnap") {
       // Followers forward other members' requests to the leader, so the sender may not be this peer.

@@ -57,7 +57,7 @@ export class Pipeline {
     const pending = call(
       dialer,
       {
-        ...{ url, path: "/raft", method: "POST", headers, lane: "request" },
+        ...{ url, path: "/raft", method: "POST", headers, pool: "request" },
         dialTimeoutMs: limits.dialTimeoutMs,
         idleTimeoutMs: limits.readTimeoutMs,
       },

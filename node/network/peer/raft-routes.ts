@@ -8,7 +8,7 @@ import type { Message } from "../../wire/raft.ts";
 import { raftCodecs } from "../../wire/raft-codec.ts";
 import { headerOf, incompatibilityOf, parseHexId, serverVersionOf } from "./compatibility.ts";
 import { readBody, rejectsMethod, sendError, sendTooLarge } from "./http-helpers.ts";
-import { counterMax, faultOf, logFieldsOf, type MessageFault } from "./message-check.ts";
+import { checkMessage, logFieldsOf, type MessageFault, termOrIndexMax } from "./message-check.ts";
 import { streamKindOf } from "./stream-kind.ts";
 import type { Transport } from "./transport.ts";
 
@@ -155,7 +155,7 @@ export function rejectsMessage({ settings }: Transport, message: Message, respon
     response.end(`{"message":"cannot process message from removed member"}`);
     return true;
   }
-  const fault = faultOf(message, local.nodeId);
+  const fault = checkMessage(message, local.nodeId);
   if (fault === undefined) return false;
   metrics.receivedFailure(hexId(message.from));
   logger.warn(
@@ -171,7 +171,7 @@ function rejectionOf(fault: MessageFault): { readonly status: number; readonly t
     case "malformed":
       return { status: 400, text: "malformed raft message" };
     case "outOfBounds":
-      return { status: 400, text: `raft message with a term or index above ${counterMax}` };
+      return { status: 400, text: `raft message with a term or index above ${termOrIndexMax}` };
     case "fromSelf":
     case "toOther":
       return { status: 412, text: "to field mismatch" };

@@ -97,7 +97,7 @@ function openRequest(
       [sizeHeader]: String(fileBytes),
       ...identityHeaders(local),
     },
-    lane: "stream",
+    pool: "stream",
     dialTimeoutMs: limits.dialTimeoutMs,
     idleTimeoutMs,
   });

@@ -74,7 +74,7 @@ export class StreamReader {
         path: streamPath(kind, local.nodeId),
         method: "GET",
         headers: { ...identityHeaders(local), "X-Raft-To": hexId(peerId) },
-        lane: "stream",
+        pool: "stream",
         dialTimeoutMs: limits.dialTimeoutMs,
         idleTimeoutMs: limits.readTimeoutMs,
       });

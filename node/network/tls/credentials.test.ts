@@ -4,7 +4,7 @@ import { mkdirSync, readFileSync, writeFileSync } from "node:fs";
 import { test } from "node:test";
 import { gzipSync } from "node:zlib";
 import { silentLogger } from "../../lib/log.ts";
-import { type PairFiles, readPair } from "../../lib/pem-files.ts";
+import { type KeyPairFiles, readKeyPair } from "../../lib/pem-files.ts";
 import { Credentials } from "./credentials.ts";
 import { createHarness } from "./testing/harness.ts";
 
@@ -61,22 +61,22 @@ test("the error for an unusable certificate or key file names the flag and expla
     [{ key: key.replace(/\n[^-]+\n/, "\nbm9uZQ==\n") }, /^--key-file: .* private key that cannot be read$/],
     [{ cert: cert.replace(/\n[^-]+\n/, "\nbm9uZQ==\n") }, /^--cert-file: .* that cannot be read$/],
   ];
-  const files: PairFiles = {
+  const files: KeyPairFiles = {
     certificate: { flag: "cert-file", path: `${dir}/cert` },
     key: { flag: "key-file", path: `${dir}/key` },
   };
   for (const [given, expected] of cases) {
     writeFileSync(files.certificate.path, given.cert ?? cert);
     writeFileSync(files.key.path, given.key ?? key);
-    assert.throws(() => readPair(files), { message: expected }, String(expected));
+    assert.throws(() => readKeyPair(files), { message: expected }, String(expected));
   }
   mkdirSync(`${dir}/folder`);
-  const at = (name: string): PairFiles => ({
+  const at = (name: string): KeyPairFiles => ({
     ...files,
     certificate: { flag: "cert-file", path: `${dir}/${name}` },
   });
-  assert.throws(() => readPair(at("folder")), /^Error: --cert-file: .*\/folder is a directory$/);
-  assert.throws(() => readPair(at("missing")), /^Error: --cert-file: .*\/missing does not exist$/);
+  assert.throws(() => readKeyPair(at("folder")), /^Error: --cert-file: .*\/folder is a directory$/);
+  assert.throws(() => readKeyPair(at("missing")), /^Error: --cert-file: .*\/missing does not exist$/);
 });
 
 test("one file may hold both certificate and key, in any order and with other text between them", async (t) => {
@@ -89,7 +89,7 @@ test("one file may hold both certificate and key, in any order and with other te
   ]) {
     const path = `${dir}/both`;
     writeFileSync(path, text);
-    readPair({ certificate: { flag: "cert-file", path }, key: { flag: "key-file", path } });
+    readKeyPair({ certificate: { flag: "cert-file", path }, key: { flag: "key-file", path } });
   }
 });
 

@@ -6,10 +6,10 @@ import { statSync } from "node:fs";
 import { getCACertificates, type SecureContext } from "node:tls";
 import type { Logger } from "../../lib/log.ts";
 import {
-  type NamedFile,
-  type PairFiles,
+  type FlagFile,
+  type KeyPairFiles,
   readCertificates,
-  readNamed,
+  readPemFile,
   revocationListOf,
   secureContextOf,
 } from "../../lib/pem-files.ts";
@@ -147,7 +147,7 @@ export class Credentials {
     });
   }
 
-  #keyPairFiles(): PairFiles {
+  #keyPairFiles(): KeyPairFiles {
     const { certFile, keyFile, clientCertFile, clientKeyFile, flagPrefix } = this.settings;
     const isMainPair = this.#side === "server" || clientCertFile === "";
     const prefix = isMainPair ? flagPrefix : `${flagPrefix}client-`;
@@ -163,7 +163,7 @@ export class Credentials {
     const fingerprint = fingerprintOf(crlFile);
     if (fingerprint === this.#crlFingerprint) return;
     this.#crlFingerprint = fingerprint;
-    const source = readNamed({ flag: `${this.settings.flagPrefix || "client-"}crl-file`, path: crlFile });
+    const source = readPemFile({ flag: `${this.settings.flagPrefix || "client-"}crl-file`, path: crlFile });
     const serials = await readRevoked(revocationListOf(source)).catch((cause: unknown) => {
       throw new Error(`${source.name} holds no certificate revocation list that can be read`, { cause });
     });
@@ -171,7 +171,7 @@ export class Credentials {
   }
 }
 
-function readCaFile(file: NamedFile): readonly Certificate[] {
+function readCaFile(file: FlagFile): readonly Certificate[] {
   const place = `--${file.flag}: ${file.path}`;
   const certificates = readCertificates(file)
     .toString("latin1")

@@ -4,7 +4,7 @@
 // read twice in one walk. So a damaged file leads to a BoltError, and never to an endless loop.
 
 import { compareBytes, emptyBytes, textOf } from "../../lib/bytes.ts";
-import { fileKindOf, headBytes, wrongFormatText } from "../../lib/file-kind.ts";
+import { fileKindOf, sniffBytes, wrongFormatText } from "../../lib/file-kind.ts";
 import {
   BoltError,
   bucketFlag,
@@ -234,7 +234,7 @@ export function notBoltReason(source: ByteSource): string | undefined {
     const bytes = Buffer.alloc(count);
     return bytes.subarray(0, source.read(bytes, position));
   };
-  const head = read(0, headBytes);
+  const head = read(0, sniffBytes);
   const kind = fileKindOf(head);
   // A tar or zip archive may contain a bbolt file at exactly the offset of a meta page, so archives skip this check.
   if (kind?.packing === undefined && metaPositions.some((at) => hasBoltMagic(read(at, metaBytes))))

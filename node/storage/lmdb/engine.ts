@@ -170,8 +170,8 @@ export class LmdbEngine implements Engine {
     return this.#overhead.size;
   }
 
-  sharePage(bucket: Bucket, one: Uint8Array, other: Uint8Array): boolean {
-    return this.#store.reader.sharePage(bucket, one, other);
+  onSamePage(bucket: Bucket, one: Uint8Array, other: Uint8Array): boolean {
+    return this.#store.reader.onSamePage(bucket, one, other);
   }
 
   /**

@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { crc32 } from "node:zlib";
 import { SeededRandom } from "../../lib/random.ts";
-import { checkNode, checkRecord, seal, seedOf, trailerBytes } from "./envelope.ts";
+import { checkNode, checkRecord, seedOf, trailerBytes, writeTrailer } from "./envelope.ts";
 import { headerBytes, leafFlag, nodeBytesMax, nodeHeadBytes, Page } from "./pages/page.ts";
 import { pageBytes } from "./pages/page-size.ts";
 
@@ -23,7 +23,7 @@ test("the checksum matches zlib's at any record length, and detects a flipped bi
   const seed = seedOf("key");
   for (const length of [17, 128, 129, 511, 512, 529, 1_553, 3_000, 70_000]) {
     const bytes = Buffer.alloc(length + trailerBytes).map(() => random.below(256));
-    seal(bytes, 0, length, seed);
+    writeTrailer(bytes, 0, length, seed);
     assert.equal(new DataView(bytes.buffer).getUint32(length, true), crc32(bytes.subarray(0, length), seed));
     const problems = (): (string | undefined)[] => [
       checkRecord(bytes.subarray(0, keyBytes), bytes.subarray(keyBytes), bytes.length - keyBytes, seed),

@@ -33,7 +33,7 @@ export function seedOf(bucket: Bucket): number {
  * Writes the trailer of a record in `bytes`, which consists of the key, the value and space for the trailer. The key
  * starts at `start`, and the value ends at `end`.
  */
-export function seal(bytes: Uint8Array, start: number, end: number, seed: number): void {
+export function writeTrailer(bytes: Uint8Array, start: number, end: number, seed: number): void {
   const checksum =
     end - start <= tableCrcBytesMax
       ? checksumOf(bytes, start, end, seed)

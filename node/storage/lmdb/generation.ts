@@ -32,7 +32,7 @@ export function prepareGeneration(dir: string, disk: StoreDisk): void {
     throw new FatalError("STORE_DAMAGED", `${file} is missing`, { file });
   }
   const dataFile = readDataFile(disk, file);
-  if (dataFile.isShort) {
+  if (dataFile.endsEarly) {
     const problem = checkFreeList(disk, file, dataFile) ?? probeStore(dir);
     if (problem !== undefined) {
       const text = `${file} ends at byte ${dataFile.fileBytes}, before its last page: ${problem}`;

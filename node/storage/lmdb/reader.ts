@@ -73,7 +73,7 @@ export class StoreReader implements BackendReader {
   }
 
   /** True when both keys belong in the same leaf page, whether or not they exist. */
-  sharePage(bucket: Bucket, one: Uint8Array, other: Uint8Array): boolean {
+  onSamePage(bucket: Bucket, one: Uint8Array, other: Uint8Array): boolean {
     try {
       const file = must(this.#treeFile, "the reader does not read pages itself");
       return file.leafOf(bucket, one) === file.leafOf(bucket, other);

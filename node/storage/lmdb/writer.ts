@@ -5,7 +5,7 @@ import { buckets } from "../../lib/backend.ts";
 import { compareBytes } from "../../lib/bytes.ts";
 import { ArenaReader } from "../../lib/collections/arena.ts";
 import { failpoints } from "../../lib/failpoints.ts";
-import { seal, seedOf, trailerBytes } from "./envelope.ts";
+import { seedOf, trailerBytes, writeTrailer } from "./envelope.ts";
 import { type Database, type Environment, keyBytesMax, lastKeyOf, type PageUsage } from "./environment.ts";
 import { type OverflowPages, overflowPagesOf } from "./pages/overflow-waste.ts";
 
@@ -82,7 +82,7 @@ export class StoreWriter {
         database.removeSync(key);
         continue;
       }
-      seal(reader.bytes, reader.keyStart, reader.valueEnd, seed);
+      writeTrailer(reader.bytes, reader.keyStart, reader.valueEnd, seed);
       const value = new Uint8Array(
         buffer,
         byteOffset + reader.keyEnd,

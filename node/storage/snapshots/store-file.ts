@@ -94,7 +94,7 @@ class StoreFile implements SnapshotFile {
     this.#prefetched.catch(() => {});
   }
 
-  async next(isLastFree = false): Promise<Uint8Array | undefined> {
+  async next(reusesBuffer = false): Promise<Uint8Array | undefined> {
     for (;;) {
       const response = await this.#prefetched;
       if (response.kind === "ended") {
@@ -103,7 +103,7 @@ class StoreFile implements SnapshotFile {
       }
       await this.#onResponse(response);
       const isPiece = response.kind === "piece";
-      this.#prefetched = this.#thread.request(isPiece && isLastFree ? this.#lastPiece?.buffer : undefined);
+      this.#prefetched = this.#thread.request(isPiece && reusesBuffer ? this.#lastPiece?.buffer : undefined);
       this.#prefetched.catch(() => {});
       if (!isPiece) continue;
       this.#lastPiece = response.bytes;

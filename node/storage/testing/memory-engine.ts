@@ -113,7 +113,7 @@ export class MemoryEngine implements Engine {
   }
 
   /** There are no pages, so no two records share one. */
-  sharePage(): boolean {
+  onSamePage(): boolean {
     return false;
   }
 

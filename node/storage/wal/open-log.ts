@@ -10,7 +10,7 @@ import { fitToMemory, mebibyte } from "../../lib/memory-limit.ts";
 import type { HardState } from "../../wire/raft.ts";
 import type { WalMetadata } from "../../wire/raft-codec.ts";
 import { type Disk, ensureDir, fatalOfDisk } from "../disk.ts";
-import { readWal, type WalReading, walExists } from "./read.ts";
+import { type ParsedWal, readWal, walExists } from "./read.ts";
 import { repairWal } from "./repair.ts";
 import {
   purgeSnapFiles,
@@ -92,12 +92,7 @@ function ensureSnapDirectory({ disk, memberDir }: LogOptions): void {
 }
 
 /** Returns the content of a WAL without changing anything. Throws FatalError. */
-export function contentsOf(
-  disk: Disk,
-  memberDir: string,
-  reading: WalReading,
-  appliedIndex = 0,
-): LogContents {
+export function contentsOf(disk: Disk, memberDir: string, reading: ParsedWal, appliedIndex = 0): LogContents {
   const { hardState, metadata, lastIndex } = reading;
   const snapshot = baseSnapshot(disk, memberDir, reading);
   return {
@@ -110,7 +105,7 @@ export function contentsOf(
 }
 
 /** Returns the snapshot that the WAL starts from, and checks that no committed entry is missing. Throws FatalError. */
-export function baseSnapshot(disk: Disk, memberDir: string, reading: WalReading): LogSnapshot {
+export function baseSnapshot(disk: Disk, memberDir: string, reading: ParsedWal): LogSnapshot {
   const { hardState, lastIndex } = reading;
   const snapshot = newestSnapshot(disk, memberDir, reading);
   if (hardState.commit > Math.max(lastIndex, snapshot.index)) {
@@ -127,7 +122,7 @@ export function baseSnapshot(disk: Disk, memberDir: string, reading: WalReading)
 const appliedBytesMax = fitToMemory(64 * mebibyte);
 
 function entriesOf(
-  reading: WalReading,
+  reading: ParsedWal,
   firstIndex: number,
   appliedIndex: number,
 ): Pick<LogContents, "entries" | "omittedIndex"> {
@@ -145,7 +140,7 @@ function entriesOf(
  * Returns the newest snapshot that has a record at or below the commit index and a valid file. An older one is used
  * when the WAL still has every entry after it.
  */
-function newestSnapshot(disk: Disk, memberDir: string, reading: WalReading): LogSnapshot {
+function newestSnapshot(disk: Disk, memberDir: string, reading: ParsedWal): LogSnapshot {
   const { firstIndex, lastIndex, hardState } = reading;
   const directory = snapDirectory(memberDir);
   let problem: FatalError | undefined;

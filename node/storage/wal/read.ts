@@ -8,8 +8,8 @@ import { WireError } from "../../wire/error.ts";
 import type { Entry, HardState } from "../../wire/raft.ts";
 import { raftCodecs, type WalMetadata, type WalSnapshot } from "../../wire/raft-codec.ts";
 import { type Disk, type DiskFile, fatalOfDisk } from "../disk.ts";
-import { WalReplay } from "./fold.ts";
 import { checkedCrc, Frame, isSyncMark, readFrame, recordTypes } from "./frame.ts";
+import { WalReplay } from "./replay.ts";
 import { listSegments, type Segment, segmentName } from "./segments.ts";
 import { isTorn, lastNonZero } from "./torn.ts";
 
@@ -23,7 +23,7 @@ interface WalState {
   readonly lastTerm: number | undefined;
 }
 
-export interface WalReading extends WalState {
+export interface ParsedWal extends WalState {
   readonly metadata: WalMetadata;
   readonly segments: readonly Segment[];
   /** Returns all entries from `index` on, which must be at least `firstIndex`. Their data is copied. */
@@ -56,7 +56,7 @@ export function walExists(disk: Disk, directory: string): boolean {
 }
 
 /** Reads the WAL. Throws FatalError: WAL_DAMAGED, or IO_ERROR when a file cannot be read. */
-export function readWal(disk: Disk, directory: string): WalReading {
+export function readWal(disk: Disk, directory: string): ParsedWal {
   const segments = listSegments(disk, directory);
   const replay = new WalReplay(segments[0]?.firstIndex ?? 0);
   const loader = new SegmentLoader(disk);
@@ -89,7 +89,7 @@ export interface WalInspection extends WalState {
 }
 
 /** Reads a WAL that may be damaged, up to the first damage. Changes nothing. */
-export function surveyWal(disk: Disk, directory: string): WalInspection {
+export function inspectWal(disk: Disk, directory: string): WalInspection {
   const segments = listSegments(disk, directory);
   const replay = new WalReplay(segments[0]?.firstIndex ?? 0);
   let damage: FatalError | undefined;

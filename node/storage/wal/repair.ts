@@ -6,14 +6,14 @@
 
 import { must } from "../../lib/assert.ts";
 import { type Disk, fatalOfDisk } from "../disk.ts";
-import type { WalReading } from "./read.ts";
+import type { ParsedWal } from "./read.ts";
 import { segmentName } from "./segments.ts";
 import type { WalPosition } from "./wal.ts";
 
 const zeros = new Uint8Array(1 << 20);
 
 /** Repairs the WAL and returns where writing continues. Throws FatalError. */
-export function repairWal(disk: Disk, directory: string, reading: WalReading): WalPosition {
+export function repairWal(disk: Disk, directory: string, reading: ParsedWal): WalPosition {
   const last = must(reading.segments.at(-1), "the log has no segments");
   const path = `${directory}/${segmentName(last)}`;
   try {

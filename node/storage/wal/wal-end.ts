@@ -4,7 +4,7 @@
 import { nodeId } from "../../lib/ids.ts";
 import type { HardState } from "../../wire/raft.ts";
 import type { DiskFile } from "../disk.ts";
-import { emptyHardState } from "./fold.ts";
+import { emptyHardState } from "./replay.ts";
 import type { Segment } from "./segments.ts";
 
 const fieldBytes = 8;

@@ -11,9 +11,9 @@ import { assert, must } from "../../lib/assert.ts";
 import type { Entry, HardState } from "../../wire/raft.ts";
 import { raftCodecs, type WalMetadata, type WalSnapshot } from "../../wire/raft-codec.ts";
 import { type Disk, type DiskFile, ensureDir, fatalOfDisk } from "../disk.ts";
-import { emptyHardState } from "./fold.ts";
 import { recordTypes } from "./frame.ts";
 import { FrameBuffer } from "./frame-buffer.ts";
+import { emptyHardState } from "./replay.ts";
 import { countSegmentsBelow, defaultSegmentBytes, type Segment, segmentName } from "./segments.ts";
 import type { WalEnd } from "./wal-end.ts";
 

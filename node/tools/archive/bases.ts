@@ -1,6 +1,6 @@
 // Decides when a range needs a base snapshot, and takes one.
 
-import { jumpMsMin } from "../../core/replica/time-marks.ts";
+import { clockJumpMsMin } from "../../core/replica/time-marks.ts";
 import { GarbageLimit } from "../../lib/memory/garbage.ts";
 import { services } from "../../wire/services.ts";
 import { Digester } from "../snapshot/digest.ts";
@@ -108,10 +108,10 @@ async function waitForMark(writer: RangeWriter, before: Tail, mark: BaseRecord["
     if (
       period === undefined ||
       period.sequence !== before.period?.sequence ||
-      mark.timeMs < before.completeMs - jumpMsMin
+      mark.timeMs < before.completeMs - clockJumpMsMin
     )
       break;
-    if (lastIndex >= mark.index && completeMs >= mark.timeMs - jumpMsMin) return { period, coveredMs };
+    if (lastIndex >= mark.index && completeMs >= mark.timeMs - clockJumpMsMin) return { period, coveredMs };
   }
   throw new Error(
     "the snapshot's time does not fit the entries: a clock has jumped, or the members' clocks differ",

@@ -6,7 +6,7 @@ import { mkdir, rm } from "node:fs/promises";
 import { join } from "node:path";
 import { pipeline } from "node:stream/promises";
 import { Applier } from "../../core/apply/applier.ts";
-import { type ReadEntry, readEntry } from "../../core/apply/entry.ts";
+import { type DecodedEntry, readEntry } from "../../core/apply/entry.ts";
 import { checkStoreVersion } from "../../core/apply/store-version.ts";
 import { Lessor } from "../../core/lease/lessor.ts";
 import { Members } from "../../core/membership/members.ts";
@@ -50,7 +50,7 @@ export interface RestoreJob {
 
 /** A replayed entry that created a revision. */
 export interface ReplayedEntry {
-  readonly request: ReadEntry;
+  readonly request: DecodedEntry;
   readonly store: Store;
   /** An upper bound on the time when the entry was applied; undefined if the archive has no timestamp for it. */
   readonly timeMs: number | undefined;
@@ -245,7 +245,7 @@ export class Replay {
 
 const isNeverAwaited = () => false;
 
-function requestOf(entry: Entry, name: string): ReadEntry | undefined {
+function requestOf(entry: Entry, name: string): DecodedEntry | undefined {
   try {
     return entry.type === "EntryNormal" && entry.data.length > 0 ? readEntry(entry) : undefined;
   } catch (cause) {

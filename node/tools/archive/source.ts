@@ -2,7 +2,7 @@
 // out, and checks that the new member continues the same history, and whether its clock can be trusted.
 
 import { type MemberClient, RequestError } from "../../common/etcd-client/member-client.ts";
-import { jumpMsMin } from "../../core/replica/time-marks.ts";
+import { clockJumpMsMin } from "../../core/replica/time-marks.ts";
 import { hexId } from "../../lib/ids.ts";
 import { codecs } from "../../wire/codecs.ts";
 import { WireError } from "../../wire/error.ts";
@@ -208,8 +208,8 @@ export class EntrySource {
         const shouldSkip = !isTrusted || lacksMarks;
         if (shouldSkip && members.length > 1 && progress.skips++ < memberSkipsMax) return;
         isAfterJump =
-          Math.abs(clockLeadMs(clock, this.#clock ?? clock)) >= jumpMsMin ||
-          time.nowMs() + clock[1] <= progress.lastMs - jumpMsMin;
+          Math.abs(clockLeadMs(clock, this.#clock ?? clock)) >= clockJumpMsMin ||
+          time.nowMs() + clock[1] <= progress.lastMs - clockJumpMsMin;
         const lead = clockLeadMs(clock, wallClock());
         stream = { clock, leadMs: lead, skewMs: isTrusted ? 0 : lead };
         this.#clock = clock;

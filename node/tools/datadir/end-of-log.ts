@@ -3,7 +3,7 @@
 import { etcdStorePath } from "../../datadir/etcd-store.ts";
 import { dataDirPaths } from "../../storage/data-dir.ts";
 import { nodeDisk } from "../../storage/disk.ts";
-import { surveyWal, walExists } from "../../storage/wal/read.ts";
+import { inspectWal, walExists } from "../../storage/wal/read.ts";
 
 export type EndOfLog =
   /** All numbers are 0 when no member has ever started on the data directory. */
@@ -20,7 +20,7 @@ export function endOfLog(dataDir: string, walDir?: string): EndOfLog {
       ? { error: `${member} has a store but no write-ahead log` }
       : { log: { lastTerm: 0, lastIndex: 0, commit: 0 } };
   }
-  const { lastTerm, lastIndex, hardState, damage } = surveyWal(nodeDisk, directory);
+  const { lastTerm, lastIndex, hardState, damage } = inspectWal(nodeDisk, directory);
   if (damage !== undefined) return { error: damage.message.slice(0, 1_000) };
   if (lastTerm === undefined)
     return { error: `the log in ${directory} does not contain the term of its last entry ${lastIndex}` };

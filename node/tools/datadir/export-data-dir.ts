@@ -16,7 +16,7 @@ import { BoltWriter, metaPagesBytes } from "../../storage/bbolt/writer.ts";
 import { dataDirPaths, openDataDir } from "../../storage/data-dir.ts";
 import { type Disk, type DiskFile, ensureDir, nodeDisk } from "../../storage/disk.ts";
 import { rejectIfEtcdRuns } from "../../storage/etcd-lock.ts";
-import type { WalReading } from "../../storage/wal/read.ts";
+import type { ParsedWal } from "../../storage/wal/read.ts";
 import { segmentName } from "../../storage/wal/segments.ts";
 import { snapName } from "../../storage/wal/snap-file.ts";
 
@@ -69,7 +69,7 @@ export async function exportDataDir({ dataDir, walDir, out, log }: ExportOptions
 async function checkSource(
   memberDir: string,
   walDir: string,
-): Promise<{ reading: WalReading; generation: string }> {
+): Promise<{ reading: ParsedWal; generation: string }> {
   rejectIfEtcdRuns(nodeDisk, walDir);
   const checked = await checkDataDir({ memberDir, walDir });
   if (checked?.own === undefined) throw new Error(`there is no write-ahead log in ${walDir}`);
@@ -84,7 +84,7 @@ async function checkSource(
 }
 
 /** Copies the WAL, without the preallocated zeros or torn write after the last record. */
-function copyWal({ segments, end }: WalReading, from: string, to: string): void {
+function copyWal({ segments, end }: ParsedWal, from: string, to: string): void {
   for (const [i, segment] of segments.entries()) {
     const name = segmentName(segment);
     const isLast = i === segments.length - 1;
@@ -92,7 +92,7 @@ function copyWal({ segments, end }: WalReading, from: string, to: string): void 
   }
 }
 
-function copySnapFiles({ snapshots }: WalReading, from: string, to: string): void {
+function copySnapFiles({ snapshots }: ParsedWal, from: string, to: string): void {
   for (const record of snapshots) {
     const name = snapName(record);
     if (nodeDisk.stat(`${from}/${name}`) !== undefined)

@@ -19,7 +19,7 @@ import { nodeDisk, readWhole } from "../../storage/disk.ts";
 import { dataFileName } from "../../storage/lmdb/environment.ts";
 import { readDataFile } from "../../storage/lmdb/pages/data-file.ts";
 import { checkFreeList } from "../../storage/lmdb/pages/free-list.ts";
-import { surveyWal, walExists } from "../../storage/wal/read.ts";
+import { inspectWal, walExists } from "../../storage/wal/read.ts";
 import { readSnapFile, snapName } from "../../storage/wal/snap-file.ts";
 
 export interface Inspection {
@@ -82,7 +82,7 @@ export async function inspectDataDir(dataDir: string, walDir?: string): Promise<
     }
   };
   const walDirectory = walDir ?? wal;
-  const survey = walExists(nodeDisk, walDirectory) ? surveyWal(nodeDisk, walDirectory) : undefined;
+  const survey = walExists(nodeDisk, walDirectory) ? inspectWal(nodeDisk, walDirectory) : undefined;
   if (survey?.damage !== undefined) problems.push(problemOf("log", walDirectory, survey.damage));
   const snapshot = attempt("snapshot", snap, () => newestSnapshot(snap, survey));
   const own = attempt("store", `${member}/CURRENT`, () => etcdlikeFacts(member));
@@ -126,7 +126,7 @@ async function conflictsIn(paths: DataPaths, before: readonly (StoreFacts | null
   }
 }
 
-function logFacts(survey: ReturnType<typeof surveyWal>): LogFacts {
+function logFacts(survey: ReturnType<typeof inspectWal>): LogFacts {
   const { metadata, hardState, firstIndex, lastIndex, lastTerm } = survey;
   const { term, vote, commit } = hardState;
   return {
@@ -142,7 +142,10 @@ function logFacts(survey: ReturnType<typeof surveyWal>): LogFacts {
 }
 
 /** Returns the newest valid snapshot in the WAL, which is the newest at or below the commit index. */
-function newestSnapshot(dir: string, survey: ReturnType<typeof surveyWal> | undefined): SnapshotFacts | null {
+function newestSnapshot(
+  dir: string,
+  survey: ReturnType<typeof inspectWal> | undefined,
+): SnapshotFacts | null {
   const record = survey?.snapshots.findLast(({ index }) => index <= survey.hardState.commit);
   if (record === undefined || record.index === 0) return null;
   const reading = readSnapFile(nodeDisk, dir, record);
@@ -164,7 +167,7 @@ function etcdlikeFacts(member: string): StoreFacts | null {
   if (nodeDisk.stat(file) === undefined)
     throw new FatalError("STORE_DAMAGED", "the file is missing", { file });
   const dataFile = readDataFile(nodeDisk, file);
-  const fault = dataFile.isShort ? checkFreeList(nodeDisk, file, dataFile) : undefined;
+  const fault = dataFile.endsEarly ? checkFreeList(nodeDisk, file, dataFile) : undefined;
   if (fault !== undefined) {
     throw new FatalError("STORE_DAMAGED", `the file ends before its last page: ${fault}`, {
       file,

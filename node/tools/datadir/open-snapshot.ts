@@ -9,7 +9,7 @@ import { staleNoteName, stalenessOf } from "../../datadir/stale-store.ts";
 import { contentsOfBolt, summaryOf } from "../../datadir/store-summary.ts";
 import { summaryOfGeneration, withStore } from "../../datadir/stored-state.ts";
 import { decrypted, KeyError } from "../../lib/age.ts";
-import { fileKindOf, headBytes, wrongFormatText } from "../../lib/file-kind.ts";
+import { fileKindOf, sniffBytes, wrongFormatText } from "../../lib/file-kind.ts";
 import { silentLogger } from "../../lib/log.ts";
 import { describeSystemError } from "../../lib/text/system-errors.ts";
 import { BoltError } from "../../storage/bbolt/format.ts";
@@ -115,7 +115,7 @@ function appliedIndexOf(file: StoredSnapshot): number | undefined {
 
 /** Removes compression, encryption and archive layers. `label` names the content in errors, as in "s.db in b.zip". */
 async function unpack(range: FileRange, label: string, files: OpenFiles, layers: number): Promise<FileRange> {
-  const head = readAt(range, 0, headBytes);
+  const head = readAt(range, 0, sniffBytes);
   const kind = fileKindOf(head);
   if (kind?.packing === undefined) {
     const reason = notBoltReason(new StoredSnapshot(nodeDisk, range));
@@ -172,7 +172,7 @@ interface FileTraits {
 }
 
 function classify({ range, compression }: ArchivedFile): FileTraits {
-  const stored = readAt(range, 0, headBytes);
+  const stored = readAt(range, 0, sniffBytes);
   const head =
     compression === undefined ? stored : inflateRawSync(stored, { finishFlush: constants.Z_SYNC_FLUSH });
   return { isBolt: hasBoltMagic(head), isPacked: fileKindOf(head)?.advice !== undefined };

@@ -7,7 +7,7 @@ import { rmSync } from "node:fs";
 import { dirname } from "node:path";
 import { checkOwnMember, type InitialMember } from "../../config/member-config.ts";
 import { SameUrls } from "../../config/same-urls.ts";
-import { dataVersionOf, isAboveHighest } from "../../core/membership/cluster-version.ts";
+import { dataVersionOf, isVersionTooNew } from "../../core/membership/cluster-version.ts";
 import { bootstrapClusterId, bootstrapMemberId } from "../../core/membership/identity.ts";
 import { encodeMember, type Member } from "../../core/membership/member.ts";
 import { Members } from "../../core/membership/members.ts";
@@ -154,7 +154,7 @@ function checkContent(reader: BoltReader): void {
       throw new Error(`not a snapshot of etcd: no bucket "${bucket}"`);
   }
   const version = textAt(reader, "meta", "storageVersion");
-  if (isAboveHighest(version)) {
+  if (isVersionTooNew(version)) {
     throw new Error(
       `the snapshot has storage version ${version}, but this version reads only up to ${highestDataVersion}`,
     );

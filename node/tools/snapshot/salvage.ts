@@ -15,7 +15,7 @@ import type { Logger } from "../../lib/log.ts";
 import { dataDirPaths } from "../../storage/data-dir.ts";
 import { nodeDisk, withoutSyncs } from "../../storage/disk.ts";
 import { logExists } from "../../storage/wal/open-log.ts";
-import { commitWalEntries } from "../datadir/commit-log.ts";
+import { commitWalEntries } from "../datadir/commit-wal.ts";
 import { writeBuckets, writeNewFile } from "../datadir/export-data-dir.ts";
 import { digestOf } from "./digest.ts";
 import { type BootstrapResult, bootstrapMember, type FirstMemberOptions } from "./first-member.ts";

@@ -4,7 +4,7 @@ import type { ClusterConditionOf } from "../../api/reasons.ts";
 import { canonical } from "../../lib/canonical.ts";
 import { type BindingRef, clusterBindingNameOf, userBindingNameOf } from "../../model/bindings.ts";
 import type { Observation } from "../../model/observation.ts";
-import { type WantedBinding, wantedBindingsOf } from "../../render/binding.ts";
+import { type DesiredBinding, desiredBindingsOf } from "../../render/binding.ts";
 import { act, type Step } from "./decision.ts";
 import { rejectionOfStep } from "./rejected-steps.ts";
 import type { View } from "./view.ts";
@@ -15,7 +15,7 @@ function isWatched({ settings: { namespaces = [] } }: Observation, namespace: st
   return namespaces.length === 0 || namespaces.includes(namespace);
 }
 
-function stepsOf(observation: Observation, wanted: readonly WantedBinding[]): readonly Step[] {
+function stepsOf(observation: Observation, wanted: readonly DesiredBinding[]): readonly Step[] {
   const { bindings, cluster } = observation;
   if (bindings === undefined || cluster.status?.clusterId === undefined) return [];
   const existing = new Map(bindings.existing.map((one) => [keyOf(one), one.entries]));
@@ -33,7 +33,7 @@ function stepsOf(observation: Observation, wanted: readonly WantedBinding[]): re
  */
 function stepsToDeleteCopies(observation: Observation): readonly Step[] {
   const { bindings, cluster, authError } = observation;
-  const wanted = new Set(wantedBindingsOf(observation).map(keyOf));
+  const wanted = new Set(desiredBindingsOf(observation).map(keyOf));
   return (bindings?.existing ?? []).flatMap(({ namespace, name, uid }) => {
     const ref = { namespace, name };
     if (namespace === cluster.metadata.namespace || wanted.has(keyOf(ref))) return [];
@@ -49,13 +49,13 @@ function stepsToDeleteCopies(observation: Observation): readonly Step[] {
 }
 
 function allStepsOf(observation: Observation): readonly Step[] {
-  return [...stepsToDeleteCopies(observation), ...stepsOf(observation, wantedBindingsOf(observation))];
+  return [...stepsToDeleteCopies(observation), ...stepsOf(observation, desiredBindingsOf(observation))];
 }
 
 /** Returns the step that writes the cluster's binding Secret. It runs early, so the Secret exists before Ready is True. */
 export function stepToClusterBinding(view: View): Step | undefined {
   const { observation } = view;
-  const steps = stepsOf(observation, wantedBindingsOf(observation).slice(0, 1));
+  const steps = stepsOf(observation, desiredBindingsOf(observation).slice(0, 1));
   return steps.find((step) => rejectionOfStep(view, step) === undefined);
 }
 
@@ -101,7 +101,7 @@ export function bindingsConditionOf(view: View): ClusterConditionOf<"BindingsRea
     return { type, isTrue: false, reason: "UserNotFound", message };
   }
   const existing = new Set(bindings?.existing.map(keyOf));
-  const missing = wantedBindingsOf(observation).find((one) => !existing.has(keyOf(one)));
+  const missing = desiredBindingsOf(observation).find((one) => !existing.has(keyOf(one)));
   if (missing !== undefined) {
     const message = `Secret ${keyOf(missing)} will be written once its credentials work`;
     return { type, isTrue: false, reason: "Pending", message };

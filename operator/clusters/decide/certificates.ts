@@ -3,7 +3,7 @@
 // (certificates.test.ts) and in the simulated cluster (../scenarios/certificates.test.ts).
 
 import { annotations } from "../../api/group.ts";
-import type { PlaneStatus } from "../../api/tls-status.ts";
+import type { CertificateStatus } from "../../api/tls-status.ts";
 import { plainLine } from "../../lib/plain-text.ts";
 import { secondTime } from "../../lib/time.ts";
 import { appliedUsersOf, userNameOf } from "../../model/accounts.ts";
@@ -231,7 +231,7 @@ export function problemOfSourceCertificate(observation: Observation): string | u
 
 export interface CertificatesReport {
   /** Undefined if neither peer nor client TLS is enabled. */
-  readonly certificates: readonly PlaneStatus[] | undefined;
+  readonly certificates: readonly CertificateStatus[] | undefined;
   /** The problems that need a user's attention. */
   readonly problems: readonly string[];
   /** Whether all required certificates exist. */
@@ -279,7 +279,7 @@ function reportOf(observation: Observation, plane: Plane) {
       ? "this phase of the CA rotation lasts until at least " +
         `${secondTime(phaseEndMsOf(observation, plane, ca))}`
       : undefined);
-  const status: PlaneStatus = {
+  const status: CertificateStatus = {
     plane: plane === "peer" ? "Peer" : "Client",
     source: cluster.spec.tls[plane].source,
     ...(expiries.length === 0 ? {} : { expiresAt: secondTime(Math.min(...expiries)) }),

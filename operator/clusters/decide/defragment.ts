@@ -7,7 +7,7 @@ import { must } from "../../lib/assert.ts";
 import { plainLine } from "../../lib/plain-text.ts";
 import { secondTime } from "../../lib/time.ts";
 import type { Defrag } from "../../model/objects.ts";
-import { secondsForStore } from "../../model/time-limits.ts";
+import { scaledTimeoutOf } from "../../model/time-limits.ts";
 import { act, begin, type Step, wait } from "./decision.ts";
 import { reasonToSkip } from "./defrag-rule.ts";
 import { compare, type MemberView, mayRestart, type View } from "./view.ts";
@@ -45,7 +45,7 @@ export function stepOfDefragment(view: View, operation: Operation): Step {
   }
   if (member === undefined || blockerOf(view, member) !== undefined) return { kind: "Finish" };
   const elapsedMs = view.observation.nowMs - Date.parse(operation.startedAt);
-  const timeoutSeconds = secondsForStore(run.spec.memberTimeoutSeconds, entry.dbSizeBytesBefore);
+  const timeoutSeconds = scaledTimeoutOf(run.spec.memberTimeoutSeconds, entry.dbSizeBytesBefore);
   if (elapsedMs > timeoutSeconds * 1_000) {
     const reason = `defragmentation took longer than ${timeoutSeconds} s`;
     return record(run, name, { outcome: "Failed", reason });

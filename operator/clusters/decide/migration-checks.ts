@@ -12,7 +12,7 @@ import type { HookFact, MemberListEntry, Observation, Probe } from "../../model/
 import { quorumOf } from "../../model/quorum.ts";
 import { isAtLeast020 } from "../../model/releases.ts";
 import { hasTls } from "../../model/tls-names.ts";
-import { problemOfImage } from "../../render/image.ts";
+import { imageError } from "../../render/image.ts";
 import { checkPodOf } from "../../render/migration.ts";
 import { problemOfSourceCertificate } from "./certificates.ts";
 
@@ -285,7 +285,7 @@ export function peerCheckBlockerOf(observation: Observation): string | undefined
   const other = lists.flat().find((url) => !url.startsWith(`${scheme}://`));
   if (other !== undefined)
     return `the source has the peer URL ${other}: set migrateFrom.peerTls for https, and only then`;
-  return problemOfImage(cluster, settings) ?? problemOfSourceCertificate(observation);
+  return imageError(cluster, settings) ?? problemOfSourceCertificate(observation);
 }
 
 /** Returns the result of the peer connectivity check, or undefined while the check Pod is still expected to report. */

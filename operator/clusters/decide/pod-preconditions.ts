@@ -1,7 +1,7 @@
 // Checks the preconditions for creating a member's Pod, and for stopping a running Pod to replace it.
 import type { Observation } from "../../model/observation.ts";
-import { problemOfIdentity } from "../../render/artifact.ts";
-import { problemOfImage } from "../../render/image.ts";
+import { serviceAccountError } from "../../render/artifact.ts";
+import { imageError } from "../../render/image.ts";
 import { problemOfPod } from "../../render/pod.ts";
 import type { Action } from "./action.ts";
 import { secretProblemOf } from "./certificates.ts";
@@ -18,7 +18,7 @@ export function withPodPreconditions({ observation }: View, step: Step): Step {
   if (!isFirst) return step;
   const source = observation.members.find(({ metadata }) => metadata.name === member)?.spec.restoreFrom
     ?.source;
-  const identity = source === undefined ? undefined : problemOfIdentity(source, observation.settings);
+  const identity = source === undefined ? undefined : serviceAccountError(source, observation.settings);
   const problem = identity ?? observation.brokenReference?.message;
   return problem === undefined ? step : wait(`not starting ${member}: ${problem}`, "RestoreRefused");
 }
@@ -47,7 +47,7 @@ export function podBlockerOf(
   observation: Observation,
   member: string,
 ): { readonly reason: WaitReason; readonly message: string } | undefined {
-  const image = problemOfImage(observation.cluster, observation.settings);
+  const image = imageError(observation.cluster, observation.settings);
   if (image !== undefined) return { reason: "ImageNotAllowed", message: image };
   const template = problemOfPod(observation, member);
   if (template !== undefined) return { reason: "TemplateRefused", message: template };

@@ -1,5 +1,5 @@
 // Keeps the record on the members' PVCs (model/volume-record.ts) in sync with the status, and recovers the status from it.
-import { accountsMax, type ClusterStatus, restoredMax } from "../../api/cluster-status.ts";
+import { accountsMax, type ClusterStatus, restoreHistoryMax } from "../../api/cluster-status.ts";
 import { canonical } from "../../lib/canonical.ts";
 import type { Cluster } from "../../model/objects.ts";
 import type { Observation } from "../../model/observation.ts";
@@ -21,7 +21,7 @@ export function withRestoreHistory(cluster: Cluster, { restores, volumes }: Obse
     ...done.map(restoreIdOf),
   ]);
   if (all.length === 0) return cluster;
-  return { ...cluster, status: { ...cluster.status, restored: all.slice(0, restoredMax) } };
+  return { ...cluster, status: { ...cluster.status, restored: all.slice(0, restoreHistoryMax) } };
 }
 
 /** Returns status.membershipProtection. It is set with a cluster's first member, and recovered from the PVCs if lost. */

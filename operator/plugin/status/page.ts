@@ -3,7 +3,7 @@
 import type { ArchiveStatus } from "../../api/backup-spec.ts";
 import type { ClusterStatus, MemberStatus } from "../../api/cluster-status.ts";
 import type { Migration } from "../../api/migration-status.ts";
-import type { PlaneStatus } from "../../api/tls-status.ts";
+import type { CertificateStatus } from "../../api/tls-status.ts";
 import type { Cluster } from "../../model/objects.ts";
 import { bytesText, durationText, tableLines, timeText } from "../text.ts";
 import { conditionOf, type Problem, quotaBytesOf, type StatusFacts } from "./facts.ts";
@@ -35,7 +35,7 @@ export interface StatusPage {
   readonly lastBackup: NonNullable<ClusterStatus["lastBackup"]> | null;
   readonly nextBackupAt: string | null;
   readonly archive: ArchiveStatus | null;
-  readonly certificates: readonly PlaneStatus[];
+  readonly certificates: readonly CertificateStatus[];
   /** The errors that prevented some checks. */
   readonly unchecked: readonly string[];
 }
@@ -106,7 +106,7 @@ function activityOf({ cluster, restores, nowMs }: StatusFacts): string {
 export function pageLines(page: StatusPage, nowMs: number): readonly string[] {
   const { lastBackup, nextBackupAt, certificates, migration } = page;
   const [, healthy, needed, spare] = /^(\d+)\/(\d+) \(\+(\d+)\)$/.exec(page.quorum ?? "") ?? [];
-  const certificateRow = (plane: PlaneStatus["plane"]) => [
+  const certificateRow = (plane: CertificateStatus["plane"]) => [
     `${plane} TLS:`,
     certificateText(
       certificates.find((one) => one.plane === plane),
@@ -213,7 +213,7 @@ export function windowText(archive: ArchiveStatus | null, nowMs: number): string
   return `${timeText(first, nowMs)} to ${timeText(last, nowMs)}`;
 }
 
-function certificateText(plane: PlaneStatus | undefined, nowMs: number): string {
+function certificateText(plane: CertificateStatus | undefined, nowMs: number): string {
   if (plane === undefined) return "off";
   const { source, expiresAt, authorityPhase = "Steady", message } = plane;
   return [

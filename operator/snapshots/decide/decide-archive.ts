@@ -2,7 +2,7 @@
 import type { ArchiveStatus } from "../../api/backup-spec.ts";
 import { parseCron } from "../../lib/cron.ts";
 import { secondTime } from "../../lib/time.ts";
-import { shortened } from "../../model/archiver-report.ts";
+import { toStatusText } from "../../model/archiver-report.ts";
 import type { Cluster } from "../../model/objects.ts";
 import type { Settings } from "../../model/observation.ts";
 import { isAtLeast020 } from "../../model/releases.ts";
@@ -66,7 +66,7 @@ export function decideArchive(observation: ArchiveObservation): ArchiveDecision 
 }
 
 export function withMessage(status: ArchiveStatus, message: string): ArchiveStatus {
-  return { ...status, message: shortened(message) };
+  return { ...status, message: toStatusText(message) };
 }
 
 function keyStatusOf(
@@ -81,7 +81,7 @@ function keyStatusOf(
       : problemOfKey(publicKeys, { wanted: encryption?.recipients ?? [], stored });
   if (problem === undefined) return {};
   return {
-    keyProblem: shortened(`the identity in Secret ${encryption?.identitySecretRef?.name} ${problem}`),
+    keyProblem: toStatusText(`the identity in Secret ${encryption?.identitySecretRef?.name} ${problem}`),
   };
 }
 
@@ -119,7 +119,7 @@ function rehearsalStatusOf(
       scheduledAt: secondTime(dueMsOf(job)),
       completedAt: secondTime(nowMs),
       result,
-      message: shortened(message),
+      message: toStatusText(message),
     },
   };
 }

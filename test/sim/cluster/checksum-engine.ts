@@ -5,7 +5,7 @@ import type { Bucket, Cursor, Engine, EngineOperation, KeyRange } from "../../..
 import { emptyBytes } from "../../../node/lib/bytes.ts";
 import { FatalError } from "../../../node/lib/fatal.ts";
 import type { Random } from "../../../node/lib/random.ts";
-import { checkRecord, seal, seedOf, trailerBytes } from "../../../node/storage/lmdb/envelope.ts";
+import { checkRecord, seedOf, trailerBytes, writeTrailer } from "../../../node/storage/lmdb/envelope.ts";
 import type { MemoryImage } from "../../../node/storage/testing/memory-engine.ts";
 import type { SortedMap } from "../../../node/storage/testing/sorted-map.ts";
 import { EngineWrapper } from "../defects.ts";
@@ -87,7 +87,7 @@ function sealedOperation(operation: EngineOperation): EngineOperation {
   const bytes = new Uint8Array(key.length + value.length + trailerBytes);
   bytes.set(key);
   bytes.set(value, key.length);
-  seal(bytes, 0, key.length + value.length, seedOf(bucket));
+  writeTrailer(bytes, 0, key.length + value.length, seedOf(bucket));
   return { bucket, key, value: bytes.subarray(key.length) };
 }
 

@@ -1,7 +1,7 @@
 // Wraps a replica's applier, to observe applied requests or to alter them for a mutant.
 
 import type { Applier } from "../../../node/core/apply/applier.ts";
-import type { Work } from "../../../node/core/apply/long-requests.ts";
+import type { ApplySteps } from "../../../node/core/apply/long-requests.ts";
 import type { Outcome } from "../../../node/core/apply/outcome.ts";
 
 type Request = Parameters<Applier["begin"]>[0];
@@ -28,6 +28,6 @@ export function wrapApplier(
   };
 }
 
-function* reporting(work: Work, report: (outcome: Outcome) => Outcome): Work {
+function* reporting(work: ApplySteps, report: (outcome: Outcome) => Outcome): ApplySteps {
   return report(yield* work);
 }

@@ -60,20 +60,20 @@ export function indexKey(
   span: { readonly start: number; readonly end: number },
   ending: Ending,
 ): Uint8Array {
-  return wholeKey(table, bytes.subarray(span.start, span.end), ending);
+  return indexKeyOf(table, bytes.subarray(span.start, span.end), ending);
 }
 
 /** Returns the index key, within `table`, for all of `bytes`. Hot path: a key without zero bytes is copied in bulk. */
-export function wholeKey(table: Table, bytes: Uint8Array, ending: Ending): Uint8Array {
+export function indexKeyOf(table: Table, bytes: Uint8Array, ending: Ending): Uint8Array {
   const offset = table === rootTable ? 0 : tableIdBytes;
   let zeros = 0;
   for (let i = 0; i < bytes.length; i++) if (bytes[i] === 0) zeros++;
-  const textEnd = offset + bytes.length + zeros;
-  const key = keySlab.take(textEnd + (ending === endings.none ? 0 : endingBytes));
+  const userKeyEnd = offset + bytes.length + zeros;
+  const key = keySlab.take(userKeyEnd + (ending === endings.none ? 0 : endingBytes));
   if (offset > 0) writeUint64(key, 0, table);
   if (zeros === 0) key.set(bytes, offset);
   else escapeInto(key, offset, bytes);
-  if (ending !== endings.none) key[textEnd + 1] = ending;
+  if (ending !== endings.none) key[userKeyEnd + 1] = ending;
   return key;
 }
 
@@ -146,7 +146,7 @@ export function historyEnd({ bucket, headKey }: KeyLocation): Uint8Array {
 }
 
 /** Returns the offset in an index key at which the escaped user key ends and the two-byte terminator starts. */
-export function textEnd(table: Table, key: Uint8Array): number {
+export function userKeyEnd(table: Table, key: Uint8Array): number {
   let at = key.indexOf(0, table === rootTable ? 0 : tableIdBytes);
   while (at >= 0 && key[at + 1] === 0xff) at = key.indexOf(0, at + 2);
   assert(at >= 0, "a key of the key index has no ending", { table, length: key.length });

@@ -16,13 +16,13 @@ import {
   historyEnd,
   historyKey,
   indexKey,
+  indexKeyOf,
   type KeyLocation,
   rootTable,
   scratchHistoryKey,
   type Table,
   tableEnd,
   tableStart,
-  wholeKey,
 } from "./index-key.ts";
 import { decodeVersion, type RecordId, scratchVersion, type Version } from "./version.ts";
 
@@ -33,7 +33,7 @@ const tableIdBytes = 8;
 /** Returns where a key is indexed, or undefined for a long key whose table does not exist yet. */
 export function findLocation(reader: BackendReader, key: Uint8Array): KeyLocation | undefined {
   if (key.length <= chunkBytesMax)
-    return { bucket: "index", headKey: wholeKey(rootTable, key, endings.head) };
+    return { bucket: "index", headKey: indexKeyOf(rootTable, key, endings.head) };
   let table: Table = rootTable;
   let start = 0;
   while (key.length - start > chunkBytesMax) {
@@ -147,7 +147,7 @@ export class KeyIndex {
   /** Returns where a key is indexed, and creates the tables that a long key needs. */
   ensureLocation(key: Uint8Array): KeyLocation {
     if (key.length <= chunkBytesMax) {
-      return { bucket: "index", headKey: wholeKey(rootTable, key, endings.head) };
+      return { bucket: "index", headKey: indexKeyOf(rootTable, key, endings.head) };
     }
     let table: Table = rootTable;
     let start = 0;

@@ -106,7 +106,7 @@ test("postponed index changes are readable, survive crashes, and are eventually 
 
 test("index changes are written immediately instead of being postponed when they share a disk page", () => {
   class OnePage extends MemoryEngine {
-    override sharePage(): boolean {
+    override onSamePage(): boolean {
       return true;
     }
   }

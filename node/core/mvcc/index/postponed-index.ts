@@ -157,11 +157,11 @@ export class PostponedIndex {
 
   /**
    * Takes the index changes out of a layer that is about to be flushed, and replaces them with the changes that are due
-   * to be merged. `sharePage` says whether two index keys share a disk page. All earlier flushes must have finished.
+   * to be merged. `onSamePage` says whether two index keys share a disk page. All earlier flushes must have finished.
    */
-  exchange(layer: Layer, sharePage: IsOnSamePage): void {
+  exchange(layer: Layer, onSamePage: IsOnSamePage): void {
     const written = layer.changes("index");
-    const isScattered = this.#isScattered(written, sharePage);
+    const isScattered = this.#isScattered(written, onSamePage);
     if (this.isEmpty && !isScattered) return;
     const storedBatches = this.#batches.length;
     const added = this.#add(written, layer);
@@ -174,7 +174,7 @@ export class PostponedIndex {
   }
 
   /** Says whether a flush has many index changes, most of which would each dirty a separate page. */
-  #isScattered(written: Changes, sharePage: IsOnSamePage): boolean {
+  #isScattered(written: Changes, onSamePage: IsOnSamePage): boolean {
     if (this.#options === undefined || this.#isDraining) return false;
     const { changesMin } = this.#options;
     if (written.count < changesMin) return false;
@@ -185,7 +185,7 @@ export class PostponedIndex {
     for (let i = 0; i < pairsSampled; i++) {
       const at = Math.floor(((positions.length - 1) * i) / pairsSampled);
       const one = arena.keyAt(positions[at] as number);
-      if (!sharePage(one, arena.keyAt(positions[at + 1] as number))) separatePages++;
+      if (!onSamePage(one, arena.keyAt(positions[at + 1] as number))) separatePages++;
     }
     return separatePages >= pairsSampled / changesPerPageMin;
   }

@@ -8,13 +8,13 @@ import {
   chunkBytesMax,
   endings,
   indexKey,
+  indexKeyOf,
   type KeyLocation,
   rootTable,
   type Table,
   tableEnd,
-  textEnd,
   textOf,
-  wholeKey,
+  userKeyEnd,
 } from "./index-key.ts";
 import { olderVersionAt } from "./key-index.ts";
 import { decodeVersion, isTombstoneVersion, mainOfVersion, type Version } from "./version.ts";
@@ -152,7 +152,7 @@ export class VersionWalk {
       }
       this.#entriesLeft--;
       const key = frame.cursor.key;
-      const end = textEnd(frame.table, key);
+      const end = userKeyEnd(frame.table, key);
       if (key[end + 1] === endings.link) {
         this.#descend(frame, key, end);
         continue;
@@ -216,10 +216,10 @@ export class VersionWalk {
     if (end !== undefined) {
       endKey = isEndAfterLink
         ? indexKey(table, end, first, endings.afterLink)
-        : wholeKey(table, end, endings.none);
+        : indexKeyOf(table, end, endings.none);
     }
     const endLink = isEndAfterLink ? indexKey(table, end, first, endings.link) : undefined;
-    const startKey = startLink ?? wholeKey(table, start, endings.none);
+    const startKey = startLink ?? indexKeyOf(table, start, endings.none);
     const cursor = this.#open(table, startKey, endKey);
     this.#frames.push({ table, chunk, start, end, startLink, endLink, cursor });
   }

@@ -152,7 +152,7 @@ export class Overlay implements Backend {
     if (this.#flushing === undefined) this.seal();
     const layer = must(this.#flushing, "there is no closed layer to flush");
     this.#isSubmitted = true;
-    this.#postponed.exchange(layer, (one, other) => this.#engine.sharePage("index", one, other));
+    this.#postponed.exchange(layer, (one, other) => this.#engine.onSamePage("index", one, other));
     layer.hasPostponed = this.hasPostponed;
     this.#advanceIndexFilter();
     this.#engine.flush(layer, () => {

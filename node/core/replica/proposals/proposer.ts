@@ -17,10 +17,10 @@ import type { ApplyLoop } from "../apply-loop.ts";
 import type { StateMachines } from "../machines.ts";
 import { electionTimeoutMs, type ReplicaOptions, requestTimeoutMs } from "../options.ts";
 import type { RaftLoop } from "../raft-loop.ts";
+import { ProposalQueue } from "./proposal-queue.ts";
 import { type ProposalDone, Proposals } from "./proposals.ts";
 import type { RequestIds } from "./request-ids.ts";
 import { timeoutReason } from "./timeout-reason.ts";
-import { ProposalQueue } from "./unproposed.ts";
 
 /** A client's request; the proposer adds the header. */
 export type Operation = Partial<Omit<InternalRaftRequest, "header">>;

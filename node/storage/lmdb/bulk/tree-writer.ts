@@ -3,7 +3,7 @@
 // per level is in memory. It is tested by letting LMDB read and change the result.
 
 import type { Disk, DiskFile } from "../../disk.ts";
-import { seal, trailerBytes } from "../envelope.ts";
+import { trailerBytes, writeTrailer } from "../envelope.ts";
 import {
   branchFlag,
   headerBytes,
@@ -103,7 +103,7 @@ export class TreeWriter {
       const record = Buffer.allocUnsafe(key.length + storedBytes);
       record.set(key);
       record.set(value, key.length);
-      seal(record, 0, key.length + value.length, seed);
+      writeTrailer(record, 0, key.length + value.length, seed);
       this.addOverflow(key, record.subarray(key.length));
       return;
     }
@@ -112,7 +112,7 @@ export class TreeWriter {
     bytes.writeUInt32LE(storedBytes, at);
     const valueStart = writeKey(bytes, at, key);
     bytes.set(value, valueStart);
-    seal(bytes, at + nodeHeadBytes, valueStart + value.length, seed);
+    writeTrailer(bytes, at + nodeHeadBytes, valueStart + value.length, seed);
   }
 
   /** Adds a record whose value goes into overflow pages. The value already has its trailer. */

@@ -48,7 +48,7 @@ export interface DataFile {
    * True when the file ends before its last page. LMDB does not write pages at the end that are free again at commit.
    * So this is damage only if one of the missing pages is in use.
    */
-  readonly isShort: boolean;
+  readonly endsEarly: boolean;
 }
 
 /** Reads both meta pages. Throws STORE_DAMAGED, with file and offset, when LMDB could not open the file safely. */
@@ -67,7 +67,7 @@ export function readDataFile(disk: Disk, path: string): DataFile {
       const ids = `${first.transactionId} and ${second.transactionId}`;
       throw damage(path, pageBytes, `the meta pages are of transactions ${ids}, expected consecutive ones`);
     }
-    return { newest, fileBytes, isShort: fileBytes < (newest.lastPage + 1) * pageBytes };
+    return { newest, fileBytes, endsEarly: fileBytes < (newest.lastPage + 1) * pageBytes };
   } finally {
     disk.close(file);
   }
@@ -154,7 +154,7 @@ export function writeLastPage(disk: Disk, file: DiskFile, { page }: Meta, lastPa
 
 /** Extends the file to its last page. From then on its size alone shows whether it was truncated. */
 export function extendDataFile(disk: Disk, path: string, dataFile: DataFile): void {
-  if (!dataFile.isShort) return;
+  if (!dataFile.endsEarly) return;
   const file = disk.open(path, "readWrite");
   try {
     disk.truncate(file, (dataFile.newest.lastPage + 1) * pageBytes);

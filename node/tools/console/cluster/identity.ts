@@ -5,7 +5,7 @@ import { X509Certificate } from "node:crypto";
 import type { Span } from "../../../common/etcd-client/key-pages.ts";
 import { RequestError } from "../../../common/etcd-client/member-client.ts";
 import { KeyRanges } from "../../../core/auth/key-ranges.ts";
-import { readNamed } from "../../../lib/pem-files.ts";
+import { readPemFile } from "../../../lib/pem-files.ts";
 import { bytesOfString } from "../../../lib/text/go-string.ts";
 import { PermissionType, type Role } from "../../../wire/rpc.ts";
 import { services } from "../../../wire/services.ts";
@@ -37,7 +37,7 @@ export class Identity {
     const { login, tls } = cluster.options.access;
     const path = tls?.certFile;
     const subject =
-      path === undefined ? "" : new X509Certificate(readNamed({ flag: "cert", path }).bytes).subject;
+      path === undefined ? "" : new X509Certificate(readPemFile({ flag: "cert", path }).bytes).subject;
     this.#name = login?.name ?? /^CN=(.*)$/m.exec(subject ?? "")?.[1];
   }
 

@@ -8,7 +8,7 @@ import type { Revision } from "../revision.ts";
 import { endOf, RangeJob, type RangeOutcome, type RangeRequest, type RangeView, unlimited } from "./range.ts";
 import { RangeCheck } from "./range-check.ts";
 
-export interface FixedViewOptions {
+export interface RevisionViewOptions {
   readonly reader: BackendReader;
   readonly currentRevision: Revision;
   readonly compactRevision: Revision;
@@ -16,10 +16,10 @@ export interface FixedViewOptions {
   readonly release: () => void;
 }
 
-export class FixedView {
-  readonly #options: FixedViewOptions;
+export class RevisionView {
+  readonly #options: RevisionViewOptions;
 
-  constructor(options: FixedViewOptions) {
+  constructor(options: RevisionViewOptions) {
     this.#options = options;
   }
 

@@ -7,7 +7,7 @@ import { nodeDisk } from "../../storage/disk.ts";
 import { createLog, type LogOptions, openLog, walOptions } from "../../storage/wal/open-log.ts";
 import { Wal } from "../../storage/wal/wal.ts";
 import type { Entry } from "../../wire/raft.ts";
-import { commitWalEntries } from "./commit-log.ts";
+import { commitWalEntries } from "./commit-wal.ts";
 
 /** Creates a WAL with entries of these types, starting at index 1. */
 function logOf(t: TestContext, commit: number, ...types: readonly Entry["type"][]): LogOptions {

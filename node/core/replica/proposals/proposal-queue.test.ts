@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { ProposalQueue } from "./unproposed.ts";
+import { ProposalQueue } from "./proposal-queue.ts";
 
 test("a withdrawn request is not proposed, and frees its space", () => {
   const unproposed = new ProposalQueue(10);
