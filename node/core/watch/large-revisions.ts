@@ -27,7 +27,7 @@ export interface LargeRevisionsOptions {
 /** The number of recently read parts of a large revision that are cached for watchers that are slightly behind. */
 const cachedPartsMax = 4;
 /** The most watchers that get a cached part in one step. It is limited because each stream sends it immediately. */
-const partsSharedPerStepMax = 16;
+const watchersPerStepMax = 16;
 
 export class LargeRevisions {
   readonly #options: LargeRevisionsOptions;
@@ -114,7 +114,7 @@ export class LargeRevisions {
    */
   #shareCachedParts(): boolean {
     const { isLagging, holds } = this.#options;
-    let left = partsSharedPerStepMax;
+    let left = watchersPerStepMax;
     for (const [reader, watcher] of this.#readers) {
       // If the watch was canceled, the cancel response has already woken the consumer.
       if (!isLagging(watcher)) {
@@ -126,7 +126,7 @@ export class LargeRevisions {
       this.#advance(reader, watcher);
       if (--left === 0) break;
     }
-    return left < partsSharedPerStepMax;
+    return left < watchersPerStepMax;
   }
 
   /** Continues after a reader got a part. A reader that is still computing the message size is queued again. */

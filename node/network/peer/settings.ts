@@ -60,7 +60,7 @@ export const defaultLimits: PeerLimits = {
   // One second plus an election timeout.
   dialTimeoutMs: 2000,
   retryMs: 100,
-  // A dead peer is dialed twice per second. A restarted peer is noticed sooner, because it dials this member.
+  // Each stream to a dead peer is dialed once per second. A restarted peer is noticed sooner, because it dials this member.
   retryMsMax: 1000,
   probeIntervalMs: 4000,
   // etcd accepts 512 MiB, but a message holds only a 1 MiB batch or a single entry, which --max-request-bytes limits.

@@ -41,8 +41,8 @@ export function finishInstall(
 ): number | undefined {
   const announced = readInstallFile(path, disk);
   if (announced === undefined) return undefined;
-  // Once the WAL has the snapshot, it lacks the entries that the older store would need to catch up.
-  // A newer snapshot in the WAL was taken locally: the member had caught up, and Raft did not use the announced store.
+  // If the WAL records the received snapshot, the old store cannot catch up, because the WAL lacks the entries before it.
+  // If the WAL records a newer snapshot, this member took it after catching up, and Raft never used the received store.
   const isLogged = loggedSnapshotIndex === announced.index;
   if (isLogged) writeAtomically(disk, path, currentName, utf8(`${announced.generation}\n`));
   disk.unlink(`${path}/${installName}`);
