@@ -39,11 +39,19 @@ export const stages: readonly Stage[] = [
   { addressing: "dual", files: ["dual-stack"] },
 ];
 
-/** These files overlap with others. In the short form, they run only if their full name is given. */
-const redundantFiles = ["short", "timing", "matrix-ipv4", "matrix-ipv6"];
+/**
+ * These files repeat on real nodes, or with other settings, what another file, the suite `k8s` or the operator's
+ * simulated cluster tests. On two cores they would add about an hour. In the short form, they run only if their
+ * full name is given.
+ */
+const nightlyFiles = [
+  ...["migration", "archiver", "restores", "archive", "disaster", "manual-application", "operator-kills"],
+  ...["day-two", "kube-apiserver", "cluster-chart", "release", "short", "timing", "dual-stack"],
+  ...["matrix-scoped", "matrix-ipv4", "matrix-ipv6"],
+];
 
 /** Whether the name filters from the command line select this file. */
 export function isChosen(file: string, parts: readonly string[]): boolean {
-  if (redundantFiles.includes(file) && !isFull) return parts.includes(file);
+  if (nightlyFiles.includes(file) && !isFull) return parts.includes(file);
   return parts.length === 0 || parts.some((part) => `${file}.test.ts`.includes(part));
 }

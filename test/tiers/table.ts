@@ -295,7 +295,7 @@ const release: readonly Omit<Suite, "tier">[] = [
     name: "archive-sim-slice",
     checks: "The first 2,000 seeds of the archive simulator, which also finds every injected bug.",
     command: "node test/sim/choose.ts --archive --seeds 2000 --mutants",
-    minutes: 2,
+    minutes: 4,
     covers: ["node/tools/archive/", "node/tools/object-store/", "node/tools/snapshot/", "test/sim/"],
     partOf: "archive-sim",
   },
