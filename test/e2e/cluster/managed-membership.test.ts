@@ -40,12 +40,13 @@ test("a member with --membership-manager rejects membership changes unless the r
     flags: ["--bcrypt-cost=4"],
   });
   const client = clientOf(t, member);
-  const addLearner = async (metadata: Readonly<Record<string, string>>) => {
-    const added = await client.call("MemberAdd", learner, { ...override, ...metadata });
-    assert.ok(added.ok);
+  // As in etcd, the same peer URL in the same second gives the same member ID, which a removed member must not get again.
+  const addLearner = async () => {
+    const added = await client.call("MemberAdd", { ...learner, peerURLs: [await unusedUrl()] }, override);
+    if (!added.ok) assert.fail(added.text);
     return (added.response["member"] as Message)["ID"] as bigint;
   };
-  const ID = await addLearner({});
+  const ID = await addLearner();
   const changes = [
     ["add", "other", "--learner", `--peer-urls=${otherUrl}`],
     ["remove", ID.toString(16)],
@@ -94,7 +95,7 @@ test("a member with --membership-manager rejects membership changes unless the r
   });
 
   await t.test("permissions are checked first, and root needs the override too", async () => {
-    const id = (await addLearner({})).toString(16);
+    const id = (await addLearner()).toString(16);
     await etcdctlLines(member, [
       "user add root:pw",
       "user grant-role root root",
