@@ -39,6 +39,13 @@ test("under ulimit -v, the memory map covers the store and leaves address space 
       { file: "data.mdb", storeBytes: storeGib * gib },
       { limitBytes: limitGib * gib, inUseBytes: 2 * gib },
     ) / gib;
-  assert.deepEqual([mapGib(0, 100), mapGib(0, 15), mapGib(0, 4), mapGib(10, 15)], [10, 6, 0.5, 12]);
+  assert.deepEqual([mapGib(0, 100), mapGib(0, 15), mapGib(0, 4), mapGib(10, 15)], [10, 5.5, 0.1875, 12]);
   assert.throws(() => mapGib(11, 15), { reason: "ADDRESS_SPACE_FULL", message: /ulimit -v/ });
+});
+
+test("under a 6 GiB limit, a second store fits after the threads of a snapshot and a defragmentation have started", () => {
+  const gib = 2 ** 30;
+  const store = { file: "data.mdb", storeBytes: 0 };
+  const mapBytes = fitMapping(store, { limitBytes: 6 * gib, inUseBytes: 2 * gib });
+  assert.ok(fitMapping(store, { limitBytes: 6 * gib, inUseBytes: 2 * gib + mapBytes + 1.5 * gib }) > 0);
 });

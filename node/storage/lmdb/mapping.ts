@@ -49,12 +49,12 @@ interface Store {
   readonly storeBytes: number;
 }
 
-/** Returns a mapping size of about half the free address space. The rest is for a defragmented copy or a snapshot. */
+/** Returns less than half the free address space, so that a second store and the threads that write it still fit. */
 export function fitMapping({ file, storeBytes }: Store, space: AddressSpace): number {
   const neededBytes = sizeAfterWrite(storeBytes);
   const freeBytes = freeVmBytes(file, neededBytes, space);
   const withGrowth = Math.min(freeBytes, 1.5 * neededBytes);
-  const bytes = Math.max(withGrowth, Math.min(freeBytes / 2, defaultMapBytes));
+  const bytes = Math.max(withGrowth, Math.min((freeBytes - headroomBytes) / 2, defaultMapBytes));
   return Math.floor(bytes / 2 ** 20) * 2 ** 20;
 }
 
