@@ -29,6 +29,11 @@ const startsEach = isFull ? 9 : 1;
 const memoryDifferenceMax = 64 * mebibyte;
 /** One WAL may have kept a segment or two more than the other. For comparison, the larger store has 20 MB. */
 const readDifferenceMax = 4 * mebibyte;
+/**
+ * A member counts its keys in the background, which reads the index once and may end before the measurement. Startup
+ * does not wait for it, as node/core/mvcc/store.test.ts checks. The index has about 45 bytes for each of these keys.
+ */
+const indexBytes = 45 * manyKeys;
 const flags = [
   ...["--snapshot-count", "1000", "--snapshot-catchup-entries", "100", "--wal-segment-bytes", "500000"],
 ];
@@ -40,7 +45,7 @@ interface Store {
   readonly keys: number;
 }
 
-test(`a member with ${manyKeys} keys needs about the same disk reads and memory at startup as a member with ${fewKeys}`, async (t) => {
+test(`a member with ${manyKeys} keys starts without loading them, and needs about as much memory as a member with ${fewKeys}`, async (t) => {
   const scratch = scratchDir(t);
   const few: Store = { name: "few", dataDir: `${scratch}/few`, keys: fewKeys };
   const many: Store = { name: "many", dataDir: `${scratch}/many`, keys: manyKeys };
@@ -61,7 +66,7 @@ test(`a member with ${manyKeys} keys needs about the same disk reads and memory 
   }
 
   for (const how of ["SIGTERM", "SIGKILL"] as const) {
-    await t.test(`the bytes read at startup after ${how} do not depend on the key count`, async (t) => {
+    await t.test(`a start after ${how} reads no values, and the index at most once`, async (t) => {
       const readyMs = { few: [] as number[], many: [] as number[] };
       const bytesRead = { few: 0, many: 0 };
       for (let i = 0; i <= startsEach; i++) {
@@ -85,7 +90,7 @@ test(`a member with ${manyKeys} keys needs about the same disk reads and memory 
       );
       const read = `${inMebibytes(bytesRead.few)} and ${inMebibytes(bytesRead.many)} read`;
       t.diagnostic(read);
-      assert.ok(bytesRead.many <= bytesRead.few + readDifferenceMax, read);
+      assert.ok(bytesRead.many <= bytesRead.few + indexBytes + readDifferenceMax, read);
     });
   }
 

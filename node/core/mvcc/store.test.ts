@@ -392,3 +392,16 @@ test("the revision never decreases after a restart, even if the newest record wa
   assert.equal(harness.store.currentRevision, 3);
   assert.equal(harness.txn(put("b")), 4);
 });
+
+test("opening a store reads the same number of records, however many keys it has", () => {
+  const [few, many] = [10, 2000].map((keyCount) => {
+    const harness = new Harness();
+    for (let i = 0; i < keyCount; i++) harness.txn(put(`k${i}`));
+    harness.store.beforeFlush();
+    harness.backend.touched = 0;
+    harness.reopen();
+    assert.equal(harness.store.currentRevision, keyCount + 1);
+    return harness.backend.touched;
+  });
+  assert.equal(many, few);
+});
