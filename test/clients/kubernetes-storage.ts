@@ -23,11 +23,12 @@ const concurrency = availableParallelism() + 1;
 const isolationPrefix = ["unshare", "--net", "sh", "-c", 'ip link set lo up && exec "$0" "$@"'];
 
 /**
- * This test fails when it runs alone, also with etcd: it has no server, and relies on an earlier test of its package to
- * have found out that the server supports progress requests.
+ * These tests rely on an earlier test of their package to have found out that the server supports progress requests.
+ * Alone, the first one fails also with etcd, because it has no server. The second one races with that check.
  */
 const predecessors: Readonly<Record<string, string>> = {
   TestWatchListIsSynchronisedWhenNoEventsFromStoreReceived: "TestInitialEventsEndBookmark",
+  TestMarkConsistent: "TestCompactRevision",
 };
 
 const programs = await buildKubernetesStorageTests();
