@@ -4,7 +4,7 @@ import { type ChildProcess, fork } from "node:child_process";
 import { join } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
 import { KubeConfig } from "@kubernetes/client-node";
-import { patchTypes } from "../../operator/kube/client.ts";
+import { isStatus, patchTypes } from "../../operator/kube/client.ts";
 import { type KubeObject, kinds, resourcePath } from "../../operator/kube/objects.ts";
 import { createTransport } from "../../operator/kube/transport.ts";
 import { type ControlPlane, startControlPlane } from "../k8s/support/control-plane.ts";
@@ -16,7 +16,10 @@ import type { NewMember } from "./stub-members.ts";
 type Client = ReturnType<typeof createTransport>;
 
 type Pod = KubeObject & {
-  readonly spec: { readonly containers: readonly { readonly args: readonly string[] }[] };
+  readonly spec: {
+    readonly containers: readonly { readonly args: readonly string[] }[];
+    readonly volumes: readonly { readonly persistentVolumeClaim?: { readonly claimName: string } }[];
+  };
 };
 
 export interface OperatorHarness {
@@ -89,6 +92,7 @@ async function playKubelet(client: Client, stub: ChildProcess, signal: AbortSign
     for (const pod of items) {
       const podIP = `127.77.${Math.floor(count / 200)}.${(count % 200) + 1}`;
       count++;
+      await provision(client, pod);
       await register(stub, {
         address: `${podIP}:2379`,
         cluster: pod.metadata.labels?.["etcdlike.io/cluster"] ?? "",
@@ -116,6 +120,24 @@ async function playKubelet(client: Client, stub: ChildProcess, signal: AbortSign
     }
     await sleep(200);
   }
+}
+
+/** Creates a volume for the Pod's PVC. For a PVC that stays unbound, every reconcile lists the namespace's Events. */
+async function provision(client: Client, pod: Pod): Promise<void> {
+  const name = pod.spec.volumes.find((one) => one.persistentVolumeClaim)?.persistentVolumeClaim?.claimName;
+  const spec = {
+    claimRef: { namespace, name },
+    capacity: { storage: "8Gi" },
+    accessModes: ["ReadWriteOnce"],
+    hostPath: { path: "/unused" },
+  };
+  const body = { apiVersion: "v1", kind: "PersistentVolume", metadata: { name }, spec };
+  await client
+    .request({ method: "POST", path: "/api/v1/persistentvolumes", body })
+    .catch((error: unknown) => {
+      // The Pod replaces an earlier one.
+      if (!isStatus(error, 409)) throw error;
+    });
 }
 
 function register(stub: ChildProcess, member: NewMember): Promise<void> {
