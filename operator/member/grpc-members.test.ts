@@ -1,5 +1,9 @@
 import assert from "node:assert/strict";
+import { once } from "node:events";
+import { createServer } from "node:http2";
+import type { AddressInfo } from "node:net";
 import { test } from "node:test";
+import { eventually } from "../../node/lib/testing/eventually.ts";
 import { alarmsOf, GrpcMembers, reasonOf } from "./grpc-members.ts";
 import { MemberError } from "./port.ts";
 
@@ -29,6 +33,28 @@ test("reports an unreachable member in the probe result instead of throwing", as
   assert.deepEqual(await members.probeMember({ address: "127.0.0.1:1" }), {
     probe: { hasResponded: false, error: "it is unreachable" },
   });
+});
+
+test("closes the connection to a member that has not been called for three minutes", async (t) => {
+  let nowMs = 0;
+  const members = new GrpcMembers({ nowMs: () => nowMs });
+  t.after(() => members.close());
+  const listen = async () => {
+    const server = createServer((_request, response) => response.writeHead(404).end());
+    const member = { address: "", opened: 0, closed: 0 };
+    server.on("session", (session) => {
+      member.opened++;
+      session.on("close", () => member.closed++);
+    });
+    await once(server.listen(0, "127.0.0.1"), "listening");
+    t.after(() => server.close());
+    return Object.assign(member, { address: `127.0.0.1:${(server.address() as AddressInfo).port}` });
+  };
+  const [removed, current] = [await listen(), await listen()];
+  await members.probeMember(removed);
+  for (; nowMs <= 240_000; nowMs += 60_000) await members.probeMember(current);
+  await eventually("the unused connection is closed", () => removed.closed === 1);
+  assert.deepEqual([current.opened, current.closed], [1, 0]);
 });
 
 test("distinguishes errors for a change that was already made from errors that need a retry", () => {

@@ -35,7 +35,7 @@ import {
   StatusResponseSchema,
 } from "../../proto/gen/etcdserverpb/rpc_pb.ts";
 import { must } from "../lib/assert.ts";
-import { realClock } from "../lib/real-clock.ts";
+import { type Clock, realClock } from "../lib/real-clock.ts";
 import type { AuthChange, AuthState } from "../model/accounts.ts";
 import type { HashResult, MemberList, Probe } from "../model/observation.ts";
 import { AuthCalls } from "./grpc-auth.ts";
@@ -58,6 +58,8 @@ import { ReleaseCache } from "./release.ts";
 const probeTimeoutMs = 5_000;
 const changeTimeoutMs = 10_000;
 const connectionsMax = 1_000;
+/** Every member is probed about every 10 s, so a connection that is idle for this long has no member any more. */
+const idleMsMax = 180_000;
 /** Members with --membership-manager recognize the operator by this header. */
 const operatorHeaders = { "etcdlike-membership-override": "true" };
 // The timeout of HashKV and Defragment, which take longer as the database grows. It only serves to clean up requests
@@ -86,9 +88,11 @@ interface Connection {
   readonly session: Session;
   readonly release: ReleaseCache;
   readonly history: HistoryCache;
+  usedAtMs: number;
 }
 
 export class GrpcMembers implements Members {
+  readonly #clock: Pick<Clock, "nowMs">;
   readonly #connections = new Map<string, Connection>();
   readonly #defragmentations = new LongCalls(defragmentWaitMs);
   readonly #hashes = new KvHashes();
@@ -96,6 +100,10 @@ export class GrpcMembers implements Members {
   readonly #auth = new AuthCalls((at, method, message, timeoutMs) =>
     this.#call(at, method, message, timeoutMs),
   );
+
+  constructor(clock: Pick<Clock, "nowMs"> = realClock) {
+    this.#clock = clock;
+  }
 
   async probeMember(at: Endpoint): Promise<ProbeResult> {
     try {
@@ -282,22 +290,20 @@ export class GrpcMembers implements Members {
   #connection(at: Endpoint): Connection {
     // Changed credentials need a new connection. The old one is evicted later, as least recently used.
     const key = keyOf(at);
-    const known = this.#connections.get(key);
-    if (known !== undefined) {
-      // The most recently used connections come last.
-      this.#connections.delete(key);
-      this.#connections.set(key, known);
-      return known;
-    }
-    const connection = {
+    const nowMs = this.#clock.nowMs();
+    const connection = this.#connections.get(key) ?? {
       channel: channelTo(at),
       session: new Session(at.logins ?? [], { fallsBack: true }),
       release: new ReleaseCache(realClock),
       history: new HistoryCache(realClock),
+      usedAtMs: nowMs,
     };
+    connection.usedAtMs = nowMs;
+    // The most recently used connections come last.
+    this.#connections.delete(key);
     this.#connections.set(key, connection);
     for (const [oldest, unused] of this.#connections) {
-      if (this.#connections.size <= connectionsMax) break;
+      if (this.#connections.size <= connectionsMax && nowMs - unused.usedAtMs <= idleMsMax) break;
       unused.channel.close();
       this.#connections.delete(oldest);
     }
