@@ -22,7 +22,7 @@ export class ApiClient {
   }
 
   /** Resolves with the JSON text of the response. Rejects unless the status is 200 or 201. */
-  async call(method: "GET" | "POST" | "PUT", path: string, body?: object): Promise<Buffer> {
+  async call(method: "GET" | "POST" | "PUT" | "PATCH", path: string, body?: object): Promise<Buffer> {
     const stream = this.#open(method, path, body);
     const chunks: Buffer[] = [];
     stream.on("data", (chunk: Buffer) => chunks.push(chunk));
@@ -71,7 +71,7 @@ export class ApiClient {
       ":method": method,
       ":path": path,
       authorization: `Bearer ${this.#token}`,
-      "content-type": "application/json",
+      "content-type": method === "PATCH" ? "application/merge-patch+json" : "application/json",
     });
     if (body !== undefined) stream.end(JSON.stringify(body));
     return stream;

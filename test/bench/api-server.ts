@@ -8,12 +8,16 @@ import { Cluster } from "../tools/cluster.ts";
 import type { Member } from "../tools/member.ts";
 import { ApiClient } from "./api-client.ts";
 import type { Contender } from "./contenders.ts";
+import { createServiceAccount, podNamed, pods } from "./kubernetes-objects.ts";
 import { quantile } from "./load.ts";
 import { cpuSecondsOfAll, largestMemoryOf, metricOf, peakDuring } from "./process.ts";
+import { withSecureCluster } from "./secure-cluster.ts";
 import { type Figure, figuresOf } from "./table.ts";
+import { largeQuotaFlags } from "./workloads.ts";
 
 const inFlight = 40;
 const objectCount = 8_000;
+const podCount = 2_000;
 const listCount = 10;
 const streamedLists = 5;
 const pageObjects = 500;
@@ -57,6 +61,37 @@ export async function loadThroughApiServer(
     watcher.close();
     await plane.stop();
   }
+}
+
+/** Creates and updates Pods of 15 kB on three members with mTLS, while a client watches them. */
+export function measurePodsBehindApiServer(contender: Contender, divisor: number): Promise<Figure[]> {
+  return withSecureCluster({ ...contender, flags: largeQuotaFlags }, async ({ members, files }) => {
+    const flags = [
+      `--etcd-servers=${members.map(({ endpoint }) => `https://${endpoint}`).join(",")}`,
+      ...[`--etcd-cafile=${files.caFile}`, `--etcd-certfile=${files.certFile}`],
+      ...[`--etcd-keyfile=${files.keyFile}`, "--etcd-compaction-interval=20s"],
+    ];
+    const plane = await startControlPlane({ storage: { flags } });
+    const client = new ApiClient(plane);
+    try {
+      await createServiceAccount(client);
+      const count = podCount / divisor;
+      const watch = await client.watch(pods);
+      const load = { count, inFlight };
+      const label = (i: number, round: number) =>
+        client.call("PATCH", `${pods}/pod-${i}`, { metadata: { labels: { round: String(round) } } });
+      const figures = await measure(members, "create Pods of 15 kB", load, (i) =>
+        client.call("POST", pods, podNamed(`pod-${i}`)),
+      );
+      await run(load, (i) => label(i, 1));
+      figures.push(...(await measure(members, "update Pods of 15 kB", load, (i) => label(i, 2))));
+      await eventually(() => watch.eventCount === 3 * count);
+      return figures;
+    } finally {
+      client.close();
+      await plane.stop();
+    }
+  });
 }
 
 /**
@@ -216,7 +251,7 @@ interface Load {
 /** Returns the latency of each request in ms, in ascending order. */
 async function run(
   { count, inFlight, intervalMs = 0 }: Load,
-  call: (i: number) => Promise<void>,
+  call: (i: number) => Promise<unknown>,
 ): Promise<number[]> {
   const durationsMs: number[] = [];
   const firstMs = performance.now();
@@ -238,7 +273,7 @@ async function measure(
   members: readonly Member[],
   what: string,
   load: Load,
-  call: (i: number) => Promise<void>,
+  call: (i: number) => Promise<unknown>,
 ): Promise<Figure[]> {
   const cpuBefore = await cpuSecondsOfAll(members);
   const startedMs = performance.now();

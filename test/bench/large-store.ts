@@ -118,7 +118,7 @@ class Run {
 
   async #maintain(): Promise<void> {
     const member = this.#member;
-    // The first compaction visits every record. Later ones visit only the changes, but still hash the whole store.
+    // The first compaction visits every record. Later ones visit only the changes.
     for (const title of ["first compaction", "next compaction"]) {
       const revision = await revisionOf(member);
       await this.#step(title, () =>

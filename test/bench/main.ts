@@ -15,13 +15,15 @@ import { exitProcess } from "../../node/lib/exit-process.ts";
 import { TestClient } from "../conformance/client.ts";
 import { type Member, start } from "../tools/member.ts";
 import { secureListener } from "../tools/secure.ts";
-import { measureBehindApiServer, measureRangeStream } from "./api-server.ts";
+import { measureBehindApiServer, measurePodsBehindApiServer, measureRangeStream } from "./api-server.ts";
 import { measureAuth, measureLogins } from "./auth.ts";
 import { measureCluster, measureFailover } from "./cluster.ts";
+import { measureColdReads } from "./cold-reads.ts";
 import { type Contender, contendersOf } from "./contenders.ts";
 import { killUnderLoad } from "./crash.ts";
 import { measureDefragmentation } from "./defragment.ts";
 import { measureIdle, measureSteady } from "./footprint.ts";
+import { measureLargeValues, measurePods } from "./kubernetes.ts";
 import { measureLarge } from "./large.ts";
 import { timedDivisor, warmUpDivisor } from "./load.ts";
 import { measureLongRange } from "./long-range.ts";
@@ -64,6 +66,8 @@ interface Scenario {
  * that.
  */
 const pageScenarios: readonly Scenario[] = [
+  { name: "pods", hasSecondPeer: true, run: (one) => measurePods(one, 60) },
+  { name: "large-values", hasSecondPeer: true, run: (one) => measureLargeValues(one, 1) },
   { name: "production", hasSecondPeer: true, run: (one) => measureProduction(one, 1) },
   { name: "production, slow-disk", hasSecondPeer: true, run: (one) => measureProduction(one, 2, 2) },
   { name: "production, kubernetes", hasSecondPeer: true, run: (one) => measureBehindApiServer(one, 4, 3) },
@@ -78,6 +82,11 @@ const pageScenarios: readonly Scenario[] = [
 ];
 
 const scenarios: readonly Scenario[] = [
+  { name: "pods", run: (one) => measurePods(one, 60 / divisor) },
+  { name: "large-values", run: (one) => measureLargeValues(one, divisor) },
+  { name: "cold-reads", run: (one) => measureColdReads(one, 0) },
+  { name: "cold-reads", run: (one) => measureColdReads(one, 1_000) },
+  { name: "real-pods", isOnce: true, run: (one) => measurePodsBehindApiServer(one, divisor) },
   { name: "production", run: (one) => measureProduction(one, divisor) },
   { name: "slow-disk", run: (one) => measureProduction(one, 2 * divisor, 2) },
   { name: "recovery", run: (one) => measureRecovery(one, 300_000 / divisor) },

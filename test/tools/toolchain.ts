@@ -120,6 +120,13 @@ const families: Readonly<Record<string, Family>> = {
     tools: ["soak-load"],
     isOnDemand: true,
   },
+  "kubernetes-load": {
+    source: "../bench/go",
+    packages: ["."],
+    renames: {},
+    tools: ["kubernetes-load"],
+    isOnDemand: true,
+  },
   application: {
     source: "../nodes/go",
     packages: ["."],

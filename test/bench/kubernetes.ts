@@ -1,0 +1,123 @@
+// The load of a Kubernetes cluster, whose Pods have 15 kB. The client in go/ sends it.
+import { spawn } from "node:child_process";
+import { once } from "node:events";
+import { createInterface } from "node:readline";
+import { must } from "../../node/lib/assert.ts";
+import { Cluster } from "../tools/cluster.ts";
+import type { Member } from "../tools/member.ts";
+import { toolPath } from "../tools/toolchain.ts";
+import type { Contender } from "./contenders.ts";
+import { storedObjects } from "./kubernetes-objects.ts";
+import { benchmark } from "./load.ts";
+import { cpuSecondsOfAll, largestMemoryOf } from "./process.ts";
+import { withSecureCluster } from "./secure-cluster.ts";
+import { type Figure, figuresOf } from "./table.ts";
+import { largeQuotaFlags } from "./workloads.ts";
+
+interface Totals {
+  readonly requests: number;
+  readonly seconds: number;
+}
+
+/** The writes of one period, without and with a running compaction. */
+export interface LoadReport {
+  readonly plain: Totals;
+  readonly compacting: Totals;
+  readonly p99Ms: number;
+}
+
+export interface RunningLoad {
+  /** Waits for the end of the next period. Rejects if the client has failed. */
+  next(): Promise<LoadReport>;
+  /** Waits for the client to exit. Rejects if a request has failed or a watch has missed a revision. */
+  end(): Promise<void>;
+}
+
+/** Starts the client with the flags of go/main.go, and waits until it watches every member. */
+export async function startLoad(members: readonly Member[], flags: readonly string[]): Promise<RunningLoad> {
+  const endpoints = `--endpoints=${members.map(({ endpoint }) => endpoint).join(",")}`;
+  const child = spawn(await toolPath("kubernetes-load"), [endpoints, ...flags], {
+    stdio: ["pipe", "pipe", "inherit"],
+  });
+  const closed = once(child, "close");
+  const lines = createInterface(child.stdout)[Symbol.asyncIterator]();
+  const next = async () => JSON.parse(must((await lines.next()).value, "the load has failed"));
+  await next();
+  return {
+    next,
+    async end() {
+      child.stdin.end();
+      const [code] = await closed;
+      if (code !== 0) throw new Error(`the load exited with ${code}`);
+    },
+  };
+}
+
+/** One round of two periods on a new cluster. Each period has three compactions and three lists. */
+export async function measurePods(contender: Contender, periodSeconds: number): Promise<Figure[]> {
+  const flags = [
+    ...[`--objects=${await storedObjects()}`, `--period=${periodSeconds}s`, "--periods=2"],
+    ...["compact", "list"].map((work) => `--${work}-every=${periodSeconds / 3}s`),
+  ];
+  return withSecureCluster({ ...contender, flags: largeQuotaFlags }, async ({ members, clientFlags }) => {
+    const load = await startLoad(members, [...flags, ...clientFlags]);
+    const figures: Figure[] = [];
+    for (const period of ["first minute", "steady state"]) {
+      const before = await cpuSecondsOfAll(members);
+      const { plain, compacting, p99Ms } = await load.next();
+      const cpuSeconds = (await cpuSecondsOfAll(members)) - before;
+      const requests = plain.requests + compacting.requests;
+      figures.push(
+        ...figuresOf(`Kubernetes load, ${period}`, {
+          "calls/s": requests / (plain.seconds + compacting.seconds),
+          "CPU us/call": (cpuSeconds * 1e6) / requests,
+          "p99 ms": p99Ms,
+          "rate during compaction": rateOf(compacting) / rateOf(plain),
+          "compacting ms": compacting.seconds * 1000,
+          "private MiB": (await largestMemoryOf(members)).anonymousMib,
+        }),
+      );
+    }
+    await load.end();
+    return figures;
+  });
+}
+
+function rateOf({ requests, seconds }: Totals): number {
+  return requests / seconds;
+}
+
+const putCount = 30_000;
+const compaction = ["--compact-interval=10s", "--compact-index-delta=1000"];
+const putRows = [
+  { name: "puts of 15 kB", flags: [], isWatched: false },
+  { name: "puts of 15 kB, compactions", flags: compaction, isWatched: false },
+  { name: "puts of 15 kB, compactions, watchers", flags: compaction, isWatched: true },
+];
+
+/** Sends puts with etcd's benchmark tool. Each row starts a new cluster without TLS. */
+export async function measureLargeValues(
+  { kind, program, tool }: Contender,
+  divisor: number,
+): Promise<Figure[]> {
+  const count = putCount / divisor;
+  const put = ["put", "--key-size=16", "--key-space-size=10000", "--val-size=15000", `--total=${count}`];
+  const figures: Figure[] = [];
+  for (const { name, flags, isWatched } of putRows) {
+    const cluster = await Cluster.start({ kinds: [kind, kind, kind], program, tool, isVerified: false });
+    try {
+      const members = cluster.members.map(({ process }) => must(process, "the member runs"));
+      const watchers = isWatched ? await startLoad(members, ["--in-flight=0"]) : undefined;
+      const endpoint = members.map((member) => member.endpoint).join(",");
+      const before = await cpuSecondsOfAll(members);
+      const concurrency = { connections: 4, streams: 8 };
+      const { callsPerSecond, p99Ms } = await benchmark({ endpoint }, [...put, ...flags], count, concurrency);
+      await watchers?.end();
+      const cpuUs = (((await cpuSecondsOfAll(members)) - before) * 1e6) / count;
+      figures.push(...figuresOf(name, { "calls/s": callsPerSecond, "CPU us/call": cpuUs, "p99 ms": p99Ms }));
+    } finally {
+      await cluster.stop();
+    }
+  }
+  return figures;
+}
