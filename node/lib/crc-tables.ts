@@ -65,31 +65,3 @@ export function updateCrc(
   for (; i < end; i++) c = (table[(c ^ (bytes[i] as number)) & 0xff] as number) ^ (c >>> 8);
   return ~c >>> 0;
 }
-
-/** Copies bytes to `target` and computes their running CRC in one pass, which is faster than two passes. */
-export function copyWithCrc(
-  table: CrcTables,
-  crc: number,
-  source: DataView,
-  start: number,
-  end: number,
-  target: DataView,
-  offset: number,
-): number {
-  const shift = offset - start;
-  let c = ~crc;
-  let i = start;
-  for (const wordsEnd = end - 7; i < wordsEnd; i += 8) {
-    const low = source.getInt32(i, true);
-    const high = source.getInt32(i + 4, true);
-    target.setInt32(i + shift, low, true);
-    target.setInt32(i + shift + 4, high, true);
-    c = crcStep(table, c ^ low, high);
-  }
-  for (; i < end; i++) {
-    const byte = source.getUint8(i);
-    target.setUint8(i + shift, byte);
-    c = (table[(c ^ byte) & 0xff] as number) ^ (c >>> 8);
-  }
-  return ~c >>> 0;
-}

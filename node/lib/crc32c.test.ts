@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { utf8 } from "./bytes.ts";
-import { copyWithCrc32c, joinCrc32c, updateCrc32c, updateCrc32cWith } from "./crc32c.ts";
+import { joinCrc32c, updateCrc32c, updateCrc32cWith } from "./crc32c.ts";
 import { SeededRandom } from "./random.ts";
 
 function bitByBit(crc: number, bytes: Uint8Array): number {
@@ -44,30 +44,6 @@ test("matches a bitwise implementation for long inputs, also in shared memory", 
       const end = start + random.below(4_900);
       assert.equal(updateCrc32c(seed, bytes, start, end), bitByBit(seed, bytes.subarray(start, end)));
     }
-  }
-});
-
-test("copyWithCrc32c copies exactly the given range and returns its checksum", () => {
-  const random = new SeededRandom(9);
-  for (let round = 0; round < 500; round++) {
-    const source = Uint8Array.from({ length: 120 }, () => random.below(256));
-    const start = random.below(20);
-    const end = start + random.below(100);
-    const offset = random.below(20);
-    const target = new Uint8Array(140).fill(0xee);
-    const expected = target.slice();
-    expected.set(source.subarray(start, end), offset);
-    const seed = random.bits32();
-    const crc = copyWithCrc32c(
-      seed,
-      new DataView(source.buffer),
-      start,
-      end,
-      new DataView(target.buffer),
-      offset,
-    );
-    assert.equal(crc, bitByBit(seed, source.subarray(start, end)));
-    assert.deepEqual(target, expected);
   }
 });
 

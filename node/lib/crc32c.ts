@@ -2,7 +2,7 @@
 // several pieces equals that of one pass over the whole: updateCrc32c(updateCrc32c(0, a), b) = updateCrc32c(0, ab). It
 // behaves like the update function of Go's hash/crc32.
 
-import { copyWithCrc, crcTables, updateCrc } from "./crc-tables.ts";
+import { crcTables, updateCrc } from "./crc-tables.ts";
 import { nativeCrc, nativeCrcBytesMin } from "./native-crc.ts";
 
 const tables = crcTables(0x82f63b78);
@@ -38,18 +38,6 @@ export function updateCrc32cWith(crc: number, produce: (add: (bytes: Uint8Array)
     }
   });
   return updateCrc32c(value, block.subarray(0, used));
-}
-
-/** Copies bytes [start, end) of `source` to `offset` in `target`, and returns the running CRC-32C after these bytes. */
-export function copyWithCrc32c(
-  crc: number,
-  source: DataView,
-  start: number,
-  end: number,
-  target: DataView,
-  offset: number,
-): number {
-  return copyWithCrc(tables, crc, source, start, end, target, offset);
 }
 
 /** Returns the CRC-32C of two concatenated byte strings, from the CRC-32C of each and the second string's length. */

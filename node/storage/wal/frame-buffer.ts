@@ -1,6 +1,6 @@
 // Buffers frames for the next write, and computes the running crc as they are added.
 
-import { copyWithCrc32c, updateCrc32c } from "../../lib/crc32c.ts";
+import { updateCrc32c } from "../../lib/crc32c.ts";
 import { numberSize } from "../../wire/int64.ts";
 import type { SizedCodec } from "../../wire/raft-codec.ts";
 import { frameBytes, recordBytes, recordTypes, syncMarkData, writeFrameHead } from "./frame.ts";
@@ -14,11 +14,12 @@ const reusedBufferBytesMax = 8 << 20;
  */
 const placeholderCrc = 0xffff_ffff;
 
+const { copy } = Buffer.prototype;
+
 export class FrameBuffer {
   /** The running CRC-32C after the last frame. */
   crc: number;
   #buffer = new Uint8Array(initialBytes);
-  #view = new DataView(this.#buffer.buffer);
   #length = 0;
 
   constructor(crc: number) {
@@ -35,7 +36,7 @@ export class FrameBuffer {
   }
 
   clear(): void {
-    if (this.#buffer.length > reusedBufferBytesMax) this.#setBuffer(new Uint8Array(initialBytes));
+    if (this.#buffer.length > reusedBufferBytesMax) this.#buffer = new Uint8Array(initialBytes);
     this.#length = 0;
   }
 
@@ -45,12 +46,11 @@ export class FrameBuffer {
     this.#checksumAndFrame(type, start, data.length);
   }
 
-  /** Does the same as `add` for the data in `source` from `start` to `end`. This runs for every entry. */
-  addFrom(type: number, source: DataView, start: number, end: number): void {
-    const dataBytes = end - start;
-    const dataStart = this.#reserve(type, dataBytes);
-    this.crc = copyWithCrc32c(this.crc, source, start, end, this.#view, dataStart);
-    this.#finishFrame(type, dataStart, dataBytes);
+  /** Does the same as `add` for a part of shared memory, which `set` would copy byte by byte. This runs for every entry. */
+  addFrom(type: number, source: Uint8Array, start: number, end: number): void {
+    const dataStart = this.#reserve(type, end - start);
+    copy.call(source, this.#buffer, dataStart, start, end);
+    this.#checksumAndFrame(type, dataStart, end - start);
   }
 
   addEncoded<T>(type: number, codec: SizedCodec<T>, value: T): void {
@@ -90,10 +90,6 @@ export class FrameBuffer {
 
   #checksumAndFrame(type: number, dataStart: number, dataBytes: number): void {
     this.crc = updateCrc32c(this.crc, this.#buffer, dataStart, dataStart + dataBytes);
-    this.#finishFrame(type, dataStart, dataBytes);
-  }
-
-  #finishFrame(type: number, dataStart: number, dataBytes: number): void {
     const shift = numberSize(placeholderCrc) - numberSize(this.crc);
     if (shift > 0) this.#buffer.copyWithin(dataStart - shift, dataStart, dataStart + dataBytes);
     writeFrameHead(this.#buffer, this.#length, type, this.crc, dataBytes);
@@ -105,11 +101,6 @@ export class FrameBuffer {
     if (needed <= this.#buffer.length) return;
     const larger = new Uint8Array(Math.max(needed, this.#buffer.length * 2));
     larger.set(this.bytes);
-    this.#setBuffer(larger);
-  }
-
-  #setBuffer(buffer: Uint8Array<ArrayBuffer>): void {
-    this.#buffer = buffer;
-    this.#view = new DataView(buffer.buffer);
+    this.#buffer = larger;
   }
 }

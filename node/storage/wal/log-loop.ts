@@ -140,7 +140,7 @@ class LogLoop {
     while (this.#wal.pendingBytes < batchBytesMax && queue.next()) {
       count++;
       if (queue.kind === commandKinds.entry)
-        this.#wal.appendEntryFrom(queue.number, queue.view, queue.bodyStart, queue.bodyEnd);
+        this.#wal.appendEntryFrom(queue.number, queue.bytes, queue.bodyStart, queue.bodyEnd);
       else if (!this.#execute(queue.kind, queue.number, queue.body)) break;
     }
     // Free the ring space before responding, because the main thread may be waiting to refill the ring.

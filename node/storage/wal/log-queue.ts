@@ -137,9 +137,9 @@ export class QueueSender {
 /** The consumer side of the queue, used by the WAL worker. It reads one command at a time; bodies last until `free`. */
 export class QueueReceiver {
   /** The memory of the ring. */
-  readonly view: DataView;
+  readonly bytes: Uint8Array;
   readonly #control: Int32Array;
-  readonly #bytes: Uint8Array;
+  readonly #view: DataView;
   readonly #units: number;
   #position = 0;
   #published = 0;
@@ -151,13 +151,13 @@ export class QueueReceiver {
 
   constructor(memory: QueueMemory) {
     this.#control = new Int32Array(memory.control);
-    this.#bytes = new Uint8Array(memory.ring);
-    this.view = new DataView(memory.ring);
+    this.bytes = new Uint8Array(memory.ring);
+    this.#view = new DataView(memory.ring);
     this.#units = memory.ring.byteLength / unitBytes;
   }
 
   get body(): Uint8Array {
-    return this.#bytes.subarray(this.bodyStart, this.bodyEnd);
+    return this.bytes.subarray(this.bodyStart, this.bodyEnd);
   }
 
   /** Releases the ring space of all consumed commands to the sender. Their bodies must not be read afterwards. */
@@ -178,11 +178,11 @@ export class QueueReceiver {
         continue;
       }
       const offset = at * unitBytes;
-      this.kind = this.view.getUint32(offset, true);
-      const bodyBytes = this.view.getUint32(offset + 4, true);
+      this.kind = this.#view.getUint32(offset, true);
+      const bodyBytes = this.#view.getUint32(offset + 4, true);
       this.#position = (this.#position + commandUnits(bodyBytes)) | 0;
       if (this.kind === commandKinds.filler) continue;
-      this.number = this.view.getFloat64(offset + 8, true);
+      this.number = this.#view.getFloat64(offset + 8, true);
       this.bodyStart = offset + headerBytes;
       this.bodyEnd = this.bodyStart + bodyBytes;
       return true;

@@ -144,7 +144,7 @@ export class Wal {
   }
 
   /** Like `appendEncodedEntry`, for the bytes of `source` from `start` to `end`. */
-  appendEntryFrom(index: number, source: DataView, start: number, end: number): void {
+  appendEntryFrom(index: number, source: Uint8Array, start: number, end: number): void {
     this.#beginBatch();
     this.#pending.addFrom(recordTypes.entry, source, start, end);
     this.#lastIndex = index;
