@@ -3,6 +3,7 @@
 import type { BackendReader } from "../../lib/backend.ts";
 import type { NumberedEvent, RevisionEvents, WatchEvent, WatchHistory } from "../watch/watch-event.ts";
 import { liveVersionAt } from "./index/key-index.ts";
+import type { RecordId } from "./index/version.ts";
 import { Pins } from "./pins.ts";
 import { deleteEventKv, keyOfRecord, recordAt } from "./records.ts";
 import { assertRecordKey, isTombstoneKey, mainOf, type Revision, recordKey, subOf } from "./revision.ts";
@@ -109,9 +110,9 @@ export class StoreHistory implements WatchHistory {
     return { events, nextSub };
   }
 
-  keyValueAt(key: Uint8Array, revision: Revision): Uint8Array | undefined {
+  keyValueAt(key: Uint8Array, revision: Revision, known?: RecordId): Uint8Array | undefined {
     if (revision < this.#state.compactRevision && revision < this.#watchPins.lowest()) return undefined;
-    const version = liveVersionAt(this.#reader, key, revision);
+    const version = known ?? liveVersionAt(this.#reader, key, revision);
     return version === undefined ? undefined : recordAt(this.#reader, version);
   }
 

@@ -142,7 +142,16 @@ function transact(harness: Harness): void {
   const { revision, events } = txn.end();
   model.endWrite();
   assert.equal(revision, model.currentRevision);
-  assert.deepEqual(events, expectedEvents(harness, from));
+  assert.deepEqual(
+    events.map(({ previous: _, ...event }) => event),
+    expectedEvents(harness, from),
+  );
+  for (const { key, previous } of events) {
+    if (previous === undefined) continue;
+    const record =
+      previous instanceof Uint8Array ? previous : store.history.keyValueAt(key, revision - 1, previous);
+    assert.deepEqual(record, store.history.keyValueAt(key, revision - 1));
+  }
   assert.equal(store.currentRevision, model.currentRevision);
 }
 

@@ -190,14 +190,15 @@ export class WriteTxn {
         : undefined;
     const value =
       request.ignoreValue && previous !== undefined ? decodeKeyValue(previous).value : request.value;
-    this.#write(location, head, {
+    const kv = {
       key,
       createRevision: before?.createRevision ?? this.#newRevision,
       modRevision: this.#newRevision,
       version: (before?.version ?? 0) + 1,
       value,
       lease: request.ignoreLease && before !== undefined ? before.lease : request.lease,
-    });
+    };
+    this.#write(location, head, kv, previous);
     return request.prevKv && previous !== undefined ? { ok: true, previous } : okWithoutPrevKv;
   }
 
@@ -278,15 +279,21 @@ export class WriteTxn {
     { location, head }: { readonly location: KeyLocation; readonly head: Version },
     previous: Uint8Array[],
   ): void {
-    if (request.prevKv) previous.push(recordAt(this.#host.backend, head));
-    this.#write(location, head, tombstoneOf(key));
+    const record = request.prevKv ? recordAt(this.#host.backend, head) : undefined;
+    if (record !== undefined) previous.push(record);
+    this.#write(location, head, tombstoneOf(key), record);
   }
 
   /**
    * Writes the record and its index entry, updates the attachment to a lease, and adds the event. `head` is the version
-   * that is replaced.
+   * that is replaced, and `replaced` its record if the request has read it.
    */
-  #write(location: KeyLocation, head: Version | undefined, kv: KeyValue): void {
+  #write(
+    location: KeyLocation,
+    head: Version | undefined,
+    kv: KeyValue,
+    replaced: Uint8Array | undefined,
+  ): void {
     const main = this.#newRevision;
     const sub = this.#changes++;
     const isTombstone = kv.version === 0;
@@ -314,10 +321,11 @@ export class WriteTxn {
     if (isTombstone) this.#deletes++;
     else this.#puts++;
     if (wasLive === isTombstone) this.#host.onKeyChange(key, isTombstone ? -1 : 1);
+    const previous = wasLive && head.main < main ? (replaced ?? head) : undefined;
     this.#events.push(
       isTombstone
-        ? { type: "delete", key, modRevision: main, kv: deleteEventKv(key, main) }
-        : { type: "put", key, modRevision: main, kv: record },
+        ? { type: "delete", key, modRevision: main, kv: deleteEventKv(key, main), previous }
+        : { type: "put", key, modRevision: main, kv: record, previous },
     );
   }
 }

@@ -5,6 +5,13 @@ import { numberSize, writeNumber } from "../../wire/int64.ts";
 import { Reader } from "../../wire/reader.ts";
 import { type EventBytes, EventChain } from "./event-chain.ts";
 
+/** The place of a record in the store. */
+interface RecordId {
+  readonly main: number;
+  readonly sub: number;
+  readonly isTombstone: boolean;
+}
+
 export interface WatchEvent {
   readonly type: "put" | "delete";
   readonly key: Uint8Array;
@@ -14,6 +21,8 @@ export interface WatchEvent {
    * it.
    */
   readonly kv: Uint8Array;
+  /** The key's record before this revision, or its place in the store, if the write has come across it. */
+  readonly previous?: Uint8Array | RecordId | undefined;
 }
 
 /** All events of one revision, in the order of the transaction's changes. */
@@ -57,9 +66,9 @@ export interface WatchHistory {
   ): { readonly events: readonly NumberedEvent[]; readonly nextSub: number | undefined };
   /**
    * Returns the stored KeyValue of `key` at `revision`. Undefined if the key did not exist or the revision is
-   * compacted and not held.
+   * compacted and not held. `known` saves the lookup in the key index.
    */
-  keyValueAt(key: Uint8Array, revision: number): Uint8Array | undefined;
+  keyValueAt(key: Uint8Array, revision: number, known?: RecordId): Uint8Array | undefined;
   /**
    * Keeps history readable from `revision` on, in spite of compactions, until the returned function is called. Nothing
    * from that revision on may have been removed yet.
@@ -96,11 +105,12 @@ export class SharedEvent {
 
   /** Returns undefined when the key had no value before. */
   #encodeWithPrevious(): EventChain | undefined {
-    const { type, key, kv, modRevision } = this.source;
+    const { type, key, kv, modRevision, previous: known } = this.source;
     if (type === "put" && createRevisionOf(kv) === modRevision) return undefined;
     // A transaction may change a key twice. The previous value is the value at the previous revision, not the value
     // before this change.
-    const previous = this.#history.keyValueAt(key, modRevision - 1);
+    const previous =
+      known instanceof Uint8Array ? known : this.#history.keyValueAt(key, modRevision - 1, known);
     return previous === undefined ? undefined : new EventChain(encodeEvent(this.source, previous));
   }
 }
