@@ -21,6 +21,11 @@ export interface Pieces {
   readonly size: number;
   /** Returns the next piece, or undefined after the last one. Each piece holds whole fields of the message. */
   next(): Uint8Array | undefined;
+  /**
+   * Only a message that is read from the store while it is sent has this method. The caller awaits it whenever `next`
+   * returns undefined before the end. It rejects if the message cannot be completed.
+   */
+  readonly readMore?: (() => Promise<void>) | undefined;
 }
 
 /** Wraps an encoded message as a `Pieces` sequence with one chunk. */

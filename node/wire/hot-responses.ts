@@ -88,6 +88,7 @@ export function rangeResponsePieces(response: AnyRangeResponse): Pieces | undefi
   let isBegun = false;
   return {
     size: head.length + pieces.size,
+    readMore: pieces.readMore,
     next() {
       if (isBegun) return pieces.next();
       isBegun = true;
@@ -135,7 +136,7 @@ export function watchResponseSize(response: OutgoingWatchResponse): number {
 
 /** Returns the size of the `events` fields of a response. */
 export function watchEventsSize(events: Events): number {
-  return events.length < sharedEventsMin ? eventsSize(events) : encodedEvents(events).length;
+  return isShared(events) ? encodedEvents(events).length : eventsSize(events);
 }
 
 /** Writes a WatchResponse (hot path). Responses with the same long event list share the encoding of that list. */
@@ -151,7 +152,7 @@ export function writeWatchResponse(
   at = writeNumberFieldUnlessZero(target, at, 5, response.compactRevision);
   at = writeBytesFieldUnlessEmpty(target, at, 6, reasonOf(response));
   at = writeNumberFieldUnlessZero(target, at, 7, response.fragment ? 1 : 0);
-  if (response.events.length < sharedEventsMin) return writeEvents(target, at, response.events);
+  if (!isShared(response.events)) return writeEvents(target, at, response.events);
   const events = encodedEvents(response.events);
   target.set(events, at);
   return at + events.length;
@@ -163,8 +164,10 @@ function reasonOf({ cancelReason }: OutgoingWatchResponse): Uint8Array {
 
 type Events = OutgoingWatchResponse["events"];
 
-/** The minimum event count for which a list's encoding is cached. Shorter lists are cheaper to copy event by event. */
-const sharedEventsMin = 8;
+/** Says whether a list's encoding is cached. Few or large events are cheaper to copy one by one. */
+function isShared(events: Events): boolean {
+  return events.length >= 8 && !(events[0] instanceof Uint8Array && events[0].length > 2048);
+}
 
 /** The cached encoding of each event list. Caching only the latest list would miss when watch streams interleave. */
 const encodedLists = new WeakMap<Events, Uint8Array>();

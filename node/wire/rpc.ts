@@ -13,7 +13,7 @@ import type * as kv from "../../proto/gen/mvccpb/kv_pb.ts";
 import type * as election from "../../proto/gen/v3electionpb/v3election_pb.ts";
 import type * as lock from "../../proto/gen/v3lockpb/v3lock_pb.ts";
 import type { Outgoing, Plain } from "./plain.ts";
-import type { SharedRange } from "./shared-range.ts";
+import type { RangeBody } from "./shared-range.ts";
 
 export { Permission_Type as PermissionType } from "../../proto/gen/authpb/auth_pb.ts";
 export { ChildrenRequest_View as ChildrenView } from "../../proto/gen/etcdlikepb/usage_pb.ts";
@@ -175,7 +175,7 @@ export type OutgoingRangeResponse = Outgoing<rpc.RangeResponse>;
 /** A RangeResponse that shares everything but its header with the responses to other requests. */
 export interface SharedRangeResponse {
   readonly header: ResponseHeader;
-  readonly shared: SharedRange;
+  readonly shared: RangeBody;
 }
 export type OutgoingRangeStreamResponse = Outgoing<rpc.RangeStreamResponse>;
 export type OutgoingLeaseKeepAliveResponse = Outgoing<rpc.LeaseKeepAliveResponse>;

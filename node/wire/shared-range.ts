@@ -29,6 +29,12 @@ export class PackedKvs {
     return packed;
   }
 
+  /** Counts the encoded KeyValues without keeping them. */
+  measure(kvs: readonly Uint8Array[]): void {
+    for (const { length } of kvs) this.bytes += sizedFieldSize(length);
+    this.count += kvs.length;
+  }
+
   /** Copies the encoded KeyValues. */
   add(kvs: readonly Uint8Array[]): void {
     for (let start = 0; start < kvs.length; ) {
@@ -47,6 +53,8 @@ export class PackedKvs {
     this.count += kvs.length;
   }
 }
+
+export type RangeBody = Pick<SharedRange, "count" | "kvCount" | "size" | "pieces">;
 
 /** Fields 2 to 4 of a RangeResponse: `kvs`, `more` and `count`. */
 export class SharedRange {

@@ -187,7 +187,7 @@ class Replay {
 
   constructor(minTtlSeconds: number) {
     this.lessor = new Lessor(this.overlay, { minTtlSeconds });
-    this.store = new Store(this.overlay, { leases: this.lessor, hashesCompactions: false });
+    this.store = new Store(this.overlay, { leases: this.lessor, hashesCompaction: () => false });
     this.#applier = new Applier({
       store: this.store,
       lessor: this.lessor,

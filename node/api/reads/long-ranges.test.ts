@@ -1,10 +1,13 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { Overlay } from "../../core/mvcc/overlay/overlay.ts";
+import { unlimited } from "../../core/mvcc/range/range.ts";
 import { Store } from "../../core/mvcc/store.ts";
 import { noLease } from "../../lib/ids.ts";
 import { MemoryEngine } from "../../storage/testing/memory-engine.ts";
+import type { Pieces } from "../../wire/codec.ts";
 import { codecs } from "../../wire/codecs.ts";
+import { encodeRangeResponse, rangeResponsePieces } from "../../wire/hot-responses.ts";
 import { type RangeRequest, type RangeResponse, SortOrder, SortTarget } from "../../wire/rpc.ts";
 import { ApiError } from "../errors.ts";
 import { KvService } from "../kv-service.ts";
@@ -14,11 +17,13 @@ import { FakeCall, memberApiOf, TurnClock } from "../testing/member.ts";
 
 const keyCount = 3500;
 const valueBytes = 100;
+const poolForOneResponse = 1.25 * keyCount * valueBytes;
 const prefix = Uint8Array.of(0x6b);
 const prefixEnd = Uint8Array.of(0x6c);
 
 interface PendingRange {
-  readonly outcome: { response?: RangeResponse; error?: unknown };
+  /** `pieces` takes the place of `response` if the range is read while it is sent. */
+  readonly outcome: { response?: RangeResponse; pieces?: Pieces; error?: unknown };
   /** Releases the memory of the response. */
   release(): void;
   cancel(): void;
@@ -53,7 +58,7 @@ class Harness {
   }
 
   /** Sends a Range request for all keys. */
-  send(fields: Partial<RangeRequest> = {}): PendingRange {
+  send(fields: Partial<RangeRequest> = {}, call = new FakeCall()): PendingRange {
     const request = codecs.RangeRequest.create({
       key: prefix,
       rangeEnd: prefixEnd,
@@ -62,10 +67,11 @@ class Harness {
     });
     const outcome: PendingRange["outcome"] = {};
     let release: (() => void) | undefined;
-    const call = new FakeCall();
     this.#service.range(request, call, {
       succeed: (response, free) => {
-        outcome.response = codecs.RangeResponse.decode(codecs.RangeResponse.encode(response as never));
+        const pieces = rangeResponsePieces(response);
+        if (pieces?.readMore !== undefined) outcome.pieces = pieces;
+        else outcome.response = codecs.RangeResponse.decode(encodeRangeResponse(response));
         release = free;
       },
       fail: (error) => {
@@ -73,6 +79,23 @@ class Harness {
       },
     });
     return { outcome, release: () => release?.(), cancel: () => call.cancel() };
+  }
+
+  /** Reads a response as a transport does, and calls `between` before each slice. */
+  async receive({ outcome: { pieces } }: PendingRange, between = () => {}): Promise<RangeResponse> {
+    assert.ok(pieces?.readMore !== undefined);
+    const parts: Uint8Array[] = [];
+    for (let bytes = 0; bytes < pieces.size; ) {
+      const piece = pieces.next();
+      bytes += piece?.length ?? 0;
+      if (piece !== undefined) parts.push(piece);
+      else {
+        between();
+        await Promise.all([pieces.readMore(), this.clock.turn().then(() => this.clock.settle())]);
+      }
+    }
+    assert.equal(Buffer.concat(parts).length, pieces.size);
+    return codecs.RangeResponse.decode(Buffer.concat(parts));
   }
 
   /** Expires the cached response. */
@@ -189,7 +212,7 @@ test("a shared read continues while any client waits, and stops when the last cl
 });
 
 test("ranges over the memory budget wait until earlier responses are released, and are served in order", async () => {
-  const harness = new Harness(keyCount * valueBytes);
+  const harness = new Harness(poolForOneResponse);
   const alone = harness.send();
   await harness.clock.settle();
   const limits = [3000, 3001, 3002];
@@ -214,7 +237,7 @@ test("ranges over the memory budget wait until earlier responses are released, a
 });
 
 test("concurrent ranges all succeed within a budget that fits only one response", async () => {
-  const harness = new Harness(keyCount * valueBytes);
+  const harness = new Harness(poolForOneResponse);
   const requests = Array.from({ length: 20 }, (_, i) => harness.send({ limit: keyCount - i }));
   for (let round = 0; round < requests.length; round++) {
     await harness.clock.settle();
@@ -225,7 +248,7 @@ test("concurrent ranges all succeed within a budget that fits only one response"
 });
 
 test("a queued range request is not starved by new requests that could share a response that is already being sent", async () => {
-  const harness = new Harness(keyCount * valueBytes);
+  const harness = new Harness(poolForOneResponse);
   const first = harness.send();
   await harness.clock.settle();
   const waiting = harness.send({ limit: 3000 });
@@ -242,7 +265,7 @@ test("a queued range request is not starved by new requests that could share a r
 });
 
 test("a read of a large value is queued like a long range, while a small value is returned immediately", async () => {
-  const harness = new Harness(keyCount * valueBytes);
+  const harness = new Harness(poolForOneResponse);
   harness.put("large", 100_000);
   const alone = harness.send();
   await harness.clock.settle();
@@ -261,12 +284,12 @@ test("a read of a large value is queued like a long range, while a small value i
   assert.equal(harness.encoded.bytes, 0);
 });
 
-test("rejects a range above the limit for a single response, even if no other range is running", async () => {
+test("rejects a sorted range above the limit for a single response, even if no other range is running", async () => {
   const limit = keyCount * valueBytes;
   const harness = new Harness(limit / 10, limit);
   const rejected = [
     harness.send({ sortTarget: SortTarget.MOD, sortOrder: SortOrder.DESCEND, limit: 1 }),
-    harness.send(),
+    harness.send({ sortOrder: SortOrder.DESCEND }),
   ];
   for (const { outcome } of rejected) {
     await harness.clock.settle();
@@ -276,10 +299,52 @@ test("rejects a range above the limit for a single response, even if no other ra
   }
   const keysOnly = harness.send({ keysOnly: true });
   await harness.clock.settle();
-  expectAll(keysOnly, harness.store.currentRevision);
+  assert.equal((await harness.receive(keysOnly)).kvs.length, keyCount);
   keysOnly.release();
   assert.equal(harness.encoded.bytes + harness.objects.bytes, 0);
   assert.equal(harness.store.pinCount, 0);
+});
+
+for (const fields of [{}, { limit: 3000 }, { minModRevision: 1000, limit: 2000 }]) {
+  test(`a range above the memory pool is read while it is sent, also if its revision is compacted: ${JSON.stringify(fields)}`, async () => {
+    const [large, small] = [new Harness(), new Harness(100_000, 100_000)];
+    const [buffered, streamed] = [large.send(fields), small.send(fields)];
+    await Promise.all([large.clock.settle(), small.clock.settle()]);
+    let next = keyCount;
+    const response = await small.receive(streamed, () => {
+      assert.ok(small.encoded.bytes <= 100_000);
+      small.put(`k${String(--next - 500).padStart(6, "0")}`, 7);
+      small.store.compact(small.store.currentRevision);
+      assert.equal(small.store.compaction.step(unlimited) === "removing", false);
+    });
+    assert.ok(next < keyCount - 1);
+    assert.equal(
+      codecs.RangeResponse.encode(response).join(),
+      codecs.RangeResponse.encode(buffered.outcome.response as RangeResponse).join(),
+    );
+    streamed.release();
+    assert.deepEqual([small.encoded.bytes, small.store.pinCount], [0, 0]);
+  });
+}
+
+test("a range that is read while it is sent is evicted if its client stops reading", async () => {
+  const harness = new Harness(100_000, 100_000);
+  let isEvicted = false;
+  const delivery = { remote: "", takeReadBytes: () => 0, evict: () => (isEvicted = true) };
+  harness.send({}, Object.assign(new FakeCall(), { delivery }));
+  await harness.clock.settle();
+  for (const { delayMs, fn } of harness.clock.timers) if (delayMs === 60_000) fn();
+  assert.ok(isEvicted);
+});
+
+test("a range that is read while it is sent fails if the store is replaced", async () => {
+  const harness = new Harness(100_000, 100_000);
+  const streamed = harness.send();
+  await harness.clock.settle();
+  await assert.rejects(
+    harness.receive(streamed, () => harness.store.restored()),
+    { code: "Unavailable" },
+  );
 });
 
 test("when many long range requests arrive together, only the first request reads a full batch of records synchronously", async () => {

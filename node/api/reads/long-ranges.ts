@@ -1,21 +1,25 @@
 // Reads ranges that are too long for one batch (slice). Requests for the same range at the same revision share one
 // response while it is being read or sent, so a prefix that many clients list concurrently is in memory only once. The
 // last response is also cached briefly, unless it is large, for identical requests that arrive slightly later.
+//
+// An unsorted range that outgrows the memory pool is only measured, because a message begins with its length. Each
+// request then reads it again while the response is sent (reread-range.ts).
 
-import type { RangeJob, SliceLimits } from "../../core/mvcc/range/range.ts";
+import { needsSort, type RangeJob, type SliceLimits } from "../../core/mvcc/range/range.ts";
 import { equalBytes } from "../../lib/bytes.ts";
 import type { Timer } from "../../lib/clock.ts";
 import type { RangeRequest } from "../../wire/rpc.ts";
-import { PackedKvs, SharedRange } from "../../wire/shared-range.ts";
+import { PackedKvs, type RangeBody, SharedRange } from "../../wire/shared-range.ts";
 import type { Call } from "../call.ts";
 import { apiError } from "../errors.ts";
 import type { Admission } from "../limits/admission.ts";
 import type { Reservation } from "../limits/response-budget.ts";
 import { type MemberApi, readSlice } from "../member-api.ts";
+import { rereadRange } from "./reread-range.ts";
 
 export interface Subscriber {
   /** Receives the response. The receiver calls `leave`, at least once, when it no longer needs the response. */
-  succeed(range: SharedRange, leave: () => void): void;
+  succeed(range: RangeBody, leave: () => void): void;
   fail(error: unknown): void;
 }
 
@@ -106,6 +110,7 @@ interface LongRangeOptions {
 }
 
 interface WaitingSubscriber extends Subscriber {
+  readonly call: Call;
   readonly leave: () => void;
 }
 
@@ -120,11 +125,14 @@ export class LongRange {
   #reservations: Reservations | undefined;
   readonly #kvs = new PackedKvs();
   #shared: SharedRange | undefined;
+  /** Keeps the revision readable for a second pass. It is never stepped. */
+  readonly #pinned: RangeJob;
 
   constructor(api: MemberApi, options: LongRangeOptions) {
     this.#api = api;
     this.#options = options;
     this.#storeReplacements = api.replica.store.replacements;
+    this.#pinned = api.replica.store.restartRange(options.request, options.job);
     this.#read().then(
       () => this.#succeed(),
       (error) => this.#fail(error),
@@ -165,13 +173,19 @@ export class LongRange {
       this.#calls.delete(call);
       if (this.#calls.size === 0) this.#end();
     });
-    const waiting: WaitingSubscriber = { ...subscriber, leave };
+    const waiting: WaitingSubscriber = { ...subscriber, call, leave };
     if (this.#shared !== undefined) {
       subscriber.succeed(this.#shared, leave);
       return;
     }
     this.#waiting.add(waiting);
     call.onCancel(leave);
+  }
+
+  /** True once the records are only counted, and not kept. */
+  get #isMeasured(): boolean {
+    const { request, admission } = this.#options;
+    return this.#kvs.bytes > admission.budgets.encoded.limits.poolBytes && !needsSort(request);
   }
 
   /** Reads the rest of the range in batches. Rejects if it exceeds the memory budget, or if no subscriber is left. */
@@ -196,9 +210,26 @@ export class LongRange {
   #succeed(): void {
     const { more, count } = this.#options.job.result();
     const shared = new SharedRange(this.#kvs, more, count);
-    this.#shared = shared;
-    for (const subscriber of this.#waiting) subscriber.succeed(shared, subscriber.leave);
+    if (!this.#isMeasured) this.#shared = shared;
+    for (const subscriber of this.#waiting) {
+      if (this.#isMeasured) this.#reread(subscriber, shared);
+      else subscriber.succeed(shared, subscriber.leave);
+    }
     this.#waiting.clear();
+    this.#pinned.close();
+  }
+
+  #reread(subscriber: WaitingSubscriber, measured: SharedRange): void {
+    const { request, admission } = this.#options;
+    try {
+      const range = { call: subscriber.call, request, measured, pinned: this.#pinned };
+      const { body, close } = rereadRange(this.#api, admission, range);
+      subscriber.succeed(body, close);
+    } catch (error) {
+      subscriber.fail(error);
+    } finally {
+      subscriber.leave();
+    }
   }
 
   #fail(error: unknown): void {
@@ -227,13 +258,16 @@ export class LongRange {
   /** Adds the last batch of records to the response. Throws an ApiError if they exceed the memory budget. */
   #storeRecords(): void {
     const { job } = this.#options;
-    this.#kvs.add(job.takeKvs());
-    this.#reservations?.encoded.resize(this.#kvs.bytes);
+    if (this.#isMeasured) this.#kvs.measure(job.takeKvs());
+    else this.#kvs.add(job.takeKvs());
+    if (this.#isMeasured) this.#kvs.pieces.length = 0;
+    this.#reservations?.encoded.resize(this.#isMeasured ? 0 : this.#kvs.bytes);
     this.#reservations?.objects.resize(job.sortedBytes);
   }
 
   #release(): void {
     this.#options.job.close();
+    this.#pinned.close();
     this.#reservations?.encoded.release();
     this.#reservations?.objects.release();
     this.#reservations = undefined;

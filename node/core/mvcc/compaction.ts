@@ -75,7 +75,8 @@ export class Compaction {
   readonly #backend: Backend;
   readonly #index: KeyIndex;
   readonly #pins: Pins;
-  readonly #computesHashes: boolean;
+  readonly #computesHash: () => boolean;
+  #isHashRequested = false;
   #scheduledRev: Revision;
   #finishedRev: Revision;
   #running: CompactionRun | undefined;
@@ -88,12 +89,12 @@ export class Compaction {
 
   constructor(
     backend: Backend,
-    { index, pins, computesHashes }: { index: KeyIndex; pins: Pins; computesHashes: boolean },
+    { index, pins, computesHash }: { index: KeyIndex; pins: Pins; computesHash: () => boolean },
   ) {
     this.#backend = backend;
     this.#index = index;
     this.#pins = pins;
-    this.#computesHashes = computesHashes;
+    this.#computesHash = computesHash;
     this.#finishedRev = readRevision(backend, finishedKey);
     this.#scheduledRev = Math.max(readRevision(backend, scheduledKey), this.#finishedRev);
     if (this.#scheduledRev > this.#finishedRev)
@@ -159,6 +160,11 @@ export class Compaction {
     return this.#hashes.find(({ hashRevision }) => hashRevision === revision);
   }
 
+  /** Makes the next compaction compute its hash, whatever that costs. */
+  requestHash(): void {
+    this.#isHashRequested = true;
+  }
+
   /** Schedules a compaction. The revision must be above the last compact revision and at most the current revision. */
   schedule(revision: Revision): void {
     assert(revision > this.#scheduledRev, "a compaction was scheduled at or below the last one", {
@@ -166,8 +172,10 @@ export class Compaction {
       scheduled: this.#scheduledRev,
     });
     // The compaction computes a hash only if the previous compaction has finished.
-    const hashFrom =
-      this.#computesHashes && this.#finishedRev === this.#scheduledRev ? this.#scheduledRev : undefined;
+    const hasHash =
+      this.#finishedRev === this.#scheduledRev && (this.#isHashRequested || this.#computesHash());
+    const hashFrom = hasHash ? this.#scheduledRev : undefined;
+    this.#isHashRequested = false;
     this.#scheduledRev = revision;
     this.#backend.put("meta", scheduledKey, revisionValue(revision));
     this.#pending = { target: revision, hashFrom };

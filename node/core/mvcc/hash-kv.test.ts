@@ -13,7 +13,8 @@ const limits = { recordsMax: 2, bytesMax: 1000 };
 
 class Harness {
   readonly overlay = new Overlay(new MemoryEngine());
-  readonly store = new Store(this.overlay);
+  hashesCompaction = true;
+  readonly store = new Store(this.overlay, { hashesCompaction: () => this.hashesCompaction });
 
   txn(...changes: readonly ((txn: WriteTxn) => void)[]): void {
     const txn = this.store.beginWrite();
@@ -113,6 +114,20 @@ test("a compaction stores a hash only if the previous compaction had finished", 
   assert.equal(harness.hash(5).compactRevision, 5);
   harness.compact(7);
   assert.equal(harness.store.compaction.hashAt(7)?.compactRevision, 5);
+});
+
+test("a compaction that would not hash the store does so once after a request", () => {
+  const harness = new Harness();
+  harness.hashesCompaction = false;
+  for (let i = 0; i < 9; i++) harness.txn(put("a", `${i}`));
+  harness.compact(3);
+  harness.store.compaction.requestHash();
+  harness.compact(5);
+  harness.compact(7);
+  assert.deepEqual(
+    harness.store.compaction.hashes.map(({ hashRevision }) => hashRevision),
+    [5],
+  );
 });
 
 test("after a compaction at revision 0, HashKV(0) still hashes the current revision", () => {

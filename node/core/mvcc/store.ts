@@ -47,8 +47,8 @@ import {
 export interface StoreOptions {
   readonly leases?: LeaseAttachments;
   readonly writes?: WriteListener;
-  /** Whether each compaction computes a KV hash, as in etcd. That reads every record up to the compact revision. */
-  readonly hashesCompactions?: boolean;
+  /** Says whether a new compaction computes a KV hash, as in etcd. That reads every record up to its revision. */
+  readonly hashesCompaction?: () => boolean;
 }
 
 /** Counters since the store was opened. */
@@ -83,7 +83,7 @@ export class Store {
   readonly history: WatchHistory;
   readonly counters: StoreCounters = { ranges: 0, puts: 0, deletes: 0, txns: 0 };
 
-  constructor(backend: Backend, { leases, writes, hashesCompactions = true }: StoreOptions = {}) {
+  constructor(backend: Backend, { leases, writes, hashesCompaction = () => true }: StoreOptions = {}) {
     this.#backend = backend;
     const index = new KeyIndex(backend);
     this.#counts = new KeyCounts(backend);
@@ -101,7 +101,7 @@ export class Store {
       startRangeAt: (request, revision) => new RangeJob(this.#viewOf(request, revision, undefined), request),
       end: (revision, counts) => this.#endWrite(revision, counts),
     };
-    this.compaction = new Compaction(backend, { index, pins: this.#pins, computesHashes: hashesCompactions });
+    this.compaction = new Compaction(backend, { index, pins: this.#pins, computesHash: hashesCompaction });
     this.#currentRevision = this.#storedRevision();
     this.#total.open(this.#currentRevision, this.#isInterrupted);
     this.history = new StoreHistory(backend, this, this.#pins);
@@ -182,6 +182,11 @@ export class Store {
     const view = this.#pinnedView(request);
     if (!view.ok) return view;
     return { ok: true, job: new RangeJob(view.view, request) };
+  }
+
+  /** Starts another read at the revision of a job that is neither done nor closed, even if that was compacted since. */
+  restartRange(request: RangeRequest, { revision }: RangeJob): RangeJob {
+    return new RangeJob(this.#viewOf({ ...request, revision }, revision, this.#pins.pin(revision)), request);
   }
 
   /** Starts to read a range in chunks that grow up to `chunkBytes`. The API has already rejected sorting and filters. */

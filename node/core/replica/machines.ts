@@ -22,6 +22,9 @@ export interface StateMachines {
 /** The bytes by which a gRPC message may exceed the request size limit, as in etcd. */
 const grpcOverheadBytes = 512 * 1024;
 
+/** The size of the largest store that every compaction hashes. See HashCheck.largeStore for larger ones. */
+const hashedStoreBytesMax = 64 * 1024 * 1024;
+
 /** Loads the state from the backend; see WatchHubPorts for `onSyncWanted`. Throws FatalError for an unsupported store. */
 export function createStateMachines(
   backend: Backend,
@@ -36,7 +39,8 @@ export function createStateMachines(
     ...(checkpointIntervalMs === undefined ? {} : { checkpointIntervalMs }),
   });
   const usage = new RecentUsage(options.clock.nowMs());
-  const store = new Store(backend, { leases: lessor, writes: usage });
+  const hashesCompaction = (): boolean => options.engine.size().sizeInUseBytes <= hashedStoreBytesMax;
+  const store = new Store(backend, { leases: lessor, writes: usage, hashesCompaction });
   const hub = new WatchHub(
     { history: store.history, random: options.random, onSyncWanted },
     {

@@ -20,8 +20,8 @@ export type LocalHash = Extract<HashKvResult, { readonly ok: true }>;
 export interface HashCheckPorts {
   readonly memberId: NodeId;
   readonly log: Logger;
-  /** Returns the hash of everything up to the current revision. */
-  localHash(): Promise<LocalHash>;
+  /** Returns the hash of everything up to a revision, by default the current one. */
+  localHash(revision?: number): Promise<LocalHash>;
   /** Returns the hashes that finished compactions have computed. */
   compactionHashes(): readonly HashKv[];
   /** Returns the hashes of all other members at a revision. */
@@ -173,6 +173,15 @@ export class HashCheck {
     if (own === undefined || own.hashRevision <= this.#checkedRevision) return;
     this.#checkedRevision = own.hashRevision;
     this.#compareCompaction(own, await peerHashes(own.hashRevision));
+  }
+
+  /**
+   * Stands in for the check of a compaction that computed no hash. All members hash their stores at the same time,
+   * because the next compaction would make the results incomparable.
+   */
+  async largeStore(revision: number): Promise<void> {
+    const { localHash, peerHashes } = this.#ports;
+    this.#compareCompaction(...(await Promise.all([localHash(revision), peerHashes(revision)])));
   }
 
   /**

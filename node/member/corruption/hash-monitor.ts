@@ -21,8 +21,12 @@ export interface HashMonitorOptions {
   readonly log: Logger;
 }
 
+/** How often the members read their whole stores, if their compactions compute no hashes. */
+const largeStoreIntervalMs = 3_600_000;
+
 export class HashMonitor {
   readonly #options: HashMonitorOptions;
+  #lastLargeCheck = { revision: 0, atMs: Number.NEGATIVE_INFINITY };
   readonly #stopped = new AbortController();
 
   constructor(options: HashMonitorOptions) {
@@ -41,8 +45,7 @@ export class HashMonitor {
     const { config, api, log } = this.#options;
     const { corruptCheckTimeMs, compactHashCheckTimeMs, featureGates } = config;
     const all = this.#createCheck();
-    // Every compaction computes a hash, so these hashes are always compared. Without the CompactHashCheck feature gate,
-    // a mismatch is only logged, because an alarm would block all writes.
+    // Without the CompactHashCheck feature gate, a mismatch is only logged, because an alarm would block all writes.
     const logOnlyCheck = this.#createCheck({ log: onlyErrors(log), raiseAlarm() {} });
     if (corruptCheckTimeMs > 0) {
       log.info("enabled corruption checking", {
@@ -52,10 +55,23 @@ export class HashMonitor {
     }
     await Promise.all([
       this.#repeat(corruptCheckTimeMs, () => all.periodic()),
-      this.#repeat(compactHashCheckTimeMs, () =>
-        featureGates.CompactHashCheck ? all.compactions() : logOnlyCheck.newestCompaction(),
-      ),
+      this.#repeat(compactHashCheckTimeMs, async () => {
+        await (featureGates.CompactHashCheck ? all.compactions() : logOnlyCheck.newestCompaction());
+        await this.#checkLargeStore(featureGates.CompactHashCheck ? all : logOnlyCheck);
+      }),
     ]);
+  }
+
+  async #checkLargeStore(check: HashCheck): Promise<void> {
+    const { replica, options } = this.#options.api;
+    const { compaction, compactRevision, currentRevision } = replica.store;
+    const [revision, atMs] = [compaction.finishedRevision, options.clock.nowMs()];
+    const last = this.#lastLargeCheck;
+    if (revision <= last.revision || compaction.hashAt(revision) !== undefined) return;
+    if (atMs - last.atMs < largeStoreIntervalMs) return;
+    this.#lastLargeCheck = { revision, atMs };
+    // Slow followers have this revision too. A request for the compact revision would make them hash their next compaction.
+    await check.largeStore(Math.min(compactRevision + 1, currentRevision));
   }
 
   stop(): void {
@@ -88,7 +104,7 @@ export class HashMonitor {
     return new HashCheck({
       memberId: replica.nodeId,
       log,
-      localHash: () => this.#localHash(),
+      localHash: (revision = 0) => this.#localHash(revision),
       compactionHashes: () => replica.store.compaction.hashes,
       peerHashes: (revision) => {
         const others = replica.members.list().filter(({ id }) => id !== replica.nodeId);
@@ -99,7 +115,7 @@ export class HashMonitor {
     });
   }
 
-  async #localHash(): Promise<LocalHash> {
+  async #localHash(revision: number): Promise<LocalHash> {
     const { maintenance } = this.#options;
     const { signal } = this.#stopped;
     const call = {
@@ -110,7 +126,7 @@ export class HashMonitor {
       onCancel() {},
       abort() {},
     };
-    const { header, ...hash } = await maintenance.hashKV({ revision: 0 }, call);
+    const { header, ...hash } = await maintenance.hashKV({ revision }, call);
     return { ok: true, currentRevision: header?.revision ?? 0, ...hash };
   }
 

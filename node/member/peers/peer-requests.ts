@@ -44,6 +44,9 @@ export function peerHandlers({ api, cluster, lease, maintenance }: PeerHandlersO
       }
     },
     async hashKv(revision) {
+      // A leader that asks for the hash of a compaction, as etcd does with CompactHashCheck, will ask for the next one too.
+      const { compaction } = replica.store;
+      if (revision > 0 && revision <= compaction.revision) compaction.requestHash();
       try {
         const response = await maintenance.hashKV({ revision }, peerCall);
         return {

@@ -4,7 +4,7 @@
 import type { Call, Delivery, Reply } from "../../api/call.ts";
 import { ApiError, apiError } from "../../api/errors.ts";
 import { remoteAddressOf } from "../../lib/net/ip-address.ts";
-import { onePiece } from "../../wire/codec.ts";
+import { onePiece, type Pieces } from "../../wire/codec.ts";
 import {
   type CallHost,
   CancelListeners,
@@ -20,11 +20,12 @@ import { commonNameOf } from "./common-name.ts";
 import { isKnownEncoding, unknownEncoding } from "./compression.ts";
 import type { Expirable } from "./deadlines.ts";
 import { trailersOnly } from "./error-trailers.ts";
+import { lengthPrefix } from "./frames.ts";
 import type { GrpcHead, Target } from "./head.ts";
 import type { Connection } from "./http2/connection.ts";
 import { ErrorCode } from "./http2/protocol.ts";
 import { okTrailers } from "./http2/sender.ts";
-import type { Stream, StreamOwner } from "./http2/stream.ts";
+import { lowWaterBytes, type Stream, type StreamOwner } from "./http2/stream.ts";
 import { isWholeMessage, type Message, MessageQueue, messageIn } from "./message-queue.ts";
 import { responseBytesMax, responseTooLarge } from "./status.ts";
 
@@ -48,6 +49,8 @@ export class UnaryCall implements Call, Reply<unknown>, StreamOwner, Expirable {
   /** True when the call is finished: the handler responded, or the client or the transport aborted the call. */
   #isEnded = false;
   #listeners: CancelListeners | undefined;
+  /** Resumes `#sendWhileReading`. */
+  #resume: (() => void) | undefined;
 
   constructor(host: CallHost, connection: Connection, streamId: number, head: GrpcHead, target: Target) {
     this.#host = host;
@@ -139,7 +142,8 @@ export class UnaryCall implements Call, Reply<unknown>, StreamOwner, Expirable {
     const hasDefaults = this.#head.responseHeaders === undefined;
     let length: number;
     try {
-      const pieces = isPlain ? route.encodePieces(response) : undefined;
+      const offered = route.encodePieces(response);
+      const pieces = isPlain || offered?.readMore !== undefined ? offered : undefined;
       if (hasDefaults && pieces === undefined && route.encoding !== undefined) {
         length = route.encoding.size(response);
         if (connection.respondEncoded(this.#streamId, this.#stream, route.encoding, response, length)) {
@@ -151,7 +155,12 @@ export class UnaryCall implements Call, Reply<unknown>, StreamOwner, Expirable {
       const bytes = pieces === undefined ? route.encode(response) : noBytes;
       length = pieces?.size ?? bytes.length;
       if (length > responseBytesMax) throw responseTooLarge(length);
-      if (pieces !== undefined || !hasDefaults || !connection.respond(this.#streamId, this.#stream, bytes)) {
+      if (pieces?.readMore !== undefined) void this.#sendWhileReading(pieces).finally(release);
+      else if (
+        pieces !== undefined ||
+        !hasDefaults ||
+        !connection.respond(this.#streamId, this.#stream, bytes)
+      ) {
         if (pieces !== undefined) {
           this.#queue((stream) => connection.sendBodyFrom(stream, splitBody(framedPieces(pieces, release))));
         } else if (release !== undefined) {
@@ -243,9 +252,12 @@ export class UnaryCall implements Call, Reply<unknown>, StreamOwner, Expirable {
     const isLate = this.deadlineMs <= performance.now();
     this.#cancel();
     if (!this.#isEnded) this.#end(isLate ? "DeadlineExceeded" : "Canceled");
+    this.onDrain();
   }
 
-  onDrain(): void {}
+  onDrain(): void {
+    this.#resume?.();
+  }
 
   onOverload(): void {
     this.fail(apiError("tooManyRequests"));
@@ -274,6 +286,29 @@ export class UnaryCall implements Call, Reply<unknown>, StreamOwner, Expirable {
       this.#connection.windows.release(this.#stream, this.#stream.bufferedBytes);
     if (message instanceof ApiError) this.fail(message);
     else this.run(message);
+  }
+
+  /** Sends an uncompressed response as fast as the client reads it. Trailers cannot follow half a message. */
+  async #sendWhileReading(pieces: Pieces): Promise<void> {
+    const connection = this.#connection;
+    this.#stream ??= connection.open(this.#streamId, this, false);
+    const stream = this.#stream;
+    connection.sendHead(stream, headerBlock(connection.sender.encoder, this.#head));
+    connection.sendBody(stream, lengthPrefix(pieces.size));
+    try {
+      for (let leftBytes = pieces.size; leftBytes > 0 && stream.isLocalOpen; ) {
+        const piece = pieces.next();
+        leftBytes -= piece?.length ?? 0;
+        if (piece !== undefined) connection.sendBody(stream, piece);
+        else if (stream.queuedBytes <= lowWaterBytes) await pieces.readMore?.();
+        else await new Promise<void>((resolve) => (this.#resume = resolve));
+      }
+      connection.end(stream, okTrailers);
+    } catch (error) {
+      this.#host.asApiError(error);
+      // Clients report this code as UNAVAILABLE, and retry.
+      connection.reset(stream, ErrorCode.refusedStream);
+    }
   }
 
   /** Sends a response through a stream's queue, because it has to wait, is compressed, or has non-default headers. */
@@ -331,7 +366,10 @@ function deliveryOf(connection: Connection, stream: Stream): Delivery {
       return bytes;
     },
     // The stream is reset, as trailers cannot follow half a message. Clients report this code as RESOURCE_EXHAUSTED.
-    evict: () => connection.reset(stream, ErrorCode.enhanceYourCalm),
+    evict() {
+      connection.reset(stream, ErrorCode.enhanceYourCalm);
+      stream.owner.onDrain();
+    },
   };
 }
 

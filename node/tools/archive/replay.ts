@@ -142,7 +142,7 @@ export class Replay {
     const backend = new Overlay(engine, { changesMin: 1000, roundBytes: 4 * flushBytes });
     checkStoreVersion(backend);
     const lessor = new Lessor(backend, { minTtlSeconds });
-    const store = new Store(backend, { leases: lessor, hashesCompactions: false });
+    const store = new Store(backend, { leases: lessor, hashesCompaction: () => false });
     const hub = new WatchHub({ history: store.history, random: new SeededRandom(0), onSyncWanted() {} });
     const members = new Members(backend);
     this.#applier = new Applier({

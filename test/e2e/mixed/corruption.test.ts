@@ -8,6 +8,7 @@ import type { Message } from "../../conformance/messages.ts";
 import { damageStore } from "../../tools/damage.ts";
 import { etcdctl } from "../../tools/etcdctl.ts";
 import type { MemberKind } from "../../tools/member.ts";
+import { fill } from "../support/bulk.ts";
 import { expectAgreement, TestCluster, type TestMember } from "../support/clusters.ts";
 import { keyValue, put, revisionOf, succeed } from "../support/kv.ts";
 
@@ -110,6 +111,46 @@ for (const { check, kinds, leaderIndex, corruptIndex } of scenarios) {
     });
     assert.deepEqual(await alarmsOf(leader), []);
     assert.match(await get(leader, "health"), /^200 /);
+  });
+}
+
+for (const kinds of [
+  ["etcdlike", "etcd", "etcdlike"],
+  ["etcd", "etcdlike", "etcdlike"],
+] as const) {
+  const name = `an ${kinds[0]} leader detects a corrupted ${kinds[1]} member in a store that is too large for a hash in every compaction`;
+  test(name, { timeout }, async (t) => {
+    const cluster = await TestCluster.start(t, { kinds, flags: compactionCheck.flags });
+    const [leader, victim, other] = [cluster.member(0), cluster.member(1), cluster.member(2)];
+    await cluster.moveLeader(leader);
+    await put(leader.client, "a", original);
+    await fill(leader.client, 7_000, 10_000);
+    await expectAgreement(cluster);
+    await victim.stop();
+    await damageStore(victim, { original, damaged });
+    await victim.start();
+    await cluster.moveLeader(leader);
+    const id = await cluster.hexIdOf(victim, leader);
+
+    const compact = async () => {
+      const revision = revisionOf(await succeed(leader.client, "Put", { key: "b", value: "" })) - 1;
+      await succeed(leader.client, "Compact", { revision });
+    };
+    const compactions = async () => (await other.log()).match(/"finished scheduled compaction".*/g) ?? [];
+    await compact();
+    await eventually("the compaction", async () => (await compactions()).length > 0);
+    assert.doesNotMatch((await compactions()).join(), /"hash"/);
+    // etcd compares only the hashes of compactions, which etcdlike computes after the first request for one.
+    if (leader.kind === "etcd") {
+      const checkedCount = await countOf(leader, compactionCheck.done);
+      await eventually(
+        "two checks",
+        async () => (await countOf(leader, compactionCheck.done)) >= checkedCount + 2,
+      );
+      await compact();
+    }
+    await eventually("the alarm", async () => (await alarmsOf(leader)).length > 0);
+    assert.deepEqual(await alarmsOf(leader), [`${id} CORRUPT`]);
   });
 }
 

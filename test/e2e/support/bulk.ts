@@ -1,5 +1,6 @@
 // Writes many keys in large transactions, and reads large responses without decoding them.
 import {
+  type ChannelOptions,
   type Client,
   type ClientReadableStream,
   credentials,
@@ -33,7 +34,7 @@ export async function fill(client: TestClient, count: number, valueBytes: number
 }
 
 /** Returns a pseudo-random value that differs per key and does not compress well. */
-function bulkValue(seed: number, bytes: number): Uint8Array {
+export function bulkValue(seed: number, bytes: number): Uint8Array {
   const value = new Uint8Array(bytes);
   let state = seed + 1;
   for (let i = 0; i < bytes; i++) {
@@ -49,11 +50,12 @@ export const wholeBulk = { key: "bulk/", range_end: "bulk0" };
 export class RawReader {
   readonly #client: Client;
 
-  constructor(endpoint: string) {
+  constructor(endpoint: string, options: ChannelOptions = {}) {
     const Generic = makeGenericClientConstructor({}, "generic");
     this.#client = new Generic(endpoint, credentials.createInsecure(), {
       "grpc.max_receive_message_length": -1,
       "grpc.use_local_subchannel_pool": 1,
+      ...options,
     }) as unknown as Client;
   }
 

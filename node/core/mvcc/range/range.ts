@@ -320,7 +320,7 @@ export class RangeJob {
 }
 
 /** Says whether the request needs sorting, because it does not ask for ascending key order. */
-function needsSort(request: RangeRequest): boolean {
+export function needsSort(request: RangeRequest): boolean {
   return request.sortTarget !== sortTargets.key || request.sortOrder === sortOrders.descend;
 }
 

@@ -96,12 +96,16 @@ export class Gateway {
     const text = new JsonText(jsonMessageOf(method.responseType), pieces);
     const first = text.next() as Uint8Array;
     const second = text.next();
-    if (second === undefined) {
+    if (second === undefined && !text.isIncomplete) {
       release();
       return bufferedResponse(200, successHeaders, first);
     }
     const ready = [first, second];
-    const next = async (): Promise<Uint8Array | undefined> => ready.shift() ?? text.next();
+    const next = async (): Promise<Uint8Array | undefined> => {
+      let piece = ready.shift() ?? text.next();
+      for (; piece === undefined && text.isIncomplete; piece = text.next()) await pieces.readMore?.();
+      return piece;
+    };
     const stallMs = this.#limits.ioTimeoutMs;
     delivery.body = new PulledBody({ next, onDone: release, stallMs, signal: call.signal });
     return { status: 200, fields: successHeaders, body: delivery.body };
