@@ -63,7 +63,7 @@ export async function loadThroughApiServer(
   }
 }
 
-/** Creates and updates Pods of 15 kB on three members with mTLS, while a client watches them. */
+/** Creates and updates Pods of 15 kB on three members with mTLS. kube-apiserver's cache watches them. */
 export function measurePodsBehindApiServer(contender: Contender, divisor: number): Promise<Figure[]> {
   return withSecureCluster({ ...contender, flags: largeQuotaFlags }, async ({ members, files }) => {
     const flags = [
@@ -76,7 +76,6 @@ export function measurePodsBehindApiServer(contender: Contender, divisor: number
     try {
       await createServiceAccount(client);
       const count = podCount / divisor;
-      const watch = await client.watch(pods);
       const load = { count, inFlight };
       const label = (i: number, round: number) =>
         client.call("PATCH", `${pods}/pod-${i}`, { metadata: { labels: { round: String(round) } } });
@@ -85,7 +84,6 @@ export function measurePodsBehindApiServer(contender: Contender, divisor: number
       );
       await run(load, (i) => label(i, 1));
       figures.push(...(await measure(members, "update Pods of 15 kB", load, (i) => label(i, 2))));
-      await eventually(() => watch.eventCount === 3 * count);
       return figures;
     } finally {
       client.close();

@@ -16,7 +16,7 @@ export function podNamed(name: string): object {
   const containers = ["application", "proxy", "logs", "metrics"].map((container) => ({
     name: container,
     image: `images.example/team/${container}:1.24.3`,
-    env: Array.from({ length: 18 }, (_, i) => ({
+    env: Array.from({ length: 19 }, (_, i) => ({
       name: `APPLICATION_SETTING_${i}`,
       value: `service-${i}.team.svc.cluster.local`,
     })),
