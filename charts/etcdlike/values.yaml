@@ -108,7 +108,7 @@ firstCluster:
   # used, or else the release's namespace.
   namespace: ""
   # -- Spec of the cluster that `firstCluster.enabled` creates. A member of a small cluster fits in 128Mi, even as a
-  # limit. The default sets no memory limit, because the limit also caps the size of a range response.
+  # limit. The default sets no memory limit, because the limit also caps the size of a sorted range response.
   spec:
     replicas: 3
     template:

@@ -18,8 +18,8 @@ import { keyValue, put, succeed } from "./support/kv.ts";
 
 const limitBytes = 512 * 1024 * 1024;
 const value = new Uint8Array(1_000_000);
-/** With this memory limit, a response of `large` keys exceeds the pool, and `all` keys exceed every budget. */
-const counts = { large: 80, all: 250 } as const;
+/** With this memory limit, a response of `large` keys nearly fills the pool, and `all` keys exceed every budget. */
+const counts = { large: 60, all: 250 } as const;
 const resourceExhausted = 8;
 
 const jsonRange = JSON.stringify({

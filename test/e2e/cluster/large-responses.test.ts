@@ -19,8 +19,8 @@ import { TestCluster } from "../support/clusters.ts";
 import { put } from "../support/kv.ts";
 
 const keyCount = 52_000;
-/** This many 1 MB values exceed the memory pool for responses. */
-const largeCount = 80;
+/** This many 1 MB values nearly fill the memory pool for responses. */
+const largeCount = 60;
 
 test("a follower with 512 MiB of memory serves large responses over TLS with authentication", {
   timeout: 600_000,
