@@ -35,7 +35,8 @@ import {
   StatusResponseSchema,
 } from "../../proto/gen/etcdserverpb/rpc_pb.ts";
 import { must } from "../lib/assert.ts";
-import { type Clock, realClock } from "../lib/real-clock.ts";
+import type { Clock } from "../lib/clock.ts";
+import { realClock } from "../lib/real-clock.ts";
 import type { AuthChange, AuthState } from "../model/accounts.ts";
 import type { HashResult, MemberList, Probe } from "../model/observation.ts";
 import { AuthCalls } from "./grpc-auth.ts";
