@@ -738,7 +738,7 @@ spec:
                           maximum: 2592000
                         afterCompaction:
                           type: boolean
-                          description: Whether the leader compares the KV hashes of the members after each compaction (feature gate CompactHashCheck). Defaults to true with spec.version 0.2.0 or newer.
+                          description: Whether the leader compares the KV hashes of the members after each compaction (feature gate CompactHashCheck), or hourly if the store exceeds 64 MiB. Defaults to true with spec.version 0.2.0 or newer.
                     autoCompaction:
                       type: object
                       description: Automatic compaction of the key history by the members. If unset, the history grows until a client compacts it, as kube-apiserver does.

@@ -76,7 +76,8 @@ export const optionsSpec = object(
             boolean({
               description:
                 "Whether the leader compares the KV hashes of the members after each compaction (feature gate " +
-                "CompactHashCheck). Defaults to true with spec.version 0.2.0 or newer.",
+                "CompactHashCheck), or hourly if the store exceeds 64 MiB. Defaults to true with spec.version 0.2.0 " +
+                "or newer.",
             }),
           ),
         },
