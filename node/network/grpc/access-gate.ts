@@ -6,7 +6,7 @@ import { apiError } from "../../api/errors.ts";
 import type { MemberApi } from "../../api/member-api.ts";
 import { never } from "../../lib/assert.ts";
 import { withCheck } from "./gated-route.ts";
-import type { Route } from "./routes.ts";
+import type { Route, StreamHandler } from "./routes.ts";
 
 /** Returns the same routes with a check before each handler that rejects callers without the required permissions. */
 export function withAccessChecks(routes: readonly Route[], api: MemberApi): readonly Route[] {
@@ -59,20 +59,13 @@ function withTokenBarrier(route: Route, api: MemberApi): Route {
       };
       return { ...route, handler: waiting };
     }
-    case "serverStream": {
-      const { handler } = route;
+    case "serverStream":
+    case "bidi": {
+      const handler = route.handler as StreamHandler;
       const waiting: typeof handler = (request, call) =>
         callers.hasUnappliedToken(call)
           ? afterBarrier(api, () => handler(request, call))
           : handler(request, call);
-      return { ...route, handler: waiting };
-    }
-    case "bidi": {
-      const { handler } = route;
-      const waiting: typeof handler = (requests, call) =>
-        callers.hasUnappliedToken(call)
-          ? afterBarrier(api, () => handler(requests, call))
-          : handler(requests, call);
       return { ...route, handler: waiting };
     }
     default:

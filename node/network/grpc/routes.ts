@@ -8,8 +8,6 @@ import type { Method } from "../../wire/services.ts";
 
 interface RouteBase {
   readonly path: string;
-  readonly name: string;
-  readonly service: string;
   /** Decodes a request. Throws WireError. */
   readonly decode: (bytes: Uint8Array) => unknown;
   readonly encode: (response: unknown) => Uint8Array;
@@ -18,28 +16,22 @@ interface RouteBase {
   readonly encodePieces: (response: unknown) => Pieces | undefined;
 }
 
-export interface UnaryRoute extends RouteBase {
-  readonly kind: "unary";
-  readonly handler: UnaryHandler<unknown, unknown>;
+interface RouteOf<Kind, Handler> extends RouteBase {
+  readonly kind: Kind;
+  readonly handler: Handler;
 }
 
 /** A unary method whose handler responds through a callback instead of a promise. */
-export interface DirectRoute extends RouteBase {
-  readonly kind: "direct";
-  readonly handler: DirectHandler<unknown, unknown>;
-}
+export type DirectRoute = RouteOf<"direct", DirectHandler<unknown, unknown>>;
 
-export interface ServerStreamRoute extends RouteBase {
-  readonly kind: "serverStream";
-  readonly handler: ServerStreamHandler<unknown, unknown>;
-}
+/** The handler of a server stream. A wrapper that only passes the request on may treat a BidiHandler as one too. */
+export type StreamHandler = ServerStreamHandler<unknown, unknown>;
 
-export interface BidiRoute extends RouteBase {
-  readonly kind: "bidi";
-  readonly handler: BidiHandler<unknown, unknown>;
-}
-
-export type Route = UnaryRoute | DirectRoute | ServerStreamRoute | BidiRoute;
+export type Route =
+  | RouteOf<"unary", UnaryHandler<unknown, unknown>>
+  | DirectRoute
+  | RouteOf<"serverStream", StreamHandler>
+  | RouteOf<"bidi", BidiHandler<unknown, unknown>>;
 
 /** A method whose request decodes to `Request` and whose response is encoded from `Response`. */
 type MethodOf<Request, Response> = Method<Codec<Request, never>, Codec<unknown, Response>>;
@@ -47,7 +39,7 @@ type MethodOf<Request, Response> = Method<Codec<Request, never>, Codec<unknown, 
 export function unary<Request, Response>(
   method: MethodOf<Request, Response>,
   handler: UnaryHandler<Request, Response>,
-): UnaryRoute {
+): Route {
   assert(method.kind === "unary", "the method is unary", { path: method.path });
   return { ...base(method), kind: "unary", handler: handler as UnaryHandler<unknown, unknown> };
 }
@@ -55,7 +47,7 @@ export function unary<Request, Response>(
 export function direct<Request, Response>(
   method: MethodOf<Request, Response>,
   handler: DirectHandler<Request, Response>,
-): DirectRoute {
+): Route {
   assert(method.kind === "unary", "the method is unary", { path: method.path });
   return { ...base(method), kind: "direct", handler: handler as DirectHandler<unknown, unknown> };
 }
@@ -63,15 +55,15 @@ export function direct<Request, Response>(
 export function serverStream<Request, Response>(
   method: MethodOf<Request, Response>,
   handler: ServerStreamHandler<Request, Response>,
-): ServerStreamRoute {
+): Route {
   assert(method.kind === "serverStream", "the method is a server stream", { path: method.path });
-  return { ...base(method), kind: "serverStream", handler: handler as ServerStreamHandler<unknown, unknown> };
+  return { ...base(method), kind: "serverStream", handler: handler as StreamHandler };
 }
 
 export function bidi<Request, Response>(
   method: MethodOf<Request, Response>,
   handler: BidiHandler<Request, Response>,
-): BidiRoute {
+): Route {
   assert(method.kind === "bidi", "the method is bidirectional", { path: method.path });
   return { ...base(method), kind: "bidi", handler: handler as BidiHandler<unknown, unknown> };
 }
@@ -80,8 +72,6 @@ function base<Request, Response>(method: MethodOf<Request, Response>): RouteBase
   const { request, response } = method;
   return {
     path: method.path,
-    name: method.name,
-    service: method.service,
     decode: (bytes) => request.decode(bytes),
     encode: (message) => response.encode(message as Response),
     encoding: response.encoding as Encoding<unknown> | undefined,

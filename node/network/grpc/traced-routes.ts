@@ -4,7 +4,7 @@ import type { Call, Reply } from "../../api/call.ts";
 import type { CallTracer, EndSpan } from "../../api/call-tracer.ts";
 import { ApiError } from "../../api/errors.ts";
 import { never } from "../../lib/assert.ts";
-import type { Route } from "./routes.ts";
+import type { Route, StreamHandler } from "./routes.ts";
 import { statusNumber } from "./status.ts";
 
 const statusOk = 0;
@@ -57,14 +57,10 @@ function tracedRoute(route: Route, tracer: CallTracer): Route {
       };
       return { ...route, handler: wrapped };
     }
-    case "serverStream": {
-      const { handler } = route;
-      const wrapped: typeof handler = (request, call) => traceStream(begin(call), handler(request, call));
-      return { ...route, handler: wrapped };
-    }
+    case "serverStream":
     case "bidi": {
-      const { handler } = route;
-      const wrapped: typeof handler = (requests, call) => traceStream(begin(call), handler(requests, call));
+      const handler = route.handler as StreamHandler;
+      const wrapped: typeof handler = (request, call) => traceStream(begin(call), handler(request, call));
       return { ...route, handler: wrapped };
     }
     default:
