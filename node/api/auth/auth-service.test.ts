@@ -103,8 +103,8 @@ test("stores only the hash of a password", () => {
 });
 
 test("Authenticate issues a token only for the correct password", async () => {
-  await service.userGrantRole({ user: "root", role: "root" }, call);
-  await service.enable({}, call);
+  await service.change({ authUserGrantRole: { user: "root", role: "root" } }, call);
+  await service.change({ authEnable: {} }, call);
   const { token, header } = await service.authenticate({ name: "root", password: "secret" }, call);
   assert.match(token, /^[a-zA-Z]{16}\.\d+$/);
   assert.equal(header?.revision, 1);

@@ -7,40 +7,26 @@ import { emptyBytes } from "../../lib/bytes.ts";
 import { nameBytesMax } from "../../lib/named-records.ts";
 import { bytesOfString } from "../../lib/text/go-string.ts";
 import {
-  type AuthDisableRequest,
-  type AuthDisableResponse,
-  type AuthEnableRequest,
-  type AuthEnableResponse,
   type AuthenticateRequest,
   type AuthenticateResponse,
   type AuthRoleAddRequest,
   type AuthRoleAddResponse,
-  type AuthRoleDeleteRequest,
-  type AuthRoleDeleteResponse,
   type AuthRoleGetRequest,
   type AuthRoleGetResponse,
   type AuthRoleGrantPermissionRequest,
   type AuthRoleGrantPermissionResponse,
   type AuthRoleListRequest,
   type AuthRoleListResponse,
-  type AuthRoleRevokePermissionRequest,
-  type AuthRoleRevokePermissionResponse,
   type AuthStatusRequest,
   type AuthStatusResponse,
   type AuthUserAddRequest,
   type AuthUserAddResponse,
   type AuthUserChangePasswordRequest,
   type AuthUserChangePasswordResponse,
-  type AuthUserDeleteRequest,
-  type AuthUserDeleteResponse,
   type AuthUserGetRequest,
   type AuthUserGetResponse,
-  type AuthUserGrantRoleRequest,
-  type AuthUserGrantRoleResponse,
   type AuthUserListRequest,
   type AuthUserListResponse,
-  type AuthUserRevokeRoleRequest,
-  type AuthUserRevokeRoleResponse,
   type InternalRaftRequest,
   type Permission,
   PermissionType,
@@ -68,10 +54,6 @@ const loginAttemptsMax = 8;
 const replaceAttemptsMax = 3;
 
 type Request = Partial<Omit<InternalRaftRequest, "header" | "ID">>;
-
-interface WithHeader {
-  readonly header: ResponseHeader;
-}
 
 export class AuthService {
   readonly #api: MemberApi;
@@ -114,12 +96,10 @@ export class AuthService {
     throw apiError("authOldRevision");
   }
 
-  enable(request: AuthEnableRequest, call: Call): Promise<AuthEnableResponse> {
-    return this.#change({ authEnable: request }, call);
-  }
-
-  disable(request: AuthDisableRequest, call: Call): Promise<AuthDisableResponse> {
-    return this.#change({ authDisable: request }, call);
+  /** Proposes a change to users, roles or the enabled flag. Changes that need more than this have their own methods. */
+  async change(request: Request, call: Call): Promise<{ readonly header: ResponseHeader }> {
+    const { revision } = await this.#api.propose(request, "authChange", this.#api.callers.userOf(call));
+    return { header: this.#api.header(revision) };
   }
 
   async userAdd(request: AuthUserAddRequest, call: Call): Promise<AuthUserAddResponse> {
@@ -129,7 +109,7 @@ export class AuthService {
     const hashed = hasPassword
       ? await this.#hashPassword(request, { authUserAdd: request }, call)
       : { password: "", hashedPassword: "" };
-    return this.#change({ authUserAdd: { ...request, ...hashed } }, call);
+    return this.change({ authUserAdd: { ...request, ...hashed } }, call);
   }
 
   async userGet(request: AuthUserGetRequest, call: Call): Promise<AuthUserGetResponse> {
@@ -143,10 +123,6 @@ export class AuthService {
     return { header: this.#header(), users: records.userNames() };
   }
 
-  userDelete(request: AuthUserDeleteRequest, call: Call): Promise<AuthUserDeleteResponse> {
-    return this.#change({ authUserDelete: request }, call);
-  }
-
   async userChangePassword(
     request: AuthUserChangePasswordRequest,
     call: Call,
@@ -156,20 +132,12 @@ export class AuthService {
       request.password === ""
         ? request
         : await this.#hashPassword(request, { authUserChangePassword: request }, call);
-    return this.#change({ authUserChangePassword: { ...request, ...hashed } }, call);
-  }
-
-  userGrantRole(request: AuthUserGrantRoleRequest, call: Call): Promise<AuthUserGrantRoleResponse> {
-    return this.#change({ authUserGrantRole: request }, call);
-  }
-
-  userRevokeRole(request: AuthUserRevokeRoleRequest, call: Call): Promise<AuthUserRevokeRoleResponse> {
-    return this.#change({ authUserRevokeRole: request }, call);
+    return this.change({ authUserChangePassword: { ...request, ...hashed } }, call);
   }
 
   async roleAdd(request: AuthRoleAddRequest, call: Call): Promise<AuthRoleAddResponse> {
     checkName(request);
-    return this.#change({ authRoleAdd: request }, call);
+    return this.change({ authRoleAdd: request }, call);
   }
 
   async roleGet(request: AuthRoleGetRequest, call: Call): Promise<AuthRoleGetResponse> {
@@ -181,10 +149,6 @@ export class AuthService {
   async roleList(request: AuthRoleListRequest, call: Call): Promise<AuthRoleListResponse> {
     const { records } = await this.#read({ authRoleList: request }, call);
     return { header: this.#header(), roles: records.roleNames() };
-  }
-
-  roleDelete(request: AuthRoleDeleteRequest, call: Call): Promise<AuthRoleDeleteResponse> {
-    return this.#change({ authRoleDelete: request }, call);
   }
 
   /**
@@ -207,13 +171,6 @@ export class AuthService {
     return { header: this.#api.header(revision) };
   }
 
-  roleRevokePermission(
-    request: AuthRoleRevokePermissionRequest,
-    call: Call,
-  ): Promise<AuthRoleRevokePermissionResponse> {
-    return this.#change({ authRoleRevokePermission: request }, call);
-  }
-
   async #replacePermission(name: string, perm: Permission, who: Requester): Promise<void> {
     const authRoleRevokePermission = { role: name, key: perm.key, rangeEnd: perm.rangeEnd };
     for (let attempt = 0; attempt < replaceAttemptsMax; attempt++) {
@@ -225,12 +182,6 @@ export class AuthService {
       if (!this.#api.replica.applier.auth.hasWiderDuplicate(name, perm)) return;
     }
     throw apiError("authOldRevision");
-  }
-
-  async #change(request: Request, call: Call): Promise<WithHeader> {
-    const who: Requester = this.#api.callers.userOf(call);
-    const { revision } = await this.#api.propose(request, "authChange", who);
-    return { header: this.#api.header(revision) };
   }
 
   /** Returns the users and roles, including every change that was committed before this call. */
