@@ -3,7 +3,6 @@ import { test } from "node:test";
 import { setImmediate as turn } from "node:timers/promises";
 import type { ReadDone, ReadOutcome } from "../core/replica/read-barrier.ts";
 import { nodeId } from "../lib/ids.ts";
-import { sha1 } from "../lib/sha1.ts";
 import { ClusterService } from "./cluster-service.ts";
 import { type LeaderCalls, LeaderClient } from "./leader-calls.ts";
 import { FakeCall, ManualClock, memberApiOf } from "./testing/member.ts";
@@ -22,7 +21,7 @@ for (const outcome of [{ ok: true }, { ok: false, reason: "leaderChanged" }] sat
     const api = memberApiOf(replica, clock);
     const calls: Pick<LeaderCalls, "promote"> = { promote: async () => ({ ok: true, membersJson: "[]" }) };
     const service = new ClusterService({
-      ...{ api, sha1, isStrict: true, isStrictWithLearners: true, nowSeconds: () => 0 },
+      ...{ api, isStrict: true, isStrictWithLearners: true, nowSeconds: () => 0 },
       leader: new LeaderClient({ replica: api.replica, clock }),
       calls: calls as LeaderCalls,
     });

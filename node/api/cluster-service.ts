@@ -1,10 +1,11 @@
 // The Cluster service: the member list and membership changes.
 
 import type { MembershipChange } from "../core/membership/change.ts";
-import { bootstrapMemberId, type Sha1 } from "../core/membership/identity.ts";
+import { bootstrapMemberId } from "../core/membership/identity.ts";
 import { decodeMembers, type Member } from "../core/membership/member.ts";
 import { parsePeerUrls } from "../core/membership/peer-urls.ts";
 import { hexId, type NodeId, nodeId } from "../lib/ids.ts";
+import { sha1 } from "../lib/sha1.ts";
 import { codecs } from "../wire/codecs.ts";
 import type {
   MemberAddRequest,
@@ -40,7 +41,6 @@ export interface ClusterServiceOptions {
   readonly blockedPeerUrls?: readonly string[];
   /** The value of `--membership-manager`: the name of the system that manages membership, such as an operator. */
   readonly manager?: string;
-  readonly sha1: Sha1;
   /** Returns the wall-clock time in seconds. It is part of a new member's ID, so a re-added member gets a new ID. */
   readonly nowSeconds: () => number;
 }
@@ -70,7 +70,7 @@ export class ClusterService {
   async memberAdd({ peerURLs, isLearner }: MemberAddRequest, call: Call): Promise<MemberAddResponse> {
     const peerUrls = parsePeerUrls(peerURLs);
     if (peerUrls === undefined) throw apiError("badMemberUrls");
-    const { sha1, nowSeconds, blockedPeerUrls = [] } = this.#options;
+    const { nowSeconds, blockedPeerUrls = [] } = this.#options;
     const blocked = peerUrls.find((url) => blockedPeerUrls.includes(url));
     if (blocked !== undefined) throw blockedPeerUrl(blocked);
     this.#rejectIfManaged("add", peerUrls.join(","), call);

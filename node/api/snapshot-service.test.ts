@@ -2,7 +2,6 @@ import assert from "node:assert/strict";
 import { createHash } from "node:crypto";
 import { test } from "node:test";
 import { concatBytes } from "../lib/bytes.ts";
-import { silentLogger } from "../lib/log.ts";
 import type { SnapshotFiles } from "./snapshot-port.ts";
 import { chunkBytes, SnapshotService } from "./snapshot-service.ts";
 import { FakeCall, ManualClock, memberApiOf } from "./testing/member.ts";
@@ -43,7 +42,7 @@ function setUp({ pieces = [new Uint8Array(300_000).fill(7)], isInstalling = fals
     },
   };
   const clock = new ManualClock();
-  const service = new SnapshotService({ api: memberApiOf(replica, clock), files, log: silentLogger });
+  const service = new SnapshotService(memberApiOf(replica, clock), files);
   return { service, clock, compaction, open };
 }
 

@@ -3,7 +3,6 @@
 // The file is built while it is sent, as fast as the client reads it. Compactions remove no records in the meantime.
 
 import type { SnapshotSource } from "../core/replica/snapshot/snapshot-source.ts";
-import type { Logger } from "../lib/log.ts";
 import { formatDuration } from "../lib/text/duration.ts";
 import { humanBytes } from "../lib/text/human-bytes.ts";
 import { codecs } from "../wire/codecs.ts";
@@ -25,22 +24,14 @@ const stallSeconds = 60;
 /** The fraction of its snapshot that a client must read per stall timeout while it blocks a compaction or snapshot. */
 const progressRatioMin = 0.01;
 
-export interface SnapshotServiceOptions {
-  readonly api: MemberApi;
-  readonly files: SnapshotFiles;
-  readonly log: Logger;
-}
-
 export class SnapshotService {
   readonly #api: MemberApi;
   readonly #files: SnapshotFiles;
-  readonly #log: Logger;
   readonly #slots = new Slots({ runningMax, waitingMax });
 
-  constructor({ api, files, log }: SnapshotServiceOptions) {
+  constructor(api: MemberApi, files: SnapshotFiles) {
     this.#api = api;
     this.#files = files;
-    this.#log = log;
   }
 
   /** Streams a snapshot. `onStart` is called synchronously when the snapshot's revision is chosen. */
@@ -71,7 +62,7 @@ export class SnapshotService {
   }
 
   async *#send(file: SnapshotFile, call: Call): AsyncGenerator<SnapshotResponse> {
-    const { clock } = this.#api.options;
+    const { clock, log } = this.#api.options;
     const { storageVersion } = this.#api.replica.applier;
     const fields = {
       "total-bytes": file.bytes,
@@ -79,12 +70,12 @@ export class SnapshotService {
       "storage-version": storageVersion,
     };
     const startedMs = clock.nowMs();
-    this.#log.info("sending database snapshot to client", fields);
+    log.info("sending database snapshot to client", fields);
     let position = 0;
     const piece = (blob: Uint8Array, remainingBytes: number): SnapshotResponse =>
       codecs.SnapshotResponse.create({ blob, remainingBytes, version: storageVersion });
     const abort = (amount: "nothing" | "too little"): void => {
-      this.#log.warn(`cut off a client that takes ${amount} of its snapshot`, { ...fields, sent: position });
+      log.warn(`cut off a client that takes ${amount} of its snapshot`, { ...fields, sent: position });
       const text = `etcdserver: the client took ${amount} of the snapshot for ${stallSeconds}s`;
       call.abort(new ApiError("Aborted", text));
     };
@@ -113,13 +104,13 @@ export class SnapshotService {
       }
     }
     const { digest } = file;
-    this.#log.info("sending database sha256 checksum to client", {
+    log.info("sending database sha256 checksum to client", {
       "total-bytes": file.bytes,
       "checksum-size": digest.length,
     });
     yield piece(digest, 0);
     const took = formatDuration(clock.nowMs() - startedMs);
-    this.#log.info("successfully sent database snapshot to client", { ...fields, took });
+    log.info("successfully sent database snapshot to client", { ...fields, took });
   }
 
   get #isContended(): boolean {

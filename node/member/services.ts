@@ -22,7 +22,6 @@ import { WatchService } from "../api/watch-service.ts";
 import type { MemberConfig } from "../config/member-config.ts";
 import type { Logger } from "../lib/log.ts";
 import { minorGc } from "../lib/memory/garbage.ts";
-import { sha1 } from "../lib/sha1.ts";
 import type { MemberServices } from "../network/grpc/member-routes.ts";
 import type { PeerCalls } from "../network/peer/peer-calls.ts";
 import { realClock } from "../observe/real-clock.ts";
@@ -56,7 +55,7 @@ export function createServices({
   const admission = new Admission(responseBudgets(), { clock: realClock, log });
   const kv = new KvService(api, admission, minorGc);
   const lease = new LeaseService({ api, leader, calls, newLeaseId });
-  const snapshot = new SnapshotService({ api, files: snapshotFiles, log });
+  const snapshot = new SnapshotService(api, snapshotFiles);
   const traffic = new TrafficMeter(api.replica.usage, api.callers);
   return {
     admission,
@@ -85,7 +84,6 @@ export function createServices({
       isStrictWithLearners: config.strictLearnerCheck,
       blockedPeerUrls: config.blockedPeerUrls,
       manager: config.membershipManager,
-      sha1,
       nowSeconds: () => Date.now() / 1000,
     }),
   };
