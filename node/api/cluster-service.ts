@@ -22,13 +22,20 @@ import type {
   ResponseHeader,
 } from "../wire/rpc.ts";
 import { type Call, membershipOverride } from "./call.ts";
-import { type ApiErrorName, apiError, blockedPeerUrl, managedMembership } from "./errors.ts";
+import { apiError, blockedPeerUrl, managedMembership, throwIf } from "./errors.ts";
 import type { LeaderCalls, LeaderClient } from "./leader-calls.ts";
 import type { MemberApi } from "./member-api.ts";
 import { Reconfiguration } from "./reconfiguration.ts";
 
 /** The maximum length of a member's peer URLs in a log line. They come from the client, and may be very long. */
 const loggedMemberCharsMax = 256;
+
+/** The client's error for each reason that the leader gives when it rejects a forwarded promotion. */
+const promoteErrors = {
+  notFound: "memberNotFound",
+  notLearner: "memberNotLearner",
+  notReady: "learnerNotReady",
+} as const;
 
 export interface ClusterServiceOptions {
   readonly api: MemberApi;
@@ -157,16 +164,7 @@ export class ClusterService {
       await new Promise((done) => this.#api.replica.readBarrier(done));
       return decodeMembers(response.membersJson);
     }
-    switch (response.reason) {
-      case "notFound":
-        throw apiError("memberNotFound");
-      case "notLearner":
-        throw apiError("memberNotLearner");
-      case "notReady":
-        throw apiError("learnerNotReady");
-      default:
-        throw apiError("timeout");
-    }
+    throw apiError(promoteErrors[response.reason]);
   }
 
   async #change(change: MembershipChange): Promise<MemberMessage[]> {
@@ -186,10 +184,6 @@ export class ClusterService {
   #header(): ResponseHeader {
     return this.#api.header(0);
   }
-}
-
-function throwIf(name: ApiErrorName | undefined): void {
-  if (name !== undefined) throw apiError(name);
 }
 
 function memberMessage({ id, name, peerUrls, clientUrls, isLearner }: Member): MemberMessage {

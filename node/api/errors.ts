@@ -40,7 +40,6 @@ export const apiErrors = {
   leaseProvided: { code: "InvalidArgument", message: "etcdserver: lease is provided" },
   tooManyOps: { code: "InvalidArgument", message: "etcdserver: too many operations in txn request" },
   duplicateKey: { code: "InvalidArgument", message: "etcdserver: duplicate key given in txn request" },
-  invalidClientApiVersion: { code: "InvalidArgument", message: "etcdserver: invalid client api version" },
   invalidSortOption: { code: "InvalidArgument", message: "etcdserver: invalid sort option" },
   compacted: { code: "OutOfRange", message: "etcdserver: mvcc: required revision has been compacted" },
   futureRevision: {
@@ -54,8 +53,6 @@ export const apiErrors = {
   leaseNotFound: { code: "NotFound", message: "etcdserver: requested lease not found" },
   leaseExists: { code: "FailedPrecondition", message: "etcdserver: lease already exists" },
   leaseTtlTooLarge: { code: "OutOfRange", message: "etcdserver: too large lease TTL" },
-
-  watchCanceled: { code: "Canceled", message: "etcdserver: watch canceled" },
 
   memberExists: { code: "FailedPrecondition", message: "etcdserver: member ID already exist" },
   peerUrlExists: { code: "FailedPrecondition", message: "etcdserver: Peer URLs already exists" },
@@ -78,7 +75,6 @@ export const apiErrors = {
     code: "FailedPrecondition",
     message: "etcdserver: too many learner members in cluster",
   },
-  clusterIdMismatch: { code: "FailedPrecondition", message: "etcdserver: cluster ID mismatch" },
 
   rootUserNotExist: { code: "FailedPrecondition", message: "etcdserver: root user does not exist" },
   rootRoleNotExist: {
@@ -120,7 +116,6 @@ export const apiErrors = {
   noLeader: { code: "Unavailable", message: "etcdserver: no leader" },
   notLeader: { code: "FailedPrecondition", message: "etcdserver: not leader" },
   leaderChanged: { code: "Unavailable", message: "etcdserver: leader changed" },
-  notCapable: { code: "FailedPrecondition", message: "etcdserver: not capable" },
   stopped: { code: "Unavailable", message: "etcdserver: server stopped" },
   timeout: { code: "Unavailable", message: "etcdserver: request timed out" },
   timeoutLeaderFailure: {
@@ -130,10 +125,6 @@ export const apiErrors = {
   timeoutConnectionLost: {
     code: "Unavailable",
     message: "etcdserver: request timed out, possibly due to connection lost",
-  },
-  timeoutWaitAppliedIndex: {
-    code: "Unavailable",
-    message: "etcdserver: request timed out, waiting for the applied index took too long",
   },
   timeoutLeaderTransfer: {
     code: "Unknown",
@@ -163,7 +154,6 @@ export const apiErrors = {
     code: "FailedPrecondition",
     message: "etcdserver: cluster has a downgrade job in progress",
   },
-  noInflightDowngrade: { code: "FailedPrecondition", message: "etcdserver: no inflight downgrade job" },
 
   // The errors of the Lock and Election services. etcd assigns them no gRPC code.
   lockSessionExpired: { code: "Unknown", message: "mutex: session is expired" },
@@ -195,6 +185,10 @@ export class ApiError extends Error {
 export function apiError(name: ApiErrorName): ApiError {
   const { code, message } = apiErrors[name];
   return new ApiError(code, message);
+}
+
+export function throwIf(name: ApiErrorName | undefined): void {
+  if (name !== undefined) throw apiError(name);
 }
 
 /** The error for a write that took effect, but whose response would have exhausted the member's memory. */

@@ -5,14 +5,14 @@
 // is checked in the event loop iteration that serves it. member/access.test.ts calls every method as every kind of
 // client.
 
-import type { AuthRejection, AuthStore } from "../../core/auth/auth-store.ts";
+import type { AuthStore } from "../../core/auth/auth-store.ts";
 import type { KeyRanges } from "../../core/auth/key-ranges.ts";
 import { anonymous, type Requester } from "../../core/auth/requester.ts";
 import type { Replica } from "../../core/replica/replica.ts";
 import type { LeaseId } from "../../lib/ids.ts";
 import type { InternalRaftRequest } from "../../wire/rpc.ts";
 import type { Call } from "../call.ts";
-import { apiError } from "../errors.ts";
+import { apiError, throwIf } from "../errors.ts";
 import type { Tokens } from "./tokens.ts";
 
 export type Caller = Pick<Call, "metadata" | "commonName">;
@@ -149,10 +149,6 @@ export class Callers {
   get #auth(): AuthStore {
     return this.#options.replica.applier.auth;
   }
-}
-
-function throwIf(reason: AuthRejection | undefined): void {
-  if (reason !== undefined) throw apiError(reason);
 }
 
 /** Returns the token of a call. gRPC clients send it as `token`, clients of the JSON gateway as `authorization`. */
