@@ -1,29 +1,13 @@
 // Creates the proposals that do not come from clients: the member's own name and client URLs and, on the leader,
 // revocations of expired leases and automatic compactions. All of them take effect through the Raft log.
 
-import { noNode } from "../../../lib/ids.ts";
-import type { ApplyLoop } from "../apply-loop.ts";
 import { AutoCompactor } from "../leader/auto-compactor.ts";
-import { LeaseKeeper } from "../leader/lease-keeper.ts";
-import type { StateMachines } from "../machines.ts";
-import { offeredDataVersion, type ReplicaOptions } from "../options.ts";
-import type { RaftLoop } from "../raft-loop.ts";
-import type { ProposalDone } from "./proposals.ts";
-import type { Operation } from "./proposer.ts";
-import { Publisher } from "./publisher.ts";
+import { LeaseKeeper, type LeaseKeeperDependencies } from "../leader/lease-keeper.ts";
+import type { ReplicaOptions } from "../options.ts";
+import { Publisher, type PublisherDependencies } from "./publisher.ts";
 
-/** The replica's propose methods. The simulator wraps them to observe the member's own proposals. */
-interface ProposalSink {
-  propose(operation: Operation, done: ProposalDone): void;
-  proposeAsLeader(operation: Operation, done: ProposalDone): void;
-}
-
-export interface InternalProposerDependencies {
-  readonly machines: StateMachines;
-  readonly applyLoop: ApplyLoop;
-  readonly loop: RaftLoop;
-  readonly replica: ProposalSink;
-}
+/** The proposals go through the replica's propose methods. The simulator wraps them to observe these proposals. */
+export type InternalProposerDependencies = PublisherDependencies & LeaseKeeperDependencies;
 
 export class InternalProposer {
   readonly #publisher: Publisher;
@@ -31,8 +15,8 @@ export class InternalProposer {
   readonly #autoCompactor: AutoCompactor | undefined;
 
   constructor(options: ReplicaOptions, deps: InternalProposerDependencies) {
-    this.#publisher = createPublisher(options, deps);
-    this.#leaseKeeper = createLeaseKeeper(options, deps);
+    this.#publisher = new Publisher(options, deps);
+    this.#leaseKeeper = new LeaseKeeper(options, deps);
     this.#autoCompactor = createAutoCompactor(options, deps);
   }
 
@@ -56,48 +40,6 @@ export class InternalProposer {
   publish(): void {
     this.#publisher.check();
   }
-}
-
-function createPublisher(
-  options: ReplicaOptions,
-  { machines, applyLoop, loop, replica }: InternalProposerDependencies,
-): Publisher {
-  const { nodeId, name, clientUrls, clock, logger, heartbeatIntervalMs } = options;
-  return new Publisher({
-    nodeId,
-    name,
-    clientUrls,
-    members: machines.members,
-    clock,
-    logger,
-    retryMs: heartbeatIntervalMs,
-    hasCaughtUp: () => loop.leader !== noNode && applyLoop.state.term === loop.term,
-    isLeader: () => loop.isLeader,
-    ownVersion: () => offeredDataVersion(options, machines.applier.dataVersion),
-    propose: (request, done) => replica.propose(request, done),
-  });
-}
-
-function createLeaseKeeper(
-  { clock, hasLeaseCheckpoints, metrics }: ReplicaOptions,
-  { machines, loop, replica }: InternalProposerDependencies,
-): LeaseKeeper {
-  return new LeaseKeeper({
-    lessor: machines.lessor,
-    clock,
-    isLeader: () => loop.isLeader,
-    revoke: (ID, done) => replica.proposeAsLeader({ leaseRevoke: { ID } }, done),
-    checkpoint: (due) => {
-      const checkpoints = due.map(({ id, remainingTtlSeconds }) => ({
-        ID: id,
-        remainingTTL: remainingTtlSeconds,
-      }));
-      // A lost checkpoint is proposed again in the next interval.
-      replica.proposeAsLeader({ leaseCheckpoint: { checkpoints } }, () => {});
-    },
-    hasCheckpoints: hasLeaseCheckpoints,
-    onExpired: () => metrics.leasesExpired.increment(),
-  });
 }
 
 function createAutoCompactor(

@@ -1,40 +1,31 @@
 // Publishes this member's name and client URLs through the Raft log and, on the leader, the cluster version. The member
 // is ready to serve once these are applied.
 
-import type { Clock } from "../../../lib/clock.ts";
-import { hexId, type NodeId } from "../../../lib/ids.ts";
-import type { Logger } from "../../../lib/log.ts";
-import type { InternalRaftRequest } from "../../../wire/rpc.ts";
-import type { Outcome } from "../../apply/outcome.ts";
-import type { Members } from "../../membership/members.ts";
+import { hexId, noNode } from "../../../lib/ids.ts";
+import type { ApplyLoop } from "../apply-loop.ts";
+import type { StateMachines } from "../machines.ts";
+import { offeredDataVersion, type ReplicaOptions } from "../options.ts";
+import type { RaftLoop } from "../raft-loop.ts";
+import type { ProposalDone } from "./proposals.ts";
+import type { Operation } from "./proposer.ts";
 
-export interface PublisherOptions {
-  readonly nodeId: NodeId;
-  readonly name: string;
-  readonly clientUrls: readonly string[];
-  readonly members: Members;
-  readonly clock: Clock;
-  readonly logger: Logger;
-  readonly retryMs: number;
-  /**
-   * Says whether an entry of the current leader's term is applied. Before that, entries that were acknowledged before a
-   * restart may not even be known as committed, and a read would miss them.
-   */
-  readonly hasCaughtUp: () => boolean;
-  readonly isLeader: () => boolean;
-  /** Returns the cluster version to set in a single-member cluster. A larger cluster needs every member's version. */
-  readonly ownVersion: () => string;
-  readonly propose: (request: Partial<InternalRaftRequest>, done: (outcome: Outcome) => void) => void;
+export interface PublisherDependencies {
+  readonly machines: StateMachines;
+  readonly applyLoop: ApplyLoop;
+  readonly loop: RaftLoop;
+  readonly replica: { propose(operation: Operation, done: ProposalDone): void };
 }
 
 export class Publisher {
-  readonly #options: PublisherOptions;
+  readonly #options: ReplicaOptions;
+  readonly #deps: PublisherDependencies;
   #isWaiting = false;
   #isStopped = false;
   #whenReady: (() => void)[] = [];
 
-  constructor(options: PublisherOptions) {
+  constructor(options: ReplicaOptions, deps: PublisherDependencies) {
     this.#options = options;
+    this.#deps = deps;
   }
 
   onReady(fn: () => void): void {
@@ -47,8 +38,9 @@ export class Publisher {
 
   /** Proposes the next unpublished value (attributes, then cluster version). Called whenever state may have changed. */
   check(): void {
-    const { members, nodeId, name, clientUrls, logger } = this.#options;
-    if (this.#isWaiting || this.#isStopped || !this.#options.hasCaughtUp()) return;
+    if (this.#isWaiting || this.#isStopped || !this.#hasCaughtUp()) return;
+    const { nodeId, name, clientUrls, logger } = this.#options;
+    const { members, applier } = this.#deps.machines;
     const known = members.get(nodeId);
     if (known === undefined) return;
     if (known.name !== name || !areSame(known.clientUrls, clientUrls)) {
@@ -56,12 +48,9 @@ export class Publisher {
       this.#propose({ clusterMemberAttrSet: { memberID: nodeId, memberAttributes } }, () =>
         logger.info("published local member to cluster through raft", { "local-member-id": hexId(nodeId) }),
       );
-    } else if (
-      this.#options.isLeader() &&
-      members.clusterVersion === undefined &&
-      members.list().length === 1
-    ) {
-      const ver = this.#options.ownVersion();
+    } else if (this.#deps.loop.isLeader && members.clusterVersion === undefined && members.count === 1) {
+      // Only a single-member cluster gets its version here. A larger cluster needs every member's version.
+      const ver = offeredDataVersion(this.#options, applier.dataVersion);
       this.#propose({ clusterVersionSet: { ver } }, () =>
         logger.info("set initial cluster version", { "cluster-version": ver }),
       );
@@ -72,10 +61,19 @@ export class Publisher {
     }
   }
 
-  #propose(request: Partial<InternalRaftRequest>, onDone: () => void): void {
-    const { clock, retryMs, propose } = this.#options;
+  /**
+   * Says whether an entry of the current leader's term is applied. Before that, entries that were acknowledged before a
+   * restart may not even be known as committed, and a read would miss them.
+   */
+  #hasCaughtUp(): boolean {
+    const { loop, applyLoop } = this.#deps;
+    return loop.leader !== noNode && applyLoop.state.term === loop.term;
+  }
+
+  #propose(request: Operation, onDone: () => void): void {
+    const { clock, heartbeatIntervalMs: retryMs } = this.#options;
     this.#isWaiting = true;
-    propose(request, (outcome) => {
+    this.#deps.replica.propose(request, (outcome) => {
       this.#isWaiting = false;
       if (outcome.ok) {
         onDone();

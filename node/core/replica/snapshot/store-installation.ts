@@ -2,37 +2,22 @@
 // to use it, and then replaces this member's store between two entries. Tested by the simulator.
 
 import { assert, must } from "../../../lib/assert.ts";
-import type { Engine, StoreGeneration } from "../../../lib/backend.ts";
-import type { NodeId } from "../../../lib/ids.ts";
-import type { Logger } from "../../../lib/log.ts";
+import type { StoreGeneration } from "../../../lib/backend.ts";
 import type { HardState, Message } from "../../../wire/raft.ts";
-import type { Applier } from "../../apply/applier.ts";
-import type { Lessor } from "../../lease/lessor.ts";
-import type { Members } from "../../membership/members.ts";
 import type { Overlay } from "../../mvcc/overlay/overlay.ts";
-import type { Store } from "../../mvcc/store.ts";
 import type { MemoryStorage } from "../../raft/memory-storage.ts";
-import type { WatchHub } from "../../watch/watch-hub.ts";
 import type { ApplyLoop } from "../apply-loop.ts";
 import { type DurableState, readDurableState } from "../durable-state.ts";
 import type { Flusher } from "../flusher.ts";
-import type { LogStore } from "../log-store.ts";
+import type { StateMachines } from "../machines.ts";
 import type { ReplicaOptions } from "../options.ts";
 import type { Snapshotter } from "./snapshotter.ts";
 
-export interface SnapshotInstallerDependencies {
-  readonly nodeId: NodeId;
-  readonly log: LogStore;
-  readonly engine: Engine;
-  readonly network: ReplicaOptions["network"];
-  readonly logger: Logger;
+export interface SnapshotInstallerDependencies
+  extends StateMachines,
+    Pick<ReplicaOptions, "nodeId" | "log" | "engine" | "network" | "logger"> {
   readonly overlay: Overlay;
   readonly storage: MemoryStorage;
-  readonly members: Members;
-  readonly lessor: Lessor;
-  readonly store: Store;
-  readonly applier: Applier;
-  readonly hub: WatchHub;
   readonly applyLoop: ApplyLoop;
   readonly flusher: Flusher;
   readonly snapshotter: Snapshotter;
