@@ -3,6 +3,7 @@
 // which entries survived, and restarts at the store's applied index.
 
 import { Applier } from "../../node/core/apply/applier.ts";
+import { applyNow } from "../../node/core/apply/testing/apply-now.ts";
 import { Lessor } from "../../node/core/lease/lessor.ts";
 import { decodeMember } from "../../node/core/membership/member.ts";
 import { Members } from "../../node/core/membership/members.ts";
@@ -200,7 +201,7 @@ class Replay {
   }
 
   apply(request: InternalRaftRequest): void {
-    this.#applier.apply(request);
+    applyNow(this.#applier, request);
     if (request.compaction !== undefined) while (this.store.compaction.step(unlimited) !== "idle");
   }
 

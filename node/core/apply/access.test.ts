@@ -13,6 +13,7 @@ import { Overlay } from "../mvcc/overlay/overlay.ts";
 import { Store } from "../mvcc/store.ts";
 import { WatchHub } from "../watch/watch-hub.ts";
 import { Applier, type Operations } from "./applier.ts";
+import { applyNow } from "./testing/apply-now.ts";
 
 const lease = leaseId(7n);
 
@@ -54,7 +55,7 @@ class Harness {
   }
 
   apply(request: Partial<InternalRaftRequest>): void {
-    assert.ok(this.applier.apply(codecs.InternalRaftRequest.create(request)).ok);
+    assert.ok(applyNow(this.applier, codecs.InternalRaftRequest.create(request)).ok);
   }
 
   put(key: string, username = "one"): Operations {
@@ -66,17 +67,17 @@ class Harness {
 test("the permission check does not reread all keys of a large lease each time a user attaches another key", () => {
   const harness = new Harness();
   const count = 3000;
-  for (let i = 0; i < count; i++) assert.ok(harness.applier.apply(harness.put(`k${i}`)).ok);
+  for (let i = 0; i < count; i++) assert.ok(applyNow(harness.applier, harness.put(`k${i}`)).ok);
   assert.ok(harness.reads < 200 * count, `${harness.reads} reads`);
   const { reads } = harness;
-  assert.ok(harness.applier.apply(harness.put("k")).ok);
+  assert.ok(applyNow(harness.applier, harness.put("k")).ok);
   assert.ok(harness.reads - reads < 10, `${harness.reads - reads} reads`);
 });
 
 test("spreads the permission check of a large lease over several event loop iterations", () => {
   const harness = new Harness();
   const count = 30_000;
-  for (let i = 0; i < count; i++) assert.ok(harness.applier.apply(harness.put(`k${i}`, "root")).ok);
+  for (let i = 0; i < count; i++) assert.ok(applyNow(harness.applier, harness.put(`k${i}`, "root")).ok);
   const { budget } = harness.applier;
   budget.begin();
   const work = harness.applier.begin(harness.put("k"), 1, () => true);
@@ -99,18 +100,18 @@ test("the incremental permission check of a large lease finds a forbidden key at
   for (const foreignAt of [undefined, 0, 1500, 2999]) {
     const harness = new Harness();
     for (let i = 0; i < 3000; i++) {
-      assert.ok(harness.applier.apply(harness.put(i === foreignAt ? "x" : `k${i}`, "root")).ok);
+      assert.ok(applyNow(harness.applier, harness.put(i === foreignAt ? "x" : `k${i}`, "root")).ok);
     }
     const begun = harness.applier.begin(harness.put("k"), 1, () => true);
-    const outcome = "ok" in begun ? begun : harness.applier.apply(harness.put("k"));
+    const outcome = "ok" in begun ? begun : applyNow(harness.applier, harness.put("k"));
     assert.equal("ok" in begun, foreignAt === 0);
     assert.equal(outcome.ok, foreignAt === undefined);
     // Once the forbidden key is detached, the user may use the lease.
     const put = codecs.PutRequest.create({ key: utf8("x") });
-    assert.ok(harness.applier.apply({ ...harness.put("", "root"), put }).ok);
-    assert.ok(harness.applier.apply(harness.put("k")).ok);
+    assert.ok(applyNow(harness.applier, { ...harness.put("", "root"), put }).ok);
+    assert.ok(applyNow(harness.applier, harness.put("k")).ok);
     // A forbidden key that is attached after all others is found too.
-    assert.ok(harness.applier.apply(harness.put("x", "root")).ok);
-    assert.ok(!harness.applier.apply(harness.put("k")).ok);
+    assert.ok(applyNow(harness.applier, harness.put("x", "root")).ok);
+    assert.ok(!applyNow(harness.applier, harness.put("k")).ok);
   }
 });

@@ -22,6 +22,7 @@ import { Store } from "../mvcc/store.ts";
 import { WatchHub } from "../watch/watch-hub.ts";
 import { Applier } from "./applier.ts";
 import type { Outcome } from "./outcome.ts";
+import { applyNow } from "./testing/apply-now.ts";
 
 function setup() {
   const backend = new Overlay(new MemoryEngine());
@@ -32,7 +33,7 @@ function setup() {
   const parts = { store, lessor, members, hub, backend, nowMs: () => 0, metrics: silentMetrics };
   const applier = new Applier(parts);
   const apply = (fields: Partial<InternalRaftRequest>): Outcome =>
-    applier.apply(codecs.InternalRaftRequest.create(fields));
+    applyNow(applier, codecs.InternalRaftRequest.create(fields));
   const read = (key: string): string | undefined => {
     const outcome = store.range(codecs.RangeRequest.create({ key: utf8(key) }));
     assert.ok(outcome.ok);
@@ -212,7 +213,7 @@ test("alarms survive a restart", () => {
     [AlarmType.CORRUPT],
   );
   assert.equal(
-    rejectionOf(again.apply(codecs.InternalRaftRequest.create({ put: putOf("a", "1") }))),
+    rejectionOf(applyNow(again, codecs.InternalRaftRequest.create({ put: putOf("a", "1") }))),
     "corrupt",
   );
 });
@@ -235,7 +236,7 @@ test("metrics count every operation, and count a transaction only if it runs sev
   };
   const applier = new Applier({ ...parts, metrics });
   const apply = (fields: Partial<InternalRaftRequest>) =>
-    applier.apply(codecs.InternalRaftRequest.create(fields));
+    applyNow(applier, codecs.InternalRaftRequest.create(fields));
   for (const key of ["a", "b", "c"]) apply({ put: putOf(key, "12") });
   apply({ deleteRange: codecs.DeleteRangeRequest.create({ key: utf8("a"), rangeEnd: utf8("c") }) });
   apply({ txn: codecs.TxnRequest.create({ success: [putOp("a", "1"), rangeOp("a"), deleteOp("c")] }) });

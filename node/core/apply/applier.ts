@@ -137,17 +137,6 @@ export class Applier {
     return dataVersionOf(this.#deps.members.clusterVersion, this.storageVersion);
   }
 
-  /** Applies the request of the entry at `index` synchronously, however long it takes. */
-  apply(request: Operations, index = 0): Outcome {
-    const started = this.begin(request, index, () => true);
-    if ("ok" in started) return started;
-    for (;;) {
-      this.budget.begin();
-      const { done, value } = started.next();
-      if (done === true) return value;
-    }
-  }
-
   /**
    * Applies the request of the entry at `index`. If the request may touch many keys, this returns a generator instead,
    * which the caller must finish before any other request. `isAwaited` says whether a client of this member waits for

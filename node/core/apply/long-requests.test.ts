@@ -26,6 +26,7 @@ import { completeRecords } from "../mvcc/unfinished.ts";
 import { WatchHub } from "../watch/watch-hub.ts";
 import { Applier } from "./applier.ts";
 import type { Outcome } from "./outcome.ts";
+import { applyNow } from "./testing/apply-now.ts";
 
 const keys = Array.from({ length: 30 }, (_, i) => `k${String(i).padStart(2, "0")}`);
 const lease = leaseId(7n);
@@ -68,7 +69,7 @@ class TestMember {
   }
 
   apply(operation: Partial<InternalRaftRequest>): Outcome {
-    return this.applier.apply(codecs.InternalRaftRequest.create(operation));
+    return applyNow(this.applier, codecs.InternalRaftRequest.create(operation));
   }
 
   /** Applies a request slice by slice. `between` runs between slices, and aborts the request by returning true. */
