@@ -19,23 +19,23 @@ import type { Members } from "../membership/members.ts";
 type Operation = Exclude<keyof InternalRaftRequest, "ID" | "header">;
 type Request = Partial<Pick<InternalRaftRequest, Operation>>;
 
-/** Operations that require root: changing users or roles could grant root, and user and role names are private. */
-const rootOperations: readonly Operation[] = [
+/** The operations that change users, roles or the enabled flag. */
+export const authChanges: readonly Operation[] = [
   "authEnable",
   "authDisable",
-  "authStatus",
   "authUserAdd",
   "authUserDelete",
   "authUserChangePassword",
   "authUserGrantRole",
   "authUserRevokeRole",
-  "authUserList",
   "authRoleAdd",
   "authRoleDelete",
   "authRoleGrantPermission",
   "authRoleRevokePermission",
-  "authRoleList",
 ];
+
+/** Operations that require root: changing users or roles could grant root, and user and role names are private. */
+const rootOperations: readonly Operation[] = [...authChanges, "authStatus", "authUserList", "authRoleList"];
 
 /** The maximum number of a lease's keys whose permissions are checked in one batch. */
 export const keysPerCheckMax = 1000;

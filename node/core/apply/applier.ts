@@ -3,7 +3,6 @@
 // a client sees the outcome, and its only clock is the lease clock. It is covered by table tests here and by every
 // simulation.
 
-import { never } from "../../lib/assert.ts";
 import type { Backend } from "../../lib/backend.ts";
 import { textOf, utf8 } from "../../lib/bytes.ts";
 import { leaseId, noLease } from "../../lib/ids.ts";
@@ -39,9 +38,8 @@ import type { Members } from "../membership/members.ts";
 import type { Store } from "../mvcc/store.ts";
 import type { WriteTxn } from "../mvcc/write-txn.ts";
 import type { WatchHub } from "../watch/watch-hub.ts";
-import { Access, keysPerCheckMax } from "./access.ts";
+import { Access, authChanges, keysPerCheckMax } from "./access.ts";
 import { Alarms } from "./alarms.ts";
-import { applyAuthRequest } from "./auth-requests.ts";
 import type { ReadTxnOutcome } from "./long-reads.ts";
 import { type ApplySteps, hasLongChecks, isLongTxn, LongRequests } from "./long-requests.ts";
 import { countDeletes, countOps, countPut } from "./op-counts.ts";
@@ -172,8 +170,12 @@ export class Applier {
     if (request.clusterVersionSet !== undefined) return this.#setVersion(request.clusterVersionSet.ver);
     if (request.clusterMemberAttrSet !== undefined) return this.#publish(request.clusterMemberAttrSet);
     if (request.downgradeInfoSet !== undefined) return this.#setDowngrade(request.downgradeInfoSet);
-    const done = applyAuthRequest(request, index, { auth: this.auth, tokens: this.#deps.tokens });
-    return "rejection" in done ? rejected(done.rejection) : this.#success(done.applied);
+    if (request.authenticate !== undefined) return this.#authenticate(request.authenticate, index);
+    // Except for auth changes, the remaining entries change nothing: they are reads that other members proposed, or a
+    // request for etcd's tests.
+    if (!authChanges.some((name) => request[name] !== undefined)) return this.#success({ case: "nothing" });
+    const rejection = this.auth.change(request);
+    return rejection === undefined ? this.#success({ case: "authChange" }) : rejected(rejection);
   }
 
   /** Finishes the permission check, yielding between its slices, and then applies the request. */
@@ -273,21 +275,10 @@ export class Applier {
   #leaseGrant({ ID, TTL }: LeaseGrantRequest): Outcome {
     const id = leaseId(ID);
     const outcome = this.#deps.lessor.grant(id, TTL, this.#deps.nowMs());
-    if (outcome.ok) {
-      this.#deps.metrics.leasesGranted.increment();
-      this.#deps.metrics.leaseTtlSeconds.observe(outcome.ttlSeconds);
-      return this.#success({ case: "leaseGrant", id, ttlSeconds: outcome.ttlSeconds });
-    }
-    switch (outcome.reason) {
-      case "no id":
-        return rejected("leaseNotFound");
-      case "exists":
-        return rejected("leaseExists");
-      case "ttl too large":
-        return rejected("leaseTtlTooLarge");
-      default:
-        return never(outcome.reason);
-    }
+    if (!outcome.ok) return rejected(outcome.reason);
+    this.#deps.metrics.leasesGranted.increment();
+    this.#deps.metrics.leaseTtlSeconds.observe(outcome.ttlSeconds);
+    return this.#success({ case: "leaseGrant", id, ttlSeconds: outcome.ttlSeconds });
   }
 
   #leaseCheckpoint({ checkpoints }: LeaseCheckpointRequest): Outcome {
@@ -310,6 +301,17 @@ export class Applier {
 
   #alarm(request: AlarmRequest): Outcome {
     return this.#success({ case: "alarm", alarms: this.alarms.apply(request) });
+  }
+
+  /** Applies an Authenticate request. Its password was verified before the request was proposed. */
+  #authenticate({ name, simpleToken }: NonNullable<Operations["authenticate"]>, index: number): Outcome {
+    const rejection = this.auth.checkLogin(name);
+    if (rejection !== undefined) return rejected(rejection);
+    // The index makes the token unique, and lets other members check whether they have applied this entry yet. It is
+    // the previous entry's index, as in etcd, so that etcd members compute the same token.
+    const token = `${simpleToken}.${index - 1}`;
+    this.#deps.tokens?.assign(token, name);
+    return this.#success({ case: "authenticate", token, authRevision: this.auth.revision });
   }
 
   #setVersion(ver: string): Outcome {

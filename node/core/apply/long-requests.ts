@@ -180,14 +180,7 @@ export class LongRequests {
     const { metrics, view, commit } = this.#deps;
     const compared = new Map<Compare, boolean>();
     for (const compare of comparesOf(request)) compared.set(compare, yield* this.#compare(compare));
-    const compareView: TxnView = {
-      currentRevision: view.currentRevision,
-      compactRevision: view.compactRevision,
-      range: view.range,
-      versionOf: view.versionOf,
-      hasLease: view.hasLease,
-      compared,
-    };
+    const compareView: TxnView = { ...view, compared };
     const path = pathOf(request, compareView);
     const ops = opsTaken(request, path);
     const rejection = yield* this.#validateOps(ops, compareView);

@@ -147,10 +147,6 @@ function innerHeader(revision: number): ResponseHeader {
   return { clusterId: 0n, memberId: noNode, revision, raftTerm: 0 };
 }
 
-export function putResponse(revision: number, previous: Uint8Array | undefined): OutgoingPutResponse {
-  return { header: innerHeader(revision), prevKv: previous };
-}
-
 export function rangeResponse(header: ResponseHeader, result: RangeResult): OutgoingRangeResponse {
   return { header, kvs: result.kvs, more: result.more, count: result.count };
 }
@@ -197,7 +193,7 @@ export function runSingleOp({ request: op }: RequestOp, target: WriteTxn): Outgo
 export function put(request: PutRequest, target: WriteTxn): OutgoingPutResponse {
   const outcome = target.put(request);
   if (!outcome.ok) throw new Error("a put was rejected in a transaction although its check had passed");
-  return putResponse(target.revision, outcome.previous);
+  return { header: innerHeader(target.revision), prevKv: outcome.previous };
 }
 
 export function deleteRange(request: DeleteRangeRequest, target: WriteTxn): OutgoingDeleteRangeResponse {

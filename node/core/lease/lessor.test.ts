@@ -44,13 +44,13 @@ test("a grant rejects an invalid lease ID or an excessive TTL, and raises a shor
     { id: 1n, ttl: -1, outcome: { ok: true, ttlSeconds: 2 } },
     { id: 1n, ttl: Number.MIN_SAFE_INTEGER, outcome: { ok: true, ttlSeconds: 2 } },
     { id: 1n, ttl: 9_000_000_000, outcome: { ok: true, ttlSeconds: 9_000_000_000 } },
-    { id: 1n, ttl: 9_000_000_001, outcome: { ok: false, reason: "ttl too large" } },
-    { id: 1n, ttl: Number.MAX_SAFE_INTEGER, outcome: { ok: false, reason: "ttl too large" } },
-    { id: 0n, ttl: 10, outcome: { ok: false, reason: "no id" } },
+    { id: 1n, ttl: 9_000_000_001, outcome: { ok: false, reason: "leaseTtlTooLarge" } },
+    { id: 1n, ttl: Number.MAX_SAFE_INTEGER, outcome: { ok: false, reason: "leaseTtlTooLarge" } },
+    { id: 0n, ttl: 10, outcome: { ok: false, reason: "leaseNotFound" } },
     { id: -1n, ttl: 10, outcome: { ok: true, ttlSeconds: 10 } },
     { id: -(2n ** 63n), ttl: 10, outcome: { ok: true, ttlSeconds: 10 } },
     { id: 2n ** 63n - 1n, ttl: 10, outcome: { ok: true, ttlSeconds: 10 } },
-    { id: 7n, ttl: 10, outcome: { ok: false, reason: "exists" } },
+    { id: 7n, ttl: 10, outcome: { ok: false, reason: "leaseExists" } },
   ];
   for (const { id, ttl, outcome } of table) {
     const { lessor } = setup();

@@ -51,9 +51,10 @@ interface Lease {
   readonly checkpoint: Deadline<Lease>;
 }
 
+/** Each reason is the name of the error that the client gets. */
 export type GrantOutcome =
   | { readonly ok: true; readonly ttlSeconds: number }
-  | { readonly ok: false; readonly reason: "no id" | "exists" | "ttl too large" };
+  | { readonly ok: false; readonly reason: "leaseNotFound" | "leaseExists" | "leaseTtlTooLarge" };
 
 export type RenewOutcome =
   | {
@@ -119,9 +120,9 @@ export class Lessor {
 
   /** Applies a LeaseGrant. If the client sent no lease ID, the caller must already have generated one. */
   grant(id: LeaseId, ttlSeconds: number, memberNowMs: number): GrantOutcome {
-    if (id === noLease) return { ok: false, reason: "no id" };
-    if (ttlSeconds > ttlMaxSeconds) return { ok: false, reason: "ttl too large" };
-    if (this.#leases.has(id)) return { ok: false, reason: "exists" };
+    if (id === noLease) return { ok: false, reason: "leaseNotFound" };
+    if (ttlSeconds > ttlMaxSeconds) return { ok: false, reason: "leaseTtlTooLarge" };
+    if (this.#leases.has(id)) return { ok: false, reason: "leaseExists" };
     const lease = newLease(id, Math.max(ttlSeconds, this.#options.minTtlSeconds), 0);
     this.#leases.set(id, lease);
     this.#persist(lease);
