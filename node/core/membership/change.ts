@@ -72,6 +72,8 @@ function isPeerUrlTaken(members: Members, id: NodeId, peerUrls: readonly string[
     .some((member) => member.id !== id && member.peerUrls.some((url) => peerUrls.includes(url)));
 }
 
+const blankMember: Omit<Member, "id"> = { name: "", peerUrls: [], clientUrls: [], isLearner: false };
+
 /** Encodes the change as etcd's ConfChange, to be proposed. `id` is the request ID. */
 export function confChangeOf(change: MembershipChange, id: bigint): ConfChange {
   switch (change.kind) {
@@ -84,20 +86,14 @@ export function confChangeOf(change: MembershipChange, id: bigint): ConfChange {
     }
     case "promote": {
       // For a promotion, etcd sends and reads only the member's ID.
-      const member: Member = { id: change.id, name: "", peerUrls: [], clientUrls: [], isLearner: false };
-      return {
-        id,
-        type: "ConfChangeAddNode",
-        nodeId: change.id,
-        context: contextOf(member, ',"isPromote":true'),
-      };
+      const context = contextOf({ ...blankMember, id: change.id }, ',"isPromote":true');
+      return { id, type: "ConfChangeAddNode", nodeId: change.id, context };
     }
     case "remove":
       return { id, type: "ConfChangeRemoveNode", nodeId: change.id, context: utf8("") };
     case "update": {
-      const { peerUrls } = change;
-      const member: Member = { id: change.id, name: "", peerUrls, clientUrls: [], isLearner: false };
-      return { id, type: "ConfChangeUpdateNode", nodeId: change.id, context: utf8(encodeMember(member)) };
+      const context = contextOf({ ...blankMember, id: change.id, peerUrls: change.peerUrls }, "");
+      return { id, type: "ConfChangeUpdateNode", nodeId: change.id, context };
     }
     default:
       return never(change);
@@ -107,14 +103,14 @@ export function confChangeOf(change: MembershipChange, id: bigint): ConfChange {
 /** Decodes a ConfChange from `confChangeOf` or from etcd. Throws an Error that quotes the context if it is invalid. */
 export function changeOf({ type, nodeId, context }: ConfChange): MembershipChange {
   if (type === "ConfChangeRemoveNode") return { kind: "remove", id: nodeId };
-  const { isPromote, ...member } = decodeMember(textOf(context));
+  const member = decodeMember(textOf(context));
   assert(member.id === nodeId, "a membership change names two different members", {
     nodeId,
     member: member.id,
   });
   if (type === "ConfChangeUpdateNode") return { kind: "update", id: nodeId, peerUrls: member.peerUrls };
-  if (isPromote) return { kind: "promote", id: nodeId };
-  const { maxLearners } = JSON.parse(textOf(context)) as { readonly maxLearners?: unknown };
+  const { isPromote, maxLearners } = JSON.parse(textOf(context)) as Readonly<Record<string, unknown>>;
+  if (isPromote === true) return { kind: "promote", id: nodeId };
   return { kind: "add", member, ...(typeof maxLearners === "number" ? { learnersMax: maxLearners } : {}) };
 }
 

@@ -51,13 +51,8 @@ export function decodeAttributes(text: string): MemberAttributes {
   return { name: textField(fields["name"], text), clientUrls: textFields(fields["clientURLs"], text) };
 }
 
-/** The member in a ConfChange's context, with the flag that marks the promotion of a learner. */
-export interface MemberChange extends Member {
-  readonly isPromote: boolean;
-}
-
 /** Decodes a member, keeping all digits of an ID above 2^53. Throws an Error that quotes the text if it is invalid. */
-export function decodeMember(text: string): MemberChange {
+export function decodeMember(text: string): Member {
   return memberOf(parseLossless(text), text);
 }
 
@@ -70,13 +65,10 @@ export function encodeMembers(members: readonly Member[]): string {
 export function decodeMembers(text: string): readonly Member[] {
   const raw = parseLossless(text);
   if (!Array.isArray(raw)) throw invalidMemberError(text, "a list");
-  return raw.map((one) => {
-    const { isPromote: _, ...member } = memberOf(one, text);
-    return member;
-  });
+  return raw.map((one) => memberOf(one, text));
 }
 
-function memberOf(raw: unknown, text: string): MemberChange {
+function memberOf(raw: unknown, text: string): Member {
   if (typeof raw !== "object" || raw === null) throw invalidMemberError(text, "an object");
   const fields = raw as Readonly<Record<string, unknown>>;
   const id = fields["id"];
@@ -87,7 +79,6 @@ function memberOf(raw: unknown, text: string): MemberChange {
     peerUrls: textFields(fields["peerURLs"], text),
     clientUrls: textFields(fields["clientURLs"], text),
     isLearner: fields["isLearner"] === true,
-    isPromote: fields["isPromote"] === true,
   };
 }
 

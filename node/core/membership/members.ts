@@ -3,7 +3,7 @@
 
 import { assert } from "../../lib/assert.ts";
 import type { Backend } from "../../lib/backend.ts";
-import { textOf, utf8 } from "../../lib/bytes.ts";
+import { emptyBytes, textOf, utf8 } from "../../lib/bytes.ts";
 import { hexId, type NodeId, nodeId } from "../../lib/ids.ts";
 import { type Downgrade, isDowngrade, parseVersion, versionOf } from "./cluster-version.ts";
 import { decodeDowngrade, encodeDowngrade } from "./downgrade-record.ts";
@@ -12,7 +12,6 @@ import { decodeMember, encodeMember, type Member, type MemberAttributes } from "
 const clusterVersionKey = utf8("clusterVersion");
 const downgradeKey = utf8("downgrade");
 const removedValue = utf8("removed");
-const firstKey: Uint8Array = new Uint8Array(0);
 
 export class Members {
   readonly #backend: Backend;
@@ -34,7 +33,7 @@ export class Members {
     this.#members.clear();
     this.#removed.clear();
     for (const [key, value] of records(backend, "members")) {
-      const { isPromote: _, ...member } = decodeMember(value);
+      const member = decodeMember(value);
       assert(hexId(member.id) === key, "a member is stored under the id of another", { key, id: member.id });
       this.#members.set(member.id, member);
     }
@@ -145,7 +144,7 @@ export class Members {
 }
 
 function* records(backend: Backend, bucket: "members" | "members_removed"): Generator<[string, string]> {
-  const cursor = backend.cursor(bucket, { start: firstKey });
+  const cursor = backend.cursor(bucket, { start: emptyBytes });
   while (cursor.next()) yield [textOf(cursor.key), textOf(cursor.value)];
   cursor.close();
 }

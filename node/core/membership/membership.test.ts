@@ -46,7 +46,7 @@ test("encodes a member as the same JSON bytes as etcd", () => {
 test("a member ID above 2^53 survives an encoding round trip", () => {
   const read = decodeMember(encodeMember(member));
   assert.equal(read.id, member.id);
-  assert.deepEqual({ ...read }, { ...member, isPromote: false });
+  assert.deepEqual(read, member);
 });
 
 test("rejects an invalid member document and quotes it in the error", () => {
