@@ -99,12 +99,12 @@ export class HashMonitor {
     log?: Logger;
     raiseAlarm?: (id: NodeId) => void;
   } = {}): HashCheck {
-    const { api } = this.#options;
+    const { api, maintenance } = this.#options;
     const { replica } = api;
     return new HashCheck({
       memberId: replica.nodeId,
       log,
-      localHash: (revision = 0) => this.#localHash(revision),
+      localHash: (revision = 0) => localHash(maintenance, revision, this.#stopped.signal),
       compactionHashes: () => replica.store.compaction.hashes,
       peerHashes: (revision) => {
         const others = replica.members.list().filter(({ id }) => id !== replica.nodeId);
@@ -113,21 +113,6 @@ export class HashMonitor {
       readBarrier: () => api.readBarrier(),
       raiseAlarm,
     });
-  }
-
-  async #localHash(revision: number): Promise<LocalHash> {
-    const { maintenance } = this.#options;
-    const { signal } = this.#stopped;
-    const call = {
-      metadata: new Map<string, string>(),
-      get isCancelled() {
-        return signal.aborted;
-      },
-      onCancel() {},
-      abort() {},
-    };
-    const { header, ...hash } = await maintenance.hashKV({ revision }, call);
-    return { ok: true, currentRevision: header?.revision ?? 0, ...hash };
   }
 
   async #hashOf(
@@ -162,6 +147,24 @@ export class HashMonitor {
       if (!outcome.ok) log.warn("failed to raise the CORRUPT alarm", { error: outcome.rejection });
     });
   }
+}
+
+/** Returns this member's KV hash, for its own check or a peer's. Only `signal` can cancel it. Rejects with an ApiError. */
+export async function localHash(
+  maintenance: MaintenanceService,
+  revision: number,
+  signal?: AbortSignal,
+): Promise<LocalHash> {
+  const call = {
+    metadata: new Map<string, string>(),
+    get isCancelled() {
+      return signal?.aborted === true;
+    },
+    onCancel() {},
+    abort() {},
+  };
+  const { header, ...hash } = await maintenance.hashKV({ revision }, call);
+  return { ok: true, currentRevision: header?.revision ?? 0, ...hash };
 }
 
 function onlyErrors(log: Logger): Logger {

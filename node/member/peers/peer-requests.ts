@@ -9,6 +9,7 @@ import type { MemberApi } from "../../api/member-api.ts";
 import { encodeMembers } from "../../core/membership/member.ts";
 import type { LeaseId } from "../../lib/ids.ts";
 import type { LeaseErrorReason, MemberPort, PromoteResult } from "../../network/peer/port.ts";
+import { localHash } from "../corruption/hash-monitor.ts";
 
 export interface PeerHandlersOptions {
   readonly api: MemberApi;
@@ -16,14 +17,6 @@ export interface PeerHandlersOptions {
   readonly lease: LeaseService;
   readonly maintenance: MaintenanceService;
 }
-
-/** The RPC context for requests from peers, which have no metadata and cannot be cancelled. */
-const peerCall = {
-  metadata: new Map<string, string>(),
-  isCancelled: false,
-  onCancel() {},
-  abort() {},
-} as const;
 
 export function peerHandlers({ api, cluster, lease, maintenance }: PeerHandlersOptions): MemberPort {
   const { replica } = api;
@@ -48,14 +41,7 @@ export function peerHandlers({ api, cluster, lease, maintenance }: PeerHandlersO
       const { compaction } = replica.store;
       if (revision > 0 && revision <= compaction.revision) compaction.requestHash();
       try {
-        const response = await maintenance.hashKV({ revision }, peerCall);
-        return {
-          ok: true,
-          currentRevision: response.header?.revision ?? 0,
-          hash: response.hash,
-          compactRevision: response.compactRevision,
-          hashRevision: response.hashRevision,
-        };
+        return await localHash(maintenance, revision);
       } catch (error) {
         const { code, message } = asApiError(error);
         if (code !== "OutOfRange") return { ok: false, reason: "other", text: message };
@@ -63,7 +49,7 @@ export function peerHandlers({ api, cluster, lease, maintenance }: PeerHandlersO
       }
     },
     async renewLease(id) {
-      if (!replica.isLeader) return { ok: false, reason: "notPrimary" };
+      if (!replica.isLeader) return notPrimary;
       return leaseResult(async () => {
         const ttlSeconds = await lease.renewAsLeader(id);
         if (ttlSeconds === undefined) return notPrimary;
@@ -71,7 +57,7 @@ export function peerHandlers({ api, cluster, lease, maintenance }: PeerHandlersO
       });
     },
     async leaseTimeToLive(id: LeaseId, withKeys: boolean) {
-      if (!replica.isLeader) return { ok: false, reason: "notPrimary" };
+      if (!replica.isLeader) return notPrimary;
       return leaseResult(async () => {
         const status = await lease.statusAsLeader(id, withKeys);
         return status === undefined ? notFound : { ok: true, ...status };
@@ -88,11 +74,8 @@ export function peerHandlers({ api, cluster, lease, maintenance }: PeerHandlersO
   };
 }
 
-const notPrimary: { readonly ok: false; readonly reason: LeaseErrorReason } = {
-  ok: false,
-  reason: "notPrimary",
-};
-const notFound: { readonly ok: false; readonly reason: LeaseErrorReason } = { ok: false, reason: "notFound" };
+const notPrimary = { ok: false, reason: "notPrimary" } as const;
+const notFound = { ok: false, reason: "notFound" } as const;
 
 async function leaseResult<T>(
   run: () => Promise<T>,
