@@ -6,16 +6,13 @@ import { formatDuration } from "../../lib/text/duration.ts";
 import { codecs } from "../../wire/codecs.ts";
 import { requestText } from "../../wire/request-text.ts";
 import type {
-  DeleteRangeRequest,
   OutgoingDeleteRangeResponse,
   OutgoingRangeResponse,
   OutgoingTxnResponse,
-  PutRequest,
-  RangeRequest,
   SharedRangeResponse,
   TxnRequest,
 } from "../../wire/rpc.ts";
-import { services } from "../../wire/services.ts";
+import { type Method, services } from "../../wire/services.ts";
 
 /** A finished unary call. */
 export interface EndedCall {
@@ -40,34 +37,25 @@ interface Stats {
 const { range, put, deleteRange, txn } = services.kv;
 
 const statsByPath = new Map<string, (request: never, response: never) => Stats>([
-  [
-    range.path,
-    (request: RangeRequest, response: OutgoingRangeResponse | SharedRangeResponse | undefined) => {
-      const bytes = codecs.RangeRequest.encode(request);
-      const count =
-        response === undefined ? 0 : "shared" in response ? response.shared.count : response.count;
-      return stats(0, bytes, count, requestText(range.requestType, bytes));
-    },
-  ],
-  [
-    put.path,
-    (request: PutRequest) => {
-      const bytes = codecs.PutRequest.encode(request);
-      return stats(1, bytes, 0, requestText(put.requestType, bytes));
-    },
-  ],
-  [
-    deleteRange.path,
-    (request: DeleteRangeRequest, response: OutgoingDeleteRangeResponse | undefined) => {
-      const bytes = codecs.DeleteRangeRequest.encode(request);
-      return stats(0, bytes, response?.deleted ?? 0, requestText(deleteRange.requestType, bytes));
-    },
-  ],
+  [range.path, rangeStats],
+  [put.path, (request) => stats(put, request, 1, 0)],
+  [deleteRange.path, deleteRangeStats],
   [txn.path, txnStats],
 ]);
 
-function stats(requestCount: number, request: Uint8Array, responseCount: number, content: string): Stats {
-  return { requestCount, requestBytes: request.length, responseCount, content };
+function stats(method: Method, request: unknown, requestCount: number, responseCount: number): Stats {
+  const bytes = method.request.encode(request as never);
+  const content = requestText(method.requestType, bytes);
+  return { requestCount, requestBytes: bytes.length, responseCount, content };
+}
+
+function rangeStats(request: unknown, response?: OutgoingRangeResponse | SharedRangeResponse): Stats {
+  const count = response === undefined ? 0 : "shared" in response ? response.shared.count : response.count;
+  return stats(range, request, 0, count);
+}
+
+function deleteRangeStats(request: unknown, response?: OutgoingDeleteRangeResponse): Stats {
+  return stats(deleteRange, request, 0, response?.deleted ?? 0);
 }
 
 /** Returns the statistics of a transaction. Only the operations of the branch that ran are counted. */
