@@ -8,8 +8,8 @@
 // attachments only in the backend. It is covered by table tests, and by random histories against a naive model.
 
 import { assert } from "../../lib/assert.ts";
-import type { Backend, Cursor } from "../../lib/backend.ts";
-import { successor } from "../../lib/bytes.ts";
+import type { Backend } from "../../lib/backend.ts";
+import { emptyBytes, successor } from "../../lib/bytes.ts";
 import { type LeaseId, noLease } from "../../lib/ids.ts";
 import { type Deadline, DeadlineHeap, newDeadline } from "./deadline-heap.ts";
 import { LeaseClock } from "./lease-clock.ts";
@@ -224,20 +224,13 @@ export class Lessor {
     this.#expiries.clear();
     this.#checkpoints.clear();
     // Group by TTL instead of sorting all leases: there are few distinct TTLs, and heartbeats must not be delayed.
-    const byTtl = new Map<number, Lease[]>();
-    for (const lease of this.#leases.values()) {
-      const ttlSeconds = effectiveTtl(lease);
-      lease.expiryMs = nowMs + extendMs + ttlSeconds * 1000;
-      const equal = byTtl.get(ttlSeconds);
-      if (equal === undefined) byTtl.set(ttlSeconds, [lease]);
-      else equal.push(lease);
-    }
+    const byTtl = Map.groupBy(this.#leases.values(), effectiveTtl);
     const sorted = [...byTtl].sort(([a], [b]) => a - b).flatMap(([, leases]) => leases);
     const { expiriesPerSecondMax } = this.#options;
     for (const [i, lease] of sorted.entries()) {
       const earlier = sorted[i - expiriesPerSecondMax];
       const earliestMs = earlier === undefined ? Number.NEGATIVE_INFINITY : earlier.expiryMs + 1000;
-      this.#setExpiry(lease, Math.max(lease.expiryMs, earliestMs), nowMs);
+      this.#setExpiry(lease, Math.max(nowMs + extendMs + effectiveTtl(lease) * 1000, earliestMs), nowMs);
     }
   }
 
@@ -312,13 +305,13 @@ export class Lessor {
   }
 
   #load(): void {
-    forEachRecord(this.#backend.cursor("lease", { start: new Uint8Array(0) }), ({ value }) => {
-      const { id, ttlSeconds, remainingTtlSeconds } = decodeLease(value);
-      this.#leases.set(
-        id,
-        newLease(id, Math.max(ttlSeconds, this.#options.minTtlSeconds), remainingTtlSeconds),
-      );
-    });
+    const cursor = this.#backend.cursor("lease", { start: emptyBytes });
+    while (cursor.next()) {
+      const { id, ttlSeconds, remainingTtlSeconds } = decodeLease(cursor.value);
+      const lease = newLease(id, Math.max(ttlSeconds, this.#options.minTtlSeconds), remainingTtlSeconds);
+      this.#leases.set(id, lease);
+    }
+    cursor.close();
   }
 
   #persist(lease: Lease): void {
@@ -359,9 +352,4 @@ function newLease(id: LeaseId, ttlSeconds: number, remainingTtlSeconds: number):
 
 function effectiveTtl(lease: Lease): number {
   return lease.remainingTtlSeconds > 0 ? lease.remainingTtlSeconds : lease.ttlSeconds;
-}
-
-function forEachRecord(cursor: Cursor, visit: (record: Cursor) => void): void {
-  while (cursor.next()) visit(cursor);
-  cursor.close();
 }

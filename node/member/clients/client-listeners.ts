@@ -141,13 +141,7 @@ function checkUrls(config: MemberConfig, tls: Credentials | undefined, log: Logg
 
 /** Groups the URLs by bind address, because one address may be listed both with and without TLS. */
 function bindingsOf(urls: readonly EndpointUrl[], traffic: Traffic): readonly Binding[] {
-  const byAddress = new Map<string, EndpointUrl[]>();
-  for (const url of urls) {
-    const same = byAddress.get(addressOf(url));
-    if (same === undefined) byAddress.set(addressOf(url), [url]);
-    else same.push(url);
-  }
-  return [...byAddress.values()].map((same) => ({ urls: same, traffic }));
+  return [...Map.groupBy(urls, addressOf).values()].map((same) => ({ urls: same, traffic }));
 }
 
 function addressOf({ host, port }: EndpointUrl): string {

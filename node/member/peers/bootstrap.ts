@@ -209,13 +209,7 @@ function dataLost(member: Member, config: MemberConfig): FatalError {
 }
 
 function urlsByName(initialCluster: readonly InitialMember[]): Map<string, string[]> {
-  const byName = new Map<string, string[]>();
-  for (const { name, url } of initialCluster) {
-    const urls = byName.get(name);
-    if (urls === undefined) byName.set(name, [url]);
-    else urls.push(url);
-  }
+  const groups = [...Map.groupBy(initialCluster, ({ name }) => name)];
   // etcd keeps the URLs of a member sorted.
-  for (const urls of byName.values()) urls.sort();
-  return byName;
+  return new Map(groups.map(([name, members]) => [name, members.map(({ url }) => url).sort()]));
 }

@@ -1,6 +1,7 @@
 // Connects a member with its peers. It owns the transport for outgoing messages, and the server for incoming
 // connections.
 
+import { once } from "node:events";
 import type { Server } from "node:net";
 import type { MemberConfig } from "../../config/member-config.ts";
 import type { EndpointUrl } from "../../config/values.ts";
@@ -142,13 +143,7 @@ export class Peers {
     });
     connections.watch(listener, "member");
     this.#secureListeners.push(listener);
-    await new Promise<void>((resolve, reject) => {
-      listener.once("error", reject);
-      listener.listen(bindAddress(url, listenUrlsOf(this.#options.config)), () => {
-        listener.off("error", reject);
-        resolve();
-      });
-    });
+    await once(listener.listen(bindAddress(url, listenUrlsOf(this.#options.config))), "listening");
     const bound = listener.address();
     return typeof bound === "object" && bound !== null ? bound.port : 0;
   }

@@ -9,7 +9,7 @@ import {
   RequestError,
 } from "../../common/etcd-client/member-client.ts";
 import type { ServiceDiscovery } from "../../config/discovery-config.ts";
-import { textOf, utf8 } from "../../lib/bytes.ts";
+import { emptyBytes, prefixEnd, textOf, utf8 } from "../../lib/bytes.ts";
 import { codecs } from "../../wire/codecs.ts";
 import { services } from "../../wire/services.ts";
 import { DiscoveryError, type Registry, type RegistryEntry } from "./service-members.ts";
@@ -42,14 +42,12 @@ export class RegistryClient implements Registry {
   }
 
   async get(key: string): Promise<string | undefined> {
-    return (await this.#range(key, undefined))[0]?.value;
+    return (await this.#range(key))[0]?.value;
   }
 
   list(prefix: string): Promise<readonly RegistryEntry[]> {
-    const end = utf8(prefix);
-    // The prefix ends in a letter, so incrementing its last byte cannot overflow.
-    end[end.length - 1] = (end.at(-1) as number) + 1;
-    return this.#range(prefix, end);
+    // The prefix ends in a letter, so it has a range end.
+    return this.#range(prefix, prefixEnd(utf8(prefix)));
   }
 
   async put(key: string, value: string): Promise<void> {
@@ -61,11 +59,8 @@ export class RegistryClient implements Registry {
     for (const client of this.#clients) client.close();
   }
 
-  async #range(key: string, rangeEnd: Uint8Array | undefined): Promise<readonly RegistryEntry[]> {
-    const request = codecs.RangeRequest.create({
-      key: utf8(key),
-      ...(rangeEnd === undefined ? {} : { rangeEnd }),
-    });
+  async #range(key: string, rangeEnd = emptyBytes): Promise<readonly RegistryEntry[]> {
+    const request = codecs.RangeRequest.create({ key: utf8(key), rangeEnd });
     const { kvs } = await this.#call(services.kv.range, request);
     return kvs.map((kv) => ({
       key: textOf(kv.key),

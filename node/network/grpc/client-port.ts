@@ -1,6 +1,7 @@
 // The client listener. gRPC and HTTP/1.1 share the port, in plaintext, over TLS or both. The protocol of a connection
 // is detected from its first bytes.
 
+import { once } from "node:events";
 import { createServer, type ListenOptions, type Server, type Socket } from "node:net";
 import type { TLSSocket } from "node:tls";
 import type { ListenAddress } from "../../lib/net/ip-address.ts";
@@ -64,14 +65,8 @@ export class ClientPort {
     options.prepareListener?.(port.#server);
     const listen: ListenOptions =
       "path" in address ? address : { ...address, reusePort: options.isPortReused };
-    await new Promise<void>((resolve, reject) => {
-      port.#server.once("error", reject);
-      port.#server.listen(listen, () => {
-        port.#server.off("error", reject);
-        port.#server.on("error", options.onAcceptError);
-        resolve();
-      });
-    });
+    await once(port.#server.listen(listen), "listening");
+    port.#server.on("error", options.onAcceptError);
     return port;
   }
 

@@ -1,6 +1,7 @@
 // Builds the header fields of gRPC error responses.
 
 import type { ApiError } from "../../api/errors.ts";
+import { utf8 } from "../../lib/bytes.ts";
 import { statusNumber } from "./status.ts";
 
 /** The length at which error messages are truncated, because they may quote bytes that the client sent. */
@@ -16,14 +17,12 @@ export function trailersOnly(error: ApiError, contentType: string, httpStatus = 
   return [":status", String(httpStatus), "content-type", contentType, ...trailersOf(error)];
 }
 
-const encoder = new TextEncoder();
-
 /** Encodes text as UTF-8, and writes the percent sign and all bytes other than printable ASCII as %XX. */
 function percentEncoded(text: string): string {
   const short = text.length > messageCharactersMax ? text.slice(0, messageCharactersMax) : text;
   if (/^[ -$&-~]*$/.test(short)) return short;
   let encoded = "";
-  for (const byte of encoder.encode(short)) {
+  for (const byte of utf8(short)) {
     const isPlain = byte >= 0x20 && byte <= 0x7e && byte !== 0x25;
     encoded += isPlain ? String.fromCharCode(byte) : `%${byte.toString(16).toUpperCase().padStart(2, "0")}`;
   }

@@ -13,7 +13,7 @@ import { remoteAddressOf } from "../../lib/net/ip-address.ts";
 import { createServer, METHODS } from "../../lib/net/node-http.ts";
 import type { Gateway } from "./gateway/gateway.ts";
 import { GatewaySockets } from "./gateway/websockets.ts";
-import { type Guard, guardOf, requestInfoOf } from "./guard.ts";
+import { type Guard, type GuardOptions, guardOf, requestInfoOf } from "./guard.ts";
 import type { TextResponse } from "./health.ts";
 import { pathOf, redirectOf } from "./redirect.ts";
 import { type RouteOptions, type Routes, routesOf } from "./routes.ts";
@@ -31,10 +31,7 @@ const discardedBodyBytesMax = 2 * 1024 * 1024;
 /** The idle time before TCP keepalive probes are sent. */
 const keepAliveMs = 30_000;
 
-export interface HttpServerOptions extends RouteOptions {
-  /** The origins that CORS allows; "*" allows all. */
-  readonly corsOrigins: readonly string[];
-  readonly hostWhitelist: readonly string[];
+export interface HttpServerOptions extends RouteOptions, GuardOptions {
   /** Serves /v3. If unset, those paths do not exist. */
   readonly gateway?: Gateway | undefined;
   /** Reports an exception that is a bug. If this returns, only the request or its connection fails. */

@@ -9,6 +9,7 @@ import { Readable } from "node:stream";
 import { membershipOverride, timeoutUnitMs } from "../../../api/call.ts";
 import { ApiError } from "../../../api/errors.ts";
 import type { LocalCall, LocalCalls } from "../../../api/local-calls.ts";
+import { emptyBytes } from "../../../lib/bytes.ts";
 import { bufferedResponse, type HttpRequest, type HttpResponse } from "../../../lib/net/http-exchange.ts";
 import { jsonMessageOf } from "../../../wire/json-fields.ts";
 import { JsonText } from "../../../wire/json-response.ts";
@@ -116,7 +117,7 @@ export class Gateway {
     const messages = this.#messages(request, method);
     try {
       const first = await messages.next();
-      return first.done === true ? emptyMessage : first.value;
+      return first.done === true ? emptyBytes : first.value;
     } catch (error) {
       if (isTruncated(request.body)) throw new ApiError("Canceled", "context canceled");
       throw error;
@@ -153,8 +154,6 @@ export class Gateway {
     return { status: 200, fields, body };
   }
 }
-
-const emptyMessage = new Uint8Array(0);
 
 async function* singleMessage(message: Uint8Array): AsyncIterable<Uint8Array> {
   yield message;

@@ -3,6 +3,7 @@
 
 import type { Readable } from "node:stream";
 import { ApiError, apiError } from "../../../api/errors.ts";
+import { emptyBytes } from "../../../lib/bytes.ts";
 import type { JsonMessage } from "../../../wire/json-fields.ts";
 import { protobufOf } from "../../../wire/json-request.ts";
 import { JsonScanner } from "../../../wire/json-scanner.ts";
@@ -54,15 +55,13 @@ export async function* messagesOf(
         at = end;
       }
     }
-    if (scanner.end()) yield protobufOf(type, withoutLeadingSpace(partial.takeWith(noBytes)));
+    if (scanner.end()) yield protobufOf(type, withoutLeadingSpace(partial.takeWith(emptyBytes)));
   } finally {
     partial.clear();
     // Discard the rest of the body, so that the connection can be used for the next request.
     body.resume();
   }
 }
-
-const noBytes = new Uint8Array(0);
 
 /** Returns the result of `work`, or rejects with an ApiError at `deadlineMs`. */
 async function withDeadline<T>(work: Promise<T>, deadlineMs: number | undefined): Promise<T> {
@@ -93,7 +92,7 @@ const initialCapacity = 1024;
 /** Buffers an incomplete JSON value. The bytes are copied, so that many tiny chunks add no memory overhead. */
 class PartialValueBuffer {
   readonly #share: RequestShare;
-  #buffer = noBytes;
+  #buffer = emptyBytes;
   length = 0;
 
   constructor(share: RequestShare) {
@@ -119,7 +118,7 @@ class PartialValueBuffer {
 
   clear(): void {
     this.#share.release(this.#buffer.length);
-    this.#buffer = noBytes;
+    this.#buffer = emptyBytes;
     this.length = 0;
   }
 
