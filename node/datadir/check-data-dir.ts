@@ -84,7 +84,7 @@ function isReadable<T>(store: T | FatalError | undefined): store is T {
 function etcdStoreAt(path: string): EtcdStore | FatalError | undefined {
   if ((nodeDisk.stat(path)?.bytes ?? 0) === 0) return undefined;
   try {
-    return readEtcdStore(nodeDisk, path);
+    return readEtcdStore(path);
   } catch (error) {
     return etcdStoreError(path, error);
   }

@@ -9,7 +9,7 @@ import { highestDataVersion } from "../lib/version.ts";
 import { BoltError } from "../storage/bbolt/format.ts";
 import { BoltReader } from "../storage/bbolt/reader.ts";
 import { StoredSnapshot } from "../storage/bbolt/snapshot-file.ts";
-import { type Disk, fatalOfDisk } from "../storage/disk.ts";
+import { fatalOfDisk } from "../storage/disk.ts";
 import type { ConfState } from "../wire/raft.ts";
 import { contentsOfBolt, type StoreSummary, summaryOf } from "./store-summary.ts";
 
@@ -29,8 +29,8 @@ export function etcdStorePath(memberPath: string): string {
 }
 
 /** Throws the disk's error, BoltError, or an Error for a counter that cannot be decoded. */
-export function readEtcdStore(disk: Disk, path: string): EtcdStore {
-  return withBolt(disk, path, (reader) => {
+export function readEtcdStore(path: string): EtcdStore {
+  return withBolt(path, (reader) => {
     const contents = contentsOfBolt(reader);
     const meta = contents.small("meta");
     const confState = meta.get("confState");
@@ -47,8 +47,8 @@ export function readEtcdStore(disk: Disk, path: string): EtcdStore {
 }
 
 /** Opens the file, calls `read`, and closes the file again. */
-export function withBolt<T>(disk: Disk, path: string, read: (reader: BoltReader) => T): T {
-  const file = new StoredSnapshot(disk, path);
+export function withBolt<T>(path: string, read: (reader: BoltReader) => T): T {
+  const file = new StoredSnapshot(path);
   try {
     return read(new BoltReader(file));
   } finally {

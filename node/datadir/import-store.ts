@@ -14,7 +14,6 @@ import { hexId } from "../lib/ids.ts";
 import type { Logger } from "../lib/log.ts";
 import { BoltReader } from "../storage/bbolt/reader.ts";
 import { StoredSnapshot } from "../storage/bbolt/snapshot-file.ts";
-import { nodeDisk } from "../storage/disk.ts";
 import { buildGeneration } from "../storage/lmdb/build-generation.ts";
 import type { ConfState } from "../wire/raft.ts";
 import { type EtcdStore, etcdStoreError } from "./etcd-store.ts";
@@ -57,7 +56,7 @@ export async function takeOver(memberPath: string, takeover: Takeover, log: Logg
   const { store, term } = takeover;
   const fields = { path: store.path, "consistent-index": store.index };
   log.info("taking over the store of a real etcd", fields);
-  const file = new StoredSnapshot(nodeDisk, store.path);
+  const file = new StoredSnapshot(store.path);
   try {
     const reader = new BoltReader(file);
     await buildGeneration(memberPath, (generation) =>

@@ -9,7 +9,6 @@ import { utf8 } from "../../lib/bytes.ts";
 import { FatalError, type FatalReason } from "../../lib/fatal.ts";
 import { BoltReader } from "../../storage/bbolt/reader.ts";
 import { StoredSnapshot } from "../../storage/bbolt/snapshot-file.ts";
-import { nodeDisk } from "../../storage/disk.ts";
 import { checkFreeSpace } from "../../storage/free-space.ts";
 import { checkReceivedStore, readEtcdStore } from "../etcd-store.ts";
 import { loadStore } from "./load-store.ts";
@@ -41,9 +40,9 @@ build().then(
 );
 
 async function build(): Promise<void> {
-  const store = readEtcdStore(nodeDisk, file);
+  const store = readEtcdStore(file);
   checkReceivedStore(store, state.index);
-  const source = new StoredSnapshot(nodeDisk, file);
+  const source = new StoredSnapshot(file);
   try {
     await loadStore(generation, new BoltReader(source), {
       onProgress: () => checkFreeSpace(generation, { what: fileDescription, wantedBytes: 0 }),

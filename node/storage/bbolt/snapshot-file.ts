@@ -3,7 +3,7 @@
 
 import { createHash } from "node:crypto";
 import { equalBytes } from "../../lib/bytes.ts";
-import type { Disk, DiskFile } from "../disk.ts";
+import { type DiskFile, nodeDisk } from "../disk.ts";
 import type { ByteSource } from "./reader.ts";
 
 const digestBytes = 32;
@@ -19,15 +19,14 @@ export interface FileRange {
 }
 
 /** Opens a whole file for reading. Throws the disk's error. */
-export function openRange(disk: Disk, path: string): FileRange {
-  const stat = disk.stat(path);
+export function openRange(path: string): FileRange {
+  const stat = nodeDisk.stat(path);
   if (stat === undefined) throw new Error(`stat ${path}: no such file or directory`);
   if (stat.isDirectory) throw new Error(`read ${path}: is a directory`);
-  return { file: disk.open(path, "readOnly"), start: 0, bytes: stat.bytes };
+  return { file: nodeDisk.open(path, "readOnly"), start: 0, bytes: stat.bytes };
 }
 
 export class StoredSnapshot implements ByteSource {
-  readonly #disk: Disk;
   readonly #file: DiskFile;
   readonly #start: number;
   /** The length of the file without the checksum. */
@@ -35,9 +34,8 @@ export class StoredSnapshot implements ByteSource {
   readonly hasDigest: boolean;
 
   /** `source` is a path, or a part of a file that is open already. Throws the disk's error. */
-  constructor(disk: Disk, source: string | FileRange) {
-    const { file, start, bytes } = typeof source === "string" ? openRange(disk, source) : source;
-    this.#disk = disk;
+  constructor(source: string | FileRange) {
+    const { file, start, bytes } = typeof source === "string" ? openRange(source) : source;
     this.#file = file;
     this.#start = start;
     this.hasDigest = bytes > digestBytes && bytes % pageAlignmentBytes === digestBytes;
@@ -46,7 +44,7 @@ export class StoredSnapshot implements ByteSource {
 
   read(target: Uint8Array, position: number): number {
     const wanted = Math.max(0, Math.min(target.length, this.bytes - position));
-    return this.#disk.pread(this.#file, target.subarray(0, wanted), this.#start + position);
+    return nodeDisk.pread(this.#file, target.subarray(0, wanted), this.#start + position);
   }
 
   /** Compares the content with the checksum. Throws an Error that names both when they differ. */
@@ -61,13 +59,13 @@ export class StoredSnapshot implements ByteSource {
     }
     const found = sha.digest();
     const expected = new Uint8Array(digestBytes);
-    this.#disk.pread(this.#file, expected, this.#start + this.bytes);
+    nodeDisk.pread(this.#file, expected, this.#start + this.bytes);
     if (!equalBytes(found, expected)) {
       throw new Error(`expected sha256 [${expected.join(" ")}], got [${found.join(" ")}]`);
     }
   }
 
   close(): void {
-    this.#disk.close(this.#file);
+    nodeDisk.close(this.#file);
   }
 }

@@ -106,7 +106,7 @@ export async function inspectDataDir(dataDir: string, walDir?: string): Promise<
 }
 
 function etcdFacts(path: string): StoreFacts {
-  return withBolt(nodeDisk, path, (reader) => factsOf(contentsOfBolt(reader)));
+  return withBolt(path, (reader) => factsOf(contentsOfBolt(reader)));
 }
 
 /** Runs the consistency checks of a member's startup. `before` holds the etcdlike and etcd stores as just read. */

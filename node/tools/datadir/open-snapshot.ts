@@ -58,14 +58,14 @@ export async function withSnapshot<T>(
   const files = new OpenFiles(scratchDir, identities);
   try {
     if (existsSync(dataDirPaths(path).member)) {
-      const file = new StoredSnapshot(nodeDisk, await storeOfDataDir(path, files));
+      const file = new StoredSnapshot(await storeOfDataDir(path, files));
       return await use({ file, isStale: false, warning: undefined });
     }
     const stat = statSync(path, { throwIfNoEntry: false });
     if (stat?.isFIFO() || stat?.isSocket() || stat?.isCharacterDevice()) {
       throw new Error(`${path} is a pipe or a device, not a file: save the snapshot to a file first`);
     }
-    const file = new StoredSnapshot(nodeDisk, await unpack(files.open(path), path, files, layersMax));
+    const file = new StoredSnapshot(await unpack(files.open(path), path, files, layersMax));
     return await use({ file, ...checkStale(file, path) });
   } finally {
     files.close();
@@ -74,7 +74,7 @@ export async function withSnapshot<T>(
 
 /** Throws if the file is a stale etcd store. Any other problem is reported when the file is read. */
 export function rejectStaleFile(path: string): void {
-  const file = new StoredSnapshot(nodeDisk, path);
+  const file = new StoredSnapshot(path);
   try {
     rejectStale(checkStale(file, path));
   } finally {
@@ -118,7 +118,7 @@ async function unpack(range: FileRange, label: string, files: OpenFiles, layers:
   const head = readAt(range, 0, sniffBytes);
   const kind = fileKindOf(head);
   if (kind?.packing === undefined) {
-    const reason = notBoltReason(new StoredSnapshot(nodeDisk, range));
+    const reason = notBoltReason(new StoredSnapshot(range));
     if (reason !== undefined) throw new Error(`${label} is ${reason}`);
     if (!hasCrlfOnly(range)) return range;
     throw new Error(
@@ -225,7 +225,7 @@ async function storeOfDataDir(dataDir: string, files: OpenFiles): Promise<FileRa
 
 function indexOfEtcd(path: string): number {
   try {
-    return readEtcdStore(nodeDisk, path).index;
+    return readEtcdStore(path).index;
   } catch (error) {
     if (error instanceof BoltError) return 0;
     throw error;
@@ -249,7 +249,7 @@ class OpenFiles {
   }
 
   open(path: string): FileRange {
-    const range = openRange(nodeDisk, path);
+    const range = openRange(path);
     this.#files.push(range.file);
     return range;
   }
