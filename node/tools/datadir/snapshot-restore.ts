@@ -40,7 +40,7 @@ export interface RestoreOptions {
   readonly name: string;
   readonly dataDir: string;
   /** The WAL directory, if it should not be inside the data directory. */
-  readonly walDir: string | undefined;
+  readonly walDir?: string | undefined;
   readonly initialCluster: readonly InitialMember[];
   readonly initialClusterToken: string;
   readonly initialAdvertisePeerUrls: readonly string[];

@@ -3,31 +3,17 @@
 
 import { mkdir, readdir, rm } from "node:fs/promises";
 import { join } from "node:path";
-import type { Logger } from "../../lib/log.ts";
 import { restoringPath } from "../../storage/data-dir.ts";
 import { type RestoreOptions, restoreSnapshot } from "../datadir/snapshot-restore.ts";
 import type { Digest } from "./digest.ts";
 
-export interface FirstMemberOptions {
-  readonly dataDir: string;
-  readonly name: string;
-  readonly peerUrl: string;
-  readonly clusterToken: string;
+export interface FirstMemberOptions extends Omit<RestoreOptions, "path" | "hashCheck"> {
   /** "new", or "existing" when the member belongs to a cluster that already exists. */
   readonly clusterState: string;
-  /** The amount to add to the revision. If nonzero, everything up to the new revision is marked as compacted. */
-  readonly bumpRevision: number;
-  /** The new root password; undefined keeps the snapshot's password. */
-  readonly rootPassword: string | undefined;
-  /** The private keys for a snapshot that is encrypted with age. */
-  readonly identities?: readonly string[];
-  readonly log: Logger;
 }
 
-export interface SnapshotFile {
-  readonly path: string;
+export interface SnapshotFile extends Pick<RestoreOptions, "path" | "hashCheck"> {
   readonly digest: Digest;
-  readonly hashCheck: RestoreOptions["hashCheck"];
   readonly overrides?: Pick<RestoreOptions, "range" | "bumpRevision">;
 }
 
@@ -43,9 +29,9 @@ export async function bootstrapMember(
   options: FirstMemberOptions,
   fetchSnapshot: (dir: string) => Promise<SnapshotFile>,
 ): Promise<BootstrapResult> {
-  const { dataDir, name, peerUrl, clusterToken, bumpRevision, rootPassword, identities, log } = options;
+  const { dataDir, clusterState } = options;
   // If an existing cluster lost the disk of its first member, restoring old data here would start a second cluster.
-  if (options.clusterState !== "new") return { restored: false, reason: "ClusterExists" };
+  if (clusterState !== "new") return { restored: false, reason: "ClusterExists" };
   await mkdir(dataDir, { recursive: true, mode: 0o700 });
   // The snapshot may not fit into memory, so it goes next to the data directory, on the same volume.
   const dir = join(dataDir, "..", "first-member");
@@ -55,21 +41,7 @@ export async function bootstrapMember(
   try {
     await mkdir(dir, { mode: 0o700 });
     const { path, digest, hashCheck, overrides } = await fetchSnapshot(dir);
-    await restoreSnapshot({
-      path,
-      name,
-      dataDir,
-      walDir: undefined,
-      initialCluster: [{ name, url: peerUrl }],
-      initialClusterToken: clusterToken,
-      initialAdvertisePeerUrls: [peerUrl],
-      hashCheck,
-      bumpRevision,
-      rootPassword,
-      identities,
-      log,
-      ...overrides,
-    });
+    await restoreSnapshot({ ...options, path, hashCheck, ...overrides });
     return { restored: true, ...digest };
   } finally {
     await rm(dir, { recursive: true, force: true });

@@ -8,6 +8,7 @@ import { parseUrls } from "../../config/values.ts";
 import { checkRecipients, parseIdentities } from "../../lib/age.ts";
 import { type Context, fail, formatFlag, ignoredFlags, uintOf } from "../command.ts";
 import type { RestoreOptions } from "../datadir/snapshot-restore.ts";
+import type { FirstMemberOptions } from "./first-member.ts";
 import { compressions, type Packing } from "./packing.ts";
 
 export const identityFlag: Flags = {
@@ -119,12 +120,15 @@ export const firstMemberFlags: Flags = {
   },
 };
 
-export function firstMemberOf({ given, environment, log }: Context) {
+export function firstMemberOf({ given, environment, log }: Context): FirstMemberOptions {
+  const [dataDir, name] = [given.required("data-dir"), given.required("name")];
+  const url = given.required("initial-advertise-peer-urls");
   return {
-    dataDir: given.required("data-dir"),
-    name: given.required("name"),
-    peerUrl: given.required("initial-advertise-peer-urls"),
-    clusterToken: given.text("initial-cluster-token") ?? "",
+    dataDir,
+    name,
+    initialCluster: [{ name, url }],
+    initialClusterToken: given.text("initial-cluster-token") ?? "",
+    initialAdvertisePeerUrls: [url],
     clusterState: given.text("initial-cluster-state") ?? "",
     bumpRevision: uintOf(given, "bump-revision"),
     rootPassword: passwordInFile(given) ?? (environment["ETCDLIKE_ROOT_PASSWORD"] || undefined),

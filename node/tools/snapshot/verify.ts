@@ -137,7 +137,6 @@ async function restoredContent(
       path: file,
       name,
       dataDir,
-      walDir: undefined,
       initialCluster: [{ name, url }],
       initialClusterToken: name,
       initialAdvertisePeerUrls: [url],
