@@ -8,6 +8,7 @@
 // is live. Tested against directories of etcd 3.5, 3.6 and 3.7.
 
 import { Members } from "../core/membership/members.ts";
+import { emptyConfState } from "../core/raft/conf-state.ts";
 import { writeDurableState } from "../core/replica/durable-state.ts";
 import { must } from "../lib/assert.ts";
 import { hexId } from "../lib/ids.ts";
@@ -85,13 +86,7 @@ function confStateOf(members: Members): ConfState {
       .list()
       .filter((member) => member.isLearner === isLearner)
       .map(({ id }) => id);
-  return {
-    voters: ids(false),
-    learners: ids(true),
-    votersOutgoing: [],
-    learnersNext: [],
-    autoLeave: false,
-  };
+  return { ...emptyConfState, voters: ids(false), learners: ids(true) };
 }
 
 /**

@@ -7,12 +7,14 @@ import { rmSync } from "node:fs";
 import { dirname } from "node:path";
 import { checkOwnMember, type InitialMember } from "../../config/member-config.ts";
 import { SameUrls } from "../../config/same-urls.ts";
+import { confChangeOf } from "../../core/membership/change.ts";
 import { dataVersionOf, isVersionTooNew } from "../../core/membership/cluster-version.ts";
 import { bootstrapClusterId, bootstrapMemberId } from "../../core/membership/identity.ts";
-import { encodeMember, type Member } from "../../core/membership/member.ts";
+import type { Member } from "../../core/membership/member.ts";
 import { Members } from "../../core/membership/members.ts";
 import { encodeV2Document } from "../../core/membership/v2-document.ts";
 import type { RecordImport } from "../../core/mvcc/record-import.ts";
+import { emptyConfState } from "../../core/raft/conf-state.ts";
 import { writeDurableState } from "../../core/replica/durable-state.ts";
 import { loadStore } from "../../datadir/load/load-store.ts";
 import { contentsOfBolt, summaryOf } from "../../datadir/store-summary.ts";
@@ -116,12 +118,8 @@ async function newCluster(options: Omit<RestoreOptions, "path">): Promise<NewClu
   members.sort((a, b) => (a.id < b.id ? -1 : 1));
   const voters = members.map(({ id }) => id);
   const self = members.find(({ name }) => name === options.name) as Member;
-  return {
-    id: bootstrapClusterId(voters, sha1),
-    members,
-    self: self.id,
-    confState: { voters, learners: [], votersOutgoing: [], learnersNext: [], autoLeave: false },
-  };
+  const confState = { ...emptyConfState, voters };
+  return { id: bootstrapClusterId(voters, sha1), members, self: self.id, confState };
 }
 
 function checkTarget({ dataDir, walDir }: Omit<RestoreOptions, "path">): void {
@@ -246,11 +244,6 @@ function buildWal(options: Parameters<typeof createLog>[0], cluster: NewCluster)
 }
 
 function addMemberEntry(member: Member, index: number): Entry {
-  const data = raftCodecs.ConfChange.encode({
-    id: 0n,
-    type: "ConfChangeAddNode",
-    nodeId: member.id,
-    context: utf8(encodeMember(member)),
-  });
+  const data = raftCodecs.ConfChange.encode(confChangeOf({ kind: "add", member }, 0n));
   return { type: "EntryConfChange", term: firstTerm, index, data };
 }
