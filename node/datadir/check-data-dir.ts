@@ -9,7 +9,7 @@ import { FatalError } from "../lib/fatal.ts";
 import { hexId } from "../lib/ids.ts";
 import { nodeDisk } from "../storage/disk.ts";
 import { findLiveStore } from "../storage/lmdb/store-dir.ts";
-import { baseSnapshot, snapDirectory, walDirectory } from "../storage/wal/open-log.ts";
+import { baseSnapshot, type LogOptions, snapDirectory, walDirectory } from "../storage/wal/open-log.ts";
 import { readWal, walExists } from "../storage/wal/read.ts";
 import { hex16 } from "../storage/wal/segments.ts";
 import { readSnapFile, snapName } from "../storage/wal/snap-file.ts";
@@ -18,12 +18,7 @@ import { findMismatch, hasWholeHistory, idsOf, type LoadedWal } from "./store-ma
 import { isEmptyStore, type StoreSummary } from "./store-summary.ts";
 import { summaryOfGeneration } from "./stored-state.ts";
 
-export interface DataPaths {
-  /** The `member` directory. */
-  readonly memberDir: string;
-  /** The WAL directory, if it is not `member/wal`. */
-  readonly walDir?: string | undefined;
-}
+export type DataPaths = Pick<LogOptions, "memberDir" | "walDir">;
 
 export interface CheckedDataDir extends LoadedWal {
   /** The live generation (`store-N` directory) of etcdlike's LMDB store, if there is one. */

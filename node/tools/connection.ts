@@ -44,7 +44,9 @@ export const localConnectionFlags: Flags = {
 };
 
 export interface Connection extends ClusterAccess {
+  /** The deadline of a request that does not scan keys. */
   readonly commandTimeoutMs: number;
+  /** In the console, a member that does not report its status within this time counts as not responding. */
   readonly dialTimeoutMs: number;
 }
 

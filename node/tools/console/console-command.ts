@@ -74,7 +74,7 @@ async function sessionsOf(given: Arguments, { tls }: ListenOptions): Promise<Ses
     fail(
       "--user and --listen-cert exclude each other: each user of the console logs in with an account of their own",
     );
-  return new LoginSessions(connection, (options) => withMembers(given, { ...connection, ...options }));
+  return new LoginSessions(connection, (options) => withMembers(given, options));
 }
 
 function serveSnapshot(context: Context, listener: ListenOptions): Promise<void> {

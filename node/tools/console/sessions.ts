@@ -5,7 +5,8 @@ import { createHash, randomBytes } from "node:crypto";
 import { setTimeout as sleep } from "node:timers/promises";
 import { type Login, RequestError } from "../../common/etcd-client/member-client.ts";
 import { services } from "../../wire/services.ts";
-import { Cluster, type ClusterOptions } from "./cluster/cluster.ts";
+import type { Connection } from "../connection.ts";
+import { Cluster } from "./cluster/cluster.ts";
 import { ClusterSource } from "./cluster/cluster-source.ts";
 import type { Source } from "./source.ts";
 
@@ -54,15 +55,15 @@ export class TokenSession implements Sessions {
 }
 
 export class LoginSessions implements Sessions {
-  readonly #options: ClusterOptions;
-  readonly #endpointsFor: (options: ClusterOptions) => Promise<ClusterOptions>;
+  readonly #options: Connection;
+  readonly #endpointsFor: (options: Connection) => Promise<Connection>;
   /** A connection without credentials, used only to check passwords. */
   readonly #cluster: Cluster;
   readonly #sessions = new Map<string, Session & { readonly user: string; usedMs: number }>();
   #loginCount = 0;
 
   /** `endpointsFor` discovers the endpoints with a user's credentials. Throws as the constructor of `Cluster` does. */
-  constructor(options: ClusterOptions, endpointsFor: (options: ClusterOptions) => Promise<ClusterOptions>) {
+  constructor(options: Connection, endpointsFor: (options: Connection) => Promise<Connection>) {
     this.#options = options;
     this.#endpointsFor = endpointsFor;
     this.#cluster = new Cluster(options);

@@ -1,5 +1,6 @@
 // `etcdlike hashkv` computes the KV hash of a snapshot file, which equals the hash that a member returns for HashKV.
 
+import type { HashKv } from "../../core/mvcc/hash-kv.ts";
 import { keyOfRecord } from "../../core/mvcc/records.ts";
 import { isTombstoneKey, mainOf, type Revision, recordKeyBytes } from "../../core/mvcc/revision.ts";
 import { utf8 } from "../../lib/bytes.ts";
@@ -7,15 +8,8 @@ import { updateCrc32c } from "../../lib/crc32c.ts";
 import { BoltReader, type ByteSource } from "../../storage/bbolt/reader.ts";
 import { formatRecord, type OutputFormat } from "./snapshot-status.ts";
 
-export interface FileHash {
-  readonly hash: number;
-  readonly hashRevision: Revision;
-  /** The last compacted revision; -1 before the first compaction. */
-  readonly compactRevision: Revision;
-}
-
 /** A `revision` of 0 means the latest. Throws an Error if the file lacks that revision, or cannot be read. */
-export function hashOfFile(file: ByteSource, revision: Revision): FileHash {
+export function hashOfFile(file: ByteSource, revision: Revision): HashKv {
   const reader = new BoltReader(file);
   const lastKey = reader.lastRecord("key")?.key;
   const current = lastKey === undefined ? 1 : mainOf(lastKey);
@@ -29,7 +23,7 @@ export function hashOfFile(file: ByteSource, revision: Revision): FileHash {
   return hashAt(reader, revision === 0 ? current : revision, compactRevision);
 }
 
-export function formatHash(file: FileHash, format: OutputFormat): string {
+export function formatHash(file: HashKv, format: OutputFormat): string {
   return formatRecord(format, file, [
     ["Hash", file.hash, "HASH"],
     ["Hash revision", file.hashRevision, "HASH REVISION"],
@@ -38,7 +32,7 @@ export function formatHash(file: FileHash, format: OutputFormat): string {
 }
 
 /** Computes the KV hash. Without a member's key index, an extra pass must find the records that compaction keeps. */
-function hashAt(reader: BoltReader, hashRevision: Revision, compactRevision: Revision): FileHash {
+function hashAt(reader: BoltReader, hashRevision: Revision, compactRevision: Revision): HashKv {
   const live = liveRecordsAt(reader, hashRevision);
   const kept = live.size > 0 ? live : liveRecordsAt(reader, compactRevision);
   let hash = updateCrc32c(0, utf8("key"));

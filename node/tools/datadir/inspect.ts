@@ -4,13 +4,7 @@
 import { checkDataDir, type DataPaths } from "../../datadir/check-data-dir.ts";
 import { etcdStorePath, withBolt } from "../../datadir/etcd-store.ts";
 import { staleStoreMessage } from "../../datadir/stale-store.ts";
-import {
-  type ConfStateFacts,
-  confStateFacts,
-  factsOf,
-  readStoreInChild,
-  type StoreFacts,
-} from "../../datadir/store-facts.ts";
+import { confStateFacts, factsOf, readStoreInChild, type StoreFacts } from "../../datadir/store-facts.ts";
 import { contentsOfBolt } from "../../datadir/store-summary.ts";
 import { FatalError } from "../../lib/fatal.ts";
 import { hexId } from "../../lib/ids.ts";
@@ -26,33 +20,14 @@ export interface Inspection {
   readonly dataDir: string;
   /** The program whose store is authoritative, which is the store with the higher applied index. */
   readonly kind: "etcdlike" | "etcd" | "none";
-  readonly log: LogFacts | null;
-  readonly snapshot: SnapshotFacts | null;
+  readonly log: ReturnType<typeof logFacts> | null;
+  readonly snapshot: ReturnType<typeof newestSnapshot>;
   readonly store: StoreFacts | null;
   /** etcd's old store, if it was kept after etcdlike took over the directory and is not the authoritative store. */
   readonly etcdStore: StoreFacts | null;
   /** The damaged parts; empty if everything is intact. */
   readonly problems: readonly Problem[];
   readonly warnings: readonly string[];
-}
-
-export interface LogFacts {
-  /** The member ID, in hexadecimal like the other IDs. */
-  readonly memberId: string | null;
-  readonly clusterId: string | null;
-  readonly term: number;
-  readonly vote: string;
-  readonly commit: number;
-  readonly firstIndex: number;
-  readonly lastIndex: number;
-  /** The term of the entry at `lastIndex`. It may be lower than `term`, which is the hard state's current term. */
-  readonly lastTerm: number | null;
-}
-
-export interface SnapshotFacts {
-  readonly index: number;
-  readonly term: number;
-  readonly confState: ConfStateFacts;
 }
 
 export interface Problem {
@@ -126,10 +101,11 @@ async function conflictsIn(paths: DataPaths, before: readonly (StoreFacts | null
   }
 }
 
-function logFacts(survey: ReturnType<typeof inspectWal>): LogFacts {
+function logFacts(survey: ReturnType<typeof inspectWal>) {
   const { metadata, hardState, firstIndex, lastIndex, lastTerm } = survey;
   const { term, vote, commit } = hardState;
   return {
+    /** The member ID, in hexadecimal like the other IDs. */
     memberId: metadata === undefined ? null : hexId(metadata.nodeId),
     clusterId: metadata === undefined ? null : hexId(metadata.clusterId),
     term,
@@ -137,22 +113,20 @@ function logFacts(survey: ReturnType<typeof inspectWal>): LogFacts {
     commit,
     firstIndex,
     lastIndex,
+    /** The term of the entry at `lastIndex`. It may be lower than `term`, which is the hard state's current term. */
     lastTerm: lastTerm ?? null,
-  };
+  } as const;
 }
 
 /** Returns the newest valid snapshot in the WAL, which is the newest at or below the commit index. */
-function newestSnapshot(
-  dir: string,
-  survey: ReturnType<typeof inspectWal> | undefined,
-): SnapshotFacts | null {
+function newestSnapshot(dir: string, survey: ReturnType<typeof inspectWal> | undefined) {
   const record = survey?.snapshots.findLast(({ index }) => index <= survey.hardState.commit);
   if (record === undefined || record.index === 0) return null;
   const reading = readSnapFile(nodeDisk, dir, record);
   const file = `${dir}/${snapName(record)}`;
   if (!reading.ok) throw new FatalError("WAL_DAMAGED", reading.what, { file, index: record.index });
   const { index, term, confState } = reading.snapshot;
-  return { index, term, confState: confStateFacts(confState) };
+  return { index, term, confState: confStateFacts(confState) } as const;
 }
 
 /** Returns null if there is no etcdlike store. */

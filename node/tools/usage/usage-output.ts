@@ -6,10 +6,8 @@ import { humanBytes } from "../../lib/text/human-bytes.ts";
 import { keyText } from "../../lib/text/key-text.ts";
 import { plainText } from "../../lib/text/plain-text.ts";
 import { noTraffic, type Traffic } from "../../lib/traffic.ts";
-import type { ChildrenResponse, KeyLoad } from "../../wire/rpc.ts";
+import type { ChildrenResponse, Footprint, KeyLoad } from "../../wire/rpc.ts";
 import type { ClusterTop } from "./cluster-top.ts";
-
-export type Footprint = ChildrenResponse["children"][number];
 
 export interface Output {
   readonly table: string;

@@ -14,9 +14,10 @@ import {
   type WatchRequest,
 } from "../../../wire/rpc.ts";
 import { services } from "../../../wire/services.ts";
+import type { Connection } from "../../connection.ts";
 import { nameText } from "../accounts.ts";
 import { CompactedError, type Source } from "../source.ts";
-import { Cluster, type ClusterOptions, hasStatus } from "./cluster.ts";
+import { Cluster, hasStatus } from "./cluster.ts";
 import { Identity } from "./identity.ts";
 import { Monitor } from "./monitor.ts";
 
@@ -30,7 +31,7 @@ export class ClusterSource implements Source {
   readonly #monitor: Monitor;
 
   /** Throws an Error for a malformed endpoint or an unusable certificate. */
-  constructor(options: ClusterOptions) {
+  constructor(options: Connection) {
     this.cluster = new Cluster(options);
     this.#identity = new Identity(this.cluster);
     this.#monitor = new Monitor(this.cluster, this.#identity);

@@ -1,26 +1,15 @@
 // One user's connections to the members of a cluster. Requests go to one member, and reads fail over to the next.
 
-import {
-  type ClusterAccess,
-  MemberClient,
-  type MethodOf,
-  RequestError,
-} from "../../../common/etcd-client/member-client.ts";
-
-export interface ClusterOptions extends ClusterAccess {
-  /** The deadline of a request that does not scan keys. */
-  readonly commandTimeoutMs: number;
-  /** A member that does not report its status within this time counts as not responding. */
-  readonly dialTimeoutMs: number;
-}
+import { MemberClient, type MethodOf, RequestError } from "../../../common/etcd-client/member-client.ts";
+import type { Connection } from "../../connection.ts";
 
 export class Cluster {
-  readonly options: ClusterOptions;
+  readonly options: Connection;
   readonly clients: readonly MemberClient[];
   #current: MemberClient;
 
   /** Throws an Error for a malformed endpoint or an unusable certificate. */
-  constructor(options: ClusterOptions) {
+  constructor(options: Connection) {
     this.options = options;
     this.clients = options.endpoints.map((endpoint) => new MemberClient(endpoint, options.access));
     this.#current = this.clients[0] as MemberClient;
