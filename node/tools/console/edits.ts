@@ -5,9 +5,9 @@ import type { MemberClient } from "../../common/etcd-client/member-client.ts";
 import { emptyBytes } from "../../lib/bytes.ts";
 import { keyOfText, keyText } from "../../lib/text/key-text.ts";
 import { codecs } from "../../wire/codecs.ts";
-import { type Compare, CompareResult, CompareTarget, type RequestOp } from "../../wire/rpc.ts";
+import { CompareResult, type TxnRequest } from "../../wire/rpc.ts";
 import { services } from "../../wire/services.ts";
-import { applyUndo, keysInCluster, planUndo, type Step } from "../undo/undo.ts";
+import { applyUndo, keysInCluster, planUndo, type Step, txnIf } from "../undo/undo.ts";
 import type { UndoPreview, UndoResult, UndoTarget } from "./calls.ts";
 import type { Cluster } from "./cluster/cluster.ts";
 import { type KeySelector, spanOf, type Task } from "./source.ts";
@@ -51,12 +51,8 @@ export async function put(
   task: Task,
 ): Promise<number> {
   const request = codecs.PutRequest.create({ key, value, ignoreLease: revision > 0 });
-  const { succeeded, header } = await writeIf(
-    { key, result: CompareResult.EQUAL },
-    revision,
-    { case: "requestPut", value: request },
-    task,
-  );
+  const txn = txnIf({ key, result: CompareResult.EQUAL }, revision, { case: "requestPut", value: request });
+  const { succeeded, header } = await send(txn, task);
   if (succeeded) return header?.revision ?? 0;
   throw new Error(
     revision === 0
@@ -69,26 +65,14 @@ export async function put(
 export async function remove(keys: KeySelector, countedRevision: number, task: Task): Promise<number> {
   const request = codecs.DeleteRangeRequest.create(keysOf(keys));
   const compare = { ...keysOf(keys), result: CompareResult.LESS };
-  const { responses } = await writeIf(
-    compare,
-    countedRevision + 1,
-    { case: "requestDeleteRange", value: request },
-    task,
-  );
+  const txn = txnIf(compare, countedRevision + 1, { case: "requestDeleteRange", value: request });
+  const { responses } = await send(txn, task);
   const response = responses[0]?.response;
   if (response?.case === "responseDeleteRange") return response.value.deleted;
   throw new Error(`Nothing was deleted: a key was written after revision ${countedRevision}.`);
 }
 
-function writeIf(compare: Partial<Compare>, modRevision: number, request: RequestOp["request"], task: Task) {
-  const target = {
-    target: CompareTarget.MOD,
-    targetUnion: { case: "modRevision", value: modRevision },
-  } as const;
-  const txn = codecs.TxnRequest.create({
-    compare: [codecs.Compare.create({ ...compare, ...target })],
-    success: [{ request }],
-  });
+function send(txn: TxnRequest, task: Task) {
   return clusterOf(task).current.call(services.kv.txn, txn, 60_000);
 }
 

@@ -13,6 +13,7 @@ import { type LeaseId, noLease } from "../../lib/ids.ts";
 import { codecs } from "../../wire/codecs.ts";
 import { decodeKeyValue } from "../../wire/hot-kv.ts";
 import {
+  type Compare,
   CompareResult,
   CompareTarget,
   type KeyValue,
@@ -210,15 +211,19 @@ async function applyBatch(
 }
 
 function txnOf({ action, kv: { key, value, lease, modRevision } }: Step) {
-  const compare = codecs.Compare.create({
-    key,
-    target: CompareTarget.MOD,
-    result: CompareResult.EQUAL,
-    targetUnion: { case: "modRevision", value: modRevision },
-  });
   const request: RequestOp["request"] =
     action === "delete"
       ? { case: "requestDeleteRange", value: codecs.DeleteRangeRequest.create({ key }) }
       : { case: "requestPut", value: codecs.PutRequest.create({ key, value, lease }) };
+  return txnIf({ key, result: CompareResult.EQUAL }, modRevision, request);
+}
+
+/** Returns a transaction that runs `request` only if the keys' mod revisions compare with `modRevision` as given. */
+export function txnIf(condition: Partial<Compare>, modRevision: number, request: RequestOp["request"]) {
+  const compare = codecs.Compare.create({
+    ...condition,
+    target: CompareTarget.MOD,
+    targetUnion: { case: "modRevision", value: modRevision },
+  });
   return codecs.TxnRequest.create({ compare: [compare], success: [{ request }] });
 }
