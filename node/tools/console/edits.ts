@@ -10,7 +10,7 @@ import { services } from "../../wire/services.ts";
 import { applyUndo, keysInCluster, planUndo, type Step, txnIf } from "../undo/undo.ts";
 import type { UndoPreview, UndoResult, UndoTarget } from "./calls.ts";
 import type { Cluster } from "./cluster/cluster.ts";
-import { type KeySelector, spanOf, type Task } from "./source.ts";
+import { currentRevision, type KeySelector, spanOf, type Task } from "./source.ts";
 
 const shownStepsMax = 200;
 
@@ -82,14 +82,7 @@ export async function previewUndo(
   onProgress: (text: string) => void,
 ): Promise<UndoPreview> {
   // Read through the source first, so that a compacted revision fails with a user-friendly message.
-  const { revision: previewRevision } = await task.source.range(
-    codecs.RangeRequest.create({
-      key: rangeOf(spanOfUndo(undo)).key,
-      revision: undo.revision,
-      keysOnly: true,
-    }),
-    task.stop,
-  );
+  const previewRevision = await currentRevision(rangeOf(spanOfUndo(undo)).key, task, undo.revision);
   const counts = { create: 0, change: 0, delete: 0, leaseGone: 0 };
   const steps: UndoPreview["steps"][number][] = [];
   for await (const { action, kv } of stepsOf(undo, previewRevision, clusterOf(task).current, {

@@ -3,6 +3,7 @@
 import { type KeyPage, type Span, spanOfPrefix } from "../../common/etcd-client/key-pages.ts";
 import { successor } from "../../lib/bytes.ts";
 import type { LeaseId } from "../../lib/ids.ts";
+import { codecs } from "../../wire/codecs.ts";
 import type {
   ChildrenRequest,
   ChildrenResponse,
@@ -55,6 +56,11 @@ export interface KeySelector {
 
 export function spanOf({ key, isPrefix }: KeySelector): Span {
   return isPrefix ? spanOfPrefix(key) : { start: key, end: successor(key) };
+}
+
+/** Returns the current revision, by reading a key at `revision` (0 = current). Rejects as `Source.range` does. */
+export async function currentRevision(key: Uint8Array, { source, stop }: Task, revision = 0) {
+  return (await source.range(codecs.RangeRequest.create({ key, revision, keysOnly: true }), stop)).revision;
 }
 
 export class CompactedError extends Error {

@@ -16,7 +16,7 @@ import {
 import { services } from "../../../wire/services.ts";
 import type { Connection } from "../../connection.ts";
 import { nameText } from "../accounts.ts";
-import { CompactedError, type Source } from "../source.ts";
+import { CompactedError, currentRevision, type Source } from "../source.ts";
 import { Cluster, hasStatus } from "./cluster.ts";
 import { Identity } from "./identity.ts";
 import { Monitor } from "./monitor.ts";
@@ -91,10 +91,7 @@ export class ClusterSource implements Source {
   /** Reads past changes with a watch. The watch has caught up when the member responds to a progress request. */
   async *changesOf(span: Span, startRevision: number, stop: AbortSignal): AsyncGenerator<KeyValue> {
     const range = rangeOf(span);
-    const { revision: last } = await this.range(
-      codecs.RangeRequest.create({ key: range.key, keysOnly: true }),
-      stop,
-    );
+    const last = await currentRevision(range.key, { source: this, stop });
     const limit = AbortSignal.any([stop, AbortSignal.timeout(scanTimeoutMs)]);
     while (startRevision <= last) {
       const value = codecs.WatchCreateRequest.create({ ...range, startRevision });

@@ -6,7 +6,7 @@ import { rangeOf, type Span } from "../../../common/etcd-client/key-pages.ts";
 import { codecs } from "../../../wire/codecs.ts";
 import type { WatchRequest } from "../../../wire/rpc.ts";
 import { services } from "../../../wire/services.ts";
-import type { Task } from "../source.ts";
+import { currentRevision, type Task } from "../source.ts";
 
 const notifyIntervalMs = 1_000;
 /** The watch is recreated this often, so that it does not stay on a member that has fallen behind. */
@@ -23,10 +23,7 @@ export async function follow(
     const ranges = (await source.readable(span)).slice(0, watchesMax).map(rangeOf);
     const [range] = ranges;
     if (source.cluster === undefined || range === undefined) return 0;
-    const { revision } = await source.range(
-      codecs.RangeRequest.create({ key: range.key, keysOnly: true }),
-      stop,
-    );
+    const revision = await currentRevision(range.key, { source, stop });
     report(revision);
     await sleep(notifyIntervalMs, undefined, { signal: stop });
     const [first, ...more] = ranges.map((one): WatchRequest => {
