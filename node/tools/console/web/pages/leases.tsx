@@ -3,7 +3,7 @@
 import type { Lease, Lock } from "../../calls.ts";
 import { countText, numberText, secondsText } from "../format.ts";
 import { useCall, useInterval } from "../hooks.ts";
-import { Badge, Bar, Card, Empty, KeyLink, keyCell, Loader, Table } from "../parts/layout.tsx";
+import { Badge, Bar, Card, KeyLink, keyCell, Loader, Table, TableCard } from "../parts/layout.tsx";
 import { linkTo, type RouteParams } from "../route.ts";
 
 const waitersMax = 10;
@@ -19,7 +19,7 @@ export function LeasesPage({ params: { start = "" } }: { readonly params: RouteP
               <Table headings={["Name", "Holder's lease", "Waiters, in order"]} rows={locks.map(lockCells)} />
             </Card>
           )}
-          <Card
+          <TableCard
             title="Leases"
             aside={
               <>
@@ -36,13 +36,11 @@ export function LeasesPage({ params: { start = "" } }: { readonly params: RouteP
                 )}
               </>
             }
-          >
-            {items.length === 0 ? (
-              <Empty title="No leases">Keys with a TTL, locks and elections appear here.</Empty>
-            ) : (
-              <Table headings={["ID", ">TTL", "Remaining", "Keys"]} rows={items.map(leaseCells)} />
-            )}
-          </Card>
+            none="No leases"
+            hint="Keys with a TTL, locks and elections appear here."
+            headings={["ID", ">TTL", "Remaining", "Keys"]}
+            rows={items.map(leaseCells)}
+          />
         </>
       )}
     </Loader>

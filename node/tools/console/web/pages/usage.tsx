@@ -1,10 +1,9 @@
 // The Usage page: the largest prefixes and keys, and the busiest clients.
 
-import type { ComponentChildren } from "preact";
 import type { Footprint, Top, Traffic } from "../../calls.ts";
 import { bytesText, countText, numberText, secondsText } from "../format.ts";
 import { useAbout, useCall, usePoll } from "../hooks.ts";
-import { Bar, Card, Empty, KeyLink, keyCell, Loader, Notice, Path, Table } from "../parts/layout.tsx";
+import { Bar, Empty, KeyLink, keyCell, Loader, Notice, Path, TableCard } from "../parts/layout.tsx";
 import { collapseChain, sizeOf, Treemap } from "../parts/treemap.tsx";
 import { linkTo, type RouteParams, separator } from "../route.ts";
 
@@ -102,7 +101,7 @@ function Footprints({
     ...(hasHistory ? [bytesText(historyBytes)] : []),
   ]);
   return (
-    <List
+    <TableCard
       title={title}
       headings={["Name", "Size", ">Live", ...(hasHistory ? [">History"] : [])]}
       rows={rows}
@@ -142,14 +141,14 @@ function TopLists({ top }: { readonly top: Top }) {
           --endpoints, or pass --cluster.
         </Notice>
       )}
-      <List
+      <TableCard
         title="Busiest clients"
         aside={aside}
         none={none}
         headings={["Client", ...counts]}
         rows={top.clients.map((one) => [keyCell(one.client), ...cellsOf(one)])}
       />
-      <List
+      <TableCard
         title="Busiest prefixes"
         aside={aside}
         none={none}
@@ -161,7 +160,7 @@ function TopLists({ top }: { readonly top: Top }) {
           ...cellsOf(one),
         ])}
       />
-      <List
+      <TableCard
         title="Most rewritten keys"
         aside={aside}
         none="No key was written more than once."
@@ -172,7 +171,7 @@ function TopLists({ top }: { readonly top: Top }) {
           bytesText(one.bytes),
         ])}
       />
-      <List
+      <TableCard
         title="Slow watchers"
         aside={aside}
         none="No slow watcher was seen."
@@ -180,22 +179,5 @@ function TopLists({ top }: { readonly top: Top }) {
         rows={top.slowWatchers.map((one) => [one.client, keyCell(one.key), numberText(one.lag)])}
       />
     </>
-  );
-}
-
-function List({
-  title,
-  aside,
-  none,
-  ...table
-}: Parameters<typeof Table>[0] & {
-  readonly title: string;
-  readonly aside?: ComponentChildren;
-  readonly none: string;
-}) {
-  return (
-    <Card title={title} aside={aside}>
-      {table.rows.length === 0 ? <Empty title={none} /> : <Table {...table} />}
-    </Card>
   );
 }

@@ -2,7 +2,7 @@
 
 import type { Role } from "../../calls.ts";
 import { useCall, useInterval } from "../hooks.ts";
-import { Badge, Card, Empty, Loader, Notice, Table } from "../parts/layout.tsx";
+import { Badge, Loader, Notice, TableCard } from "../parts/layout.tsx";
 
 export function UsersPage() {
   return (
@@ -17,32 +17,26 @@ export function UsersPage() {
           {isOwnOnly && <Notice>You see only your own user and roles. The others need the root role.</Notice>}
           {isTruncated && <Notice>Only the first users and roles are listed.</Notice>}
           <div class="columns">
-            <Card title="Users">
-              {users.length === 0 ? (
-                <Empty title="No users">Add one with etcdctl user add.</Empty>
-              ) : (
-                <Table
-                  headings={["Name", "Roles"]}
-                  rows={users.map(({ name, roles }) => [
-                    <b key="name">{name}</b>,
-                    roles.length === 0 ? "none" : roles.map((role) => <Badge key={role}>{role}</Badge>),
-                  ])}
-                />
-              )}
-            </Card>
-            <Card title="Roles">
-              {roles.length === 0 ? (
-                <Empty title="No roles">Add one with etcdctl role add.</Empty>
-              ) : (
-                <Table
-                  headings={["Name", "Permissions"]}
-                  rows={roles.map((role) => [
-                    <b key="name">{role.name}</b>,
-                    <Permissions key="ranges" role={role} />,
-                  ])}
-                />
-              )}
-            </Card>
+            <TableCard
+              title="Users"
+              none="No users"
+              hint="Add one with etcdctl user add."
+              headings={["Name", "Roles"]}
+              rows={users.map(({ name, roles }) => [
+                <b key="name">{name}</b>,
+                roles.length === 0 ? "none" : roles.map((role) => <Badge key={role}>{role}</Badge>),
+              ])}
+            />
+            <TableCard
+              title="Roles"
+              none="No roles"
+              hint="Add one with etcdctl role add."
+              headings={["Name", "Permissions"]}
+              rows={roles.map((role) => [
+                <b key="name">{role.name}</b>,
+                <Permissions key="ranges" role={role} />,
+              ])}
+            />
           </div>
         </>
       )}

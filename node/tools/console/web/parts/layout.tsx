@@ -83,14 +83,29 @@ export function Loader<T>({
   );
 }
 
-/** Renders a table. A heading that starts with ">" marks a right-aligned column of numbers. */
-export function Table({
-  headings,
-  rows,
-}: {
+interface TableProps {
   readonly headings: readonly string[];
   readonly rows: readonly (readonly ComponentChildren[])[];
-}) {
+}
+
+interface TableCardProps extends TableProps {
+  readonly title: string;
+  readonly aside?: ComponentChildren;
+  /** The text that replaces a table without rows, and a hint below that text. */
+  readonly none: string;
+  readonly hint?: string;
+}
+
+export function TableCard({ title, aside, none, hint, ...table }: TableCardProps) {
+  return (
+    <Card title={title} aside={aside}>
+      {table.rows.length === 0 ? <Empty title={none}>{hint}</Empty> : <Table {...table} />}
+    </Card>
+  );
+}
+
+/** Renders a table. A heading that starts with ">" marks a right-aligned column of numbers. */
+export function Table({ headings, rows }: TableProps) {
   const classOf = (column: number) => (headings[column]?.startsWith(">") ? "number" : undefined);
   return (
     <div class="table">
