@@ -140,16 +140,9 @@ async function unpack(range: FileRange, label: string, files: OpenFiles, layers:
       throw new Error(`${label} is ${kind.name}, but cannot be unpacked: ${why}; ${kind.advice}`);
     }
   };
-  if (packing === "age") {
-    return unpack(await attempt(() => files.decrypt(range)), `the content of ${label}`, files, layers - 1);
-  }
-  if (packing === "gzip" || packing === "zstd") {
-    return unpack(
-      await attempt(() => files.decompress(range, packing)),
-      `the content of ${label}`,
-      files,
-      layers - 1,
-    );
+  if (packing !== "tar" && packing !== "zip") {
+    const read = () => (packing === "age" ? files.decrypt(range) : files.decompress(range, packing));
+    return unpack(await attempt(read), `the content of ${label}`, files, layers - 1);
   }
   const listed = await attempt(() =>
     (packing === "tar" ? tarFiles(range) : zipFiles(range)).map((one) => ({ ...one, ...classify(one) })),
