@@ -1,86 +1,26 @@
 // Manages a cluster's users and roles through etcd's Auth service. They are cached, and read again only when the auth revision
 // changes.
-import { create } from "@bufbuild/protobuf";
+import {
+  create,
+  type DescMessage,
+  type DescMethodUnary,
+  type MessageInitShape,
+  type MessageShape,
+} from "@bufbuild/protobuf";
 import { authFailed, notEnabled } from "../../node/common/etcd-client/session.ts";
 import { Permission_Type, PermissionSchema } from "../../proto/gen/authpb/auth_pb.ts";
-import {
-  AuthDisableRequestSchema,
-  AuthDisableResponseSchema,
-  AuthEnableRequestSchema,
-  AuthEnableResponseSchema,
-  AuthenticateRequestSchema,
-  AuthenticateResponseSchema,
-  AuthRoleAddRequestSchema,
-  AuthRoleAddResponseSchema,
-  AuthRoleDeleteRequestSchema,
-  AuthRoleDeleteResponseSchema,
-  AuthRoleGetRequestSchema,
-  AuthRoleGetResponseSchema,
-  AuthRoleGrantPermissionRequestSchema,
-  AuthRoleGrantPermissionResponseSchema,
-  AuthRoleListRequestSchema,
-  AuthRoleListResponseSchema,
-  AuthRoleRevokePermissionRequestSchema,
-  AuthRoleRevokePermissionResponseSchema,
-  AuthStatusRequestSchema,
-  AuthStatusResponseSchema,
-  AuthUserAddRequestSchema,
-  AuthUserAddResponseSchema,
-  AuthUserChangePasswordRequestSchema,
-  AuthUserChangePasswordResponseSchema,
-  AuthUserDeleteRequestSchema,
-  AuthUserDeleteResponseSchema,
-  AuthUserGetRequestSchema,
-  AuthUserGetResponseSchema,
-  AuthUserGrantRoleRequestSchema,
-  AuthUserGrantRoleResponseSchema,
-  AuthUserListRequestSchema,
-  AuthUserListResponseSchema,
-  AuthUserRevokeRoleRequestSchema,
-  AuthUserRevokeRoleResponseSchema,
-} from "../../proto/gen/etcdserverpb/rpc_pb.ts";
+import { Auth } from "../../proto/gen/etcdserverpb/rpc_pb.ts";
 import { never } from "../lib/assert.ts";
 import type { AuthChange, AuthState, Permission } from "../model/accounts.ts";
-import { type Call, method } from "./method.ts";
 import { type Endpoint, MemberError } from "./port.ts";
 
-const methods = {
-  authenticate: method("Auth/Authenticate", AuthenticateRequestSchema, AuthenticateResponseSchema),
-  status: method("Auth/AuthStatus", AuthStatusRequestSchema, AuthStatusResponseSchema),
-  enable: method("Auth/AuthEnable", AuthEnableRequestSchema, AuthEnableResponseSchema),
-  disable: method("Auth/AuthDisable", AuthDisableRequestSchema, AuthDisableResponseSchema),
-  users: method("Auth/UserList", AuthUserListRequestSchema, AuthUserListResponseSchema),
-  user: method("Auth/UserGet", AuthUserGetRequestSchema, AuthUserGetResponseSchema),
-  addUser: method("Auth/UserAdd", AuthUserAddRequestSchema, AuthUserAddResponseSchema),
-  deleteUser: method("Auth/UserDelete", AuthUserDeleteRequestSchema, AuthUserDeleteResponseSchema),
-  setPassword: method(
-    "Auth/UserChangePassword",
-    AuthUserChangePasswordRequestSchema,
-    AuthUserChangePasswordResponseSchema,
-  ),
-  grantRole: method("Auth/UserGrantRole", AuthUserGrantRoleRequestSchema, AuthUserGrantRoleResponseSchema),
-  revokeRole: method(
-    "Auth/UserRevokeRole",
-    AuthUserRevokeRoleRequestSchema,
-    AuthUserRevokeRoleResponseSchema,
-  ),
-  roles: method("Auth/RoleList", AuthRoleListRequestSchema, AuthRoleListResponseSchema),
-  role: method("Auth/RoleGet", AuthRoleGetRequestSchema, AuthRoleGetResponseSchema),
-  addRole: method("Auth/RoleAdd", AuthRoleAddRequestSchema, AuthRoleAddResponseSchema),
-  deleteRole: method("Auth/RoleDelete", AuthRoleDeleteRequestSchema, AuthRoleDeleteResponseSchema),
-  grantPermission: method(
-    "Auth/RoleGrantPermission",
-    AuthRoleGrantPermissionRequestSchema,
-    AuthRoleGrantPermissionResponseSchema,
-  ),
-  revokePermission: method(
-    "Auth/RoleRevokePermission",
-    AuthRoleRevokePermissionRequestSchema,
-    AuthRoleRevokePermissionResponseSchema,
-  ),
-} as const;
+/** Sends a request to a member. Rejects with a MemberError. */
+type Call = <I extends DescMessage, O extends DescMessage>(
+  at: Endpoint,
+  method: DescMethodUnary<I, O>,
+  message: MessageInitShape<I>,
+) => Promise<MessageShape<O>>;
 
-const timeoutMs = 10_000;
 const cachedClustersMax = 1_000;
 /** How many users or roles are read concurrently. */
 const readConcurrency = 16;
@@ -117,7 +57,7 @@ export class AuthCalls {
   }
 
   async read(at: Endpoint): Promise<AuthState> {
-    const { header, enabled, authRevision } = await this.#call(at, methods.status, {}, timeoutMs);
+    const { header, enabled, authRevision } = await this.#call(at, Auth.method.authStatus, {});
     const clusterId = header?.clusterId ?? 0n;
     let cached = this.#cache.get(clusterId);
     if (cached?.revision !== authRevision) {
@@ -133,14 +73,14 @@ export class AuthCalls {
   }
 
   async #readAll(at: Endpoint): Promise<Pick<AuthState, "users" | "roles">> {
-    const { users } = await this.#call(at, methods.users, {}, timeoutMs);
-    const { roles } = await this.#call(at, methods.roles, {}, timeoutMs);
+    const { users } = await this.#call(at, Auth.method.userList, {});
+    const { roles } = await this.#call(at, Auth.method.roleList, {});
     return {
       users: await readInBatches(users, async (name) => {
-        return (await this.#call(at, methods.user, { name }, timeoutMs)).roles;
+        return (await this.#call(at, Auth.method.userGet, { name })).roles;
       }),
       roles: await readInBatches(roles, async (role) => {
-        const { perm } = await this.#call(at, methods.role, { role }, timeoutMs);
+        const { perm } = await this.#call(at, Auth.method.roleGet, { role });
         return perm.map(({ permType, key, rangeEnd }) => ({
           access: accesses.get(permType) ?? "ReadWrite",
           key: Buffer.from(key).toString("hex"),
@@ -163,33 +103,33 @@ export class AuthCalls {
     const call: Call = this.#call;
     switch (change.kind) {
       case "Enable":
-        return call(at, methods.enable, {}, timeoutMs);
+        return call(at, Auth.method.authEnable, {});
       case "Disable":
-        return call(at, methods.disable, {}, timeoutMs);
+        return call(at, Auth.method.authDisable, {});
       case "AddUser":
         return this.#addUser(at, change, password);
       case "SetPassword":
         return this.#setPassword(at, change.user, password);
       case "DeleteUser":
-        return call(at, methods.deleteUser, { name: change.user }, timeoutMs);
+        return call(at, Auth.method.userDelete, { name: change.user });
       case "GrantRole":
-        return call(at, methods.grantRole, { user: change.user, role: change.role }, timeoutMs);
+        return call(at, Auth.method.userGrantRole, { user: change.user, role: change.role });
       case "RevokeRole":
-        return call(at, methods.revokeRole, { name: change.user, role: change.role }, timeoutMs);
+        return call(at, Auth.method.userRevokeRole, { name: change.user, role: change.role });
       case "AddRole":
-        return call(at, methods.addRole, { name: change.role }, timeoutMs);
+        return call(at, Auth.method.roleAdd, { name: change.role });
       case "DeleteRole":
-        return call(at, methods.deleteRole, { role: change.role }, timeoutMs);
+        return call(at, Auth.method.roleDelete, { role: change.role });
       case "GrantPermission": {
         const { access, key, rangeEnd } = change.permission;
         const range = { key: bytesOf(key), rangeEnd: bytesOf(rangeEnd) };
         const perm = create(PermissionSchema, { permType: types[access], ...range });
-        return call(at, methods.grantPermission, { name: change.role, perm }, timeoutMs);
+        return call(at, Auth.method.roleGrantPermission, { name: change.role, perm });
       }
       case "RevokePermission": {
         const { key, rangeEnd } = change.permission;
         const range = { key: bytesOf(key), rangeEnd: bytesOf(rangeEnd) };
-        return call(at, methods.revokePermission, { role: change.role, ...range }, timeoutMs);
+        return call(at, Auth.method.roleRevokePermission, { role: change.role, ...range });
       }
       default:
         return never(change);
@@ -203,7 +143,7 @@ export class AuthCalls {
   ): Promise<void> {
     const noPassword = secret === undefined;
     try {
-      await this.#call(at, methods.addUser, { name: user, password, options: { noPassword } }, timeoutMs);
+      await this.#call(at, Auth.method.userAdd, { name: user, password, options: { noPassword } });
     } catch (error) {
       if (!(error instanceof MemberError && error.text === userExists)) throw error;
       if (!noPassword) await this.#setPassword(at, user, password);
@@ -213,13 +153,13 @@ export class AuthCalls {
   /** Does nothing if the password already works, because changing it would invalidate the user's tokens. */
   async #setPassword(at: Endpoint, name: string, password: string): Promise<void> {
     try {
-      await this.#call(at, methods.authenticate, { name, password }, timeoutMs);
+      await this.#call(at, Auth.method.authenticate, { name, password });
       return;
     } catch (error) {
       const mustSetPassword = error instanceof MemberError && [authFailed, notEnabled].includes(error.text);
       if (!mustSetPassword) throw error;
     }
-    await this.#call(at, methods.setPassword, { name, password }, timeoutMs);
+    await this.#call(at, Auth.method.userChangePassword, { name, password });
   }
 }
 

@@ -3,36 +3,17 @@
 
 import { createHash } from "node:crypto";
 import { setTimeout as sleep } from "node:timers/promises";
-import type { DescMessage, MessageInitShape, MessageShape } from "@bufbuild/protobuf";
+import type { DescMessage, DescMethodUnary, MessageInitShape, MessageShape } from "@bufbuild/protobuf";
 import { Channel, type Headers } from "../../node/common/etcd-client/channel.ts";
 import { RequestError } from "../../node/common/etcd-client/request-error.ts";
 import { authFailed, type Login, needsToken, Session } from "../../node/common/etcd-client/session.ts";
-import { FenceRequestSchema, FenceResponseSchema } from "../../proto/gen/etcdlikepb/archive_pb.ts";
+import { Archive } from "../../proto/gen/etcdlikepb/archive_pb.ts";
 import {
   AlarmRequest_AlarmAction,
-  AlarmRequestSchema,
-  AlarmResponseSchema,
   AlarmType,
-  AuthenticateRequestSchema,
-  AuthenticateResponseSchema,
-  DefragmentRequestSchema,
-  DefragmentResponseSchema,
-  HashKVRequestSchema,
-  HashKVResponseSchema,
-  MemberAddRequestSchema,
-  MemberAddResponseSchema,
-  MemberListRequestSchema,
-  MemberListResponseSchema,
-  MemberPromoteRequestSchema,
-  MemberPromoteResponseSchema,
-  MemberRemoveRequestSchema,
-  MemberRemoveResponseSchema,
-  MemberUpdateRequestSchema,
-  MemberUpdateResponseSchema,
-  MoveLeaderRequestSchema,
-  MoveLeaderResponseSchema,
-  StatusRequestSchema,
-  StatusResponseSchema,
+  Auth,
+  Cluster,
+  Maintenance,
 } from "../../proto/gen/etcdserverpb/rpc_pb.ts";
 import { must } from "../lib/assert.ts";
 import type { Clock } from "../lib/clock.ts";
@@ -45,7 +26,7 @@ import { HistoryCache } from "./history.ts";
 import { KvHashes } from "./kv-hashes.ts";
 import { readLastLog } from "./last-log.ts";
 import { LongCalls } from "./long-calls.ts";
-import { type Method, method } from "./method.ts";
+import { methodOf } from "./method.ts";
 import {
   codes,
   type Defragmentation,
@@ -58,6 +39,7 @@ import { ReleaseCache } from "./release.ts";
 
 const probeTimeoutMs = 5_000;
 const changeTimeoutMs = 10_000;
+const authTimeoutMs = 10_000;
 const connectionsMax = 1_000;
 /** Every member is probed about every 10 s, so a connection that is idle for this long has no member any more. */
 const idleMsMax = 180_000;
@@ -68,21 +50,6 @@ const operatorHeaders = { "etcdlike-membership-override": "true" };
 const longRpcTimeoutMs = 24 * 3_600_000;
 const hashRetryDelayMs = 250;
 const defragmentWaitMs = 5_000;
-
-const methods = {
-  authenticate: method("Auth/Authenticate", AuthenticateRequestSchema, AuthenticateResponseSchema),
-  status: method("Maintenance/Status", StatusRequestSchema, StatusResponseSchema),
-  list: method("Cluster/MemberList", MemberListRequestSchema, MemberListResponseSchema),
-  add: method("Cluster/MemberAdd", MemberAddRequestSchema, MemberAddResponseSchema),
-  promote: method("Cluster/MemberPromote", MemberPromoteRequestSchema, MemberPromoteResponseSchema),
-  remove: method("Cluster/MemberRemove", MemberRemoveRequestSchema, MemberRemoveResponseSchema),
-  update: method("Cluster/MemberUpdate", MemberUpdateRequestSchema, MemberUpdateResponseSchema),
-  moveLeader: method("Maintenance/MoveLeader", MoveLeaderRequestSchema, MoveLeaderResponseSchema),
-  defragment: method("Maintenance/Defragment", DefragmentRequestSchema, DefragmentResponseSchema),
-  hashKv: method("Maintenance/HashKV", HashKVRequestSchema, HashKVResponseSchema),
-  alarm: method("Maintenance/Alarm", AlarmRequestSchema, AlarmResponseSchema),
-  fence: method("Archive/Fence", FenceRequestSchema, FenceResponseSchema, "etcdlikepb"),
-} as const;
 
 interface Connection {
   readonly channel: Channel;
@@ -98,9 +65,7 @@ export class GrpcMembers implements Members {
   readonly #defragmentations = new LongCalls(defragmentWaitMs);
   readonly #hashes = new KvHashes();
   readonly #comparisons = new KvHashes<ReadonlyMap<string, HashResult>>();
-  readonly #auth = new AuthCalls((at, method, message, timeoutMs) =>
-    this.#call(at, method, message, timeoutMs),
-  );
+  readonly #auth = new AuthCalls((at, method, message) => this.#call(at, method, message, authTimeoutMs));
 
   constructor(clock: Pick<Clock, "nowMs"> = realClock) {
     this.#clock = clock;
@@ -108,7 +73,7 @@ export class GrpcMembers implements Members {
 
   async probeMember(at: Endpoint): Promise<ProbeResult> {
     try {
-      const status = await this.#call(at, methods.status, {}, probeTimeoutMs);
+      const status = await this.#call(at, Maintenance.method.status, {}, probeTimeoutMs);
       const memberList = await this.#memberList(at, status.errors);
       const needsLastLog = memberList === undefined && at.metricsAddress !== undefined;
       const release =
@@ -158,7 +123,7 @@ export class GrpcMembers implements Members {
    */
   async #memberList(at: Endpoint, errors: readonly string[]): Promise<MemberList | undefined> {
     try {
-      const list = await this.#call(at, methods.list, { linearizable: true }, probeTimeoutMs);
+      const list = await this.#call(at, Cluster.method.memberList, { linearizable: true }, probeTimeoutMs);
       return {
         clusterId: hex(list.header?.clusterId ?? 0n),
         members: list.members.map((member) => ({
@@ -178,28 +143,33 @@ export class GrpcMembers implements Members {
   }
 
   async addLearner(at: Endpoint, peerUrl: string): Promise<void> {
-    await this.#call(at, methods.add, { peerURLs: [peerUrl], isLearner: true }, changeTimeoutMs);
+    await this.#call(at, Cluster.method.memberAdd, { peerURLs: [peerUrl], isLearner: true }, changeTimeoutMs);
   }
 
   async promote(at: Endpoint, id: string): Promise<void> {
-    await this.#call(at, methods.promote, { ID: BigInt(`0x${id}`) }, changeTimeoutMs);
+    await this.#call(at, Cluster.method.memberPromote, { ID: BigInt(`0x${id}`) }, changeTimeoutMs);
   }
 
   async remove(at: Endpoint, id: string): Promise<void> {
-    await this.#call(at, methods.remove, { ID: BigInt(`0x${id}`) }, changeTimeoutMs);
+    await this.#call(at, Cluster.method.memberRemove, { ID: BigInt(`0x${id}`) }, changeTimeoutMs);
   }
 
   async updatePeerUrl(at: Endpoint, id: string, peerUrl: string): Promise<void> {
-    await this.#call(at, methods.update, { ID: BigInt(`0x${id}`), peerURLs: [peerUrl] }, changeTimeoutMs);
+    await this.#call(
+      at,
+      Cluster.method.memberUpdate,
+      { ID: BigInt(`0x${id}`), peerURLs: [peerUrl] },
+      changeTimeoutMs,
+    );
   }
 
   async moveLeader(at: Endpoint, toId: string): Promise<void> {
-    await this.#call(at, methods.moveLeader, { targetID: BigInt(`0x${toId}`) }, changeTimeoutMs);
+    await this.#call(at, Maintenance.method.moveLeader, { targetID: BigInt(`0x${toId}`) }, changeTimeoutMs);
   }
 
   async defragment(at: Endpoint): Promise<Defragmentation> {
     const outcome = await this.#defragmentations.joinOrStart(at.address, async () => {
-      await this.#call(at, methods.defragment, {}, longRpcTimeoutMs);
+      await this.#call(at, Maintenance.method.defragment, {}, longRpcTimeoutMs);
     });
     if (!outcome.isOver || outcome.error === undefined) return outcome;
     const { error } = outcome;
@@ -213,7 +183,7 @@ export class GrpcMembers implements Members {
 
   hashKv(at: Endpoint): Promise<string | undefined> {
     return this.#hashes.of(at.address, async () => {
-      const found = await this.#call(at, methods.hashKv, {}, longRpcTimeoutMs);
+      const found = await this.#call(at, Maintenance.method.hashKV, {}, longRpcTimeoutMs);
       return [found.hashRevision, found.compactRevision, found.hash].join("/");
     });
   }
@@ -221,7 +191,12 @@ export class GrpcMembers implements Members {
   hashAll(key: string, members: ReadonlyMap<string, Endpoint>): ReturnType<Members["hashAll"]> {
     const requestHash = async (member: string, revision: number) => {
       const at = must(members.get(member), "only the given members are asked");
-      const found = await this.#call(at, methods.hashKv, { revision: BigInt(revision) }, longRpcTimeoutMs);
+      const found = await this.#call(
+        at,
+        Maintenance.method.hashKV,
+        { revision: BigInt(revision) },
+        longRpcTimeoutMs,
+      );
       // etcd 3.5 has no hashRevision.
       const hashed = found.hashRevision || (found.header?.revision ?? 0n);
       return { revision: Number(hashed), compactRevision: Number(found.compactRevision), hash: found.hash };
@@ -234,7 +209,7 @@ export class GrpcMembers implements Members {
   async fenceWrites(at: Endpoint, ttlSeconds: number): Promise<number> {
     const { header } = await this.#call(
       at,
-      methods.fence,
+      Archive.method.fence,
       { ttlSeconds: BigInt(ttlSeconds) },
       changeTimeoutMs,
     );
@@ -244,7 +219,7 @@ export class GrpcMembers implements Members {
   async disarm(at: Endpoint, id: string, alarm: "NOSPACE" | "CORRUPT"): Promise<void> {
     const action = AlarmRequest_AlarmAction.DEACTIVATE;
     const message = { action, memberID: BigInt(`0x${id}`), alarm: AlarmType[alarm] };
-    await this.#call(at, methods.alarm, message, changeTimeoutMs);
+    await this.#call(at, Maintenance.method.alarm, message, changeTimeoutMs);
   }
 
   async readAuth(at: Endpoint): Promise<AuthState> {
@@ -271,15 +246,15 @@ export class GrpcMembers implements Members {
 
   async #call<I extends DescMessage, O extends DescMessage>(
     at: Endpoint,
-    method: Method<I, O>,
+    method: DescMethodUnary<I, O>,
     message: MessageInitShape<I>,
     timeoutMs: number,
   ): Promise<MessageShape<O>> {
     const { channel, session } = this.#connection(at);
     const send = (headers: Headers) =>
-      channel.unary(method, message, { headers: { ...headers, ...operatorHeaders }, timeoutMs });
+      channel.unary(methodOf(method), message, { headers: { ...headers, ...operatorHeaders }, timeoutMs });
     const authenticate = (login: Login) =>
-      this.#connection(at.loginAt ?? at).channel.unary(methods.authenticate, login, {
+      this.#connection(at.loginAt ?? at).channel.unary(methodOf(Auth.method.authenticate), login, {
         timeoutMs: probeTimeoutMs,
       });
     return session.call(send, authenticate).catch((error: unknown) => {

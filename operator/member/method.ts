@@ -1,37 +1,22 @@
-// Typed descriptors of etcd's gRPC methods.
+// Adapts the generated descriptors of etcd's gRPC methods to the channel.
 import {
   create,
   type DescMessage,
+  type DescMethodUnary,
   fromBinary,
   type MessageInitShape,
   type MessageShape,
   toBinary,
 } from "@bufbuild/protobuf";
 import type { MethodOf } from "../../node/common/etcd-client/channel.ts";
-import type { Endpoint } from "./port.ts";
 
-export type Method<I extends DescMessage, O extends DescMessage> = MethodOf<
-  MessageInitShape<I>,
-  MessageShape<O>
->;
-
-export function method<I extends DescMessage, O extends DescMessage>(
-  path: string,
-  request: I,
-  response: O,
-  protoPackage = "etcdserverpb",
-): Method<I, O> {
+export function methodOf<I extends DescMessage, O extends DescMessage>(
+  descriptor: DescMethodUnary<I, O>,
+): MethodOf<MessageInitShape<I>, MessageShape<O>> {
+  const { parent, name, input, output } = descriptor;
   return {
-    path: `/${protoPackage}.${path}`,
-    request: { encode: (message) => toBinary(request, create(request, message)) },
-    response: { decode: (bytes) => fromBinary(response, bytes) },
+    path: `/${parent.typeName}/${name}`,
+    request: { encode: (message) => toBinary(input, create(input, message)) },
+    response: { decode: (bytes) => fromBinary(output, bytes) },
   };
 }
-
-/** Rejects with a MemberError. */
-export type Call = <I extends DescMessage, O extends DescMessage>(
-  at: Endpoint,
-  method: Method<I, O>,
-  message: MessageInitShape<I>,
-  timeoutMs: number,
-) => Promise<MessageShape<O>>;
