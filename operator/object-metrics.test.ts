@@ -3,9 +3,8 @@ import { test } from "node:test";
 import { Registry } from "prom-client";
 import { decide } from "./clusters/decide/decide.ts";
 import { observationOf } from "./clusters/decide/testing/situation.ts";
-import { clusterMetricValues } from "./object-metrics.ts";
-import { registerClusterMetrics } from "./runtime/cluster-metrics.ts";
-import { registerSnapshotMetrics, type ScheduleMetricValues } from "./runtime/snapshot-metrics.ts";
+import type { Schedule, Snapshot } from "./model/snapshot-objects.ts";
+import { registerClusterMetrics, registerSnapshotMetrics } from "./object-metrics.ts";
 
 async function shown(registry: Registry): Promise<readonly string[]> {
   return (await registry.metrics()).split("\n").filter((line) => line !== "" && !line.startsWith("#"));
@@ -16,7 +15,7 @@ test("exports a cluster's conditions as metrics with a reason label", async () =
   const { status } = decide(observation);
   const registry = new Registry();
   const cluster = { ...observation.cluster, status };
-  let clusters = [clusterMetricValues(cluster)];
+  let clusters = [cluster];
   registerClusterMetrics(registry, () => clusters);
   const lines = await shown(registry);
   const labels = 'namespace="default",cluster="c"';
@@ -33,14 +32,17 @@ test("exports a cluster's conditions as metrics with a reason label", async () =
 
 test("a snapshot schedule that has never succeeded exports 0 as its last success timestamp", async () => {
   const registry = new Registry();
-  const schedule: ScheduleMetricValues = {
-    namespace: "a",
-    name: "daily",
-    cluster: "c",
-    lastRunSeconds: 7,
-    lastSuccessSeconds: 0,
-  };
-  const snapshot = { namespace: "a", name: "s", cluster: "c", hasFailedVerification: true };
+  const spec = { clusterRef: { name: "c" } };
+  const schedule = {
+    metadata: { namespace: "a", name: "daily" },
+    spec,
+    status: { lastScheduleTime: "1970-01-01T00:00:07Z" },
+  } as Schedule;
+  const snapshot = {
+    metadata: { namespace: "a", name: "s" },
+    spec,
+    status: { conditions: [{ type: "Verified", status: "False" }] },
+  } as unknown as Snapshot;
   registerSnapshotMetrics(
     registry,
     () => [schedule],

@@ -28,14 +28,13 @@ import { fetchPage } from "./member/metrics-page.ts";
 import type { Cluster } from "./model/objects.ts";
 import type { Schedule, Snapshot } from "./model/snapshot-objects.ts";
 import {
-  archiveMetricValues,
-  clusterMetricValues,
-  scheduleMetricValues,
-  snapshotMetricValues,
+  certificateSeriesOf,
+  readySeriesOf,
+  registerArchiveMetrics,
+  registerClusterMetrics,
+  registerSnapshotMetrics,
 } from "./object-metrics.ts";
 import { createPki } from "./pki/issuer.ts";
-import { registerArchiveMetrics } from "./runtime/archive-metrics.ts";
-import { registerClusterMetrics } from "./runtime/cluster-metrics.ts";
 import { runController } from "./runtime/controller.ts";
 import { EventRecorder } from "./runtime/events.ts";
 import { fencedClient } from "./runtime/fenced-client.ts";
@@ -43,7 +42,6 @@ import { startHttpServer } from "./runtime/http-server.ts";
 import { LeaderElection } from "./runtime/leader-election.ts";
 import { createMetrics } from "./runtime/metrics.ts";
 import { Reflector } from "./runtime/reflector.ts";
-import { registerSnapshotMetrics } from "./runtime/snapshot-metrics.ts";
 import { unsyncedRetryMs, type Watched } from "./runtime/watched.ts";
 import { WorkQueue } from "./runtime/work-queue.ts";
 import { type NamespaceCaches, Scope } from "./scope.ts";
@@ -64,6 +62,7 @@ export async function runOperator(
 ): Promise<"stopped" | "lost"> {
   const clock = realClock;
   const queue = new WorkQueue({ clock, random: Math.random });
+  const clusters = () => objectsOf<Cluster>(scope.accessible, kinds.cluster);
   const metrics = createMetrics({
     queueDepth: () => queue.depth,
     queueAdds: () => queue.adds,
@@ -72,18 +71,16 @@ export async function runOperator(
     watchSilenceSeconds: () =>
       Object.fromEntries(scope.all.map(({ name, reflector }) => [name, reflector.silenceMs / 1000])),
     namespaces: () => scope.namespaces,
-    readyClusters: () => readyClusters(scope.accessible),
-    certificates: () => certificatesOf(scope.accessible),
+    readyClusters: () => clusters().map(readySeriesOf),
+    certificates: () => clusters().flatMap(certificateSeriesOf),
   });
-  registerClusterMetrics(metrics.registry, () => clustersOf(scope.accessible).map(clusterMetricValues));
+  registerClusterMetrics(metrics.registry, clusters);
   registerSnapshotMetrics(
     metrics.registry,
-    () => objectsOf<Schedule>(scope.accessible, kinds.schedule).map(scheduleMetricValues),
-    () => objectsOf<Snapshot>(scope.accessible, kinds.snapshot).map(snapshotMetricValues),
+    () => objectsOf<Schedule>(scope.accessible, kinds.schedule),
+    () => objectsOf<Snapshot>(scope.accessible, kinds.snapshot),
   );
-  registerArchiveMetrics(metrics.registry, () =>
-    clustersOf(scope.accessible).flatMap((cluster) => archiveMetricValues(cluster, clock.wallMs()) ?? []),
-  );
+  registerArchiveMetrics(metrics.registry, clusters, clock);
   let respondedAtMs = clock.nowMs();
   const client = createTransport(access, {
     userAgent: "etcdlike-operator",
@@ -113,7 +110,7 @@ export async function runOperator(
     clock,
     random: Math.random,
     log,
-    clusters: () => objectsOf<KubeObject>(scope.accessible, kinds.cluster),
+    clusters,
     isSynced: (namespace) => scope.isSynced(namespace),
   });
   const cachesIn = (namespace: string | undefined): NamespaceCaches => {
@@ -295,28 +292,6 @@ function objectsOf<T>(watched: readonly Watched[], { kind }: Resource): readonly
   return watched
     .filter(({ resource }) => resource.kind === kind)
     .flatMap(({ reflector }) => [...reflector.all()] as unknown as T[]);
-}
-
-function clustersOf(watched: readonly Watched[]): readonly Cluster[] {
-  return objectsOf<Cluster>(watched, kinds.cluster);
-}
-
-function certificatesOf(watched: readonly Watched[]) {
-  return clustersOf(watched).flatMap(({ metadata: { namespace, name }, status }) =>
-    (status?.certificates ?? []).flatMap(({ plane, expiresAt }) =>
-      expiresAt === undefined
-        ? []
-        : [{ namespace, name, plane, expiresAtSeconds: Date.parse(expiresAt) / 1_000 }],
-    ),
-  );
-}
-
-function readyClusters(watched: readonly Watched[]) {
-  return clustersOf(watched).map(({ metadata, status }) => ({
-    namespace: metadata.namespace,
-    name: metadata.name,
-    isReady: status?.conditions?.some((one) => one.type === "Ready" && one.status === "True") === true,
-  }));
 }
 
 /** Waits until the installed CRDs have all fields that this operator depends on. */

@@ -161,9 +161,9 @@ test("every field, chart value, operator metric and flag has a description", () 
 
 test("the reference has every metric that the operator's source defines", () => {
   const text = reference.get("docs/reference/operator-metrics.md")?.text ?? "";
-  const defined = globSync("operator/**/*.ts", { cwd: root })
+  const defined = globSync("operator/**/*.ts", { cwd: root, exclude: ["**/*.test.ts"] })
     .map((path) => readFileSync(join(root, path), "utf8"))
-    .filter((source) => /new (Counter|Gauge|Histogram|Summary)\(/.test(source))
+    .filter((source) => source.includes('from "prom-client"'))
     .flatMap((source) => [...source.matchAll(/"(etcdlike_\w+)"/g)].map(([, name = ""]) => name));
   assert.ok(defined.length > 5);
   assert.deepEqual(

@@ -1,20 +1,19 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
+import type { Series } from "./gauge.ts";
 import { startHttpServer } from "./http-server.ts";
 import { createMetrics } from "./metrics.ts";
 
 test("the health endpoints name the failing check, and /metrics exports the current values", async (t) => {
   let problem: string | undefined = "not synced: pods";
-  let clusters = [{ namespace: "n", name: "gone", isReady: true }];
+  let clusters: Series<"namespace" | "cluster">[] = [[{ namespace: "n", cluster: "gone" }, true]];
   const metrics = createMetrics({
     queueDepth: () => 3,
     queueAdds: () => 7,
     queueRetries: () => 1,
     isLeader: () => true,
     watchSilenceSeconds: () => ({ pods: 2 }),
-    certificates: () => [
-      { namespace: "default", name: "one", plane: "Peer", expiresAtSeconds: 1_800_000_000 },
-    ],
+    certificates: () => [[{ namespace: "default", cluster: "one", plane: "Peer" }, 1_800_000_000]],
     readyClusters: () => clusters,
     namespaces: () => [{ namespace: "n", isAccessible: false }],
   });
@@ -36,7 +35,7 @@ test("the health endpoints name the failing check, and /metrics exports the curr
   problem = undefined;
   assert.deepEqual(await get("/readyz"), [200, "[+]caches ok\n"]);
   assert.match((await get("/metrics"))[1], /etcdlike_cluster_ready\{namespace="n",cluster="gone"\} 1/);
-  clusters = [{ namespace: "n", name: "here", isReady: false }];
+  clusters = [[{ namespace: "n", cluster: "here" }, false]];
   const [, text] = await get("/metrics");
   assert.match(text, /workqueue_depth 3\n/);
   assert.match(text, /workqueue_adds_total 7\n/);

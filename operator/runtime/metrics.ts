@@ -1,5 +1,6 @@
 // The operator's metrics. They have the names that controllers on Kubernetes commonly use.
 import { Counter, collectDefaultMetrics, Gauge, Histogram, Registry } from "prom-client";
+import { registerGauge, type Series } from "./gauge.ts";
 
 export interface OperatorMetrics {
   readonly registry: Registry;
@@ -19,36 +20,22 @@ export interface MetricSources {
   /** Returns the namespaces of --namespaces, and whether the operator may read each. */
   readonly namespaces: () => readonly { readonly namespace: string; readonly isAccessible: boolean }[];
   /** Returns all clusters, and whether the condition Ready of each is True. */
-  readonly readyClusters: () => readonly {
-    readonly namespace: string;
-    readonly name: string;
-    readonly isReady: boolean;
-  }[];
+  readonly readyClusters: () => readonly Series<"namespace" | "cluster">[];
   /** Returns the earliest expiry of each cluster's peer certificates and of its client certificates, in Unix time. */
-  readonly certificates: () => readonly {
-    readonly namespace: string;
-    readonly name: string;
-    readonly plane: string;
-    readonly expiresAtSeconds: number;
-  }[];
+  readonly certificates: () => readonly Series<"namespace" | "cluster" | "plane">[];
 }
 
 export function createMetrics(sources: MetricSources): OperatorMetrics {
   const registry = new Registry();
   collectDefaultMetrics({ register: registry });
   const registers = [registry];
-  const gauge = (name: string, help: string, read: () => number) =>
-    new Gauge({
-      name,
-      help,
-      registers,
-      collect() {
-        this.set(read());
-      },
-    });
+  const gauge = (name: string, help: string, read: () => number | boolean) =>
+    registerGauge(registry, { name, help, labelNames: [] }, () => [[{}, read()]]);
   gauge("workqueue_depth", "Current number of keys in the work queue.", sources.queueDepth);
-  gauge("leader_election_master_status", "1 while this operator instance is the leader, otherwise 0.", () =>
-    sources.isLeader() ? 1 : 0,
+  gauge(
+    "leader_election_master_status",
+    "1 while this operator instance is the leader, otherwise 0.",
+    sources.isLeader,
   );
   const counter = (name: string, help: string, read: () => number) =>
     new Counter({
@@ -88,31 +75,24 @@ export function createMetrics(sources: MetricSources): OperatorMetrics {
         this.set({ namespace }, Number(isAccessible));
     },
   });
-  new Gauge({
-    name: "etcdlike_cluster_ready",
-    help: "1 while the cluster's Ready condition is True.",
-    labelNames: ["namespace", "cluster"],
-    registers,
-    collect() {
-      // The reset removes the series of clusters that are gone.
-      this.reset();
-      for (const { namespace, name, isReady } of sources.readyClusters()) {
-        this.set({ namespace, cluster: name }, isReady ? 1 : 0);
-      }
+  registerGauge(
+    registry,
+    {
+      name: "etcdlike_cluster_ready",
+      help: "1 while the cluster's Ready condition is True.",
+      labelNames: ["namespace", "cluster"],
     },
-  });
-  new Gauge({
-    name: "etcdlike_operator_certificate_expiry_timestamp_seconds",
-    help: "Earliest expiry time of the cluster's peer or client certificates, as a Unix timestamp.",
-    labelNames: ["namespace", "cluster", "plane"],
-    registers,
-    collect() {
-      this.reset();
-      for (const { namespace, name, plane, expiresAtSeconds } of sources.certificates()) {
-        this.set({ namespace, cluster: name, plane }, expiresAtSeconds);
-      }
+    sources.readyClusters,
+  );
+  registerGauge(
+    registry,
+    {
+      name: "etcdlike_operator_certificate_expiry_timestamp_seconds",
+      help: "Earliest expiry time of the cluster's peer or client certificates, as a Unix timestamp.",
+      labelNames: ["namespace", "cluster", "plane"],
     },
-  });
+    sources.certificates,
+  );
   const requests = new Counter({
     name: "rest_client_requests_total",
     help:

@@ -1,9 +1,12 @@
 // Generates the reference of the operator's metrics from its registry.
 
-import { registerArchiveMetrics } from "../../operator/runtime/archive-metrics.ts";
-import { registerClusterMetrics } from "../../operator/runtime/cluster-metrics.ts";
+import { realClock } from "../../operator/lib/real-clock.ts";
+import {
+  registerArchiveMetrics,
+  registerClusterMetrics,
+  registerSnapshotMetrics,
+} from "../../operator/object-metrics.ts";
 import { createMetrics } from "../../operator/runtime/metrics.ts";
-import { registerSnapshotMetrics } from "../../operator/runtime/snapshot-metrics.ts";
 import { code, prose, table } from "./markdown.ts";
 import { type Page, page } from "./page.ts";
 
@@ -25,7 +28,7 @@ export function operatorMetricsPage(): Page {
   const isOwn = ({ name }: Metric): boolean => name.startsWith("etcdlike_");
   return page({
     title: "Operator metrics",
-    source: "the metrics in operator/runtime",
+    source: "the metrics in operator/runtime and operator/object-metrics.ts",
     blocks: [
       introduction,
       "## etcdlike metrics",
@@ -52,7 +55,7 @@ function registeredMetrics(): readonly Metric[] {
     certificates: none,
   });
   registerClusterMetrics(registry, none);
-  registerArchiveMetrics(registry, none);
+  registerArchiveMetrics(registry, none, realClock);
   registerSnapshotMetrics(registry, none, none);
   return registry.getMetricsAsArray() as unknown as readonly Metric[];
 }
