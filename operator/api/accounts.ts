@@ -1,16 +1,14 @@
 // EtcdLikeUser and EtcdLikeRole: the users and roles inside a cluster. Each is a separate object, so that teams can declare
 // theirs without the RBAC permission to change the cluster.
-import { secretRef } from "./auth-spec.ts";
 import { bindingStatus } from "./binding.ts";
 import { conditions } from "./conditions.ts";
-import { boolean, type Infer, integer, list, object, oneOf, optional, string } from "./schema.ts";
+import { clusterRefWith, nonEmptyName, observedGeneration, secretRef, shortString } from "./fields.ts";
+import { boolean, type Infer, list, object, oneOf, optional, string } from "./schema.ts";
 
-const clusterRef = object(
-  { name: string({ description: "Name of the EtcdLikeCluster.", minLength: 1, maxLength: 253 }) },
-  { description: "The EtcdLikeCluster that this object belongs to. It must be in the same namespace." },
+const clusterRef = clusterRefWith(
+  "The EtcdLikeCluster that this object belongs to. It must be in the same namespace.",
 );
 
-const accountName = (description: string) => optional(string({ description, minLength: 1, maxLength: 253 }));
 const adopt = (what: string) =>
   boolean({
     description:
@@ -59,7 +57,7 @@ export type DeclaredPermission = Infer<typeof permission>;
 export const roleSpec = object(
   {
     clusterRef,
-    name: accountName("Name of the role in the cluster. Defaults to metadata.name."),
+    name: optional(nonEmptyName("Name of the role in the cluster. Defaults to metadata.name.")),
     permissions: list(permission, {
       description:
         "Permissions that the role grants. The operator revokes any permission of the role that is not " +
@@ -77,8 +75,8 @@ export type RoleSpec = Infer<typeof roleSpec>;
 export const userSpec = object(
   {
     clusterRef,
-    name: accountName("User name that clients authenticate with. Defaults to metadata.name."),
-    roles: list(string({ description: "Name of a role.", minLength: 1, maxLength: 253 }), {
+    name: optional(nonEmptyName("User name that clients authenticate with. Defaults to metadata.name.")),
+    roles: list(nonEmptyName("Name of a role."), {
       description:
         "Roles granted to the user. Each must be declared by an EtcdLikeRole of the same cluster. The " +
         "operator revokes any role of the user that is not listed here.",
@@ -118,20 +116,12 @@ export const userSpec = object(
 
 export type UserSpec = Infer<typeof userSpec>;
 
-const observedGeneration = optional(
-  integer({
-    description: "The metadata.generation that this status is based on.",
-    minimum: 0,
-    format: "int64",
-  }),
-);
-
 /** Status fields that mark a user or role as operator-managed, even if the cluster's status.accounts is lost. */
 const ownership = {
   clusterId: optional(
     string({ description: "ID of the cluster that holds this user or role, in hexadecimal.", maxLength: 16 }),
   ),
-  name: optional(string({ description: "Name of this user or role in the cluster.", maxLength: 253 })),
+  name: optional(shortString("Name of this user or role in the cluster.")),
 } as const;
 
 export const roleStatus = object(
@@ -143,9 +133,7 @@ export const userStatus = object(
   {
     observedGeneration,
     ...ownership,
-    secretName: optional(
-      string({ description: "Name of the Secret that holds the user's password.", maxLength: 253 }),
-    ),
+    secretName: optional(shortString("Name of the Secret that holds the user's password.")),
     binding: optional(bindingStatus),
     conditions: optional(conditions),
   },

@@ -1,8 +1,10 @@
 // Declares where snapshots are stored, in the form that several custom resources share.
+import { nonEmptyName } from "./fields.ts";
 import {
   boolean,
   dateTime,
   type Infer,
+  type InferFields,
   integer,
   list,
   object,
@@ -12,7 +14,6 @@ import {
   string,
 } from "./schema.ts";
 
-const name = (description: string) => string({ description, minLength: 1, maxLength: 253 });
 const s3CredentialRules: readonly Rule[] = [
   {
     rule: "has(self.credentialsSecretRef) != has(self.serviceAccountName)",
@@ -53,7 +54,7 @@ const s3Server = {
   credentialsSecretRef: optional(
     object(
       {
-        name: name(
+        name: nonEmptyName(
           "Name of a Secret with the keys AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY, plus " +
             "AWS_SESSION_TOKEN for temporary credentials.",
         ),
@@ -66,7 +67,7 @@ const s3Server = {
     ),
   ),
   serviceAccountName: optional(
-    name(
+    nonEmptyName(
       "ServiceAccount in the same namespace that gets access to the bucket through workload " +
         "identity, such as IRSA or Pod Identity on EKS. It is an alternative to credentialsSecretRef, " +
         "and must be listed in the chart value snapshotServiceAccounts.",
@@ -74,7 +75,7 @@ const s3Server = {
   ),
   caSecretRef: optional(
     object(
-      { name: name("Name of a Secret in the same namespace with the key ca.crt.") },
+      { name: nonEmptyName("Name of a Secret in the same namespace with the key ca.crt.") },
       {
         description:
           "CA certificate for verifying the endpoint's TLS certificate. It is trusted in addition to the " +
@@ -130,7 +131,7 @@ const directoryFields = {
   pvc: optional(
     object(
       {
-        claimName: name("Name of a PersistentVolumeClaim in the same namespace."),
+        claimName: nonEmptyName("Name of a PersistentVolumeClaim in the same namespace."),
         subPath: optional(subPath("Directory in the volume. Defaults to the root of the volume.")),
       },
       { description: "A directory on a PersistentVolumeClaim." },
@@ -149,7 +150,7 @@ export type Destination = Infer<typeof destination>;
 export const identitySecretRef = (description: string) =>
   object(
     {
-      name: name(
+      name: nonEmptyName(
         "Name of a Secret in the same namespace. Its key named identity holds an age identity file.",
       ),
     },
@@ -185,8 +186,7 @@ export const packing = {
   ),
 };
 
-const packingSchema = object(packing, { description: "Compression and encryption." });
-export type Packing = Infer<typeof packingSchema>;
+export type Packing = InferFields<typeof packing>;
 export type SecretRef = { readonly name: string };
 
 const clusterName = (description: string) =>
@@ -241,8 +241,7 @@ export const pointInTime = {
   ),
 };
 
-const pointInTimeSchema = object(pointInTime, { description: "A point in an archive." });
-export type PointInTime = Infer<typeof pointInTimeSchema>;
+export type PointInTime = InferFields<typeof pointInTime>;
 
 export const oneTargetRule: Rule = {
   rule: "!has(self.toTime) || !has(self.toRevision)",
@@ -297,7 +296,7 @@ export const artifactSource = object(
     pvc: optional(
       object(
         {
-          claimName: name("Name of a PersistentVolumeClaim in the same namespace."),
+          claimName: nonEmptyName("Name of a PersistentVolumeClaim in the same namespace."),
           path: subPath("Path of the snapshot file, relative to the root of the volume."),
         },
         { description: "A snapshot file on a PersistentVolumeClaim." },
@@ -357,7 +356,7 @@ export const restoreOrigin = object(
     identitySecretRef: optional(identitySecretRef("Private key for an encrypted source.")),
     survivor: optional(
       object(
-        { volumeName: name("Name of the surviving member's PersistentVolumeClaim.") },
+        { volumeName: nonEmptyName("Name of the surviving member's PersistentVolumeClaim.") },
         { description: "The surviving member of the previous cluster whose data is restored." },
       ),
     ),

@@ -1,17 +1,12 @@
 // spec.auth of EtcdLikeCluster: whether clients must authenticate, and the user that the operator authenticates as.
+import { nonEmptyName } from "./fields.ts";
 import { boolean, integer, object, oneOf, optional, string } from "./schema.ts";
-
-export const secretRef = (description: string) =>
-  object(
-    { name: string({ description: "Name of the Secret.", minLength: 1, maxLength: 253 }) },
-    { description },
-  );
 
 /** References a password Secret. `passwordKey` must start with "etcd", so that it cannot expose unrelated passwords. */
 export const credentialsRef = (description: string) =>
   object(
     {
-      name: string({ description: "Name of the Secret.", minLength: 1, maxLength: 253 }),
+      name: nonEmptyName("Name of the Secret."),
       passwordKey: optional(
         string({
           description:
@@ -27,11 +22,7 @@ export const credentialsRef = (description: string) =>
 
 const jwt = object(
   {
-    secretName: string({
-      description: "Name of a Secret in the same namespace with the private key.",
-      minLength: 1,
-      maxLength: 253,
-    }),
+    secretName: nonEmptyName("Name of a Secret in the same namespace with the private key."),
     key: string({
       description: "Key of the private key in the Secret. It must start with jwt. Defaults to jwt-token.pem.",
       maxLength: 253,

@@ -1,6 +1,7 @@
 // spec.backup of EtcdLikeCluster, and what its status says about the continuous archive.
 import { destination, packing } from "./artifact.ts";
-import { boolean, dateTime, type Infer, integer, list, object, oneOf, optional, string } from "./schema.ts";
+import { int64 } from "./fields.ts";
+import { boolean, dateTime, type Infer, list, object, oneOf, optional, string } from "./schema.ts";
 import { cronFields } from "./snapshot-schedule.ts";
 
 const duration = (description: string, fallback: string) =>
@@ -45,21 +46,20 @@ export const backupSpec = object(
   { description: "Backups that belong to the cluster. For snapshots, see EtcdLikeSnapshotSchedule." },
 );
 
-const revision = (description: string) => integer({ description, minimum: 0, format: "int64" });
 const message = (description: string) => string({ description, maxLength: 1024 });
 
 const clusterId = (description: string) => string({ description, maxLength: 16, pattern: "^[0-9a-f]+$" });
 const recoveryPoint = (description: string) =>
-  object({ time: dateTime("Its time."), revision: revision("Its revision.") }, { description });
+  object({ time: dateTime("Its time."), revision: int64("Its revision.") }, { description });
 
 export const rangesMax = 32;
 export const damagedFilesMax = 8;
 
 const range = object(
   {
-    timeline: revision("The timeline that the range belongs to."),
+    timeline: int64("The timeline that the range belongs to."),
     clusterId: clusterId("ID of the cluster that was archived, in hexadecimal."),
-    parentTimeline: optional(revision("The timeline that this one was restored from.")),
+    parentTimeline: optional(int64("The timeline that this one was restored from.")),
     first: recoveryPoint("The earliest state that can be restored."),
     last: recoveryPoint("The latest state that can be restored."),
   },
@@ -72,11 +72,11 @@ export const archiveStatus = object(
   {
     uri: string({ description: "URI of the archive.", maxLength: 2048 }),
     enabledAt: dateTime("Time when the operator began to archive to this URI."),
-    timeline: optional(revision("The timeline that is being written. Each restore starts a new one.")),
+    timeline: optional(int64("The timeline that is being written. Each restore starts a new one.")),
     firstRecoverableTime: optional(dateTime("The earliest time that can be restored.")),
-    firstRecoverableRevision: optional(revision("The revision at firstRecoverableTime.")),
+    firstRecoverableRevision: optional(int64("The revision at firstRecoverableTime.")),
     lastRecoverableTime: optional(dateTime("The latest time that can be restored.")),
-    lastRecoverableRevision: optional(revision("The latest revision that can be restored.")),
+    lastRecoverableRevision: optional(int64("The latest revision that can be restored.")),
     archivedUntil: optional(dateTime("Every write that was committed before this time is in the archive.")),
     lastGapAt: optional(dateTime("Time when the archiver last found that entries were missing.")),
     isRestorable: optional(

@@ -1,8 +1,9 @@
 // status.binding of clusters and users, as the Service Binding specification defines it.
-import { object, string } from "./schema.ts";
+import { shortString } from "./fields.ts";
+import { object } from "./schema.ts";
 
 export const bindingStatus = object(
-  { name: string({ description: "Name of the Secret.", maxLength: 253 }) },
+  { name: shortString("Name of the Secret.") },
   {
     description:
       "The binding Secret, which holds everything that an application needs to connect, in the " +

@@ -5,6 +5,7 @@ import { authSpec } from "./auth-spec.ts";
 import { backupSpec } from "./backup-spec.ts";
 import { bootstrapSpec } from "./bootstrap-spec.ts";
 import { thresholds } from "./defrag.ts";
+import { shortString, stringMap } from "./fields.ts";
 import { optionsSpec } from "./options-spec.ts";
 import {
   boolean,
@@ -20,7 +21,6 @@ import {
 } from "./schema.ts";
 import { servicesSpec } from "./services-spec.ts";
 import { templateSpec } from "./template-spec.ts";
-import { shortString, stringMap } from "./text-fields.ts";
 import { tlsSpec } from "./tls-spec.ts";
 
 /** The default spec.version. The API server stores it in the object, so upgrading the operator does not change it. */

@@ -1,5 +1,6 @@
 // A metav1.Condition, with the schema that Kubernetes itself uses for it.
-import { dateTime, type Infer, integer, list, object, oneOf, optional, string } from "./schema.ts";
+import { int64 } from "./fields.ts";
+import { dateTime, type Infer, list, object, oneOf, optional, string } from "./schema.ts";
 
 export const condition = object(
   {
@@ -11,13 +12,7 @@ export const condition = object(
     status: oneOf(["True", "False", "Unknown"], {
       description: "Status of the condition: True, False or Unknown.",
     }),
-    observedGeneration: optional(
-      integer({
-        description: "The metadata.generation that this condition is based on.",
-        minimum: 0,
-        format: "int64",
-      }),
-    ),
+    observedGeneration: optional(int64("The metadata.generation that this condition is based on.")),
     lastTransitionTime: dateTime("Time when the status of the condition last changed."),
     reason: string({
       description: "Machine-readable reason for the status, in CamelCase.",

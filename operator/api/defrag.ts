@@ -1,6 +1,7 @@
 // EtcdLikeDefrag: one defragmentation run over the members of a cluster. A user creates it, or the operator does according to the
 // cluster's spec.maintenance.defrag.
 import { conditions } from "./conditions.ts";
+import { clusterRefWith, int64, shortString } from "./fields.ts";
 import {
   boolean,
   dateTime,
@@ -14,8 +15,6 @@ import {
   string,
 } from "./schema.ts";
 
-const name = (description: string) => string({ description, maxLength: 253 });
-const bytes = (description: string) => integer({ description, minimum: 0, format: "int64" });
 const sizeField = (description: string, fallback?: string) =>
   quantity({
     description,
@@ -77,10 +76,7 @@ export type DefragRule = Infer<typeof rule>;
 
 export const defragSpec = object(
   {
-    clusterRef: object(
-      { name: string({ description: "Name of the EtcdLikeCluster.", minLength: 1, maxLength: 253 }) },
-      { description: "The EtcdLikeCluster to defragment. It must be in the same namespace." },
-    ),
+    clusterRef: clusterRefWith("The EtcdLikeCluster to defragment. It must be in the same namespace."),
     rule,
     memberTimeoutSeconds: integer({
       description:
@@ -110,7 +106,7 @@ export type DefragSpec = Infer<typeof defragSpec>;
 
 const memberOutcome = object(
   {
-    name: name("Name of the member."),
+    name: shortString("Name of the member."),
     role: oneOf(["Leader", "Follower", "Learner"], {
       description: "Raft role of the member when the run started.",
     }),
@@ -123,8 +119,8 @@ const memberOutcome = object(
         maxLength: 512,
       }),
     ),
-    dbSizeBytesBefore: bytes("Size of the member's database before defragmentation, in bytes."),
-    dbSizeBytesAfter: optional(bytes("Size of the member's database after defragmentation, in bytes.")),
+    dbSizeBytesBefore: int64("Size of the member's database before defragmentation, in bytes."),
+    dbSizeBytesAfter: optional(int64("Size of the member's database after defragmentation, in bytes.")),
   },
   { description: "Progress and result for one member." },
 );
@@ -151,7 +147,7 @@ export const defragStatus = object(
         keys: ["name"],
       }),
     ),
-    reclaimedBytes: optional(bytes("Total space reclaimed on all members, in bytes.")),
+    reclaimedBytes: optional(int64("Total space reclaimed on all members, in bytes.")),
     conditions: optional(conditions),
   },
   { description: "Observed state of the defragmentation run." },

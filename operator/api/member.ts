@@ -1,14 +1,13 @@
 // EtcdLikeMember: one member with its Pod and volume. The operator writes it. A user reads it, or deletes it to have
 // the member replaced.
 import { restoreOrigin } from "./artifact.ts";
+import { shortString } from "./fields.ts";
 import { type Infer, integer, object, oneOf, optional, quantity, string } from "./schema.ts";
-
-const name = (description: string) => string({ description, maxLength: 253 });
 
 export const memberSpec = object(
   {
-    clusterName: name("Name of the EtcdLikeCluster that the member belongs to. Immutable."),
-    clusterToken: name("The initial cluster token (--initial-cluster-token). Immutable."),
+    clusterName: shortString("Name of the EtcdLikeCluster that the member belongs to. Immutable."),
+    clusterToken: shortString("The initial cluster token (--initial-cluster-token). Immutable."),
     clusterId: optional(
       string({
         description:
@@ -39,12 +38,12 @@ export const memberSpec = object(
       }),
     ),
     restoreFrom: optional(restoreOrigin),
-    volumeName: name("Name of the member's PersistentVolumeClaim. Immutable."),
+    volumeName: shortString("Name of the member's PersistentVolumeClaim. Immutable."),
     storage: object(
       {
         size: quantity({ description: "Requested size of the member's PVC." }),
         storageClassName: optional(
-          name("StorageClass of the member's PVC. If unset, the default StorageClass is used."),
+          shortString("StorageClass of the member's PVC. If unset, the default StorageClass is used."),
         ),
       },
       { description: "Storage settings of the member's PVC." },
@@ -83,8 +82,8 @@ export const memberStatus = object(
         description: "Lifecycle phase of the member.",
       }),
     ),
-    version: optional(name("The etcd version that the member is compatible with.")),
-    release: optional(name("The etcdlike release that the member runs, or ran last.")),
+    version: optional(shortString("The etcd version that the member is compatible with.")),
+    release: optional(shortString("The etcdlike release that the member runs, or ran last.")),
   },
   { description: "Last observed state of the member." },
 );

@@ -2,13 +2,11 @@
 
 import { destination } from "./artifact.ts";
 import { credentialsRef } from "./auth-spec.ts";
+import { dnsLabel, nonEmptyName } from "./fields.ts";
 import { sourceUrlMax } from "./migration-status.ts";
 import { type Infer, list, object, oneOf, optional, string } from "./schema.ts";
-import { dnsLabel } from "./text-fields.ts";
 
 export const endpointPattern = "^https?://([A-Za-z0-9][-A-Za-z0-9.]*|\\[[0-9a-fA-F:.]+\\]):[0-9]{1,5}$";
-
-const secretName = (description: string) => string({ description, minLength: 1, maxLength: 253 });
 
 const tls = object(
   {
@@ -18,7 +16,7 @@ const tls = object(
         "presents a client certificate.",
       default: "Server",
     }),
-    secretName: secretName(
+    secretName: nonEmptyName(
       "Name of a Secret in the same namespace with the key ca.crt, plus tls.crt and tls.key for mode Mutual.",
     ),
   },
@@ -36,7 +34,7 @@ const peerTls = object(
         "new members present the certificate in secretName to it.",
     }),
     secretName: optional(
-      secretName(
+      nonEmptyName(
         "Name of a Secret in the same namespace with the keys tls.crt, tls.key and ca.crt. The " +
           "certificate must be signed by the source's peer CA, and be valid for *.NAME-peer.NAMESPACE.svc " +
           "with and without the cluster domain.",

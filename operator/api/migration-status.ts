@@ -1,4 +1,5 @@
 // status.migration of EtcdLikeCluster: the progress of the migration that spec.bootstrap.migrateFrom requests.
+import { shortString } from "./fields.ts";
 import { boolean, dateTime, type Infer, integer, list, object, oneOf, optional, string } from "./schema.ts";
 
 /** The maximum number of members in the source etcd cluster. A larger cluster fails the pre-migration checks. */
@@ -7,7 +8,7 @@ export const sourceUrlMax = 300;
 
 const sourceMember = object(
   {
-    name: string({ description: "Name of the member.", maxLength: 253 }),
+    name: shortString("Name of the member."),
     peerUrls: list(string({ description: "A peer URL.", maxLength: sourceUrlMax }), {
       description: "Peer URLs of the member. The new members reject a request to add them again.",
       maxItems: 4,
@@ -82,9 +83,7 @@ export const migrationStatus = object(
         minimum: 0,
       }),
     ),
-    snapshot: optional(
-      string({ description: "Name of the EtcdLikeSnapshot that precedes the first change.", maxLength: 253 }),
-    ),
+    snapshot: optional(shortString("Name of the EtcdLikeSnapshot that precedes the first change.")),
     members: optional(
       list(sourceMember, { description: "Members of the source.", maxItems: 2 * sourceMembersMax }),
     ),

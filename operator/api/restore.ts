@@ -9,7 +9,8 @@ import {
   pointInTime,
 } from "./artifact.ts";
 import { conditions } from "./conditions.ts";
-import { dateTime, type Infer, integer, list, object, oneOf, optional, string } from "./schema.ts";
+import { int64, shortString } from "./fields.ts";
+import { dateTime, type Infer, list, object, oneOf, optional, string } from "./schema.ts";
 import { clusterRef, deadline, snapshotRef } from "./snapshot.ts";
 
 /** The maximum length of an EtcdLikeRestore's name, from which the name of its Job is derived. */
@@ -99,14 +100,8 @@ export const restoreStatus = object(
         description: "Phase of the restore.",
       }),
     ),
-    revision: optional(integer({ description: "Revision that is restored.", minimum: 0, format: "int64" })),
-    highestRevision: optional(
-      integer({
-        description: "The highest revision on any timeline of the archive that is restored.",
-        minimum: 0,
-        format: "int64",
-      }),
-    ),
+    revision: optional(int64("Revision that is restored.")),
+    highestRevision: optional(int64("The highest revision on any timeline of the archive that is restored.")),
     chosen: optional(
       object(
         {
@@ -129,26 +124,10 @@ export const restoreStatus = object(
       list(
         object(
           {
-            name: string({ description: "Name of the member.", maxLength: 253 }),
-            raftIndex: integer({
-              description: "Raft commit index of the member.",
-              minimum: 0,
-              format: "int64",
-            }),
-            lastLogTerm: optional(
-              integer({
-                description: "Term of the last entry in the member's Raft log.",
-                minimum: 0,
-                format: "int64",
-              }),
-            ),
-            lastLogIndex: optional(
-              integer({
-                description: "Index of the last entry in the member's Raft log.",
-                minimum: 0,
-                format: "int64",
-              }),
-            ),
+            name: shortString("Name of the member."),
+            raftIndex: int64("Raft commit index of the member."),
+            lastLogTerm: optional(int64("Term of the last entry in the member's Raft log.")),
+            lastLogIndex: optional(int64("Index of the last entry in the member's Raft log.")),
             seenAt: optional(dateTime("Time when this position was reported.")),
           },
           { description: "Raft log position of one member before the restore." },

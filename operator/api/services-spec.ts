@@ -1,6 +1,6 @@
 // spec.services of EtcdLikeCluster: the Services through which clients reach the members.
+import { dnsLabel, shortString, stringMap } from "./fields.ts";
 import { type Infer, integer, list, object, oneOf, optional } from "./schema.ts";
-import { dnsLabel, shortString, stringMap } from "./text-fields.ts";
 
 const ordinals = object(
   {

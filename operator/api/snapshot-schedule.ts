@@ -1,6 +1,7 @@
 // EtcdLikeSnapshotSchedule: when snapshots of a cluster are taken, and how long they are kept.
 import { destination, packing } from "./artifact.ts";
 import { conditions } from "./conditions.ts";
+import { observedGeneration, shortString } from "./fields.ts";
 import { boolean, dateTime, type Infer, integer, list, object, oneOf, optional, string } from "./schema.ts";
 import { clusterRef, deadline, deletionPolicy } from "./snapshot.ts";
 
@@ -107,20 +108,14 @@ export type ScheduleSpec = Infer<typeof scheduleSpec>;
 
 export const scheduleStatus = object(
   {
-    observedGeneration: optional(
-      integer({
-        description: "The metadata.generation that this status is based on.",
-        minimum: 0,
-        format: "int64",
-      }),
-    ),
+    observedGeneration,
     lastScheduleTime: optional(dateTime("Scheduled time of the last run that was started or skipped.")),
     lastSuccessfulTime: optional(
       dateTime("Time when a snapshot of this schedule was last stored successfully."),
     ),
     nextScheduleTime: optional(dateTime("Scheduled time of the next run.")),
     active: optional(
-      list(string({ description: "Name of an EtcdLikeSnapshot.", maxLength: 253 }), {
+      list(shortString("Name of an EtcdLikeSnapshot."), {
         description: "Snapshots of this schedule that are currently running.",
         maxItems: 64,
       }),

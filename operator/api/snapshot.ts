@@ -1,9 +1,8 @@
 // EtcdLikeSnapshot: a one-time snapshot of a cluster. Its status records where the file is stored and whether it is verified.
 import { destination, packing } from "./artifact.ts";
 import { conditions } from "./conditions.ts";
+import { int64, nonEmptyName, shortString } from "./fields.ts";
 import { dateTime, type Infer, integer, object, oneOf, optional, string } from "./schema.ts";
-
-const int64 = (description: string) => integer({ description, minimum: 0, format: "int64" });
 
 /** The maximum length of an EtcdLikeSnapshot's name. It leaves space for the suffixes of Job and Pod names. */
 export const snapshotNameMax = 52;
@@ -24,11 +23,7 @@ export const clusterRef = object(
 
 export const snapshotRef = object(
   {
-    name: string({
-      description: "Name of an EtcdLikeSnapshot in the same namespace.",
-      minLength: 1,
-      maxLength: 253,
-    }),
+    name: nonEmptyName("Name of an EtcdLikeSnapshot in the same namespace."),
   },
   {
     description:
@@ -94,19 +89,15 @@ export const snapshotStatus = object(
         maxLength: 16,
       }),
     ),
-    member: optional(
-      string({ description: "Name of the member that the snapshot was taken from.", maxLength: 253 }),
-    ),
+    member: optional(shortString("Name of the member that the snapshot was taken from.")),
     startedAt: optional(dateTime("Time when the snapshot Job was created.")),
     completedAt: optional(dateTime("Time when the file was stored or the snapshot failed.")),
     verifiedAt: optional(dateTime("Time of the last verification, whether it succeeded or failed.")),
     verifyRequest: optional(
-      string({
-        description:
-          "The last value of the annotation etcdlike.io/verify that the operator has handled. Set the " +
+      shortString(
+        "The last value of the annotation etcdlike.io/verify that the operator has handled. Set the " +
           "annotation to a new value to verify the snapshot again.",
-        maxLength: 253,
-      }),
+      ),
     ),
     conditions: optional(conditions),
   },

@@ -1,26 +1,16 @@
 // spec.template of EtcdLikeCluster: settings for the member Pods and the snapshot agent Pods.
 import type * as k8s from "../lib/manifests.ts";
+import { shortString, stringMap } from "./fields.ts";
 import { integer, type Json, list, map, object, optional, quantity, unvalidated } from "./schema.ts";
-import { shortString, stringMap } from "./text-fields.ts";
+
+const amounts = (kind: "requests" | "limits") =>
+  map(quantity({ description: "A resource quantity, such as 500m or 1Gi." }), {
+    description: `Resource ${kind} of the container, by resource name, such as cpu and memory.`,
+    maxProperties: 16,
+  });
 
 const containerResources = (description: string) =>
-  object(
-    {
-      requests: optional(
-        map(quantity({ description: "A resource quantity, such as 500m or 1Gi." }), {
-          description: "Resource requests of the container, by resource name, such as cpu and memory.",
-          maxProperties: 16,
-        }),
-      ),
-      limits: optional(
-        map(quantity({ description: "A resource quantity, such as 500m or 1Gi." }), {
-          description: "Resource limits of the container, by resource name, such as cpu and memory.",
-          maxProperties: 16,
-        }),
-      ),
-    },
-    { description },
-  );
+  object({ requests: optional(amounts("requests")), limits: optional(amounts("limits")) }, { description });
 
 export const templateSpec = object(
   {
