@@ -2,39 +2,25 @@
 
 import type { Etcd37Metrics, Metrics } from "../lib/metrics.ts";
 import type { MetricFactory } from "./families.ts";
-import {
-  CounterValue,
-  expBuckets,
-  gaugeFamily,
-  HistogramValue,
-  histogramFamily,
-  type Labels,
-} from "./instruments.ts";
+import { expBuckets, HistogramValue, histogramFamily } from "./instruments.ts";
 
 const diskBuckets = expBuckets(0.001, 14);
 const applyBuckets = expBuckets(0.0001, 20);
 
-export function coreMetrics({
-  families,
-  counter,
-  histogram,
-}: MetricFactory): Omit<Metrics, keyof Etcd37Metrics> {
-  const walWriteBytes = new CounterValue();
-  const putBytes = new CounterValue();
+export function coreMetrics(factory: MetricFactory): Omit<Metrics, keyof Etcd37Metrics> {
+  const { families, counter, gauge, histogram, outcomes } = factory;
   // etcd exports these two sums as gauges.
-  families.push(
-    gaugeFamily("etcd_disk_wal_write_bytes_total", "Bytes written to the WAL.", () => [
-      { labels: {}, value: walWriteBytes.value },
-    ]),
-    gaugeFamily("etcd_debugging_mvcc_total_put_size_in_bytes", "Bytes of keys and values put.", () => [
-      { labels: {}, value: putBytes.value },
-    ]),
+  const walWriteBytes = counter("etcd_disk_wal_write_bytes_total", "Bytes written to the WAL.", "gauge");
+  const putBytes = counter(
+    "etcd_debugging_mvcc_total_put_size_in_bytes",
+    "Bytes of keys and values put.",
+    "gauge",
   );
   let lastCompactionSeconds = 0;
-  families.push(
-    gaugeFamily("etcd_debugging_mvcc_db_compaction_last", "When the last compaction ended.", () => [
-      { labels: {}, value: lastCompactionSeconds },
-    ]),
+  gauge(
+    "etcd_debugging_mvcc_db_compaction_last",
+    "When the last compaction ended.",
+    () => lastCompactionSeconds,
   );
   const ranges = { true: new HistogramValue(applyBuckets), false: new HistogramValue(applyBuckets) };
   families.push(
@@ -46,11 +32,13 @@ export function coreMetrics({
   );
   const phase = (name: string, help: string) =>
     histogram(`etcd_debugging_disk_backend_commit_${name}_duration_seconds`, help, diskBuckets);
-  const applies = new Map<string, readonly [Labels, HistogramValue]>();
-  families.push(
-    histogramFamily("etcd_server_apply_duration_seconds", "Time to apply an entry.", () => applies.values()),
-  );
   return {
+    observeApply: outcomes(
+      "etcd_server_apply_duration_seconds",
+      "Time to apply an entry.",
+      applyBuckets,
+      (op) => ({ version: "v3", op }),
+    ),
     walWriteSeconds: histogram("etcd_disk_wal_write_duration_seconds", "Time to write the WAL.", diskBuckets),
     walFsyncSeconds: histogram("etcd_disk_wal_fsync_duration_seconds", "Time to sync the WAL.", diskBuckets),
     walWriteBytes,
@@ -148,23 +136,11 @@ export function coreMetrics({
     readIndexesFailed: counter("etcd_server_read_indexes_failed_total", "Read barriers that failed."),
     rangeSeconds: ranges.true,
     failedRangeSeconds: ranges.false,
-    observeApply(operation, isSuccess, seconds) {
-      const key = isSuccess ? operation : `${operation} failed`;
-      let child = applies.get(key);
-      if (child === undefined) {
-        child = [
-          { version: "v3", op: operation, success: String(isSuccess) },
-          new HistogramValue(applyBuckets),
-        ];
-        applies.set(key, child);
-      }
-      child[1].observe(seconds);
-    },
   };
 }
 
 /** Adds etcd's v2 store and gRPC proxy metrics, which dashboards expect. They are always zero in etcdlike. */
-export function addZeroFamilies({ families, counter }: MetricFactory): void {
+export function addZeroFamilies({ families, counter, gauge }: MetricFactory): void {
   counter("etcd_debugging_store_expires_total", "Keys of the v2 store that expired.");
   counter("etcd_debugging_store_watch_requests_total", "Watches of the v2 store.");
   counter("etcd_grpc_proxy_events_coalescing_total", "Events coalesced by a proxy.");
@@ -175,7 +151,7 @@ export function addZeroFamilies({ families, counter }: MetricFactory): void {
     "etcd_grpc_proxy_cache_misses_total",
     "etcd_grpc_proxy_watchers_coalescing_total",
   ]) {
-    families.push(gaugeFamily(name, "Always zero here.", () => [{ labels: {}, value: 0 }]));
+    gauge(name, "Always zero here.", () => 0);
   }
   const actions = { reads: ["getRecursive"], writes: ["create", "set", "update"] };
   for (const [what, names] of Object.entries(actions)) {

@@ -48,22 +48,18 @@ export function healthMetrics({ families, counter }: MetricFactory): HealthMetri
   };
 }
 
-export function scrapeMetrics({ families }: MetricFactory): { inFlight: number; succeeded: number } {
+export function scrapeMetrics({ families, gauge }: MetricFactory): { inFlight: number; succeeded: number } {
   const state = { inFlight: 0, succeeded: 0 };
-  families.push(
-    gaugeFamily("promhttp_metric_handler_requests_in_flight", "Scrapes being served.", () => [
-      { labels: {}, value: state.inFlight },
-    ]),
-    {
-      name: "promhttp_metric_handler_requests_total",
-      help: "Scrapes by HTTP status.",
-      type: "counter",
-      samples: () => [
-        { labels: { code: "200" }, value: state.succeeded },
-        { labels: { code: "500" }, value: 0 },
-        { labels: { code: "503" }, value: 0 },
-      ],
-    },
-  );
+  gauge("promhttp_metric_handler_requests_in_flight", "Scrapes being served.", () => state.inFlight);
+  families.push({
+    name: "promhttp_metric_handler_requests_total",
+    help: "Scrapes by HTTP status.",
+    type: "counter",
+    samples: () => [
+      { labels: { code: "200" }, value: state.succeeded },
+      { labels: { code: "500" }, value: 0 },
+      { labels: { code: "503" }, value: 0 },
+    ],
+  });
   return state;
 }

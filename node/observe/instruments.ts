@@ -63,8 +63,19 @@ export interface Family {
   readonly samples: () => readonly (Sample | NamedSample)[];
 }
 
-export function counterFamily(name: string, help: string, counter: CounterValue): Family {
-  return { name, help, type: "counter", samples: () => [{ labels: {}, value: counter.value }] };
+/** Returns a family with one sample that has no labels. */
+export function valueFamily(
+  type: "counter" | "gauge",
+  name: string,
+  help: string,
+  read: () => number,
+): Family {
+  return { name, help, type, samples: () => [{ labels: {}, value: read() }] };
+}
+
+/** Returns a gauge that is always 1, and whose labels carry the information. */
+export function labelGauge(name: string, help: string, labels: Labels): Family {
+  return gaugeFamily(name, help, () => [{ labels, value: 1 }]);
 }
 
 export function gaugeFamily(name: string, help: string, samples: () => readonly Sample[]): Family {

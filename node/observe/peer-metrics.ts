@@ -64,24 +64,25 @@ export function peerMetrics({ families }: Pick<MetricFactory, "families">, local
     families.push(histogramFamily(`etcd_network_${name}`, help, () => children.values()));
     return children;
   };
-  const snapshots = (kind: "send" | "receive", label: "To" | "From") => ({
-    inFlight: counter(`snapshot_${kind}_inflights_total`, "Snapshots under way.", label, "gauge"),
-    successes: counter(`snapshot_${kind}_success`, "Snapshots that arrived.", label),
-    failures: counter(`snapshot_${kind}_failures`, "Snapshots that failed.", label),
-    seconds: histogram(
+  const snapshots = (kind: "send" | "receive", label: "To" | "From") => {
+    const inFlight = counter(`snapshot_${kind}_inflights_total`, "Snapshots under way.", label, "gauge");
+    const successes = counter(`snapshot_${kind}_success`, "Snapshots that arrived.", label);
+    const failures = counter(`snapshot_${kind}_failures`, "Snapshots that failed.", label);
+    const durations = histogram(
       `snapshot_${kind}_total_duration_seconds`,
       "Time of a snapshot.",
       label,
       expBuckets(0.1, 10),
-    ),
-  });
-  const end = (of: ReturnType<typeof snapshots>, peer: string, seconds: number | undefined): void => {
-    if (seconds === undefined) {
-      of.failures.of(peer).increment();
-      return;
-    }
-    of.successes.of(peer).increment();
-    of.seconds.of(peer).observe(seconds);
+    );
+    return {
+      rejected: (peer: string) => failures.of(peer).increment(),
+      started: (peer: string) => inFlight.of(peer).increment(),
+      ended(peer: string, seconds: number | undefined): void {
+        inFlight.of(peer).increment(-1);
+        (seconds === undefined ? failures : successes).of(peer).increment();
+        if (seconds !== undefined) durations.of(peer).observe(seconds);
+      },
+    };
   };
 
   const active = counter("active_peers", "Peers within reach.", "Remote", "gauge");
@@ -108,16 +109,10 @@ export function peerMetrics({ families }: Pick<MetricFactory, "families">, local
       if (!isActive) disconnected.of(remote).increment();
     },
     roundTripSeconds: (to, seconds) => roundTrips.of(to).observe(seconds),
-    snapshotSendStarted: (to) => sends.inFlight.of(to).increment(),
-    snapshotSendEnded(to, seconds) {
-      sends.inFlight.of(to).increment(-1);
-      end(sends, to, seconds);
-    },
-    snapshotReceiveRejected: (from) => receives.failures.of(from).increment(),
-    snapshotReceiveStarted: (from) => receives.inFlight.of(from).increment(),
-    snapshotReceiveEnded(from, seconds) {
-      receives.inFlight.of(from).increment(-1);
-      end(receives, from, seconds);
-    },
+    snapshotSendStarted: sends.started,
+    snapshotSendEnded: sends.ended,
+    snapshotReceiveRejected: receives.rejected,
+    snapshotReceiveStarted: receives.started,
+    snapshotReceiveEnded: receives.ended,
   };
 }

@@ -9,19 +9,10 @@ import type { HealthMetrics } from "../network/http/status-port.ts";
 import type { PeerMetrics } from "../network/peer/port.ts";
 import { addZeroFamilies, coreMetrics } from "./core-metrics.ts";
 import { descriptorLimit, openDescriptors } from "./descriptors.ts";
-import type { MetricFactory } from "./families.ts";
+import { createFactory } from "./families.ts";
 import { grpcMetrics } from "./grpc-metrics.ts";
 import { healthMetrics, scrapeMetrics } from "./http-metrics.ts";
-import {
-  CounterValue,
-  counterFamily,
-  type Family,
-  gaugeFamily,
-  HistogramValue,
-  histogramFamily,
-  type Labels,
-  promMetric,
-} from "./instruments.ts";
+import { type CounterValue, type Family, gaugeFamily, labelGauge, promMetric } from "./instruments.ts";
 import { metricsOf37 } from "./metrics-37.ts";
 import { peerMetrics } from "./peer-metrics.ts";
 import { runtimeFamilies } from "./runtime-metrics.ts";
@@ -55,23 +46,11 @@ export interface MemberMetrics {
 export const metricsContentType = "text/plain; version=0.0.4; charset=utf-8";
 
 export function createMetrics({ isExtensive, features }: RegistryOptions): MemberMetrics {
-  const families: Family[] = [];
-  const factory: MetricFactory = {
-    families,
-    counter(name, help) {
-      const value = new CounterValue();
-      families.push(counterFamily(name, help, value));
-      return value;
-    },
-    histogram(name, help, bounds, labels = {}) {
-      const value = new HistogramValue(bounds);
-      families.push(histogramFamily(name, help, () => [[labels, value]]));
-      return value;
-    },
-  };
+  const factory = createFactory();
+  const factoryOf37 = createFactory();
+  const { families, gauge } = factory;
   let isAt37 = (): boolean => false;
-  const familiesOf37: Family[] = [];
-  const core = { ...coreMetrics(factory), ...metricsOf37(familiesOf37) };
+  const core = { ...coreMetrics(factory), ...metricsOf37(factoryOf37) };
   addZeroFamilies(factory);
   families.push(
     labelGauge("etcd_server_go_version", "The runtime's version, as a label.", {
@@ -85,11 +64,9 @@ export function createMetrics({ isExtensive, features }: RegistryOptions): Membe
         .filter(({ isAddedIn37 }) => isAddedIn37 !== true || isAt37())
         .map(({ name, stage, isOn }) => ({ labels: { name, stage }, value: Number(isOn) })),
     ),
-    gaugeFamily("os_fd_used", "Open file descriptors.", () => [{ labels: {}, value: openDescriptors() }]),
-    gaugeFamily("os_fd_limit", "Limit of open file descriptors.", () => [
-      { labels: {}, value: descriptorLimit() },
-    ]),
   );
+  gauge("os_fd_used", "Open file descriptors.", openDescriptors);
+  gauge("os_fd_limit", "Limit of open file descriptors.", descriptorLimit);
   families.push(...runtimeFamilies());
   const grpc = grpcMetrics(factory, isExtensive);
   const health = healthMetrics(factory);
@@ -100,9 +77,9 @@ export function createMetrics({ isExtensive, features }: RegistryOptions): Membe
   const scrapes = scrapeMetrics(factory);
 
   const registry = new Registry();
-  for (const family of families) registry.registerMetric(promMetric(family));
+  register(registry, families);
   const registryOf37 = new Registry();
-  for (const family of familiesOf37) registryOf37.registerMetric(promMetric(family));
+  register(registryOf37, factoryOf37.families);
   collectDefaultMetrics({ register: registry });
 
   return {
@@ -113,12 +90,12 @@ export function createMetrics({ isExtensive, features }: RegistryOptions): Membe
     attachStatus(read) {
       const latest = cachePerScrape(read);
       isAt37 = () => latest().clusterVersion === "3.7";
-      for (const family of statusFamilies(latest)) registry.registerMetric(promMetric(family));
+      register(registry, statusFamilies(latest));
     },
     attachPeers(local) {
       const added: Family[] = [];
       const peers = peerMetrics({ families: added }, local);
-      for (const family of added) registry.registerMetric(promMetric(family));
+      register(registry, added);
       return peers;
     },
     async scrape() {
@@ -136,6 +113,6 @@ export function createMetrics({ isExtensive, features }: RegistryOptions): Membe
   };
 }
 
-function labelGauge(name: string, help: string, labels: Labels): Family {
-  return gaugeFamily(name, help, () => [{ labels, value: 1 }]);
+function register(registry: Registry, families: readonly Family[]): void {
+  for (const family of families) registry.registerMetric(promMetric(family));
 }

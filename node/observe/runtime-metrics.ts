@@ -6,7 +6,7 @@ import { PerformanceObserver, performance } from "node:perf_hooks";
 import { getHeapStatistics } from "node:v8";
 import { addressSpaceLimitBytes } from "../lib/memory/address-space.ts";
 import { readKernelFile } from "../lib/memory/kernel-file.ts";
-import type { Family, NamedSample, Sample } from "./instruments.ts";
+import { type Family, labelGauge, type NamedSample, type Sample, valueFamily } from "./instruments.ts";
 
 /** As in Go, the quantiles cover this many recent GC pauses. */
 const pausesMax = 256;
@@ -51,12 +51,6 @@ class GcStats {
 
 export function runtimeFamilies(): readonly Family[] {
   const gcStats = new GcStats();
-  const family = (type: Family["type"], name: string, help: string, value: () => number): Family => ({
-    name,
-    help,
-    type,
-    samples: () => [{ labels: {}, value: value() }],
-  });
   const pauses = "go_gc_duration_seconds";
   return [
     {
@@ -65,23 +59,24 @@ export function runtimeFamilies(): readonly Family[] {
       type: "summary",
       samples: () => gcStats.samples(pauses),
     },
-    {
-      name: "go_info",
-      help: "The runtime's version, as a label.",
-      type: "gauge",
-      samples: () => [{ labels: { version: `node${process.version}` }, value: 1 }],
-    },
-    ...gauges(gcStats).map(([name, help, value]) => family("gauge", name, help, value)),
+    labelGauge("go_info", "The runtime's version, as a label.", { version: `node${process.version}` }),
+    ...gauges(gcStats).map(([name, help, value]) => valueFamily("gauge", name, help, value)),
     ...["go_memstats_alloc_bytes_total", "go_memstats_frees_total", "go_memstats_mallocs_total"].map((name) =>
-      family("counter", name, "Not counted by V8.", () => 0),
+      valueFamily("counter", name, "Not counted by V8.", () => 0),
     ),
-    family("counter", "process_network_receive_bytes_total", "Bytes that the network namespace got.", () =>
-      octets("InOctets"),
+    valueFamily(
+      "counter",
+      "process_network_receive_bytes_total",
+      "Bytes that the network namespace got.",
+      () => octets("InOctets"),
     ),
-    family("counter", "process_network_transmit_bytes_total", "Bytes that the network namespace sent.", () =>
-      octets("OutOctets"),
+    valueFamily(
+      "counter",
+      "process_network_transmit_bytes_total",
+      "Bytes that the network namespace sent.",
+      () => octets("OutOctets"),
     ),
-    family(
+    valueFamily(
       "gauge",
       "process_virtual_memory_max_bytes",
       "Limit of virtual memory.",
@@ -102,7 +97,7 @@ function gauges(gcStats: GcStats): readonly Gauge[] {
     const { total_heap_size, external_memory } = getHeapStatistics();
     return total_heap_size + external_memory;
   };
-  const stack = (): number => 1024 * numberIn("/proc/self/status", /^VmStk:\s+(\d+)/m, 0);
+  const stack = (): number => 1024 * processStatus(/^VmStk:\s+(\d+)/m);
   const native = (): number => getHeapStatistics().malloced_memory;
   return [
     [
@@ -110,7 +105,7 @@ function gauges(gcStats: GcStats): readonly Gauge[] {
       "Timers, sockets, files and workers in use.",
       () => process.getActiveResourcesInfo().length,
     ],
-    ["go_threads", "Threads of the process.", () => numberIn("/proc/self/status", /^Threads:\s+(\d+)/m, 0)],
+    ["go_threads", "Threads of the process.", () => processStatus(/^Threads:\s+(\d+)/m)],
     ["go_sched_gomaxprocs_threads", "Processors that the process may use.", availableParallelism],
     ["go_gc_gogc_percent", "V8 has no such setting.", () => 0],
     ["go_gc_gomemlimit_bytes", "Limit of the heap.", () => getHeapStatistics().heap_size_limit],
@@ -155,7 +150,7 @@ function octets(column: string): number {
   return Number(values[names.indexOf(column)] ?? 0);
 }
 
-function numberIn(file: string, pattern: RegExp, missing: number): number {
-  const found = pattern.exec(readKernelFile(file));
-  return found === null ? missing : Number(found[1]);
+/** Returns the number that `pattern` captures in the kernel's status of this process, or 0 if there is none. */
+function processStatus(pattern: RegExp): number {
+  return Number(pattern.exec(readKernelFile("/proc/self/status"))?.[1] ?? 0);
 }

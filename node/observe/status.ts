@@ -1,7 +1,7 @@
 // The gauges that show the member's state. Each scrape reads the state once.
 
 import { hexId, type NodeId } from "../lib/ids.ts";
-import { type Family, gaugeFamily, type Labels, type Sample } from "./instruments.ts";
+import { type Family, gaugeFamily, type Labels, type Sample, valueFamily } from "./instruments.ts";
 
 /** The member's state at one moment. */
 export interface StatusReading {
@@ -82,9 +82,7 @@ export function statusFamilies(latest: () => StatusReading): readonly Family[] {
     ],
   ];
   return [
-    ...unlabelled.map(([name, help, value]) =>
-      gaugeFamily(name, help, () => [{ labels: {}, value: value(latest()) }]),
-    ),
+    ...unlabelled.map(([name, help, value]) => valueFamily("gauge", name, help, () => value(latest()))),
     ...labelled.map(([name, help, labelsOf]) =>
       gaugeFamily(name, help, () => {
         const labels = labelsOf(latest());
