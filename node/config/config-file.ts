@@ -9,7 +9,8 @@ import type { FlagSpec } from "./flag-spec.ts";
 import { flagTable } from "./flags.ts";
 import { ConfigError, type FlagValue, type Notice, type Settings } from "./sources.ts";
 import { unknownKeyError } from "./unknown-name.ts";
-import { readYaml, YamlError, type YamlMapping, type YamlValue } from "./yaml/document.ts";
+import { readYaml, type YamlMapping, type YamlValue } from "./yaml/document.ts";
+import { YamlError } from "./yaml/encoding.ts";
 
 /** Returns the settings of a configuration file. Throws ConfigError. */
 export function readConfigFile(bytes: Uint8Array, notices: Notice[]): Settings {

@@ -1,6 +1,6 @@
 // etcd's feature gates with the names, stages and defaults of 3.6 and 3.7, and whether etcdlike supports each gate.
 
-import type { Parsed } from "./values.ts";
+import { type Parsed, parseBoolean } from "./values.ts";
 
 /**
  * How this member treats a gate or a flag:
@@ -101,15 +101,15 @@ export function parseGates(text: string): Parsed<ReadonlyMap<FeatureGate, boolea
   for (const part of text.split(",").filter((word) => word.trim() !== "")) {
     const [name = "", value] = part.split("=", 2).map((word) => word.trim());
     if (value === undefined) return { ok: false, error: `missing bool value for ${name}` };
-    const isOn = ["1", "t", "T", "TRUE", "true", "True"].includes(value);
-    if (!isOn && !["0", "f", "F", "FALSE", "false", "False"].includes(value)) {
+    const isOn = parseBoolean(value);
+    if (!isOn.ok) {
       return {
         ok: false,
         error: `invalid value of ${name}=${value}, err: strconv.ParseBool: parsing "${value}": invalid syntax`,
       };
     }
     if (!isGate(name)) return { ok: false, error: `unrecognized feature gate: ${name}` };
-    gates.set(name, isOn);
+    gates.set(name, isOn.value);
   }
   return { ok: true, value: gates };
 }

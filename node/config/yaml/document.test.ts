@@ -1,6 +1,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { readYaml, YamlError, type YamlValue } from "./document.ts";
+import { readYaml, type YamlValue } from "./document.ts";
+import { YamlError } from "./encoding.ts";
 
 /** Formats a value as the JSON that etcd's parser produces, with sorted keys. */
 function jsonOf(value: YamlValue): string {

@@ -16,7 +16,7 @@ import {
   type YAMLError,
   type YAMLMap,
 } from "yaml";
-import { decodeText, EncodingError } from "./encoding.ts";
+import { decodeText, YamlError } from "./encoding.ts";
 import { resolvePlain, type ScalarValue } from "./scalar.ts";
 
 interface Anchored {
@@ -43,13 +43,9 @@ export interface YamlMapping extends Anchored {
 
 export type YamlValue = YamlScalar | YamlList | YamlMapping;
 
-export class YamlError extends Error {
-  override readonly name = "YamlError";
-}
-
 /** Returns the value of the first document; an empty file is null. Throws YamlError. */
 export function readYaml(bytes: Uint8Array): YamlValue {
-  let text = textOf(bytes);
+  let text = decodeText(bytes);
   for (let indented = 0; ; indented++) {
     const { document, lines, error } = parse(text);
     if (error === undefined) return new Reader(lines).read(document?.contents ?? null);
@@ -94,15 +90,6 @@ function findUnderIndent({ code, message, pos }: YAMLError, text: string): numbe
 const deepIndent = " ".repeat(100);
 /** The maximum number of under-indented lines that are repaired, since each costs another parse of the file. */
 const reindentLinesMax = 200;
-
-function textOf(bytes: Uint8Array): string {
-  try {
-    return decodeText(bytes);
-  } catch (error) {
-    if (error instanceof EncodingError) throw new YamlError(error.message, { cause: error });
-    throw error;
-  }
-}
 
 /**
  * The maximum number of values in a file after alias expansion. A few lines with aliases can expand to more than fits

@@ -1,12 +1,12 @@
 // Decodes a YAML file, which is UTF-8, or UTF-16 with a byte-order mark. Invalid bytes are rejected, because a
 // replacement character would silently change a name or a path.
 
-export class EncodingError extends Error {
-  override readonly name = "EncodingError";
+export class YamlError extends Error {
+  override readonly name = "YamlError";
 }
 
 /**
- * Returns the text with all line endings converted to LF. Throws EncodingError. Byte-order marks are removed from the
+ * Returns the text with all line endings converted to LF. Throws YamlError. Byte-order marks are removed from the
  * start of every line, because concatenated files have more than one.
  */
 export function decodeText(bytes: Uint8Array): string {
@@ -15,9 +15,7 @@ export function decodeText(bytes: Uint8Array): string {
   const match = forbidden.exec(text);
   if (match !== null) {
     const code = (match[0].codePointAt(0) as number).toString(16).toUpperCase().padStart(4, "0");
-    throw new EncodingError(
-      `line ${lineAt(text, match.index)}: control characters are not allowed (U+${code})`,
-    );
+    throw new YamlError(`line ${lineAt(text, match.index)}: control characters are not allowed (U+${code})`);
   }
   return text.replace(/\r\n?|[\x85\u2028\u2029]/g, "\n").replace(/^\ufeff/gm, "");
 }
@@ -34,7 +32,7 @@ function decode(bytes: Uint8Array, encoding: Encoding): string {
     return new TextDecoder(encoding, { fatal: true }).decode(bytes);
   } catch (cause) {
     const line = lineAt(new TextDecoder(encoding).decode(bytes), undefined);
-    throw new EncodingError(`line ${line}: the bytes are not valid ${encoding.toUpperCase()}`, { cause });
+    throw new YamlError(`line ${line}: the bytes are not valid ${encoding.toUpperCase()}`, { cause });
   }
 }
 
