@@ -48,10 +48,6 @@ export class LeaderElection {
     this.#path = resourcePath(kinds.lease, { namespace: options.namespace, name: options.name });
   }
 
-  get identity(): string {
-    return this.#options.identity;
-  }
-
   /** True while it is certain that this process still holds the Lease. */
   get mayAct(): boolean {
     return this.#options.clock.nowMs() - this.#renewedAtMs < renewDeadlineMs;

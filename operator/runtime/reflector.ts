@@ -1,7 +1,7 @@
 // Caches all objects of one kind with a paginated list followed by a watch, like client-go's Reflector. It resumes a broken
 // watch, relists when the resourceVersion has expired, and retries forever. It knows nothing about the objects' meaning. Tested
 // with a scripted API (reflector.test.ts) and against a real API server (test/k8s/reflector.test.ts).
-import { type ApiError, apiErrorOf, isStatus, type KubeClient, type WatchEvent } from "../kube/client.ts";
+import { ApiError, apiErrorOf, isStatus, type KubeClient, type WatchEvent } from "../kube/client.ts";
 import type { KubeObject } from "../kube/objects.ts";
 import { type Clock, pause, type Random } from "../lib/clock.ts";
 import { describeError, type Logger } from "../lib/log.ts";
@@ -36,7 +36,6 @@ export class Reflector<T extends KubeObject> {
   #hasSynced = false;
   #listedAtMs = Number.NEGATIVE_INFINITY;
   #lastContactMs: number;
-  #listCount = 0;
   #rejection: string | undefined;
   #wake = () => {};
 
@@ -55,18 +54,9 @@ export class Reflector<T extends KubeObject> {
     return this.#rejection;
   }
 
-  /** The number of completed lists. */
-  get lists(): number {
-    return this.#listCount;
-  }
-
   /** How many milliseconds ago the server last sent anything. */
   get silenceMs(): number {
     return this.#options.clock.nowMs() - this.#lastContactMs;
-  }
-
-  get(namespace: string, name: string): T | undefined {
-    return this.#objects.get(`${namespace}/${name}`);
   }
 
   /** Returns all objects, in no particular order. */
@@ -137,7 +127,6 @@ export class Reflector<T extends KubeObject> {
 
     this.#resourceVersion = resourceVersion;
     this.#listedAtMs = clock.nowMs();
-    this.#listCount++;
     for (const [key, before] of [...this.#objects]) {
       if (!found.has(key)) this.#put(key, before, undefined);
     }
@@ -217,5 +206,5 @@ function keyOf(object: KubeObject): string {
 }
 
 function retryAfterMs(error: unknown): number {
-  return error instanceof Error && error.name === "ApiError" ? ((error as ApiError).retryAfterMs ?? 0) : 0;
+  return error instanceof ApiError ? (error.retryAfterMs ?? 0) : 0;
 }

@@ -27,11 +27,28 @@ let stop: AbortController;
 let running: Promise<void>;
 let reflector: Reflector<ConfigMap>;
 let problems: string[];
+const lists = { count: 0 };
 
 function clientOf(kubeconfig: string): KubeClient {
   const config = new KubeConfig();
   config.loadFromFile(kubeconfig);
   return createTransport(config, { userAgent: "etcdlike-test" });
+}
+
+/** Counts the lists that a reflector has completed through `client`. */
+function countingLists(client: KubeClient, completed: { count: number }): KubeClient {
+  return {
+    watch: (request) => client.watch(request),
+    async request(request) {
+      const page = (await client.request(request)) as { metadata: { continue?: string } };
+      if (!page.metadata.continue) completed.count++;
+      return page;
+    },
+  };
+}
+
+function cached(name: string): ConfigMap | undefined {
+  return [...reflector.all()].find(({ metadata }) => metadata.name === name);
 }
 
 /** A real clock that shortens the watchdog's 90 s to 3 s. */
@@ -48,7 +65,7 @@ before(async () => {
   stop = new AbortController();
   problems = [];
   reflector = new Reflector<ConfigMap>({
-    client: clientOf(await plane.kubeconfig("proxied", { server: proxy.url })),
+    client: countingLists(clientOf(await plane.kubeconfig("proxied", { server: proxy.url })), lists),
     path: resourcePath(configMaps, { namespace: "default" }),
     labelSelector,
     clock: fastWatchdogClock,
@@ -103,7 +120,7 @@ async function isCacheCurrent(): Promise<boolean> {
 test("the initial list loads 1,200 objects in three pages", async () => {
   await eventually("the cache is synced", () => reflector.hasSynced);
   assert.equal([...reflector.all()].length, 1_200);
-  assert.equal(reflector.lists, 1);
+  assert.equal(lists.count, 1);
 });
 
 test("changes arrive through the watch, without another list", async () => {
@@ -111,9 +128,9 @@ test("changes arrive through the watch, without another list", async () => {
   await put("one", "2");
   await remove("preset-3");
   await eventually("the cache is up to date", isCacheCurrent);
-  assert.equal(reflector.get("default", "one")?.data?.["value"], "2");
-  assert.equal(reflector.get("default", "preset-3"), undefined);
-  assert.equal(reflector.lists, 1);
+  assert.equal(cached("one")?.data?.["value"], "2");
+  assert.equal(cached("preset-3"), undefined);
+  assert.equal(lists.count, 1);
 });
 
 test("the watch resumes after a connection reset without a list, and misses nothing", async () => {
@@ -123,7 +140,7 @@ test("the watch resumes after a connection reset without a list, and misses noth
     await remove(`preset-${10 + i}`);
   }
   await eventually("the cache is up to date", isCacheCurrent);
-  assert.equal(reflector.lists, 1);
+  assert.equal(lists.count, 1);
   assert.ok(problems.length > 0, "the cuts were noticed");
 });
 
@@ -133,7 +150,7 @@ test("a watch whose connection goes silent is closed and resumed", async () => {
   await put("silent", "1");
   await eventually("the cache is up to date", isCacheCurrent);
   assert.ok(problems.slice(before).some((text) => text.includes("received no data and was reopened")));
-  assert.equal(reflector.lists, 1);
+  assert.equal(lists.count, 1);
   proxy.unsilence();
 });
 
@@ -143,13 +160,14 @@ test("the watch resumes after an API server restart, and misses nothing", async 
   await put("after-restart", "1");
   await remove("preset-30");
   await eventually("the cache is up to date", isCacheCurrent);
-  assert.equal(reflector.get("default", "preset-30"), undefined);
+  assert.equal(cached("preset-30"), undefined);
 });
 
 test("an expired resourceVersion causes a new list", async () => {
+  const ancientLists = { count: 0 };
   const ancient = new Reflector<ConfigMap>({
     client: {
-      request: (request) => direct.request(request),
+      ...countingLists(direct, ancientLists),
       watch: (request) =>
         direct.watch({
           ...request,
@@ -171,7 +189,7 @@ test("an expired resourceVersion causes a new list", async () => {
   }
   const done = new AbortController();
   const ran = ancient.run(done.signal);
-  await eventually("the reflector lists again", () => ancient.lists >= 2);
+  await eventually("the reflector lists again", () => ancientLists.count >= 2);
   done.abort();
   await ran;
 });
