@@ -166,16 +166,7 @@ export async function runOperator(
         component: "etcdlike-operator",
         instance: identity,
       });
-      const memberSettings = {
-        operator: `${settings.leaseNamespace}/${settings.leaseName}`,
-        namespaces: settings.namespaces,
-        memberImageRepository: settings.memberImageRepository,
-        allowedImageRepositories: settings.allowedImageRepositories,
-        isIpv6: settings.isIpv6,
-        snapshotServiceAccounts: settings.snapshotServiceAccounts,
-        allowsPodTemplates: settings.allowsPodTemplates,
-        leavesIdsToPlatform: settings.leavesIdsToPlatform,
-      };
+      const memberSettings = { ...settings, operator: `${settings.leaseNamespace}/${settings.leaseName}` };
       const ports: ReconcilePorts = {
         client: fenced,
         members,

@@ -1,23 +1,10 @@
 // The operator's flags.
 import { parseArgs } from "node:util";
+import type { Settings } from "./model/observation.ts";
 
-export interface OperatorSettings {
-  /** The watched namespaces; all namespaces if empty. */
-  readonly namespaces: readonly string[];
+export interface OperatorSettings extends Required<Omit<Settings, "operator">> {
   readonly leaseNamespace: string;
   readonly leaseName: string;
-  /** The image repository for clusters that set none. */
-  readonly memberImageRepository: string;
-  /** The repositories, or path prefixes of them, that clusters may use. Any is allowed if this is empty. */
-  readonly allowedImageRepositories: readonly string[];
-  /** Whether IPv6 is the Pods' primary IP family. */
-  readonly isIpv6: boolean;
-  /** The ServiceAccounts that snapshots may use. */
-  readonly snapshotServiceAccounts: readonly string[];
-  /** Whether clusters may patch their Pods with spec.template.pod. */
-  readonly allowsPodTemplates: boolean;
-  /** Whether Pods leave their UID and GID to the platform, as OpenShift requires. */
-  readonly leavesIdsToPlatform: boolean;
   readonly listenHost: string;
   readonly listenPort: number;
   readonly workers: number;

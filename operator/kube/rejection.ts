@@ -2,24 +2,14 @@
 // changes something. `reason` is machine-readable, and `message` is the server's own text.
 import { ApiError, isStatus } from "./client.ts";
 
-export type RejectionReason =
-  | "NameTaken"
-  | "NamespaceTerminating"
-  | "QuotaExceeded"
-  | "LimitRange"
-  | "SecurityPolicy"
-  | "PriorityClassNotFound"
-  | "WebhookRefused"
-  | "PolicyRefused"
-  | "NotAllowed"
-  | "Refused";
+export type RejectionReason = "NameTaken" | (typeof patterns)[number][0] | "Refused";
 
 export interface Rejection {
   readonly reason: RejectionReason;
   readonly message: string;
 }
 
-const patterns: readonly (readonly [RejectionReason, RegExp])[] = [
+const patterns = [
   ["NamespaceTerminating", /because it is being terminated/],
   ["QuotaExceeded", /exceeded quota|failed quota|insufficient quota|status unknown for quota/],
   ["LimitRange", /(maximum|minimum) \S+ (usage|limit)|limit to request ratio/i],
@@ -31,7 +21,7 @@ const patterns: readonly (readonly [RejectionReason, RegExp])[] = [
   ["WebhookRefused", /admission webhook|failed calling webhook/],
   ["PolicyRefused", /ValidatingAdmissionPolicy/],
   ["NotAllowed", /cannot (get|list|create|update|patch|delete) resource/],
-];
+] as const;
 
 /** Returns undefined for errors that may be transient, such as an unreachable or busy server, or a conflict. */
 export function rejectionOf(error: unknown): Rejection | undefined {
