@@ -1,6 +1,6 @@
 // Checks the user-provided Secrets and PVCs that a Pod references. If one is missing, the Pod would hang until its Job's
 // deadline. If one belongs to something else, the Pod could expose data that its user may not read.
-import { isStatus, type KubeClient } from "./client.ts";
+import { type KubeClient, unlessStatus } from "./client.ts";
 import { type KubeObject, kinds, listByName, resourcePath } from "./objects.ts";
 
 export interface References {
@@ -76,13 +76,6 @@ export async function readSecret(
   namespace: string,
   name: string,
 ): Promise<Secret | undefined> {
-  try {
-    return (await client.request({
-      method: "GET",
-      path: resourcePath(kinds.secret, { namespace, name }),
-    })) as Secret;
-  } catch (error) {
-    if (isStatus(error, 404)) return undefined;
-    throw error;
-  }
+  const path = resourcePath(kinds.secret, { namespace, name });
+  return (await unlessStatus(404, client.request({ method: "GET", path }))) as Secret | undefined;
 }

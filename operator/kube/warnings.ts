@@ -1,5 +1,5 @@
 // Kubernetes reports some problems only in Events, such as why a PVC is not bound or a Job has no Pod.
-import { isStatus, type KubeClient } from "./client.ts";
+import { type KubeClient, unlessStatus } from "./client.ts";
 import { kinds, type Resource, resourcePath } from "./objects.ts";
 
 interface Event {
@@ -25,12 +25,9 @@ export async function lastWarningOf(
     path: resourcePath(kinds.event, { namespace }),
     query: { fieldSelector: selector.join() },
   });
-  const { items } = (await request.catch((error: unknown) => {
-    // The RBAC roles of the first release do not allow listing Events.
-    if (!isStatus(error, 403)) throw error;
-    return { items: [] };
-  })) as { readonly items: readonly Event[] };
-  const warnings = items.filter(
+  // The RBAC roles of the first release do not allow listing Events.
+  const list = (await unlessStatus(403, request)) as { readonly items: readonly Event[] } | undefined;
+  const warnings = (list?.items ?? []).filter(
     ({ type, reason = "" }) => type !== "Normal" || normalTypeFailures.includes(reason),
   );
   const last = warnings

@@ -2,7 +2,7 @@
 
 import { UsageError } from "../../node/common/cli/flags.ts";
 import { group } from "../api/group.ts";
-import { ApiError, type ApiRequest, isStatus, patchTypes } from "../kube/client.ts";
+import { ApiError, type ApiRequest, isStatus, patchTypes, unlessStatus } from "../kube/client.ts";
 import { type KubeObject, kinds, type Resource, resourcePath } from "../kube/objects.ts";
 import { describeError } from "../lib/log.ts";
 import type { Cluster } from "../model/objects.ts";
@@ -108,27 +108,16 @@ export class Api {
     }
     if (!/^[a-z0-9][-a-z0-9.]*$/.test(name))
       throw new UsageError(`a cluster's name has lower-case letters, digits and hyphens, not "${name}"`);
-    try {
-      return await this.get<Cluster>(kinds.cluster, name);
-    } catch (error) {
-      if (!isStatus(error, 404)) throw error;
-      const others = await unlessForbidden(this.list<Cluster>(kinds.cluster));
-      const hint = others === undefined ? "" : `; it has: ${namesOf(others)}`;
-      throw new Error(`namespace ${this.namespace} has no EtcdLikeCluster "${name}"${hint}`);
-    }
+    const found = await unlessStatus(404, this.get<Cluster>(kinds.cluster, name));
+    if (found !== undefined) return found;
+    const others = await unlessStatus(403, this.list<Cluster>(kinds.cluster));
+    const hint = others === undefined ? "" : `; it has: ${namesOf(others)}`;
+    throw new Error(`namespace ${this.namespace} has no EtcdLikeCluster "${name}"${hint}`);
   }
 }
 
 export function namesOf(objects: readonly KubeObject[]): string {
   return namesText(objects.map(({ metadata }) => metadata.name));
-}
-
-/** Resolves with undefined if the user lacks the RBAC permission. */
-function unlessForbidden<T>(request: Promise<T>): Promise<T | undefined> {
-  return request.catch((error) => {
-    if (isStatus(error, 403)) return undefined;
-    throw error;
-  });
 }
 
 /** Returns one line for the user. For the API server's usual rejections, it says what is missing. */

@@ -3,7 +3,7 @@
 //
 // `mayAct` is checked before every write. It becomes false several seconds before others may take over, even if this process was
 // suspended meanwhile. If the Lease is unchanged after an API server outage, no other operator has acted, and this one continues.
-import { isStatus, type KubeClient } from "../kube/client.ts";
+import { isStatus, type KubeClient, unlessStatus } from "../kube/client.ts";
 import { type KubeObject, kinds, resourcePath } from "../kube/objects.ts";
 import { type Clock, pause } from "../lib/clock.ts";
 import { describeError, type Logger } from "../lib/log.ts";
@@ -136,13 +136,8 @@ export class LeaderElection {
   }
 
   async #read(): Promise<Lease | undefined> {
-    try {
-      const request = { method: "GET" as const, path: this.#path, timeoutMs: requestTimeoutMs };
-      return (await this.#options.client.request(request)) as Lease;
-    } catch (error) {
-      if (isStatus(error, 404)) return undefined;
-      throw error;
-    }
+    const request = { method: "GET" as const, path: this.#path, timeoutMs: requestTimeoutMs };
+    return (await unlessStatus(404, this.#options.client.request(request))) as Lease | undefined;
   }
 
   async #write(lease: Lease | undefined, isOurs: boolean): Promise<Lease> {
