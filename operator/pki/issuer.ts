@@ -1,5 +1,5 @@
 // Issues ECDSA P-256 certificates with WebCrypto and an X.509 library that is loaded on demand.
-import { createPrivateKey, webcrypto } from "node:crypto";
+import { createPrivateKey, KeyObject, webcrypto } from "node:crypto";
 import { isIP } from "node:net";
 import type { CertificateRequest, KeyPair, Pki, Validity } from "./port.ts";
 
@@ -78,13 +78,9 @@ async function importKey(keyPem: string) {
   return webcrypto.subtle.importKey("pkcs8", new Uint8Array(der), algorithm, false, ["sign"]);
 }
 
-async function pairOf(certPem: string, keys: Keys): Promise<KeyPair> {
-  const key = Buffer.from(await webcrypto.subtle.exportKey("pkcs8", keys.privateKey)).toString("base64");
-  const lines = key.replace(/.{64}(?=.)/g, "$&\n");
-  return {
-    certPem: `${certPem.trimEnd()}\n`,
-    keyPem: `-----BEGIN PRIVATE KEY-----\n${lines}\n-----END PRIVATE KEY-----\n`,
-  };
+function pairOf(certPem: string, { privateKey }: Keys): KeyPair {
+  const keyPem = KeyObject.from(privateKey).export({ format: "pem", type: "pkcs8" }).toString();
+  return { certPem: `${certPem.trimEnd()}\n`, keyPem };
 }
 
 function newSerial(): string {
