@@ -55,10 +55,7 @@ try {
   const [word, ...flags] = process.argv.slice(2);
   if (word === "remove-all") {
     const { namespaces } = settingsOf(flags);
-    const client = createTransport(await defaultAccess(), {
-      userAgent: "etcdlike-operator",
-      onResponse: () => {},
-    });
+    const client = createTransport(await defaultAccess(), { userAgent: "etcdlike-operator" });
     await removeAll({ client, clock: realClock, log, namespaces }, stop.signal);
     exitProcess(stop.signal.aborted ? 1 : 0);
   }
