@@ -6,7 +6,7 @@ import { exitProcess } from "../lib/exit-process.ts";
 import { exitCodes, FatalError } from "../lib/fatal.ts";
 import { plainText } from "../lib/text/plain-text.ts";
 import { timestamp } from "./logger.ts";
-import { loadKoffi } from "./system-library.ts";
+import { systemFunction } from "./system-library.ts";
 import { writeAll } from "./write-all.ts";
 
 /** The file from which Kubernetes reads a container's termination message. */
@@ -65,22 +65,13 @@ export function exitWith(error: unknown, { terminationLog }: FatalExitOptions): 
  * supervisor.
  */
 function exitImmediately(exitCode: number): never {
-  const exit = systemExit();
+  const exit = systemFunction("void _exit(int)");
   if (exit !== undefined) {
     // The exit listeners flush buffered log lines.
     process.emit("exit", exitCode);
     exit(exitCode);
   }
   exitProcess(exitCode);
-}
-
-/** Returns libc's `_exit`, or undefined if the optional FFI package is not installed. */
-function systemExit(): ((exitCode: number) => unknown) | undefined {
-  try {
-    return loadKoffi().load(null).func("void _exit(int)");
-  } catch {
-    return undefined;
-  }
 }
 
 /** Handles uncaught exceptions and unhandled rejections with `exitWith`. */

@@ -2,7 +2,7 @@
 // moment.
 
 import { constants } from "node:os";
-import { type Koffi, loadKoffi } from "./system-library.ts";
+import { systemFunction } from "./system-library.ts";
 
 /**
  * Calls `onTimeout` if the process still runs after `seconds`. A timer cannot fire while the main thread is blocked,
@@ -10,14 +10,8 @@ import { type Koffi, loadKoffi } from "./system-library.ts";
  */
 export function limitShutdown(seconds: number, onTimeout: (error: Error) => void): void {
   setTimeout(() => onTimeout(new Error(`the shutdown did not finish within ${seconds} s`)), seconds * 1000);
-  let library: ReturnType<Koffi["load"]>;
-  try {
-    library = loadKoffi().load(null);
-  } catch {
-    // Without the optional FFI package, only the timer bounds the shutdown.
-    return;
-  }
+  // Without the optional FFI package, only the timer bounds the shutdown.
   const defaultAction = null;
-  library.func("void *signal(int, void *)")(constants.signals.SIGALRM, defaultAction);
-  library.func("unsigned int alarm(unsigned int)")(Math.ceil(seconds * 1.25));
+  systemFunction("void *signal(int, void *)")?.(constants.signals.SIGALRM, defaultAction);
+  systemFunction("unsigned int alarm(unsigned int)")?.(Math.ceil(seconds * 1.25));
 }

@@ -24,3 +24,12 @@ export function loadKoffi(): Koffi {
     throw new Error(`the optional package ${name} is missing`, { cause });
   }
 }
+
+/** Returns a function of the C library, or undefined if the optional koffi package is not installed. */
+export function systemFunction(prototype: string): ((...values: unknown[]) => number) | undefined {
+  try {
+    return loadKoffi().load(null).func(prototype);
+  } catch {
+    return undefined;
+  }
+}
