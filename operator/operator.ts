@@ -137,14 +137,12 @@ export async function runOperator(
     port: settings.listenPort,
     registry: metrics.registry,
     // Liveness ignores stalled watches while the API server is unreachable, because a restart would not help.
-    live: [
-      {
-        name: "watches",
-        problem: () =>
-          clock.nowMs() - respondedAtMs > responseAgeMaxMs ? undefined : stalledWatchError(scope.accessible),
-      },
-    ],
-    ready: [{ name: "copies", problem: () => scope.problem }],
+    live: {
+      name: "watches",
+      problem: () =>
+        clock.nowMs() - respondedAtMs > responseAgeMaxMs ? undefined : stalledWatchError(scope.accessible),
+    },
+    ready: { name: "copies", problem: () => scope.problem },
   });
   const reflectorsDone = scope.run({ clock, log }, shutdown.signal);
   const members = new GrpcMembers();

@@ -22,8 +22,8 @@ test("the health endpoints name the failing check, and /metrics exports the curr
     port: 0,
     host: "127.0.0.1",
     registry: metrics.registry,
-    live: [{ name: "watches", problem: () => undefined }],
-    ready: [{ name: "caches", problem: () => problem }],
+    live: { name: "watches", problem: () => undefined },
+    ready: { name: "caches", problem: () => problem },
   });
   t.after(close);
   const get = async (path: string) => {

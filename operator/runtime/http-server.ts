@@ -13,8 +13,8 @@ export interface HttpServerOptions {
   readonly port: number;
   readonly host: string;
   readonly registry: Registry;
-  readonly live: readonly Check[];
-  readonly ready: readonly Check[];
+  readonly live: Check;
+  readonly ready: Check;
 }
 
 export interface HttpServer {
@@ -48,14 +48,9 @@ export async function startHttpServer({
   return { port: (app.server.address() as AddressInfo).port, close: () => app.close() };
 }
 
-function report(reply: FastifyReply, checks: readonly Check[]): FastifyReply {
-  const results = checks.map(({ name, problem }) => ({ name, problem: problem() }));
-  const lines = results.map(
-    ({ name, problem }) => `[${problem === undefined ? "+" : "-"}]${name} ${problem ?? "ok"}\n`,
-  );
-  const isHealthy = results.every(({ problem }) => problem === undefined);
-  return reply
-    .code(isHealthy ? 200 : 503)
-    .type("text/plain")
-    .send(lines.join(""));
+function report(reply: FastifyReply, check: Check): FastifyReply {
+  const problem = check.problem();
+  reply.type("text/plain");
+  if (problem === undefined) return reply.code(200).send(`[+]${check.name} ok\n`);
+  return reply.code(503).send(`[-]${check.name} ${problem}\n`);
 }
