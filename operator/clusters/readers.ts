@@ -109,13 +109,7 @@ function withoutAccounts(state: ClusterState, accountsObstacle: string | undefin
 }
 
 /** The objects that remain when a cluster is deleted or missing: those with finalizers, and those that refer to it. */
-export interface RemainingObjects {
-  readonly cluster: Cluster | undefined;
-  readonly members: readonly Member[];
-  readonly defrags: readonly Defrag[];
-  readonly users: readonly User[];
-  readonly roles: readonly Role[];
-}
+export type RemainingObjects = Pick<ClusterState, "cluster" | "members" | "defrags" | "users" | "roles">;
 
 /** Reads only the remaining objects of a deleted cluster, because its namespace, RBAC roles and CRDs may be disappearing too. */
 export async function readRemainingObjects(

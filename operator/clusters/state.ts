@@ -7,7 +7,6 @@ import { exitReasonOf } from "../model/exits.ts";
 import type { Cluster, Defrag, Member, Role, User } from "../model/objects.ts";
 import type { ObjectFact, PodExit, PodFact, ResizeRejection, VolumeFact } from "../model/observation.ts";
 import {
-  type ContainerState,
   type ContainerStatus,
   type PodCondition,
   problemOfContainer,
@@ -131,9 +130,7 @@ function restoreErrorOf(container: ContainerStatus | undefined): string | undefi
 }
 
 /** Returns the exit of a container that is not running. Between restarts, it is in lastState. */
-function exitOf(
-  container: { readonly state?: ContainerState; readonly lastState?: ContainerState } | undefined,
-): PodExit | undefined {
+function exitOf(container: ContainerStatus | undefined): PodExit | undefined {
   if (container === undefined || container.state?.running !== undefined) return undefined;
   const ended = container.state?.terminated ?? container.lastState?.terminated;
   if (ended === undefined) return undefined;

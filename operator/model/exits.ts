@@ -1,20 +1,5 @@
 // Maps a member's exit reason, from its container's termination message, to the operator's remedy.
 
-export const exitReasons = [
-  "WAL_DAMAGED",
-  "STORE_DAMAGED",
-  "DATA_LOST",
-  "REMOVED",
-  "DISK_FULL",
-  "IO_ERROR",
-  "CLUSTER_MISMATCH",
-  "UNKNOWN_ENTRY",
-  "LOCKED",
-  "ADDRESS_SPACE_FULL",
-] as const;
-
-export type ExitReason = (typeof exitReasons)[number];
-
 /** How the operator treats a member after it has exited. */
 export type Remedy =
   /** The data is lost or cannot be trusted, so the member is replaced and its PVC is quarantined. */
@@ -26,7 +11,7 @@ export type Remedy =
   /** The member was removed from the cluster. */
   | "Remove";
 
-export const remedies: Readonly<Record<ExitReason, Remedy>> = {
+export const remedies = {
   WAL_DAMAGED: "Replace",
   STORE_DAMAGED: "Replace",
   DATA_LOST: "Replace",
@@ -37,7 +22,11 @@ export const remedies: Readonly<Record<ExitReason, Remedy>> = {
   UNKNOWN_ENTRY: "Report",
   LOCKED: "Report",
   ADDRESS_SPACE_FULL: "Report",
-};
+} as const satisfies Record<string, Remedy>;
+
+export type ExitReason = keyof typeof remedies;
+
+export const exitReasons = Object.keys(remedies) as readonly ExitReason[];
 
 /** Parses the exit reason from the last line of a termination message that is a JSON object with a known reason. */
 export function exitReasonOf(message: string): ExitReason | undefined {

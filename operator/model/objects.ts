@@ -6,32 +6,16 @@ import type { DefragSpec, DefragStatus } from "../api/defrag.ts";
 import type { MemberObjectStatus, MemberSpec } from "../api/member.ts";
 import type { ObjectMeta } from "../kube/objects.ts";
 
-export interface Cluster {
-  readonly metadata: ObjectMeta & { readonly namespace: string; readonly uid: string };
-  readonly spec: ClusterSpec;
-  readonly status?: ClusterStatus;
+export type StoredMeta = ObjectMeta & { readonly namespace: string; readonly uid: string };
+
+export interface CustomResource<Spec, Status, Meta = ObjectMeta> {
+  readonly metadata: Meta;
+  readonly spec: Spec;
+  readonly status?: Status;
 }
 
-export interface Member {
-  readonly metadata: ObjectMeta;
-  readonly spec: MemberSpec;
-  readonly status?: MemberObjectStatus;
-}
-
-export interface Defrag {
-  readonly metadata: ObjectMeta;
-  readonly spec: DefragSpec;
-  readonly status?: DefragStatus;
-}
-
-export interface User {
-  readonly metadata: ObjectMeta;
-  readonly spec: UserSpec;
-  readonly status?: AccountStatus;
-}
-
-export interface Role {
-  readonly metadata: ObjectMeta;
-  readonly spec: RoleSpec;
-  readonly status?: AccountStatus;
-}
+export type Cluster = CustomResource<ClusterSpec, ClusterStatus, StoredMeta>;
+export type Member = CustomResource<MemberSpec, MemberObjectStatus>;
+export type Defrag = CustomResource<DefragSpec, DefragStatus>;
+export type User = CustomResource<UserSpec, AccountStatus>;
+export type Role = CustomResource<RoleSpec, AccountStatus>;

@@ -315,7 +315,7 @@ export interface SourceFact {
   /** The URL at which each member responded, keyed like `Observation.probes`. */
   readonly clientUrls: Readonly<Record<string, string>>;
   /** The TLS credentials for the source; undefined without TLS. Without mutual TLS, the certificate and key are empty. */
-  readonly access?: { readonly caPem: string; readonly certPem: string; readonly keyPem: string };
+  readonly access?: MemberAccess;
   /** The source's authentication settings, read only before the migration changes the source. */
   readonly auth?: SourceAuth;
   /** The StatefulSet that takeOver names, or why it cannot be read. */

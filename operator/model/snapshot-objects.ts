@@ -3,27 +3,13 @@ import type { SnapshotReason } from "../api/reasons.ts";
 import type { RestoreSpec, RestoreStatus } from "../api/restore.ts";
 import type { SnapshotSpec, SnapshotStatus } from "../api/snapshot.ts";
 import type { ScheduleSpec, ScheduleStatus } from "../api/snapshot-schedule.ts";
-import type { ObjectMeta } from "../kube/objects.ts";
+import type { CustomResource, StoredMeta } from "./objects.ts";
 
-export type StoredMeta = ObjectMeta & { readonly namespace: string; readonly uid: string };
+export type { StoredMeta };
 
-export interface Snapshot {
-  readonly metadata: StoredMeta;
-  readonly spec: SnapshotSpec;
-  readonly status?: SnapshotStatus;
-}
-
-export interface Schedule {
-  readonly metadata: StoredMeta;
-  readonly spec: ScheduleSpec;
-  readonly status?: ScheduleStatus;
-}
-
-export interface Restore {
-  readonly metadata: StoredMeta;
-  readonly spec: RestoreSpec;
-  readonly status?: RestoreStatus;
-}
+export type Snapshot = CustomResource<SnapshotSpec, SnapshotStatus, StoredMeta>;
+export type Schedule = CustomResource<ScheduleSpec, ScheduleStatus, StoredMeta>;
+export type Restore = CustomResource<RestoreSpec, RestoreStatus, StoredMeta>;
 
 /** Returns when the snapshot was taken, in Unix ms. creationTimestamp is too late if the object was recreated. */
 export function takenMsOf({ metadata, status }: Snapshot): number {

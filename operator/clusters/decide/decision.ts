@@ -25,7 +25,7 @@ export type Step = { readonly warning?: { readonly reason: string; readonly mess
 
 type StepKind =
   /** Performs the action. */
-  | { readonly kind: "Act"; readonly action: Action; readonly operation?: Operation }
+  | { readonly kind: "Act"; readonly action: Action }
   /** Records the operation in the status, before its first step is decided. */
   | { readonly kind: "Begin"; readonly operation: Operation }
   /**
@@ -83,21 +83,7 @@ export function wait(message: string, reason: WaitReason = "Waiting"): Step {
 
 export function begin(
   { nowMs, holder }: Observation,
-  operation: Pick<Operation, "type" | "member" | "reason"> &
-    Partial<
-      Pick<
-        Operation,
-        | "replacement"
-        | "order"
-        | "run"
-        | "runUid"
-        | "runCreatedAt"
-        | "isPreparing"
-        | "isAbandoned"
-        | "clusterId"
-        | "survivor"
-      >
-    >,
+  operation: Omit<Operation, "startedAt" | "holder" | "message">,
 ): Step {
   // The API server rejects the whole status if one string in it is too long.
   const reason = plainLine(operation.reason).slice(0, operationReasonMax);
