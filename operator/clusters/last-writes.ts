@@ -11,11 +11,11 @@ import { archiverReportOf } from "../model/archiver-report.ts";
 import { hostPort, metricsPort } from "../model/names.ts";
 import type { Cluster } from "../model/objects.ts";
 import type { Observation } from "../model/observation.ts";
+import type { Pod } from "../model/pod-problems.ts";
 import { isAtLeast030 } from "../model/releases.ts";
 import { archiveLabelOf } from "../render/archive.ts";
 import { endpointOf } from "./endpoint.ts";
 import { ignoreGone, remove } from "./requests.ts";
-import type { Pod } from "./state.ts";
 
 export interface LastWritePorts {
   readonly client: KubeClient;

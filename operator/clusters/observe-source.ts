@@ -18,13 +18,12 @@ import type {
   SourceFact,
   StatefulSetFact,
 } from "../model/observation.ts";
-import { problemOfContainer, unschedulableText } from "../model/pod-problems.ts";
+import { containerOf, type Pod, problemOfContainer, unschedulableText } from "../model/pod-problems.ts";
 import { agentContainer } from "../render/agent-job.ts";
 import { sourceEndpointOf } from "./endpoint.ts";
 import { readJwt } from "./jwt.ts";
 import type { SecretReader } from "./secret-reader.ts";
 import { ownerProblemOf, secretFactOf, textOf } from "./secrets.ts";
-import type { Pod } from "./state.ts";
 import { upgradeHookOf } from "./upgrade-hook.ts";
 
 interface Ports {
@@ -228,7 +227,7 @@ function statefulSetFactOf({ metadata, spec }: StatefulSet): StatefulSetFact {
 }
 
 function checkPodFactOf({ metadata, status }: Pod): CheckPodFact {
-  const container = status?.containerStatuses?.find(({ name }) => name === agentContainer);
+  const container = containerOf(status?.containerStatuses, agentContainer);
   const end = container?.state?.terminated;
   const hasFailed = end === undefined ? status?.phase === "Failed" : end.exitCode !== 0;
   // The termination message holds the tail of the Pod's log.

@@ -5,10 +5,11 @@ import { appliedKinds, type KubeObject, kinds, type Resource, resourcePath } fro
 import { describeError } from "../lib/log.ts";
 import { bindingType } from "../model/bindings.ts";
 import type { Cluster, Defrag, Member, Role, User } from "../model/objects.ts";
+import type { Pod } from "../model/pod-problems.ts";
 import type { Restore, Snapshot } from "../model/snapshot-objects.ts";
 import { accountKinds, accountsObstacleOf, isForbiddenOrMissing } from "./crds.ts";
 import type { Secret } from "./secrets.ts";
-import type { ClusterState, Pod, Pvc } from "./state.ts";
+import type { ClusterState, Pvc } from "./state.ts";
 
 /** The watched kinds that a cluster owns. Their objects carry the cluster's label, unless someone has removed it. */
 export const ownedKinds = [kinds.member, kinds.pod, kinds.pvc, kinds.secret, ...appliedKinds] as const;

@@ -8,7 +8,8 @@ import type { Cluster, Defrag, Member, Role, User } from "../model/objects.ts";
 import type { ObjectFact, PodExit, PodFact, ResizeRejection, VolumeFact } from "../model/observation.ts";
 import {
   type ContainerStatus,
-  type PodCondition,
+  containerOf,
+  type Pod,
   problemOfContainer,
   unschedulableText,
 } from "../model/pod-problems.ts";
@@ -42,28 +43,6 @@ export interface ClusterState {
   readonly others: readonly KubeObject[];
 }
 
-export interface Pod extends KubeObject {
-  readonly spec?: {
-    readonly nodeName?: string;
-    readonly volumes?: readonly {
-      readonly name: string;
-      readonly secret?: { readonly secretName: string };
-    }[];
-    readonly containers?: readonly {
-      readonly name: string;
-      readonly args?: readonly string[];
-      readonly env?: readonly { readonly name: string; readonly value?: string }[];
-    }[];
-  };
-  readonly status?: {
-    readonly phase?: string;
-    readonly podIP?: string;
-    readonly conditions?: readonly PodCondition[];
-    readonly initContainerStatuses?: readonly ContainerStatus[];
-    readonly containerStatuses?: readonly ContainerStatus[];
-  };
-}
-
 export interface Pvc extends KubeObject {
   readonly spec?: {
     readonly storageClassName?: string;
@@ -74,14 +53,6 @@ export interface Pvc extends KubeObject {
     readonly capacity?: { readonly storage?: string | number };
     readonly conditions?: readonly { readonly type: string; readonly status: string }[];
   };
-}
-
-/** Finds the container by name, because the Pod may have sidecars. */
-function containerOf(
-  statuses: readonly ContainerStatus[] | undefined,
-  name: string,
-): ContainerStatus | undefined {
-  return statuses?.find((one) => one.name === name);
 }
 
 export function podFactOf(pod: Pod): PodFact {

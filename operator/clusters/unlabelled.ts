@@ -6,11 +6,12 @@ import { isStatus, type KubeClient } from "../kube/client.ts";
 import { appliedResourceOf, type KubeObject, kinds, listByName } from "../kube/objects.ts";
 import type { Cluster, Member, User } from "../model/objects.ts";
 import type { ObjectFact, Observation, PodFact, VolumeFact } from "../model/observation.ts";
+import type { Pod } from "../model/pod-problems.ts";
 import { caSecretNameOf, isAuto, planes } from "../model/tls-names.ts";
 import { objectRefsOf } from "../render/objects.ts";
 import type { SecretReader } from "./secret-reader.ts";
 import type { Secret } from "./secrets.ts";
-import { type ClusterState, objectFactOf, type Pod, type Pvc, podFactOf, volumeFactOf } from "./state.ts";
+import { type ClusterState, objectFactOf, type Pvc, podFactOf, volumeFactOf } from "./state.ts";
 
 /** Finds Pods that lost their labels, because the operator must see every member that it has to stop. */
 export async function unlabelledPods(

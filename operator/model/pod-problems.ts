@@ -1,7 +1,32 @@
-// Reads from a Pod's status why it does not run. The messages are Kubernetes' own, and tell the user what to correct.
+// Declares the parts of a Pod that the operator reads, and finds out from its status why it does not run. The messages are
+// Kubernetes' own, and tell the user what to correct.
+
+import type { KubeObject } from "../kube/objects.ts";
 import type { Problem } from "./observation.ts";
 
-export interface ContainerState {
+export interface Pod extends KubeObject {
+  readonly spec?: {
+    readonly nodeName?: string;
+    readonly volumes?: readonly {
+      readonly name: string;
+      readonly secret?: { readonly secretName: string };
+    }[];
+    readonly containers?: readonly {
+      readonly name: string;
+      readonly args?: readonly string[];
+      readonly env?: readonly { readonly name: string; readonly value?: string }[];
+    }[];
+  };
+  readonly status?: {
+    readonly phase?: string;
+    readonly podIP?: string;
+    readonly conditions?: readonly PodCondition[];
+    readonly initContainerStatuses?: readonly ContainerStatus[];
+    readonly containerStatuses?: readonly ContainerStatus[];
+  };
+}
+
+interface ContainerState {
   readonly running?: object;
   readonly waiting?: { readonly reason?: string; readonly message?: string };
   readonly terminated?: { readonly exitCode: number; readonly reason?: string; readonly message?: string };
@@ -26,6 +51,14 @@ const pullReasons: readonly (string | undefined)[] = [
   ...["ErrImagePull", "ImagePullBackOff", "InvalidImageName", "ErrImageNeverPull", "ImageInspectError"],
 ];
 const configReasons = ["CreateContainerConfigError", "CreateContainerError", "RunContainerError"] as const;
+
+/** Finds the container by name, because the Pod may have sidecars. */
+export function containerOf(
+  statuses: readonly ContainerStatus[] | undefined,
+  name: string,
+): ContainerStatus | undefined {
+  return statuses?.find((one) => one.name === name);
+}
 
 export function problemOfContainer(container: ContainerStatus | undefined): Problem | undefined {
   const { waiting, running, terminated } = container?.state ?? {};

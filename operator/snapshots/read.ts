@@ -3,7 +3,8 @@ import { annotations, labels } from "../api/group.ts";
 import type { KubeObject, OwnerReference } from "../kube/objects.ts";
 import type { Cluster } from "../model/objects.ts";
 import {
-  type ContainerStatus,
+  containerOf,
+  type Pod,
   type PodCondition,
   problemOfContainer,
   unschedulableText,
@@ -69,35 +70,11 @@ export function snapshotsOf(
 }
 
 interface Job extends KubeObject {
-  readonly status?: {
-    readonly conditions?: readonly {
-      readonly type: string;
-      readonly status: string;
-      readonly message?: string;
-    }[];
-  };
-}
-
-interface PodSpec {
-  readonly containers: readonly {
-    readonly name: string;
-    readonly args?: readonly string[];
-    readonly env?: readonly { readonly name: string; readonly value?: string }[];
-  }[];
+  readonly status?: { readonly conditions?: readonly PodCondition[] };
 }
 
 export interface Deployment extends Job {
-  readonly spec: { readonly replicas: number; readonly template: { readonly spec: PodSpec } };
-}
-
-interface AgentPod extends KubeObject {
-  readonly spec?: PodSpec;
-  readonly status?: {
-    readonly phase?: string;
-    readonly podIP?: string;
-    readonly conditions?: readonly PodCondition[];
-    readonly containerStatuses?: readonly ContainerStatus[];
-  };
+  readonly spec: { readonly replicas: number; readonly template: { readonly spec: Pod["spec"] } };
 }
 
 function labeled(objects: Iterable<KubeObject>, { namespace, name }: ObjectKey): readonly KubeObject[] {
@@ -124,12 +101,12 @@ export function archiverFactOf({ metadata, spec, status }: Deployment): Archiver
 
 /** Returns the running archiver Pods. `at.name` is the value of their etcdlike.io/snapshot label. */
 export function archiverPodsOf(caches: Caches, at: ObjectKey): readonly ArchiverPod[] {
-  const pods: readonly AgentPod[] = labeled(caches.pods(), at);
+  const pods: readonly Pod[] = labeled(caches.pods(), at);
   return pods
     .filter((pod) => isRunning(pod) && pod.metadata.labels?.[labels.task] !== "rehearse")
     .map((pod) => {
       const { name, uid = "", deletionTimestamp: graceEndsAt } = pod.metadata;
-      const lastState = pod.status?.containerStatuses?.find((one) => one.name === agentContainer)?.lastState;
+      const lastState = containerOf(pod.status?.containerStatuses, agentContainer)?.lastState;
       return {
         ...{ name, uid, graceEndsAt, ownerUid: controllerOf(pod)?.uid, address: pod.status?.podIP },
         hash: pod.metadata.annotations?.[annotations.templateHash],
@@ -139,11 +116,11 @@ export function archiverPodsOf(caches: Caches, at: ObjectKey): readonly Archiver
     });
 }
 
-function agentOf(spec: PodSpec | undefined) {
-  return spec?.containers.find(({ name }) => name === agentContainer);
+function agentOf(spec: Pod["spec"]) {
+  return spec?.containers?.find(({ name }) => name === agentContainer);
 }
 
-export function jobFactOf({ metadata, status }: Job, pods: readonly AgentPod[]): JobFact {
+export function jobFactOf({ metadata, status }: Job, pods: readonly Pod[]): JobFact {
   const uid = metadata.uid ?? "";
   const own = pods.filter((pod) => controllerOf(pod)?.uid === uid);
   const ended = (type: string) =>
@@ -173,28 +150,28 @@ export function jobFactOf({ metadata, status }: Job, pods: readonly AgentPod[]):
   };
 }
 
-function problemOf({ status }: AgentPod): JobFact["problem"] {
+function problemOf({ status }: Pod): JobFact["problem"] {
   const text = unschedulableText(status?.conditions);
   if (text !== undefined) return { reason: "Unschedulable", message: `its Pod cannot be scheduled: ${text}` };
-  return problemOfContainer(status?.containerStatuses?.find(({ name }) => name === agentContainer));
+  return problemOfContainer(containerOf(status?.containerStatuses, agentContainer));
 }
 
-function isRunning({ status }: AgentPod): boolean {
+function isRunning({ status }: Pod): boolean {
   return status?.phase !== "Succeeded" && status?.phase !== "Failed";
 }
 
-function agentExitOf({ status }: AgentPod) {
-  return status?.containerStatuses?.find(({ name }) => name === agentContainer)?.state?.terminated;
+function agentExitOf({ status }: Pod) {
+  return containerOf(status?.containerStatuses, agentContainer)?.state?.terminated;
 }
 
 /** Returns the agent's termination state in a Pod whose other containers keep running. */
-function exitBeforeSidecarsOf(pod: AgentPod) {
+function exitBeforeSidecarsOf(pod: Pod) {
   const hasNoSidecar = (pod.status?.containerStatuses?.length ?? 0) < 2;
   return hasNoSidecar || !isRunning(pod) ? undefined : agentExitOf(pod);
 }
 
 /** Returns the result of the Pod that succeeded, or else of the last one that failed. */
-function resultOf(pods: readonly AgentPod[]): JobFact["result"] {
+function resultOf(pods: readonly Pod[]): JobFact["result"] {
   const results = pods
     .toSorted((a, b) =>
       (a.metadata.creationTimestamp ?? "").localeCompare(b.metadata.creationTimestamp ?? ""),
