@@ -1,14 +1,12 @@
 // Writes the status of EtcdLikeUser and EtcdLikeRole objects.
 import type { AccountStatus } from "../api/accounts.ts";
-import type { Condition } from "../api/conditions.ts";
 import { isStatus, type KubeClient, patchTypes } from "../kube/client.ts";
 import { kinds, resourcePath } from "../kube/objects.ts";
 import { canonical } from "../lib/canonical.ts";
 import type { Clock } from "../lib/clock.ts";
-import { plainLine } from "../lib/plain-text.ts";
-import { secondTime } from "../lib/time.ts";
 import { passwordRefOf } from "../model/accounts.ts";
 import { userBindingNameOf } from "../model/bindings.ts";
+import { nextCondition } from "../model/conditions.ts";
 import type { Role, User } from "../model/objects.ts";
 import type { AccountReport } from "./decide/accounts.ts";
 
@@ -56,23 +54,16 @@ export async function writeAccountStatuses(
 
 function statusOf(report: AccountReport, nowMs: number): AccountStatus {
   const { kind, object, reason, message } = report;
-  const observedGeneration = object.metadata.generation ?? 0;
   const status = reason === "Applied" ? "True" : "False";
-  const before = object.status?.conditions?.find(({ type }) => type === "Ready");
-  const ready: Condition = {
-    ...{ type: "Ready", status, observedGeneration, reason },
-    lastTransitionTime: before?.status === status ? before.lastTransitionTime : secondTime(nowMs),
-    message: plainLine(message).slice(0, 4_096),
-  };
   const secretName = kind === "User" ? passwordRefOf(object as User)?.secret : undefined;
   const { clusterId = object.status?.clusterId } = report;
   const name = reason === "Applied" ? (object.spec.name ?? object.metadata.name) : object.status?.name;
   const isManaged = clusterId !== undefined && name !== undefined && reason !== "NameTaken";
   return {
-    observedGeneration,
+    observedGeneration: object.metadata.generation ?? 0,
     ...(isManaged ? { clusterId, name } : {}),
     ...(secretName === undefined ? {} : { secretName }),
     ...(kind === "User" && isManaged ? { binding: { name: userBindingNameOf(object.metadata) } } : {}),
-    conditions: [ready],
+    conditions: [nextCondition(object, { type: "Ready", status, reason, message }, nowMs)],
   };
 }

@@ -20,6 +20,7 @@ import { canonical } from "../lib/canonical.ts";
 import { describeError } from "../lib/log.ts";
 import { isWithin } from "../lib/time.ts";
 import { MemberError } from "../member/port.ts";
+import { conditionOf } from "../model/conditions.ts";
 import { blocksDeletion } from "../model/migration.ts";
 import type { Cluster, Defrag, Member } from "../model/objects.ts";
 import type { Observation } from "../model/observation.ts";
@@ -316,10 +317,9 @@ async function writeMemberStatuses(
 }
 
 /** Whether the Wait step describes a problem that the Progressing condition does not report yet. */
-function isUnreported({ status }: Cluster, { reason, message }: Step & { readonly kind: "Wait" }): boolean {
+function isUnreported(cluster: Cluster, { reason, message }: Step & { readonly kind: "Wait" }): boolean {
   if (reason === "Waiting" || reason === "Paused" || reason === "MigrationPaused") return false;
-  const reported = status?.conditions?.find(({ type }) => type === "Progressing")?.message;
-  return reported !== message;
+  return conditionOf(cluster, "Progressing")?.message !== message;
 }
 
 /** Emits Events for changes, such as an operation that started or ended, or a condition that changed its status. */
@@ -355,7 +355,7 @@ function emitEvents(ports: ReconcilePorts, cluster: Cluster, { status, step }: D
     ports.recordEvent(cluster, { type: "Warning", reason: "OriginalSecretDeleted", message });
   }
   for (const { type, status: now, reason, message } of status.conditions ?? []) {
-    const before = cluster.status?.conditions?.find((one) => one.type === type)?.status;
+    const before = conditionOf(cluster, type)?.status;
     if (before === undefined || before === now) continue;
     // Available only returns to Bootstrapping after an aborted migration, which has a separate Event.
     if (type === "Available" && reason !== "Bootstrapping") {

@@ -6,6 +6,7 @@ import { fieldManager, isStatus, patchTypes } from "../kube/client.ts";
 import { kinds, type Resource, resourcePath } from "../kube/objects.ts";
 import { rejectionOf } from "../kube/rejection.ts";
 import { canonical } from "../lib/canonical.ts";
+import { conditionOf } from "../model/conditions.ts";
 import { isInPhase } from "../model/migration.ts";
 import type { Cluster } from "../model/objects.ts";
 import { restoreOriginToWrite, snapshotOriginToWrite } from "../model/origin.ts";
@@ -358,7 +359,7 @@ function emitEvents(
   { status }: SnapshotDecision | RestoreDecision,
 ): void {
   for (const { type, status: now, reason, message } of status.conditions ?? []) {
-    const before = object.status?.conditions?.find((one) => one.type === type);
+    const before = conditionOf(object, type);
     if (before?.status === now && before.reason === reason) continue;
     if (now !== "True" && (reason === "Running" || reason === "Restoring" || reason === "Verifying"))
       continue;

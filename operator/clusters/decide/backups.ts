@@ -4,6 +4,7 @@ import type { ClusterStatus } from "../../api/cluster-status.ts";
 import { archiveConditionRevision } from "../../api/group.ts";
 import type { ClusterConditionOf } from "../../api/reasons.ts";
 import { isWithin, secondTime } from "../../lib/time.ts";
+import { conditionOf } from "../../model/conditions.ts";
 import type { Observation } from "../../model/observation.ts";
 import { takenMsOf } from "../../model/snapshot-objects.ts";
 
@@ -18,9 +19,7 @@ export function backupStatusOf({
       ({ metadata, spec }) =>
         spec.clusterRef.name === cluster.metadata.name && metadata.deletionTimestamp === undefined,
     )
-    .filter(({ status }) =>
-      status?.conditions?.some((one) => one.type === "Verified" && one.status === "True"),
-    )
+    .filter((snapshot) => conditionOf(snapshot, "Verified")?.status === "True")
     .toSorted((a, b) => takenMsOf(b) - takenMsOf(a));
   const { artifact, revision = 0 } = newest?.status ?? {};
   const restoredFrom =

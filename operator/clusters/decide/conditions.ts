@@ -3,8 +3,7 @@
 import type { ClusterStatus } from "../../api/cluster-status.ts";
 import type { Condition } from "../../api/conditions.ts";
 import type { ClusterCondition, ClusterConditionOf } from "../../api/reasons.ts";
-import { plainLine } from "../../lib/plain-text.ts";
-import { secondTime } from "../../lib/time.ts";
+import { nextCondition } from "../../model/conditions.ts";
 import { isHibernating, migrationOf } from "../../model/migration.ts";
 import { isOverdue } from "../../model/time-limits.ts";
 import { isBackgroundAction } from "./action.ts";
@@ -32,18 +31,6 @@ export function conditionsOf(
   report: CertificatesReport,
 ): readonly Condition[] {
   const { cluster, nowMs } = view.observation;
-  return conditionValuesOf(view, step, status, report).map((one) =>
-    withTransitionTime(one, cluster.status?.conditions ?? [], nowMs),
-  );
-}
-
-function conditionValuesOf(
-  view: View,
-  step: Step,
-  status: ClusterStatus,
-  report: CertificatesReport,
-): readonly Omit<Condition, "lastTransitionTime">[] {
-  const { cluster } = view.observation;
   const available = availableOf(view, step, status);
   const progressing = progressingOf(view, step, status);
   const degraded = degradedOf(view, report);
@@ -112,13 +99,10 @@ function conditionValuesOf(
       message: cluster.spec.paused ? "spec.paused is set: the operator only updates the status" : "",
     },
   ];
-  return updates.map(({ type, isTrue, reason, message }) => ({
-    type,
-    status: isTrue === undefined ? "Unknown" : isTrue ? "True" : "False",
-    observedGeneration: cluster.metadata.generation ?? 0,
-    reason,
-    message: plainLine(message).slice(0, 4_096),
-  }));
+  return updates.map(({ type, isTrue, reason, message }) => {
+    const value = isTrue === undefined ? "Unknown" : isTrue ? "True" : "False";
+    return nextCondition(cluster, { type, status: value, reason, message }, nowMs);
+  });
 }
 
 function availableOf(view: View, step: Step, status: ClusterStatus): ClusterConditionOf<"Available"> {
@@ -309,14 +293,4 @@ function updatedOf(view: View, status: ClusterStatus): ClusterConditionOf<"AllMe
     reason: isUpdated ? "Updated" : "Outdated",
     message: `${status.updatedReplicas} of ${view.members.length} members are up to date`,
   };
-}
-
-function withTransitionTime(
-  condition: Omit<Condition, "lastTransitionTime">,
-  before: readonly Condition[],
-  nowMs: number,
-): Condition {
-  const old = before.find((one) => one.type === condition.type);
-  const isSame = old?.status === condition.status;
-  return { ...condition, lastTransitionTime: isSame ? old.lastTransitionTime : secondTime(nowMs) };
 }

@@ -2,6 +2,7 @@
 import type { ClusterStatus } from "../../api/cluster-status.ts";
 import { type ClusterConditionOf, clusterReasons } from "../../api/reasons.ts";
 import { secondTime } from "../../lib/time.ts";
+import { conditionOf } from "../../model/conditions.ts";
 import type { View } from "./view.ts";
 
 /** Clients that compact the history do so more often than this. kube-apiserver does it every five minutes. */
@@ -51,7 +52,7 @@ export function historyConditionOf(view: View): readonly ClusterConditionOf<"His
 /** Returns the previous HistoryCompacted condition, which is kept while there is no leader. */
 function lastConditionOf({ observation }: View): readonly ClusterConditionOf<"HistoryCompacted">[] {
   const type = "HistoryCompacted";
-  const last = observation.cluster.status?.conditions?.find((one) => one.type === type);
+  const last = conditionOf(observation.cluster, type);
   const reason = clusterReasons[type].find((one) => one === last?.reason && one !== "Automatic");
   if (last === undefined || reason === undefined) return [];
   return [{ type, isTrue: last.status === "True", reason, message: last.message }];

@@ -5,6 +5,7 @@
 // are untouched, so deleting the EtcdLikeRestore brings the old members back.
 import type { Operation } from "../../api/cluster-status.ts";
 import { isWithin } from "../../lib/time.ts";
+import { conditionOf } from "../../model/conditions.ts";
 import { clusterTokenOf } from "../../model/names.ts";
 import type { PodFact } from "../../model/observation.ts";
 import { needsCurrentLogin } from "../../model/restore-login.ts";
@@ -119,7 +120,7 @@ function nextRestore({ observation }: View): Restore | undefined {
       // A restore that predates the cluster was confirmed for a previous cluster with this name.
       const isOlder = Date.parse(metadata.creationTimestamp ?? "") < createdMs;
       const isOver = hasEnded || isOlder || isSuperseded(restore, cluster) || isRecreated(restore, cluster);
-      return !isOver && metadata.deletionTimestamp === undefined && !isBlocked(status);
+      return !isOver && metadata.deletionTimestamp === undefined && !isBlocked(restore);
     })
     .toSorted(
       (a, b) =>
@@ -131,16 +132,15 @@ function nextRestore({ observation }: View): Restore | undefined {
 }
 
 /** Whether the restore passed verification. Restoring from a member's volume is exempt, as that needs a stopped member. */
-function isAccepted({ spec, status }: Pick<Restore, "spec" | "status">): boolean {
-  const verified = status?.conditions?.find(({ type }) => type === "Verified");
-  return verified?.status === "True" || (spec.survivor !== undefined && verified !== undefined);
+function isAccepted(restore: Restore): boolean {
+  const verified = conditionOf(restore, "Verified");
+  return verified?.status === "True" || (restore.spec.survivor !== undefined && verified !== undefined);
 }
 
 /** Whether the restore's source cannot be verified until a user fixes something. */
-function isBlocked(status: Restore["status"]): boolean {
-  const conditionOf = (type: string) => status?.conditions?.find((one) => one.type === type);
-  const reason = conditionOf("Complete")?.reason;
-  return conditionOf("Verified") === undefined && reason !== undefined && reason !== "Verifying";
+function isBlocked(restore: Restore): boolean {
+  const reason = conditionOf(restore, "Complete")?.reason;
+  return conditionOf(restore, "Verified") === undefined && reason !== undefined && reason !== "Verifying";
 }
 
 export function stepOfRestore(view: View, operation: Operation): Step {

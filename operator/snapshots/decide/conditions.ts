@@ -1,33 +1,48 @@
 // Merges new conditions into those that a resource has. Conditions of other types stay as they are.
 import type { Condition } from "../../api/conditions.ts";
-import { rejectionReasons } from "../../api/reasons.ts";
-import { plainLine } from "../../lib/plain-text.ts";
-import { secondTime } from "../../lib/time.ts";
+import { rejectionReasons, type SnapshotReason } from "../../api/reasons.ts";
+import {
+  type ConditionValue,
+  conditionOf,
+  nextCondition,
+  type WithConditions,
+} from "../../model/conditions.ts";
 import type { Problem } from "../../model/snapshot-objects.ts";
 
+export type ConditionUpdate = ConditionValue & { readonly reason: SnapshotReason };
+
+export function complete(
+  status: Condition["status"],
+  reason: SnapshotReason,
+  message: string,
+): ConditionUpdate {
+  return { type: "Complete", status, reason, message };
+}
+
+export function verified(
+  status: Condition["status"],
+  reason: SnapshotReason,
+  message: string,
+): ConditionUpdate {
+  return { type: "Verified", status, reason, message };
+}
+
+/** Returns the conditions field of the object's next status, which is left out while there is no condition. */
 export function withConditions(
-  before: readonly Condition[] = [],
-  updates: readonly Pick<Condition, "type" | "status" | "reason" | "message">[],
-  { nowMs, generation }: { readonly nowMs: number; readonly generation: number | undefined },
-): readonly Condition[] {
-  const changed = updates.map((update): Condition => {
-    const old = before.find(({ type }) => type === update.type);
-    return {
-      ...update,
-      message: plainLine(update.message).slice(0, 4_096),
-      observedGeneration: generation ?? 0,
-      lastTransitionTime: old?.status === update.status ? old.lastTransitionTime : secondTime(nowMs),
-    };
-  });
-  const types = new Set(updates.map(({ type }) => type));
-  return [...before.filter(({ type }) => !types.has(type)), ...changed];
+  object: WithConditions,
+  updates: readonly ConditionUpdate[],
+  nowMs: number,
+): { readonly conditions?: readonly Condition[] } {
+  const kept = (object.status?.conditions ?? []).filter(
+    (one) => !updates.some(({ type }) => type === one.type),
+  );
+  const conditions = [...kept, ...updates.map((update) => nextCondition(object, update, nowMs))];
+  return conditions.length === 0 ? {} : { conditions };
 }
 
 /** Returns the API server's last rejection of the Job, which the Complete condition keeps until a Job is created. */
-export function rejectionIn(
-  status: { readonly conditions?: readonly Condition[] } | undefined,
-): Problem | undefined {
-  const reported = status?.conditions?.find(({ type }) => type === "Complete");
+export function rejectionIn(object: WithConditions): Problem | undefined {
+  const reported = conditionOf(object, "Complete");
   const reason = rejectionReasons.find((one) => one === reported?.reason);
   return reported === undefined || reason === undefined ? undefined : { reason, message: reported.message };
 }

@@ -1,7 +1,7 @@
-import type { Condition } from "../../api/conditions.ts";
 import type { SnapshotReason } from "../../api/reasons.ts";
 import type { RestoreSpec, RestoreStatus } from "../../api/restore.ts";
 import { secondTime } from "../../lib/time.ts";
+import { conditionOf } from "../../model/conditions.ts";
 import type { Cluster } from "../../model/objects.ts";
 import { isCopiedRestore, restoreIdOf } from "../../model/origin.ts";
 import { needsCurrentLogin } from "../../model/restore-login.ts";
@@ -15,7 +15,7 @@ import {
 } from "../../model/snapshot-objects.ts";
 import { restoreJobNameOf } from "../../render/agent-job.ts";
 import { findSourceOfRestore, type SourceResult } from "../../render/restore-source.ts";
-import { rejectionIn, withConditions } from "./conditions.ts";
+import { type ConditionUpdate, complete, rejectionIn, verified, withConditions } from "./conditions.ts";
 import type { Obstacle } from "./decide-snapshot.ts";
 import { logPositionsOf, type UnreachableVolume } from "./log-positions.ts";
 
@@ -43,8 +43,6 @@ export interface RestoreDecision {
   readonly action: RestoreAction | undefined;
   readonly requeueAfterMs: number | undefined;
 }
-
-type ConditionUpdate = Pick<Condition, "type" | "status" | "message"> & { readonly reason: SnapshotReason };
 
 /** The restore is polled at this interval, because changes to the cluster do not enqueue it. */
 const waitMs = 5_000;
@@ -106,10 +104,7 @@ export function decideRestore(observation: RestoreObservation): RestoreDecision 
   if (available?.reason === "LoginRefused" && needsCurrentLogin(cluster, restore)) {
     return failed(observation, "LoginRefused", `no member was stopped, because ${available.message}`);
   }
-  const isVerified = restore.status?.conditions?.some(
-    ({ type, status }) => type === "Verified" && status === "True",
-  );
-  if (isVerified === true)
+  if (conditionOf(restore, "Verified")?.status === "True")
     return cleanUp(observation) ?? { ...withoutAction(observation), requeueAfterMs: waitMs };
   return decideTrialRestore(observation);
 }
@@ -180,7 +175,7 @@ function decideTrialRestore(observation: RestoreObservation): RestoreDecision {
   }
   if (job === undefined) {
     // Keep reporting the Job's last rejection, so that the status does not flap with each attempt.
-    const verifying = verifyingCondition(rejectionIn(restore.status) ?? obstacle);
+    const verifying = verifyingCondition(rejectionIn(restore) ?? obstacle);
     const decision = withoutAction(observation, { phase: "Verifying" }, verifying);
     const { ok: _, ...source } = found;
     return { ...decision, action: { kind: "CreateJob", ...source }, requeueAfterMs: waitMs };
@@ -196,17 +191,12 @@ function decideTrialRestore(observation: RestoreObservation): RestoreDecision {
     return { ...withoutAction(observation), action, requeueAfterMs: waitMs };
   }
   if (!verification.isSound) {
-    const damaged: ConditionUpdate = {
-      type: "Verified",
-      status: "False",
-      reason: "NotSound",
-      message: verification.message,
-    };
+    const reason = found.archive === undefined ? "SnapshotDamaged" : "SnapshotNotUsable";
     return failed(
       observation,
-      found.archive === undefined ? "SnapshotDamaged" : "SnapshotNotUsable",
+      reason,
       verification.message,
-      damaged,
+      verified("False", "NotSound", verification.message),
     );
   }
   if (verification.loginProblem !== undefined) {
@@ -221,18 +211,12 @@ function decideTrialRestore(observation: RestoreObservation): RestoreDecision {
     if (position === undefined)
       return failed(observation, "JobFailed", "the agent did not report which point it restored");
     const message = `the trial restore from the archive succeeded, at revision ${revision}`;
-    const verifiedCondition: ConditionUpdate = {
-      type: "Verified",
-      status: "True",
-      reason: "Restored",
-      message,
-    };
     const point = { source: found.source, position };
     return {
       ...withoutAction(
         observation,
         { revision, point, ...(highestRevision && { highestRevision }) },
-        verifiedCondition,
+        verified("True", "Restored", message),
       ),
       requeueAfterMs: waitMs,
     };
@@ -243,14 +227,12 @@ function decideTrialRestore(observation: RestoreObservation): RestoreDecision {
     return failed(observation, "JobFailed", "the agent did not report which snapshot it chose");
   }
   const message = `the trial restore${file === undefined ? "" : ` of ${file.uri}`} succeeded, at revision ${revision}`;
-  const verifiedCondition: ConditionUpdate = {
-    type: "Verified",
-    status: "True",
-    reason: "Restored",
-    message,
-  };
   return {
-    ...withoutAction(observation, { revision, ...(chosen && { chosen }) }, verifiedCondition),
+    ...withoutAction(
+      observation,
+      { revision, ...(chosen && { chosen }) },
+      verified("True", "Restored", message),
+    ),
     requeueAfterMs: waitMs,
   };
 }
@@ -307,12 +289,8 @@ function decideSurvivor(
     return { ...inspecting, action, requeueAfterMs: waitMs };
   }
   const message = "the data of the surviving member will be read after all members have stopped";
-  const accepted: ConditionUpdate = { type: "Verified", status: "Unknown", reason: "Survivor", message };
+  const accepted = verified("Unknown", "Survivor", message);
   return { ...withoutAction(observation, { phase: "Verifying", members }, accepted), requeueAfterMs: waitMs };
-}
-
-function conditionOf(cluster: Cluster | undefined, type: string): Condition | undefined {
-  return cluster?.status?.conditions?.find((one) => one.type === type);
 }
 
 /** Whether the restore was created before the cluster. Creation timestamps have a resolution of 1 s. */
@@ -321,10 +299,6 @@ function isOlder(restore: Restore, cluster: Cluster): boolean {
     Date.parse(restore.metadata.creationTimestamp ?? "") <
     Date.parse(cluster.metadata.creationTimestamp ?? "")
   );
-}
-
-function complete(status: Condition["status"], reason: SnapshotReason, message: string): ConditionUpdate {
-  return { type: "Complete", status, reason, message };
 }
 
 function pending(observation: RestoreObservation, reason: SnapshotReason, message: string): RestoreDecision {
@@ -352,11 +326,8 @@ function withoutAction(
   change: Partial<RestoreStatus> = {},
   ...updates: readonly ConditionUpdate[]
 ): RestoreDecision {
-  const before = restore.status ?? {};
-  const generation = restore.metadata.generation;
-  const conditions = withConditions(before.conditions, updates, { nowMs, generation });
   return {
-    status: { ...before, ...change, ...(conditions.length === 0 ? {} : { conditions }) },
+    status: { ...restore.status, ...change, ...withConditions(restore, updates, nowMs) },
     action: undefined,
     requeueAfterMs: undefined,
   };

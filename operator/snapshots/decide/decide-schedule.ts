@@ -6,6 +6,7 @@ import type { SnapshotReason } from "../../api/reasons.ts";
 import type { ScheduleStatus } from "../../api/snapshot-schedule.ts";
 import { type CronSchedule, parseCron } from "../../lib/cron.ts";
 import { secondTime } from "../../lib/time.ts";
+import { conditionOf } from "../../model/conditions.ts";
 import type { Schedule, Snapshot } from "../../model/snapshot-objects.ts";
 import { withConditions } from "./conditions.ts";
 import { expired } from "./retention.ts";
@@ -57,13 +58,14 @@ export function decideSchedule(observation: ScheduleObservation): ScheduleDecisi
   return { status, action, requeueAfterMs };
 }
 
+/** The status, reason and message of the Scheduled condition. */
 type ConditionUpdate = readonly [Condition["status"], SnapshotReason, string];
 
 interface RunDecision {
   readonly action?: ScheduleAction;
   /** The scheduled time of a run that was started or skipped. */
   readonly settledMs?: number;
-  readonly update: ConditionUpdate | undefined;
+  readonly update: ConditionUpdate;
 }
 
 function decideRun(
@@ -125,7 +127,7 @@ function statusOf(
   { schedule, snapshots, nowMs }: ScheduleObservation,
   settledMs: number | undefined,
   nextMs: number | undefined,
-  update: ConditionUpdate | undefined,
+  [status, reason, message]: ConditionUpdate,
 ): ScheduleStatus {
   const before = schedule.status ?? {};
   const last = settledMs === undefined ? before.lastScheduleTime : secondTime(settledMs);
@@ -139,23 +141,20 @@ function statusOf(
   ]
     .toSorted((a, b) => Date.parse(b) - Date.parse(a))
     .at(0);
-  const generation = schedule.metadata.generation;
   // A condition that reports a skipped run is kept until the next run.
-  const needsUpdate =
-    update !== undefined && !(update[1] === "Scheduled" && settledMs === undefined && wasSkipped(before));
-  const [status, reason, message] = update ?? ["True", "Scheduled", ""];
-  const updates = needsUpdate ? [{ type: "Scheduled", status, reason, message }] : [];
+  const isKept = reason === "Scheduled" && settledMs === undefined && wasSkipped(schedule);
+  const updates = isKept ? [] : [{ type: "Scheduled", status, reason, message }];
   return {
-    observedGeneration: generation ?? 0,
+    observedGeneration: schedule.metadata.generation ?? 0,
     ...(last === undefined ? {} : { lastScheduleTime: last }),
     ...(lastSuccess === undefined ? {} : { lastSuccessfulTime: lastSuccess }),
     ...(nextMs === undefined ? {} : { nextScheduleTime: secondTime(nextMs) }),
     ...(active.length === 0 ? {} : { active: active.toSorted().slice(-activeMax) }),
-    conditions: withConditions(before.conditions, updates, { nowMs, generation }),
+    ...withConditions(schedule, updates, nowMs),
   };
 }
 
-function wasSkipped({ conditions }: ScheduleStatus): boolean {
-  const reason = conditions?.find(({ type }) => type === "Scheduled")?.reason;
+function wasSkipped(schedule: Schedule): boolean {
+  const reason = conditionOf(schedule, "Scheduled")?.reason;
   return reason === "TooLate" || reason === "StillActive" || reason === "NameInUse";
 }

@@ -1,6 +1,5 @@
 // Decides a snapshot's status and its single next action. The function is pure. A snapshot changes nothing in its cluster, so it
 // does not wait for the cluster's operations.
-import type { Condition } from "../../api/conditions.ts";
 import { labels, snapshotFinalizer } from "../../api/group.ts";
 import { type SnapshotReason, snapshotReasons } from "../../api/reasons.ts";
 import type { SnapshotStatus } from "../../api/snapshot.ts";
@@ -18,7 +17,7 @@ import {
 } from "../../model/snapshot-objects.ts";
 import { jobNameOf, verifyRequestOf } from "../../render/agent-job.ts";
 import { uriOf } from "../../render/artifact.ts";
-import { rejectionIn, withConditions } from "./conditions.ts";
+import { type ConditionUpdate, complete, rejectionIn, verified, withConditions } from "./conditions.ts";
 
 export interface SnapshotObservation {
   readonly nowMs: number;
@@ -128,7 +127,7 @@ function decideNewSnapshot(observation: SnapshotObservation): SnapshotDecision {
       { phase: "Running", startedAt },
       { kind: "CreateJob", task: "Take", endpoints },
       // Keep reporting the Job's last rejection, so that the status does not flap with each attempt.
-      runningCondition(rejectionIn(snapshot.status) ?? obstacle),
+      runningCondition(rejectionIn(snapshot) ?? obstacle),
     );
   }
   if (job.outcome === "Active") {
@@ -321,16 +320,6 @@ function endpointsOf(cluster: Cluster): readonly string[] {
     .map(({ name }) => clientUrlOf(cluster, name, plaintextMembers.includes(name) ? "http" : undefined));
 }
 
-type ConditionUpdate = Pick<Condition, "type" | "status" | "message"> & { readonly reason: SnapshotReason };
-
-function complete(status: Condition["status"], reason: SnapshotReason, message: string): ConditionUpdate {
-  return { type: "Complete", status, reason, message };
-}
-
-function verified(status: Condition["status"], reason: SnapshotReason, message: string): ConditionUpdate {
-  return { type: "Verified", status, reason, message };
-}
-
 function pending(
   observation: SnapshotObservation,
   reason: SnapshotReason,
@@ -347,13 +336,8 @@ function decision(
   action: SnapshotAction | undefined,
   ...updates: readonly ConditionUpdate[]
 ): SnapshotDecision {
-  const before = snapshot.status ?? {};
-  const conditions = withConditions(before.conditions, updates, {
-    nowMs,
-    generation: snapshot.metadata.generation,
-  });
   return {
-    status: { ...before, ...change, ...(conditions.length === 0 ? {} : { conditions }) },
+    status: { ...snapshot.status, ...change, ...withConditions(snapshot, updates, nowMs) },
     action,
     // This requeue is a fallback. The watch usually reports the action's effect earlier.
     requeueAfterMs: action === undefined ? undefined : waitMs,

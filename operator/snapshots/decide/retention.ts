@@ -1,5 +1,6 @@
 // Decides which snapshots of a schedule have expired.
 import type { ScheduleSpec } from "../../api/snapshot-schedule.ts";
+import { conditionOf } from "../../model/conditions.ts";
 import { type Snapshot, takenMsOf } from "../../model/snapshot-objects.ts";
 
 export interface ExpiredSnapshot {
@@ -19,7 +20,7 @@ export function expired(
   const ended = snapshots
     .filter(({ metadata, status }) => metadata.deletionTimestamp === undefined && isEnded(status?.phase))
     .toSorted((a, b) => takenMsOf(b) - takenMsOf(a) || (a.metadata.name < b.metadata.name ? 1 : -1));
-  const verified = ended.filter((snapshot) => verifiedStatusOf(snapshot) === "True");
+  const verified = ended.filter((snapshot) => conditionOf(snapshot, "Verified")?.status === "True");
   const newest = verified[0];
   const oldestKept = keepLast === undefined ? undefined : verified[keepLast - 1];
   const found = ended.flatMap((snapshot): ExpiredSnapshot[] => {
@@ -39,11 +40,7 @@ function isEnded(phase: string | undefined): boolean {
   return phase === "Succeeded" || phase === "Failed";
 }
 
-function verifiedStatusOf({ status }: Snapshot): string | undefined {
-  return status?.conditions?.find(({ type }) => type === "Verified")?.status;
-}
-
 /** Whether the snapshot was verified once, but its latest verification has no result. */
 function isBeingReverified(snapshot: Snapshot): boolean {
-  return verifiedStatusOf(snapshot) === "Unknown" && snapshot.status?.revision !== undefined;
+  return conditionOf(snapshot, "Verified")?.status === "Unknown" && snapshot.status?.revision !== undefined;
 }
