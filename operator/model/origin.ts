@@ -4,7 +4,7 @@ import { annotations } from "../api/group.ts";
 import type { SnapshotStatus } from "../api/snapshot.ts";
 import { canonical } from "../lib/canonical.ts";
 import { shortHashOf } from "./certificates.ts";
-import type { Restore, Snapshot } from "./snapshot-objects.ts";
+import { hasEnded, type Restore, type Snapshot } from "./snapshot-objects.ts";
 
 interface Origin {
   /** A hash of the annotated object's name and spec. A copy with another name or spec counts as a new request. */
@@ -59,13 +59,13 @@ export function restoreOriginToWrite(restore: Restore): string | undefined {
 /** Returns the final status of the original snapshot, from the annotation. The API server validates it on write. */
 export function statusOfOriginal(snapshot: Snapshot): SnapshotStatus | undefined {
   const status = originOf(snapshot, snapshotIdOf(snapshot))?.status;
-  return status?.phase === "Succeeded" || status?.phase === "Failed" ? status : undefined;
+  return hasEnded(status) ? status : undefined;
 }
 
 /** Returns the annotation to write on a finished snapshot; undefined if it already has it, or has not finished. */
 export function snapshotOriginToWrite(snapshot: Snapshot): string | undefined {
   const { metadata, status = {} } = snapshot;
-  if (status.phase !== "Succeeded" && status.phase !== "Failed") return undefined;
+  if (!hasEnded(status)) return undefined;
   // A copy is verified again, so the results of verifications are left out.
   const { verifiedAt: _at, verifyRequest: _request, conditions = [], ...rest } = status;
   const kept = { ...rest, conditions: conditions.filter(({ type }) => type === "Complete") };

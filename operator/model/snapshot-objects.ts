@@ -11,6 +11,11 @@ export type Snapshot = CustomResource<SnapshotSpec, SnapshotStatus, StoredMeta>;
 export type Schedule = CustomResource<ScheduleSpec, ScheduleStatus, StoredMeta>;
 export type Restore = CustomResource<RestoreSpec, RestoreStatus, StoredMeta>;
 
+/** Whether a snapshot or a restore with this status has reached a final phase. */
+export function hasEnded(status: SnapshotStatus | RestoreStatus | undefined): boolean {
+  return status?.phase === "Succeeded" || status?.phase === "Failed";
+}
+
 /** Returns when the snapshot was taken, in Unix ms. creationTimestamp is too late if the object was recreated. */
 export function takenMsOf({ metadata, status }: Snapshot): number {
   const createdMs = Date.parse(metadata.creationTimestamp ?? "");

@@ -10,7 +10,7 @@ import { clusterTokenOf } from "../../model/names.ts";
 import type { PodFact } from "../../model/observation.ts";
 import { needsCurrentLogin } from "../../model/restore-login.ts";
 import { isRecreated, isSuperseded } from "../../model/restore-order.ts";
-import type { Restore } from "../../model/snapshot-objects.ts";
+import { hasEnded, type Restore } from "../../model/snapshot-objects.ts";
 import { type Candidate, chooseSurvivor, positionsOf } from "../../model/survivor.ts";
 import { isUsable } from "../../model/volumes.ts";
 import { templateHashOf } from "../../render/pod.ts";
@@ -116,10 +116,10 @@ function nextRestore({ observation }: View): Restore | undefined {
   const [first] = restores
     .filter((restore) => {
       const { metadata, status } = restore;
-      const hasEnded = status?.phase === "Succeeded" || status?.phase === "Failed";
       // A restore that predates the cluster was confirmed for a previous cluster with this name.
       const isOlder = Date.parse(metadata.creationTimestamp ?? "") < createdMs;
-      const isOver = hasEnded || isOlder || isSuperseded(restore, cluster) || isRecreated(restore, cluster);
+      const isOver =
+        hasEnded(status) || isOlder || isSuperseded(restore, cluster) || isRecreated(restore, cluster);
       return !isOver && metadata.deletionTimestamp === undefined && !isBlocked(restore);
     })
     .toSorted(

@@ -7,6 +7,7 @@ import { isCopiedRestore, restoreIdOf } from "../../model/origin.ts";
 import { needsCurrentLogin } from "../../model/restore-login.ts";
 import { isSuperseded } from "../../model/restore-order.ts";
 import {
+  hasEnded,
   isDisposable,
   type JobFact,
   type Problem,
@@ -49,10 +50,8 @@ const waitMs = 5_000;
 
 export function decideRestore(observation: RestoreObservation): RestoreDecision {
   const { restore, cluster } = observation;
-  const { phase } = restore.status ?? {};
-  const hasEnded = phase === "Succeeded" || phase === "Failed";
   if (restore.metadata.deletionTimestamp !== undefined) return withoutAction(observation);
-  if (hasEnded) return cleanUp(observation) ?? withoutAction(observation);
+  if (hasEnded(restore.status)) return cleanUp(observation) ?? withoutAction(observation);
   const { clusterRef } = restore.spec;
   if (cluster === undefined) {
     return pending(observation, "ClusterNotFound", `EtcdLikeCluster ${clusterRef.name} does not exist`);
@@ -70,10 +69,7 @@ export function decideRestore(observation: RestoreObservation): RestoreDecision 
     const { completedAt, refusal = inferredRejection(restore, cluster) } = cluster.status.lastRestore;
     if (refusal !== undefined) return failed(observation, "SurvivorRefused", refusal);
     const done = complete("True", "Restored", "the cluster was restored from the snapshot");
-    return {
-      ...withoutAction(observation, { phase: "Succeeded", completedAt }, done),
-      requeueAfterMs: undefined,
-    };
+    return withoutAction(observation, { phase: "Succeeded", completedAt }, done);
   }
   const { operation } = cluster.status ?? {};
   if (operation?.type === "Restore" && operation.runUid === restore.metadata.uid) {
@@ -81,7 +77,7 @@ export function decideRestore(observation: RestoreObservation): RestoreDecision 
     const problem =
       progressing?.status === "False" && progressing.reason !== "Idle" ? progressing.message : undefined;
     const reported = complete("False", "Restoring", operation.message ?? problem ?? operation.reason);
-    return { ...withoutAction(observation, { phase: "Restoring" }, reported), requeueAfterMs: waitMs };
+    return polling(observation, { phase: "Restoring" }, reported);
   }
   if (isDone) {
     const message = "a restore with this name and source has already run; to restore again, use another name";
@@ -105,7 +101,7 @@ export function decideRestore(observation: RestoreObservation): RestoreDecision 
     return failed(observation, "LoginRefused", `no member was stopped, because ${available.message}`);
   }
   if (conditionOf(restore, "Verified")?.status === "True")
-    return cleanUp(observation) ?? { ...withoutAction(observation), requeueAfterMs: waitMs };
+    return cleanUp(observation) ?? polling(observation);
   return decideTrialRestore(observation);
 }
 
@@ -142,12 +138,11 @@ function decideRecreated(
 
 function cleanUp(observation: RestoreObservation): RestoreDecision | undefined {
   const job = observation.jobs.find((one) => isDisposable(one, observation.restore));
-  if (job === undefined) return undefined;
-  return {
-    ...withoutAction(observation),
-    action: { kind: "DeleteJob", name: job.name, uid: job.uid },
-    requeueAfterMs: waitMs,
-  };
+  return job && deletingJob(observation, job);
+}
+
+function deletingJob(observation: RestoreObservation, { name, uid }: JobFact): RestoreDecision {
+  return { ...polling(observation), action: { kind: "DeleteJob", name, uid } };
 }
 
 /** Infers a rejection when old CRDs have pruned its reason: a completed restore puts its UID in the cluster token. */
@@ -176,20 +171,16 @@ function decideTrialRestore(observation: RestoreObservation): RestoreDecision {
   if (job === undefined) {
     // Keep reporting the Job's last rejection, so that the status does not flap with each attempt.
     const verifying = verifyingCondition(rejectionIn(restore) ?? obstacle);
-    const decision = withoutAction(observation, { phase: "Verifying" }, verifying);
+    const decision = polling(observation, { phase: "Verifying" }, verifying);
     const { ok: _, ...source } = found;
-    return { ...decision, action: { kind: "CreateJob", ...source }, requeueAfterMs: waitMs };
+    return { ...decision, action: { kind: "CreateJob", ...source } };
   }
   if (job.outcome === "Active") {
-    const verifying = verifyingCondition(obstacle ?? job.problem);
-    return { ...withoutAction(observation, { phase: "Verifying" }, verifying), requeueAfterMs: waitMs };
+    return polling(observation, { phase: "Verifying" }, verifyingCondition(obstacle ?? job.problem));
   }
   const verification = job.result?.verification;
   if (job.outcome === "Failed") return failed(observation, "JobFailed", job.result?.error ?? job.message);
-  if (verification === undefined) {
-    const action = { kind: "DeleteJob", name: job.name, uid: job.uid } as const;
-    return { ...withoutAction(observation), action, requeueAfterMs: waitMs };
-  }
+  if (verification === undefined) return deletingJob(observation, job);
   if (!verification.isSound) {
     const reason = found.archive === undefined ? "SnapshotDamaged" : "SnapshotNotUsable";
     return failed(
@@ -212,14 +203,8 @@ function decideTrialRestore(observation: RestoreObservation): RestoreDecision {
       return failed(observation, "JobFailed", "the agent did not report which point it restored");
     const message = `the trial restore from the archive succeeded, at revision ${revision}`;
     const point = { source: found.source, position };
-    return {
-      ...withoutAction(
-        observation,
-        { revision, point, ...(highestRevision && { highestRevision }) },
-        verified("True", "Restored", message),
-      ),
-      requeueAfterMs: waitMs,
-    };
+    const change = { revision, point, ...(highestRevision && { highestRevision }) };
+    return polling(observation, change, verified("True", "Restored", message));
   }
   const file = job.result?.chosen;
   const chosen = file === undefined || sha256 === undefined ? undefined : { name: file.name, sha256 };
@@ -227,14 +212,7 @@ function decideTrialRestore(observation: RestoreObservation): RestoreDecision {
     return failed(observation, "JobFailed", "the agent did not report which snapshot it chose");
   }
   const message = `the trial restore${file === undefined ? "" : ` of ${file.uri}`} succeeded, at revision ${revision}`;
-  return {
-    ...withoutAction(
-      observation,
-      { revision, ...(chosen && { chosen }) },
-      verified("True", "Restored", message),
-    ),
-    requeueAfterMs: waitMs,
-  };
+  return polling(observation, { revision, ...(chosen && { chosen }) }, verified("True", "Restored", message));
 }
 
 /** Returns the source that the trial restore verifies, if it is known. */
@@ -279,18 +257,18 @@ function decideSurvivor(
   if (awaited.length > 0) {
     const names = awaited.map(({ volume }) => volume.member).join(", ");
     const message = `reading the last Raft log position from the volumes of members that do not respond: ${names}`;
-    const inspecting = withoutAction(
+    const inspecting = polling(
       observation,
       { phase: "Verifying", members },
       complete("False", "Verifying", message),
     );
     const volume = awaited.find(({ hasJob }) => !hasJob)?.volume;
     const action = volume === undefined ? undefined : ({ kind: "InspectVolume", volume } as const);
-    return { ...inspecting, action, requeueAfterMs: waitMs };
+    return { ...inspecting, action };
   }
   const message = "the data of the surviving member will be read after all members have stopped";
   const accepted = verified("Unknown", "Survivor", message);
-  return { ...withoutAction(observation, { phase: "Verifying", members }, accepted), requeueAfterMs: waitMs };
+  return polling(observation, { phase: "Verifying", members }, accepted);
 }
 
 /** Whether the restore was created before the cluster. Creation timestamps have a resolution of 1 s. */
@@ -302,8 +280,7 @@ function isOlder(restore: Restore, cluster: Cluster): boolean {
 }
 
 function pending(observation: RestoreObservation, reason: SnapshotReason, message: string): RestoreDecision {
-  const decision = withoutAction(observation, { phase: "Pending" }, complete("False", reason, message));
-  return { ...decision, requeueAfterMs: waitMs };
+  return polling(observation, { phase: "Pending" }, complete("False", reason, message));
 }
 
 function failed(
@@ -319,6 +296,11 @@ function failed(
     complete("False", reason, message),
     ...more,
   );
+}
+
+/** Like `withoutAction`, for a restore that has to be reconciled again without an event. */
+function polling(...given: Parameters<typeof withoutAction>): RestoreDecision {
+  return { ...withoutAction(...given), requeueAfterMs: waitMs };
 }
 
 function withoutAction(

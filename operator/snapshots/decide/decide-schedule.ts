@@ -7,7 +7,7 @@ import type { ScheduleStatus } from "../../api/snapshot-schedule.ts";
 import { type CronSchedule, parseCron } from "../../lib/cron.ts";
 import { secondTime } from "../../lib/time.ts";
 import { conditionOf } from "../../model/conditions.ts";
-import type { Schedule, Snapshot } from "../../model/snapshot-objects.ts";
+import { hasEnded, type Schedule, type Snapshot } from "../../model/snapshot-objects.ts";
 import { withConditions } from "./conditions.ts";
 import { expired } from "./retention.ts";
 
@@ -118,9 +118,7 @@ function retentionAction({ schedule, snapshots, nowMs }: ScheduleObservation): S
 }
 
 function isActive({ metadata, status }: Snapshot): boolean {
-  return (
-    metadata.deletionTimestamp === undefined && status?.phase !== "Succeeded" && status?.phase !== "Failed"
-  );
+  return metadata.deletionTimestamp === undefined && !hasEnded(status);
 }
 
 function statusOf(

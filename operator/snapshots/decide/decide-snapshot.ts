@@ -9,6 +9,7 @@ import type { Cluster } from "../../model/objects.ts";
 import { statusOfOriginal } from "../../model/origin.ts";
 import {
   type AgentResult,
+  hasEnded,
   isDisposable,
   type JobFact,
   type Problem,
@@ -55,7 +56,7 @@ export function decideSnapshot(observation: SnapshotObservation): SnapshotDecisi
   const { phase } = snapshot.status ?? {};
   const original = phase === undefined ? statusOfOriginal(snapshot) : undefined;
   if (original !== undefined) return decideRecreated(observation, original);
-  if (phase === "Succeeded" || phase === "Failed") {
+  if (hasEnded(snapshot.status)) {
     // The status already has the results of these Jobs, so they can be deleted.
     const handled = [
       jobNameOf(snapshot, "Take"),
@@ -78,10 +79,7 @@ function decideRecreated(observation: SnapshotObservation, original: SnapshotSta
   const copy = { ...observation, snapshot: { ...observation.snapshot, status: original } };
   if (original.artifact === undefined) return decision(copy, {}, undefined);
   const message = "this object was recreated from a backup, and its file is being verified again";
-  return {
-    ...decision(copy, {}, undefined, verified("Unknown", "Verifying", message)),
-    requeueAfterMs: waitMs,
-  };
+  return polling(copy, {}, verified("Unknown", "Verifying", message));
 }
 
 function needsFinalizer(snapshot: Snapshot): boolean {
@@ -238,11 +236,10 @@ function decideVerification(observation: SnapshotObservation): SnapshotDecision 
     return decision(observation, {}, undefined);
   }
   const job = jobOf(observation, "Verify");
-  if (job === "Foreign") return { ...decision(observation, {}, undefined), requeueAfterMs: waitMs };
+  if (job === "Foreign") return polling(observation);
   if (job === undefined && observation.obstacle?.mayAppear === false) {
     const { reason, message } = observation.obstacle;
-    const waiting = decision(observation, {}, undefined, verified("Unknown", reason, message));
-    return { ...waiting, requeueAfterMs: waitMs };
+    return polling(observation, {}, verified("Unknown", reason, message));
   }
   if (job === undefined) {
     return decision(observation, {}, { kind: "CreateJob", task: "Verify", endpoints: [] });
@@ -279,17 +276,15 @@ function decideDeletion(observation: SnapshotObservation): SnapshotDecision {
   if (typeof takeJob === "object" && takeJob.outcome === "Active" && !takeJob.isTerminating) {
     return decision(observation, {}, { kind: "DeleteJob", name: takeJob.name, uid: takeJob.uid });
   }
-  if (typeof takeJob === "object" && takeJob.isRunning) {
-    return { ...decision(observation, {}, undefined), requeueAfterMs: waitMs };
-  }
+  if (typeof takeJob === "object" && takeJob.isRunning) return polling(observation);
   const job = jobOf(observation, "Delete");
-  if (job === "Foreign") return { ...decision(observation, {}, undefined), requeueAfterMs: waitMs };
+  if (job === "Foreign") return polling(observation);
   if (job === undefined)
     return decision(observation, {}, { kind: "CreateJob", task: "Delete", endpoints: [] });
   if (job.outcome === "Complete") return decision(observation, {}, { kind: "RemoveFinalizer" });
   if (job.outcome === "Active" || job.isTerminating) {
     const reported = job.problem === undefined ? [] : [deletionFailure(observation, job.problem.message)];
-    return { ...decision(observation, {}, undefined, ...reported), requeueAfterMs: waitMs };
+    return polling(observation, {}, ...reported);
   }
   const kept = deletionFailure(observation, job.result?.error ?? job.message);
   return decision(observation, {}, { kind: "DeleteJob", name: job.name, uid: job.uid }, kept);
@@ -325,9 +320,16 @@ function pending(
   reason: SnapshotReason,
   message: string,
 ): SnapshotDecision {
-  const status = { phase: "Pending" as const };
-  const waiting = decision(observation, status, undefined, complete("False", reason, message));
-  return { ...waiting, requeueAfterMs: waitMs };
+  return polling(observation, { phase: "Pending" }, complete("False", reason, message));
+}
+
+/** Returns a decision without an action, for a snapshot that has to be reconciled again without an event. */
+function polling(
+  observation: SnapshotObservation,
+  change: Partial<SnapshotStatus> = {},
+  ...updates: readonly ConditionUpdate[]
+): SnapshotDecision {
+  return { ...decision(observation, change, undefined, ...updates), requeueAfterMs: waitMs };
 }
 
 function decision(

@@ -1,7 +1,7 @@
 // Decides which snapshots of a schedule have expired.
 import type { ScheduleSpec } from "../../api/snapshot-schedule.ts";
 import { conditionOf } from "../../model/conditions.ts";
-import { type Snapshot, takenMsOf } from "../../model/snapshot-objects.ts";
+import { hasEnded, type Snapshot, takenMsOf } from "../../model/snapshot-objects.ts";
 
 export interface ExpiredSnapshot {
   readonly snapshot: Snapshot;
@@ -18,7 +18,7 @@ export function expired(
   nowMs: number,
 ): readonly ExpiredSnapshot[] {
   const ended = snapshots
-    .filter(({ metadata, status }) => metadata.deletionTimestamp === undefined && isEnded(status?.phase))
+    .filter(({ metadata, status }) => metadata.deletionTimestamp === undefined && hasEnded(status))
     .toSorted((a, b) => takenMsOf(b) - takenMsOf(a) || (a.metadata.name < b.metadata.name ? 1 : -1));
   const verified = ended.filter((snapshot) => conditionOf(snapshot, "Verified")?.status === "True");
   const newest = verified[0];
@@ -34,10 +34,6 @@ export function expired(
     return isOld ? [{ snapshot, why: `it is older than ${maxAgeSeconds} s` }] : [];
   });
   return found.reverse();
-}
-
-function isEnded(phase: string | undefined): boolean {
-  return phase === "Succeeded" || phase === "Failed";
 }
 
 /** Whether the snapshot was verified once, but its latest verification has no result. */
