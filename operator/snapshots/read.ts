@@ -14,6 +14,7 @@ import {
   type ArchiverPod,
   agentResultOf,
   type JobFact,
+  type Restore,
   type Schedule,
   type Snapshot,
 } from "../model/snapshot-objects.ts";
@@ -45,8 +46,17 @@ export function findIn<T>(objects: Iterable<KubeObject>, { namespace, name }: Ob
   return undefined;
 }
 
-export function clusterOf(caches: Caches, { metadata, spec }: Snapshot): Cluster | undefined {
+export function clusterOf(
+  caches: Caches,
+  { metadata, spec }: Snapshot | Schedule | Restore,
+): Cluster | undefined {
   return findIn(caches.clusters(), { namespace: metadata.namespace, name: spec.clusterRef.name });
+}
+
+export function snapshotsIn(caches: Caches, namespace: string): readonly Snapshot[] {
+  return ([...caches.snapshots()] as unknown as Snapshot[]).filter(
+    (one) => one.metadata.namespace === namespace,
+  );
 }
 
 /**
@@ -57,9 +67,7 @@ export function snapshotsOf(
   caches: Caches,
   { metadata, spec }: Schedule,
 ): Pick<ScheduleObservation, "snapshots" | "otherNames"> {
-  const inNamespace = ([...caches.snapshots()] as unknown as Snapshot[]).filter(
-    (one) => one.metadata.namespace === metadata.namespace,
-  );
+  const inNamespace = snapshotsIn(caches, metadata.namespace);
   const isOwn = (one: Snapshot) =>
     one.metadata.labels?.[labels.schedule] === metadata.name &&
     one.spec.clusterRef.name === spec.clusterRef.name;

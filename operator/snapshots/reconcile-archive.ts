@@ -3,7 +3,7 @@
 
 import type { ArchiveStatus } from "../api/backup-spec.ts";
 import { labels } from "../api/group.ts";
-import { fieldManager, isStatus } from "../kube/client.ts";
+import { fieldManager } from "../kube/client.ts";
 import { kinds, resourcePath } from "../kube/objects.ts";
 import { readSecret } from "../kube/references.ts";
 import { nameTaken, rejectionOf } from "../kube/rejection.ts";
@@ -90,15 +90,10 @@ async function deploymentOf(
   cluster: Cluster,
 ): Promise<ArchiveObservation["deployment"]> {
   const { namespace, name } = cluster.metadata;
-  try {
-    const path = resourcePath(kinds.deployment, { namespace, name: archiverNameOf(cluster) });
-    const deployment = (await client.request({ method: "GET", path })) as Deployment;
-    const isOurs = deployment.metadata.labels?.[labels.snapshot] === archiveLabelOf(name);
-    return isOurs ? archiverFactOf(deployment) : undefined;
-  } catch (error) {
-    if (isStatus(error, 403, 404)) return undefined;
-    throw error;
-  }
+  const path = resourcePath(kinds.deployment, { namespace, name: archiverNameOf(cluster) });
+  const deployment = await ignoreStatuses<Deployment>([403, 404], client.request({ method: "GET", path }));
+  const isOurs = deployment?.metadata.labels?.[labels.snapshot] === archiveLabelOf(name);
+  return isOurs ? archiverFactOf(deployment) : undefined;
 }
 
 async function publicKeysIn(
@@ -156,7 +151,8 @@ async function act(
         metadata: { ...action.body.metadata, resourceVersion: action.replaces },
       };
       const path = resourcePath(kinds.deployment, { namespace, name });
-      await ignoreStatuses([404, 409], () =>
+      await ignoreStatuses(
+        [404, 409],
         client.request({ method: "PUT", path, query: { fieldManager }, body }),
       );
     } else if (!(await create(client, kinds.deployment, namespace, action.body)))

@@ -2,7 +2,8 @@
 // deterministic name, so repeating a reconcile after a crash has no further effect.
 
 import { labels, snapshotFinalizer } from "../api/group.ts";
-import { fieldManager, isStatus, patchTypes } from "../kube/client.ts";
+import type { RestoreStatus } from "../api/restore.ts";
+import type { SnapshotStatus } from "../api/snapshot.ts";
 import { kinds, type Resource, resourcePath } from "../kube/objects.ts";
 import { rejectionOf } from "../kube/rejection.ts";
 import { canonical } from "../lib/canonical.ts";
@@ -20,7 +21,6 @@ import { imageError } from "../render/image.ts";
 import { inspectJobOf } from "../render/inspect-job.ts";
 import {
   decideRestore,
-  type RestoreDecision,
   type RestoreObservation,
   sourceOfRestore,
   statusOfRejectedTrial,
@@ -30,13 +30,12 @@ import {
   decideSnapshot,
   reuseCutoffOf,
   type SnapshotAction,
-  type SnapshotDecision,
   type SnapshotObservation,
   statusOfRejectedJob,
 } from "./decide/decide-snapshot.ts";
 import { findObstacle, isManagedByOtherOperator, jobsFor, type SnapshotPorts } from "./ports.ts";
-import { clusterOf, findIn, snapshotsOf } from "./read.ts";
-import { create, createJob, ignoreStatuses, remove, withOrigin } from "./requests.ts";
+import { clusterOf, findIn, snapshotsIn, snapshotsOf } from "./read.ts";
+import { create, createJob, ignoreStatuses, patchMetadata, remove, withOrigin } from "./requests.ts";
 import { findUnreachableVolumes } from "./unreachable-volumes.ts";
 
 /** Returns the delay in milliseconds until the next reconcile, or undefined to wait for a change. */
@@ -67,7 +66,7 @@ export async function reconcileSnapshot(
   }
   const written = await writeStatus(ports, kinds.snapshot, snapshot, decision.status);
   if (written === undefined) return undefined;
-  emitEvents(ports, kinds.snapshot, snapshot, decision);
+  emitEvents(ports, kinds.snapshot, snapshot, decision.status);
   const { action } = decision;
   if (action === undefined) return decision.requeueAfterMs;
   try {
@@ -81,7 +80,7 @@ export async function reconcileSnapshot(
     }
     const status = statusOfRejectedJob({ ...observation, snapshot: written }, action.task, rejection);
     await writeStatus(ports, kinds.snapshot, written, status);
-    emitEvents(ports, kinds.snapshot, written, { ...decision, status });
+    emitEvents(ports, kinds.snapshot, written, status);
     return rejectedRetryMs;
   }
   return decision.requeueAfterMs;
@@ -144,18 +143,10 @@ async function actOnSnapshot(
     case "RemoveFinalizer": {
       const others = finalizers.filter((one) => one !== snapshotFinalizer);
       const wanted = action.kind === "AddFinalizer" ? [...others, snapshotFinalizer] : others;
-      // The resourceVersion makes this patch fail if another writer has changed the finalizers meanwhile.
-      const body = { metadata: { resourceVersion, finalizers: wanted } };
       const path = resourcePath(kinds.snapshot, { namespace, name });
-      await ignoreStatuses([404, 409], () =>
-        client.request({
-          method: "PATCH",
-          path,
-          query: { fieldManager },
-          contentType: patchTypes.merge,
-          body,
-        }),
-      );
+      // The resourceVersion makes this patch fail if another writer has changed the finalizers meanwhile.
+      const patched = patchMetadata(client, path, { resourceVersion, finalizers: wanted });
+      await ignoreStatuses([404, 409], patched);
       return;
     }
     case "CreateJob": {
@@ -196,10 +187,7 @@ export async function reconcileSchedule(
 ): Promise<number | undefined> {
   const schedule = findIn<Schedule>(ports.caches.schedules(), { namespace, name });
   if (schedule === undefined) return undefined;
-  const cluster = findIn<Cluster>(ports.caches.clusters(), {
-    namespace,
-    name: schedule.spec.clusterRef.name,
-  });
+  const cluster = clusterOf(ports.caches, schedule);
   if (isManagedByOtherOperator(ports, cluster)) return otherOperatorPollMs;
   const observation: ScheduleObservation = {
     nowMs: ports.clock.wallMs(),
@@ -256,16 +244,14 @@ export async function reconcileRestore(
   const { caches, client, settings } = ports;
   const found = findIn<Restore>(caches.restores(), { namespace, name });
   if (found === undefined) return undefined;
-  const cluster = findIn<Cluster>(caches.clusters(), { namespace, name: found.spec.clusterRef.name });
+  const cluster = clusterOf(caches, found);
   if (isManagedByOtherOperator(ports, cluster)) return otherOperatorPollMs;
   const restore = await withOrigin(client, kinds.restore, found, restoreOriginToWrite(found));
   const observation: RestoreObservation = {
     nowMs: ports.clock.wallMs(),
     restore,
     cluster,
-    snapshots: ([...caches.snapshots()] as unknown as Snapshot[]).filter(
-      ({ metadata }) => metadata.namespace === namespace,
-    ),
+    snapshots: snapshotsIn(caches, namespace),
     jobs: await jobsFor(ports, restore),
     ...(await unreachableVolumesFor(ports, restore, cluster)),
   };
@@ -277,7 +263,7 @@ export async function reconcileRestore(
   }
   const written = await writeStatus(ports, kinds.restore, restore, decision.status);
   if (written === undefined) return undefined;
-  emitEvents(ports, kinds.restore, restore, decision);
+  emitEvents(ports, kinds.restore, restore, decision.status);
   const { action } = decision;
   if (action?.kind === "InspectVolume" && cluster !== undefined) {
     const body = inspectJobOf({ restore, kind: kinds.restore.kind, cluster, ...action.volume, settings });
@@ -305,7 +291,7 @@ export async function reconcileRestore(
       if (rejection === undefined) throw error;
       const status = statusOfRejectedTrial({ ...observation, restore: written }, rejection);
       await writeStatus(ports, kinds.restore, written, status);
-      emitEvents(ports, kinds.restore, written, { ...decision, status });
+      emitEvents(ports, kinds.restore, written, status);
       return rejectedRetryMs;
     }
   }
@@ -339,16 +325,9 @@ async function writeStatus<T extends Snapshot | Schedule | Restore>(
   if (canonical(object.status ?? {}) === canonical(status)) return object;
   const { namespace, name } = object.metadata;
   const { apiVersion, kind } = resource;
-  try {
-    return (await client.request({
-      method: "PUT",
-      path: resourcePath(resource, { namespace, name, subresource: "status" }),
-      body: { apiVersion, kind, ...object, status },
-    })) as T;
-  } catch (error) {
-    if (isStatus(error, 404, 409)) return undefined;
-    throw error;
-  }
+  const path = resourcePath(resource, { namespace, name, subresource: "status" });
+  const body = { apiVersion, kind, ...object, status };
+  return ignoreStatuses<T>([404, 409], client.request({ method: "PUT", path, body }));
 }
 
 /** Writes events for conditions that have changed. */
@@ -356,7 +335,7 @@ function emitEvents(
   ports: SnapshotPorts,
   resource: Resource,
   object: Snapshot | Restore,
-  { status }: SnapshotDecision | RestoreDecision,
+  status: SnapshotStatus | RestoreStatus,
 ): void {
   for (const { type, status: now, reason, message } of status.conditions ?? []) {
     const before = conditionOf(object, type);

@@ -26,18 +26,20 @@ export async function withOrigin<T extends Snapshot | Restore>(
 ): Promise<T> {
   const { namespace, name, resourceVersion, deletionTimestamp } = object.metadata;
   if (text === undefined || deletionTimestamp !== undefined) return object;
-  try {
-    return (await client.request({
-      method: "PATCH",
-      path: resourcePath(resource, { namespace, name }),
-      query: { fieldManager },
-      contentType: patchTypes.merge,
-      body: { metadata: { resourceVersion, annotations: { [annotations.origin]: text } } },
-    })) as T;
-  } catch (error) {
-    if (isStatus(error, 403, 404, 409)) return object;
-    throw error;
-  }
+  const metadata = { resourceVersion, annotations: { [annotations.origin]: text } };
+  const patched = patchMetadata(client, resourcePath(resource, { namespace, name }), metadata);
+  return (await ignoreStatuses<T>([403, 404, 409], patched)) ?? object;
+}
+
+export function patchMetadata(client: KubeClient, path: string, metadata: object): Promise<unknown> {
+  const body = { metadata };
+  return client.request({
+    method: "PATCH",
+    path,
+    query: { fieldManager },
+    contentType: patchTypes.merge,
+    body,
+  });
 }
 
 /** Creates a Job for a snapshot, a restore or an archive. Rejects if another owner's Job has the name. */
@@ -79,17 +81,18 @@ export async function remove(
   options: { readonly gracePeriodSeconds?: number } = {},
 ): Promise<void> {
   const body = { ...options, ...deleteOptionsOf(uid) };
-  await ignoreStatuses([404, 409], () => client.request({ method: "DELETE", path, body }));
+  await ignoreStatuses([404, 409], client.request({ method: "DELETE", path, body }));
 }
 
-/** Sends a request, and ignores errors with these status codes. */
-export async function ignoreStatuses(
+/** Resolves to the response of a request, or to undefined if it fails with one of these status codes. */
+export async function ignoreStatuses<T>(
   statuses: readonly number[],
-  request: () => Promise<unknown>,
-): Promise<void> {
+  request: Promise<unknown>,
+): Promise<T | undefined> {
   try {
-    await request();
+    return (await request) as T;
   } catch (error) {
-    if (!isStatus(error, ...statuses)) throw error;
+    if (isStatus(error, ...statuses)) return undefined;
+    throw error;
   }
 }
