@@ -1,7 +1,7 @@
 // Writes the status of EtcdLikeUser and EtcdLikeRole objects.
 import type { AccountStatus } from "../api/accounts.ts";
-import { isStatus, type KubeClient, patchTypes } from "../kube/client.ts";
-import { kinds, resourcePath } from "../kube/objects.ts";
+import type { KubeClient } from "../kube/client.ts";
+import { kinds } from "../kube/objects.ts";
 import { canonical } from "../lib/canonical.ts";
 import type { Clock } from "../lib/clock.ts";
 import { passwordRefOf } from "../model/accounts.ts";
@@ -9,6 +9,7 @@ import { userBindingNameOf } from "../model/bindings.ts";
 import { nextCondition } from "../model/conditions.ts";
 import type { Role, User } from "../model/objects.ts";
 import type { AccountReport } from "./decide/accounts.ts";
+import { patchStatus } from "./requests.ts";
 
 interface Ports {
   readonly client: KubeClient;
@@ -33,22 +34,13 @@ export async function writeAccountStatuses(
   reports: readonly AccountReport[],
 ): Promise<void> {
   for (const report of reports) {
-    const { metadata, status = {} } = report.object;
+    const { status = {} } = report.object;
     const wanted = statusOf(report, clock.wallMs());
     if (canonical(status) === canonical(wanted)) continue;
     const resource = report.kind === "User" ? kinds.user : kinds.role;
-    const { namespace, name } = metadata;
-    try {
-      await client.request({
-        method: "PATCH",
-        path: resourcePath(resource, { namespace, name, subresource: "status" }),
-        contentType: patchTypes.merge,
-        // A merge patch only deletes a field that is set to null.
-        body: { status: { ...Object.fromEntries(Object.keys(status).map((key) => [key, null])), ...wanted } },
-      });
-    } catch (error) {
-      if (!isStatus(error, 404)) throw error;
-    }
+    // A merge patch only deletes a field that is set to null.
+    const cleared = Object.fromEntries(Object.keys(status).map((key) => [key, null]));
+    await patchStatus(client, resource, report.object, { ...cleared, ...wanted });
   }
 }
 

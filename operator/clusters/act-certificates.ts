@@ -1,7 +1,7 @@
 // Performs the certificate actions. A CA's private key is only used here, and never enters an observation.
 
 import { annotations, labels } from "../api/group.ts";
-import { fieldManager, isStatus, type KubeClient, patchTypes } from "../kube/client.ts";
+import { isStatus, type KubeClient } from "../kube/client.ts";
 import { kinds, type OwnerReference, resourcePath } from "../kube/objects.ts";
 import { nameTaken } from "../kube/rejection.ts";
 import { must, never } from "../lib/assert.ts";
@@ -15,7 +15,7 @@ import { caSecretNameOf } from "../model/tls-names.ts";
 import type { KeyPair, Pki } from "../pki/port.ts";
 import type { CertificateAction } from "./decide/action.ts";
 import { caValidityMs, certificateValidityMs } from "./decide/certificates.ts";
-import { isUnlabelled, patch as label } from "./requests.ts";
+import { createIfAbsent, isUnlabelled, patch } from "./requests.ts";
 import { nextCertEntry, nextKeyEntry, type Secret, textOf } from "./secrets.ts";
 
 export interface CertificatePorts {
@@ -41,7 +41,7 @@ export async function actOnCertificates(
       return issueCertificate(ports, observation, action);
     case "UpdateTrust": {
       const ca = await readCa(ports, observation, action.plane);
-      return patch(ports, observation, action, { "ca.crt": textOf(ca, "ca.crt") });
+      return update(ports, observation, action, { "ca.crt": textOf(ca, "ca.crt") });
     }
     default:
       return never(action);
@@ -74,7 +74,7 @@ async function rotateCa(
   const name = caSecretNameOf(observation.cluster, plane);
   const annotationSet = { [annotations.authorityPhase]: to, ...annotationsOf(observation, request) };
   const write = (data: Readonly<Record<string, string | undefined>>) =>
-    patch(ports, observation, { name, resourceVersion }, data, annotationSet);
+    update(ports, observation, { name, resourceVersion }, data, annotationSet);
   const ca = await readCa(ports, observation, plane);
   if (ca.metadata.resourceVersion !== resourceVersion) return false;
   const file = (key: string) => must(textOf(ca, key), "a CA Secret has the keys of its phase", { name, key });
@@ -128,7 +128,7 @@ async function issueCertificate(
     ...annotationsOf(observation, request),
   };
   if (resourceVersion !== undefined) {
-    return patch(ports, observation, { name, resourceVersion }, data, annotationSet);
+    return update(ports, observation, { name, resourceVersion }, data, annotationSet);
   }
   return create(ports, observation, {
     name,
@@ -188,42 +188,29 @@ async function create(
     ownerReferences: [owner],
   };
   const secretFields: k8s.Secret = { apiVersion: "v1", kind: "Secret", type: "kubernetes.io/tls", metadata };
-  try {
-    await client.request({
-      method: "POST",
-      path: resourcePath(kinds.secret, { namespace }),
-      query: { fieldManager },
-      body: { ...secretFields, data: toBase64(data) },
-    });
-    return true;
-  } catch (error) {
-    if (!(isStatus(error, 409) && error.reason === "AlreadyExists")) throw error;
-  }
+  const body = { ...secretFields, data: toBase64(data) };
+  if (await createIfAbsent(client, kinds.secret, namespace, body)) return true;
   // An earlier attempt may have created the Secret before the cache saw it. Another owner's Secret is left unchanged.
   const path = resourcePath(kinds.secret, { namespace, name });
   const found = (await client.request({ method: "GET", path })) as Secret;
   if (found.metadata.ownerReferences?.some(({ uid }) => uid === owner.uid) !== true) {
     throw nameTaken("Secret", name);
   }
-  if (isUnlabelled(found, { metadata })) await label(client, path, { metadata: { labels: metadata.labels } });
+  if (isUnlabelled(found, { metadata })) await patch(client, path, { metadata: { labels: metadata.labels } });
   return false;
 }
 
-async function patch(
+async function update(
   { client }: CertificatePorts,
   { cluster, nowMs }: Observation,
   { name, resourceVersion }: { readonly name: string; readonly resourceVersion: string },
   data: Readonly<Record<string, string | undefined>>,
   annotationSet: Readonly<Record<string, string>> = { [annotations.writtenAt]: secondTime(nowMs) },
 ): Promise<boolean> {
+  const path = resourcePath(kinds.secret, { namespace: cluster.metadata.namespace, name });
+  const body = { metadata: { resourceVersion, annotations: annotationSet }, data: toBase64(data) };
   try {
-    await client.request({
-      method: "PATCH",
-      path: resourcePath(kinds.secret, { namespace: cluster.metadata.namespace, name }),
-      query: { fieldManager },
-      contentType: patchTypes.merge,
-      body: { metadata: { resourceVersion, annotations: annotationSet }, data: toBase64(data) },
-    });
+    await patch(client, path, body);
     return true;
   } catch (error) {
     if (isStatus(error, 404, 409)) return false;

@@ -9,14 +9,13 @@ import {
   operatorUser,
   resources,
 } from "../api/group.ts";
-import type { KubeClient } from "../kube/client.ts";
 import { appliedKinds, type KubeObject, kinds, type Resource, resourcePath } from "../kube/objects.ts";
 import { must, never } from "../lib/assert.ts";
 import { canonical } from "../lib/canonical.ts";
 import { type Endpoint, MemberError, type Members } from "../member/port.ts";
 import { type AuthChange, passwordKeyOf, rootUser } from "../model/accounts.ts";
 import type { Member } from "../model/objects.ts";
-import type { Observation, Orphan } from "../model/observation.ts";
+import type { Observation } from "../model/observation.ts";
 import { memberLabelsOf, ownerOf } from "../model/owner.ts";
 import { copyNameOf } from "../model/secret-copies.ts";
 import { pvcOf, volumeOwnersOf } from "../render/volume.ts";
@@ -47,6 +46,8 @@ export async function perform(ports: ActPorts, observation: Observation, action:
   const { client } = ports;
   const { namespace } = observation.cluster.metadata;
   const at = (resource: Resource, name: string) => resourcePath(resource, { namespace, name });
+  const patchIfPresent = (resource: Resource, name: string, body: object) =>
+    ignoreGone(patch(client, at(resource, name), body));
   switch (action.kind) {
     case "CreateObject":
       return createObject(ports, observation, action.object);
@@ -62,13 +63,14 @@ export async function perform(ports: ActPorts, observation: Observation, action:
     case "ReleaseCluster":
       await updateFinalizers(ports, observation.cluster, []);
       return done;
-    case "OwnObject":
-      return adoptOrphan(client, observation, action.object);
+    case "OwnObject": {
+      const { name, uid, owner = ownerOf(observation.cluster) } = action.object;
+      // The patch carries the UID, so it fails if the object has been replaced.
+      return patchIfPresent(resourceOf(action.object), name, { metadata: { uid, ownerReferences: [owner] } });
+    }
     case "LabelObject": {
       const { object, labels: labelSet } = action;
-      return ignoreGone(
-        patch(client, at(resourceOf(object), object.name), { metadata: { labels: labelSet } }),
-      );
+      return patchIfPresent(resourceOf(object), object.name, { metadata: { labels: labelSet } });
     }
     case "CreateMember":
       return create(client, kinds.member, namespace, memberObject(observation, action));
@@ -85,7 +87,7 @@ export async function perform(ports: ActPorts, observation: Observation, action:
       const member = observation.members.find(({ metadata }) => metadata.name === action.name);
       // Other controllers' finalizers stay. Even if they keep the object, the operator treats it as deleted.
       const finalizers = member?.metadata.finalizers?.filter((one) => one !== memberFinalizer) ?? [];
-      await ignoreGone(patch(client, at(kinds.member, action.name), { metadata: { finalizers } }));
+      await patchIfPresent(kinds.member, action.name, { metadata: { finalizers } });
       return ignoreGone(remove(client, at(kinds.member, action.name)));
     }
     case "CreateVolume":
@@ -93,11 +95,7 @@ export async function perform(ports: ActPorts, observation: Observation, action:
     case "ResizeVolume":
       return resize(client, at(kinds.pvc, action.name), action.size, observation.nowMs);
     case "UnlabelVolume":
-      return ignoreGone(
-        patch(client, at(kinds.pvc, action.name), {
-          metadata: { labels: { [instanceLabel]: null } },
-        }),
-      );
+      return patchIfPresent(kinds.pvc, action.name, { metadata: { labels: { [instanceLabel]: null } } });
     case "ClaimVolume":
       return patch(client, at(kinds.pvc, action.name), {
         metadata: {
@@ -114,19 +112,17 @@ export async function perform(ports: ActPorts, observation: Observation, action:
       });
     case "RecordOnVolume": {
       const body = { metadata: { annotations: { [annotations.record]: canonical(action.record) } } };
-      return ignoreGone(patch(client, at(kinds.pvc, action.name), body));
+      return patchIfPresent(kinds.pvc, action.name, body);
     }
     case "QuarantineVolume":
       // Without an owner, the PVC outlives the cluster. Its name and labels still identify the member.
-      return ignoreGone(
-        patch(client, at(kinds.pvc, action.name), {
-          metadata: {
-            labels: { [labels.quarantined]: "true" },
-            annotations: { [annotations.quarantineReason]: action.reason },
-            ownerReferences: [],
-          },
-        }),
-      );
+      return patchIfPresent(kinds.pvc, action.name, {
+        metadata: {
+          labels: { [labels.quarantined]: "true" },
+          annotations: { [annotations.quarantineReason]: action.reason },
+          ownerReferences: [],
+        },
+      });
     case "DeleteVolume":
       return ignoreGone(remove(client, at(kinds.pvc, action.name)));
     case "CreatePod":
@@ -143,14 +139,12 @@ export async function perform(ports: ActPorts, observation: Observation, action:
           ? {}
           : { [annotations.initialClusterState]: initialClusterState }),
       };
-      return ignoreGone(
-        patch(client, at(kinds.pod, action.name), {
-          metadata: {
-            ...(Object.keys(labelSet).length === 0 ? {} : { labels: labelSet }),
-            ...(Object.keys(annotationSet).length === 0 ? {} : { annotations: annotationSet }),
-          },
-        }),
-      );
+      return patchIfPresent(kinds.pod, action.name, {
+        metadata: {
+          ...(Object.keys(labelSet).length === 0 ? {} : { labels: labelSet }),
+          ...(Object.keys(annotationSet).length === 0 ? {} : { annotations: annotationSet }),
+        },
+      });
     }
     case "DeletePod":
       if (action.isReplaced === true) await dryRunPod(client, observation, action.name, [action.name]);
@@ -201,15 +195,13 @@ export async function perform(ports: ActPorts, observation: Observation, action:
       return writeCopy(client, cluster, must(copy, "a Secret that is copied was read"));
     }
     case "KeepPassword":
-      return ignoreGone(
-        patch(client, at(kinds.secret, action.name), {
-          metadata: {
-            resourceVersion: action.resourceVersion,
-            labels: { [instanceLabel]: null },
-            ownerReferences: [],
-          },
-        }),
-      );
+      return patchIfPresent(kinds.secret, action.name, {
+        metadata: {
+          resourceVersion: action.resourceVersion,
+          labels: { [instanceLabel]: null },
+          ownerReferences: [],
+        },
+      });
     case "WriteBinding":
       return writeBinding(client, observation, action.ref);
     case "DeleteBinding":
@@ -220,17 +212,6 @@ export async function perform(ports: ActPorts, observation: Observation, action:
     default:
       return never(action);
   }
-}
-
-/** Sets an orphan's owner reference. The patch carries the UID, so it fails if the object has been replaced. */
-async function adoptOrphan(client: KubeClient, { cluster }: Observation, object: Orphan): Promise<Outcome> {
-  const { name, uid, owner = ownerOf(cluster) } = object;
-  const { namespace } = cluster.metadata;
-  return ignoreGone(
-    patch(client, resourcePath(resourceOf(object), { namespace, name }), {
-      metadata: { uid, ownerReferences: [owner] },
-    }),
-  );
 }
 
 function resourceOf({ kind }: { readonly kind: string }): Resource {

@@ -1,8 +1,8 @@
 // Reads the Secrets with the passwords of a cluster's users by name, and creates missing ones.
 
 import { group, instanceLabel, labels, operatorUser, resources } from "../api/group.ts";
-import { fieldManager, isStatus, type KubeClient } from "../kube/client.ts";
-import { kinds, resourcePath } from "../kube/objects.ts";
+import type { KubeClient } from "../kube/client.ts";
+import { kinds } from "../kube/objects.ts";
 import type * as k8s from "../lib/manifests.ts";
 import {
   credentialsRefOf,
@@ -19,7 +19,7 @@ import { loginKeys } from "../model/names.ts";
 import type { Cluster, User } from "../model/objects.ts";
 import type { Login } from "../model/observation.ts";
 import { ownerOf, ownerRefTo, secretLabelsOf } from "../model/owner.ts";
-import { done, type Outcome } from "./requests.ts";
+import { createIfAbsent, done, type Outcome } from "./requests.ts";
 import { encodeData, type Secret, textOf } from "./secrets.ts";
 
 /** bcrypt's limit on the length of a password. */
@@ -116,30 +116,21 @@ export async function createPasswordSecret(
   const isKept = user === rootUser && spec.storage.reclaimPolicy !== "Delete";
   const labelSet = secretLabelsOf(cluster);
   const { [instanceLabel]: _, ...withoutInstance } = labelSet;
-  try {
-    await client.request({
-      method: "POST",
-      path: resourcePath(kinds.secret, { namespace }),
-      query: { fieldManager },
-      body: {
-        apiVersion: "v1",
-        kind: "Secret",
-        type: loginSecretType,
-        metadata: {
-          name: secret,
-          namespace,
-          labels: isKept ? withoutInstance : labelSet,
-          ownerReferences: isKept ? [] : [ownerReference],
-        },
-        data: encodeData({ [loginKeys.name]: user, [loginKeys.password]: password }),
-      } satisfies k8s.Secret,
-    });
-    return done;
-  } catch (error) {
-    if (!(isStatus(error, 409) && error.reason === "AlreadyExists")) throw error;
-    // The Secret was created by an earlier attempt or by someone else. The next reconcile reads it.
-    return { kind: "NotYet", message: `Secret ${secret} already exists` };
-  }
+  const body: k8s.Secret = {
+    apiVersion: "v1",
+    kind: "Secret",
+    type: loginSecretType,
+    metadata: {
+      name: secret,
+      namespace,
+      labels: isKept ? withoutInstance : labelSet,
+      ownerReferences: isKept ? [] : [ownerReference],
+    },
+    data: encodeData({ [loginKeys.name]: user, [loginKeys.password]: password }),
+  };
+  if (await createIfAbsent(client, kinds.secret, namespace, body)) return done;
+  // The Secret was created by an earlier attempt or by someone else. The next reconcile reads it.
+  return { kind: "NotYet", message: `Secret ${secret} already exists` };
 }
 
 /** The type of the Secrets that hold a username and password. */

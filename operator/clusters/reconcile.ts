@@ -36,6 +36,7 @@ import { stopMembers, warnUnarchived } from "./last-writes.ts";
 import { memberStatusesOf } from "./member-status.ts";
 import { compareMembers, type ObservePorts, observe } from "./observe.ts";
 import type { RemainingObjects } from "./readers.ts";
+import { patchStatus } from "./requests.ts";
 import type { ClusterState } from "./state.ts";
 
 export interface ReconcilePorts extends ObservePorts, ActPorts {
@@ -104,7 +105,9 @@ export async function reconcile(
   }
   const cluster = await writeStatus(ports, stored, decision.status);
   if (cluster === undefined) return 0;
-  await writeMemberStatuses(ports, observation, decision.status);
+  for (const { member, status } of memberStatusesOf(observation, decision.status)) {
+    await patchStatus(ports.client, kinds.member, member, status);
+  }
   await writeAccountStatuses(ports, decision.accounts);
   emitEvents(ports, stored, decision);
   if (decision.action === undefined) return decision.requeueAfterMs;
@@ -258,18 +261,7 @@ async function releaseMembers({ client }: ReconcilePorts, members: readonly Memb
 async function reportMissingCluster({ client }: ReconcilePorts, runs: readonly Defrag[]): Promise<void> {
   for (const run of runs) {
     const status = statusWithoutCluster(run);
-    if (status === undefined) continue;
-    const { namespace, name } = run.metadata;
-    try {
-      await client.request({
-        method: "PATCH",
-        path: resourcePath(kinds.defrag, { namespace, name, subresource: "status" }),
-        contentType: patchTypes.merge,
-        body: { status },
-      });
-    } catch (error) {
-      if (!isStatus(error, 404)) throw error;
-    }
+    if (status !== undefined) await patchStatus(client, kinds.defrag, run, status);
   }
 }
 
@@ -290,29 +282,6 @@ async function writeStatus(
   } catch (error) {
     if (isStatus(error, 404, 409)) return undefined;
     throw error;
-  }
-}
-
-async function writeMemberStatuses(
-  { client }: ReconcilePorts,
-  observation: Observation,
-  status: ClusterStatus,
-): Promise<void> {
-  for (const { member, status: wanted } of memberStatusesOf(observation, status)) {
-    try {
-      await client.request({
-        method: "PATCH",
-        path: resourcePath(kinds.member, {
-          namespace: observation.cluster.metadata.namespace,
-          name: member.metadata.name,
-          subresource: "status",
-        }),
-        contentType: patchTypes.merge,
-        body: { status: wanted },
-      });
-    } catch (error) {
-      if (!isStatus(error, 404)) throw error;
-    }
   }
 }
 

@@ -30,19 +30,28 @@ export async function create(
   body: KubeObject,
   query: Readonly<Record<string, string>> = {},
 ): Promise<Outcome> {
-  try {
-    await client.request({
-      method: "POST",
-      path: resourcePath(resource, { namespace }),
-      query: { fieldManager, ...query },
-      body,
-    });
-  } catch (error) {
-    if (!(isStatus(error, 409) && error.reason === "AlreadyExists")) throw error;
-    // The operator never reuses a name, so this is usually an earlier attempt whose response was lost.
-    await findAndRelabel(client, resource, namespace, body);
-  }
+  if (await createIfAbsent(client, resource, namespace, body, query)) return done;
+  // The operator never reuses a name, so this is usually an earlier attempt whose response was lost.
+  await findAndRelabel(client, resource, namespace, body);
   return done;
+}
+
+/** Creates the object. Returns false if one with its name exists, whoever owns it. */
+export async function createIfAbsent(
+  client: KubeClient,
+  resource: Resource,
+  namespace: string,
+  body: KubeObject,
+  query: Readonly<Record<string, string>> = {},
+): Promise<boolean> {
+  const path = resourcePath(resource, { namespace });
+  try {
+    await client.request({ method: "POST", path, query: { fieldManager, ...query }, body });
+    return true;
+  } catch (error) {
+    if (isStatus(error, 409) && error.reason === "AlreadyExists") return false;
+    throw error;
+  }
 }
 
 /**
@@ -87,6 +96,25 @@ export async function patch(client: KubeClient, path: string, body: unknown): Pr
     body,
   });
   return done;
+}
+
+/** Merges fields into the status of an object. An object that is gone is skipped. */
+export async function patchStatus(
+  client: KubeClient,
+  resource: Resource,
+  { metadata }: KubeObject,
+  status: object,
+): Promise<void> {
+  const path = resourcePath(resource, {
+    namespace: metadata.namespace,
+    name: metadata.name,
+    subresource: "status",
+  });
+  try {
+    await client.request({ method: "PATCH", path, contentType: patchTypes.merge, body: { status } });
+  } catch (error) {
+    if (!isStatus(error, 404)) throw error;
+  }
 }
 
 export async function remove(client: KubeClient, path: string, uid?: string): Promise<Outcome> {

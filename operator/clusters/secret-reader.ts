@@ -1,6 +1,7 @@
 // Reads Secrets that users or cert-manager write. They have no label to watch by, so they are read by name and cached briefly.
-import { isStatus, type KubeClient } from "../kube/client.ts";
+import type { KubeClient } from "../kube/client.ts";
 import { kinds, resourcePath } from "../kube/objects.ts";
+import { readSecret } from "../kube/references.ts";
 import type { Clock } from "../lib/clock.ts";
 import type { Secret } from "./secrets.ts";
 
@@ -25,19 +26,15 @@ export class SecretReader {
     const known = cache.get(path);
     if (known !== undefined && this.#clock.nowMs() - known.atMs < cacheTtlMs) return known.secret;
     cache.delete(path);
-    try {
-      const secret = (await this.#client.request({ method: "GET", path })) as Secret;
-      cache.set(path, { atMs: this.#clock.nowMs(), secret });
-      for (const oldest of cache.keys()) {
-        if (cache.size <= entriesMax) break;
-        cache.delete(oldest);
-      }
-      return secret;
-    } catch (error) {
-      // A missing Secret is not cached, because it is probably about to be created.
-      if (isStatus(error, 404)) return undefined;
-      throw error;
+    const secret = await readSecret(this.#client, namespace, name);
+    // A missing Secret is not cached, because it is probably about to be created.
+    if (secret === undefined) return undefined;
+    cache.set(path, { atMs: this.#clock.nowMs(), secret });
+    for (const oldest of cache.keys()) {
+      if (cache.size <= entriesMax) break;
+      cache.delete(oldest);
     }
+    return secret;
   }
 
   /**
