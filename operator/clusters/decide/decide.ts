@@ -10,7 +10,6 @@ import type { Observation } from "../../model/observation.ts";
 import { withLastRestoreTime } from "../../model/restore-order.ts";
 import { jwtKeyRefOf } from "../../model/secret-copies.ts";
 import { isUsable } from "../../model/volumes.ts";
-import { templateHashOf } from "../../render/pod.ts";
 import { originOf } from "../../render/restore-source.ts";
 import { stepBeforeAdopting } from "./adopt.ts";
 import { lockoutOf, stepsToAccounts } from "./auth.ts";
@@ -54,16 +53,9 @@ import {
 
 export function decide(observed: Observation): Decision {
   const cluster = withRestoreHistory(withLastRestoreTime(observed.cluster, observed.restores), observed);
-  const observation = { ...observed, cluster };
-  const view = viewOf(observation);
-  const hashes = new Map<string, string>();
-  const templateHash = (member: string) => {
-    const hash = hashes.get(member) ?? templateHashOf(observation, member);
-    hashes.set(member, hash);
-    return hash;
-  };
+  const view = viewOf({ ...observed, cluster });
   const postponed = new StepRetryQueue(view);
-  const step = withPodPreconditions(view, nextStep(view, { templateHash }, postponed));
+  const step = withPodPreconditions(view, nextStep(view, postponed));
   // Member repair takes priority over auth changes, so a failing change to a user never blocks a repair.
   const allowsOtherWork = postponed.allowsOtherWork(step) && !cluster.spec.paused && !blocksDeletion(cluster);
   const accounts = allowsOtherWork ? postponed.firstOf(stepsToAccounts(view)) : undefined;
@@ -72,14 +64,10 @@ export function decide(observed: Observation): Decision {
     allowsOtherWork && accounts === undefined
       ? stepToWriteBinding(view, { isClusterIdle: tried.kind === "Idle" })
       : undefined;
-  return statusOf(view, binding ?? tried, { reported, templateHash });
+  return statusOf(view, binding ?? tried, { reported, templateHash: view.templateHash });
 }
 
-interface TemplateHashes {
-  readonly templateHash: (member: string) => string;
-}
-
-function nextStep(view: View, templates: TemplateHashes, postponed: StepRetryQueue): Step {
+function nextStep(view: View, postponed: StepRetryQueue): Step {
   const { observation } = view;
   const { cluster } = observation;
   if (cluster.spec.paused) return wait("spec.paused is set", "Paused");
@@ -94,7 +82,7 @@ function nextStep(view: View, templates: TemplateHashes, postponed: StepRetryQue
   }
   const mismatch = schemeMismatch(view);
   if (mismatch !== undefined) return wait(mismatch, "NotSafe");
-  return postponed.firstOf(stepsToDependencies(view)) ?? mainStep(view, templates, postponed);
+  return postponed.firstOf(stepsToDependencies(view)) ?? mainStep(view, postponed);
 }
 
 /** Yields the steps for the objects that members depend on, and for those that route clients to them. */
@@ -108,25 +96,25 @@ function* stepsToDependencies(view: View): Generator<Step | undefined> {
   yield stepToClusterBinding(view);
 }
 
-function mainStep(view: View, templates: TemplateHashes, postponed: StepRetryQueue): Step {
+function mainStep(view: View, postponed: StepRetryQueue): Step {
   const { observation } = view;
   const { status = {} } = observation.cluster;
   const phaseChange = stepToChangePhase(view);
   if (phaseChange !== undefined) return phaseChange;
-  const corrected = postponed.firstOf(stepsToReplaceBrokenPods(view, templates));
+  const corrected = postponed.firstOf(stepsToReplaceBrokenPods(view));
   if (corrected !== undefined) return corrected;
 
   const operation = status.operation;
   // A restore supersedes any operation in progress, because that operation concerns members that are about to stop.
   if (operation?.type === "Restore") {
-    const step = stepOfOperation(view, operation, templates);
+    const step = stepOfOperation(view, operation);
     return postponed.firstOf([stepWhileRestoreBlocked(view, operation, step)]) ?? step;
   }
   const restore =
     status.clusterId === undefined || blocksRestore(view) ? undefined : stepToRestore(view, newName(view, 0));
   if (restore !== undefined) return restore;
   if (status.clusterId === undefined) {
-    if (operation !== undefined) return stepOfOperation(view, operation, templates);
+    if (operation !== undefined) return stepOfOperation(view, operation);
     return stepBeforeBootstrap(view);
   }
   const expansion = postponed.firstOf([stepToExpandVolume(view)]);
@@ -138,7 +126,7 @@ function mainStep(view: View, templates: TemplateHashes, postponed: StepRetryQue
   if (missing !== undefined) return missing;
   const disarmed = stepToDisarm(view);
   if (disarmed !== undefined) return disarmed;
-  if (operation !== undefined) return stepOfOperation(view, operation, templates);
+  if (operation !== undefined) return stepOfOperation(view, operation);
   const lockout = lockoutOf(observation);
   if (lockout !== undefined) return wait(lockout, "LoginRefused");
   if (!view.hasQuorum)
@@ -151,17 +139,17 @@ function mainStep(view: View, templates: TemplateHashes, postponed: StepRetryQue
     stepToRemoveUnwantedLearner(view) ??
     stepToHeal(view) ??
     stepToCleanUp(view) ??
-    postponed.firstActionable(maintenanceSteps(view, templates)) ?? { kind: "Idle" }
+    postponed.firstActionable(maintenanceSteps(view)) ?? { kind: "Idle" }
   );
 }
 
 /** Yields the steps that apply once the cluster has all its members. */
-function* maintenanceSteps(view: View, templates: TemplateHashes): Generator<Step | undefined> {
+function* maintenanceSteps(view: View): Generator<Step | undefined> {
   const corruption = stepOnCorruptAlarm(view);
   if (corruption === undefined) {
     yield stepToScale(view);
     yield stepToChangeStorageClass(view);
-    yield stepToUpdate(view, templates);
+    yield stepToUpdate(view);
   }
   yield stepToDefragment(view);
   yield corruption;
@@ -210,10 +198,7 @@ function stepBeforeBootstrap(view: View): Step {
 }
 
 /** Immediately replaces outdated Pods that are not running, because the new spec may fix them. */
-function* stepsToReplaceBrokenPods(
-  { observation, members }: View,
-  { templateHash }: TemplateHashes,
-): Generator<Step> {
+function* stepsToReplaceBrokenPods({ observation, members, templateHash }: View): Generator<Step> {
   const { spec, status } = observation.cluster;
   if (spec.updateStrategy.type === "OnDelete" && status?.clusterId !== undefined) return;
   for (const { name, member, pod } of members) {
@@ -368,10 +353,10 @@ function stepToHeal(view: View): Step | undefined {
 
 const hourMs = 3_600_000;
 
-function stepToUpdate(view: View, { templateHash }: TemplateHashes): Step | undefined {
+function stepToUpdate(view: View): Step | undefined {
   const { spec } = view.observation.cluster;
   const outdated = view.members
-    .filter((one) => one.pod !== undefined && one.pod.templateHash !== templateHash(one.name))
+    .filter((one) => one.pod !== undefined && one.pod.templateHash !== view.templateHash(one.name))
     .toSorted(
       (a, b) =>
         Number(a.health === "Healthy") - Number(b.health === "Healthy") ||

@@ -44,12 +44,7 @@ import {
   type View,
 } from "./view.ts";
 
-export interface TemplateHashes {
-  /** Returns the template hash of a member's desired Pod. */
-  readonly templateHash: (member: string) => string;
-}
-
-export function stepOfOperation(view: View, operation: Operation, templates: TemplateHashes): Step {
+export function stepOfOperation(view: View, operation: Operation): Step {
   if (hasLostJoiner(view, operation)) return { kind: "Finish", isUndone: true };
   switch (operation.type) {
     case "Bootstrap":
@@ -61,7 +56,7 @@ export function stepOfOperation(view: View, operation: Operation, templates: Tem
     case "Remove":
       return stepOfRemove(view, operation);
     case "Update":
-      return stepOfUpdate(view, operation, templates);
+      return stepOfUpdate(view, operation);
     case "Defragment":
       return stepOfDefragment(view, operation);
     case "Adopt":
@@ -289,7 +284,7 @@ function stepToCleanUpMember(
   return undefined;
 }
 
-function stepOfUpdate(view: View, { member: name, reason: why }: Operation, templates: TemplateHashes): Step {
+function stepOfUpdate(view: View, { member: name, reason: why }: Operation): Step {
   const updated = find(view, name);
   if (updated?.member === undefined) return { kind: "Finish" };
   const { pod } = updated;
@@ -301,7 +296,7 @@ function stepOfUpdate(view: View, { member: name, reason: why }: Operation, temp
     return act({ kind: "CreatePod", member: name, initialClusterState: "existing", why });
   }
   if (pod.isTerminating) return wait(`the Pod of ${name} is being deleted`);
-  if (pod.templateHash !== templates.templateHash(name)) {
+  if (pod.templateHash !== view.templateHash(name)) {
     const replaced = act({ kind: "DeletePod", name, uid: pod.uid, isReplaced: true, why });
     const undone = { kind: "Finish", isUndone: true } as const;
     if (!mayRestart(view, updated) || podBlockerOf(view.observation, name) !== undefined) return undone;

@@ -13,7 +13,6 @@ import { isRecreated, isSuperseded } from "../../model/restore-order.ts";
 import { hasEnded, type Restore } from "../../model/snapshot-objects.ts";
 import { type Candidate, chooseSurvivor, positionsOf } from "../../model/survivor.ts";
 import { isUsable } from "../../model/volumes.ts";
-import { templateHashOf } from "../../render/pod.ts";
 import { originOfRestore } from "../../render/restore-source.ts";
 import { lockoutOf, stepToRootPassword } from "./auth.ts";
 import { act, begin, type Step, wait } from "./decision.ts";
@@ -203,7 +202,7 @@ function stepBeforeStopping(view: View, restore: Restore, { member, volume }: Me
   if (!view.hasQuorum) return undefined;
   for (const { name, pod } of view.members) {
     const isStuckPod = pod?.problem !== undefined && pod.problem.reason !== "OOMKilled";
-    if (isStuckPod && pod.templateHash === templateHashOf(observation, name))
+    if (isStuckPod && pod.templateHash === view.templateHash(name))
       return wait(
         `the new member could not start, just like ${name}: ${pod.problem.message}`,
         "RestoreRefused",

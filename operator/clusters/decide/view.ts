@@ -16,6 +16,7 @@ import type {
   VolumeFact,
 } from "../../model/observation.ts";
 import { canRemove, canRestart, quorumOf, type Votes } from "../../model/quorum.ts";
+import { templateHashOf } from "../../render/pod.ts";
 
 export interface MemberView {
   readonly name: string;
@@ -50,6 +51,8 @@ export interface View {
   readonly learners: readonly MemberListEntry[];
   readonly healthyVoters: number;
   readonly leader: MemberView | undefined;
+  /** Returns the template hash of a member's desired Pod. */
+  readonly templateHash: (member: string) => string;
 }
 
 export function viewOf(observation: Observation): View {
@@ -66,6 +69,12 @@ export function viewOf(observation: Observation): View {
   const members = [...names, ...unknownEntries].map((name) => memberView(observation, name));
   const entries = memberList?.members ?? [];
   const voters = entries.filter((entry) => !entry.isLearner);
+  const hashes = new Map<string, string>();
+  const templateHash = (member: string) => {
+    const hash = hashes.get(member) ?? templateHashOf(observation, member);
+    hashes.set(member, hash);
+    return hash;
+  };
   return {
     observation,
     members,
@@ -75,6 +84,7 @@ export function viewOf(observation: Observation): View {
     learners: entries.filter((entry) => entry.isLearner),
     healthyVoters: [...members, ...sources].filter((view) => isHealthyVoter(view)).length,
     leader: [...members, ...sources].find((view) => view.isLeader),
+    templateHash,
   };
 }
 
