@@ -129,19 +129,31 @@ export function stepToPromote(joiner: MemberView, why: string): Step | undefined
 export function stepToRollBackJoin(view: View, name: string, why: string): Step | undefined {
   const joiner = view.members.find((one) => one.name === name);
   if (!view.hasQuorum) return wait("removing a member requires quorum", "QuorumLost");
-  if (joiner === undefined) return undefined;
-  if (joiner.entry !== undefined) {
+  if (joiner?.entry !== undefined) {
     return act({ kind: "RemoveMember", member: name, id: joiner.entry.id, why });
   }
-  if (joiner.pod !== undefined && !joiner.pod.isTerminating) {
-    return act({ kind: "DeletePod", name, uid: joiner.pod.uid, why });
-  }
-  if (joiner.pod !== undefined && !isStuck(view, joiner)) return wait(`the Pod of ${name} is being deleted`);
   // A learner's volume holds no data that the voters lack.
-  if (joiner.volume !== undefined && !joiner.volume.isTerminating) {
-    return act({ kind: "DeleteVolume", name: joiner.volume.name, why });
+  return stepToCleanUpMember(view, joiner, "Delete", why);
+}
+
+/** Cleans up the Pod, PVC and object of a member that has left the member list. */
+export function stepToCleanUpMember(
+  view: View,
+  leaving: MemberView | undefined,
+  volumeFate: "Delete" | "Retain" | "Quarantine",
+  why: string,
+): Step | undefined {
+  if (leaving === undefined) return undefined;
+  const { pod, volume, name } = leaving;
+  if (pod !== undefined && !pod.isTerminating) return act({ kind: "DeletePod", name, uid: pod.uid, why });
+  if (pod !== undefined && !isStuck(view, leaving)) return wait(`the Pod of ${name} is being deleted`);
+  if (volume !== undefined && volumeFate === "Delete" && !volume.isTerminating) {
+    return act({ kind: "DeleteVolume", name: volume.name, why });
   }
-  if (joiner.member !== undefined) return act({ kind: "DeleteMember", name, why });
+  if (volume !== undefined && volumeFate !== "Delete" && !volume.isQuarantined && !volume.isTerminating) {
+    return act({ kind: "QuarantineVolume", name: volume.name, reason: why, why });
+  }
+  if (leaving.member !== undefined) return act({ kind: "DeleteMember", name, why });
   return undefined;
 }
 

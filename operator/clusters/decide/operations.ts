@@ -18,11 +18,11 @@ import { reasonToReplace } from "./healing.ts";
 import {
   blocksPromotion,
   freeSlot,
-  isStuck,
   learnersOf,
   memberSpecOf,
   needsTwoLearners,
   stepToAddLearner,
+  stepToCleanUpMember,
   stepToDeletePodAndVolume,
   stepToPromote,
   stepToRollBackJoin,
@@ -261,27 +261,6 @@ export function stepToMoveLeader(
     .toSorted((a, b) => (b.probe?.raftIndex ?? 0) - (a.probe?.raftIndex ?? 0))[0];
   if (best?.entry === undefined) return wait("no other voter can take over leadership", "NotSafe");
   return act({ kind: "MoveLeader", from: from.name, to: best.name, toId: best.entry.id, why });
-}
-
-/** Cleans up the Pod, PVC and object of a member that has left the member list. */
-function stepToCleanUpMember(
-  view: View,
-  leaving: MemberView | undefined,
-  volumeFate: "Delete" | "Retain" | "Quarantine",
-  why: string,
-): Step | undefined {
-  if (leaving === undefined) return undefined;
-  const { pod, volume, name } = leaving;
-  if (pod !== undefined && !pod.isTerminating) return act({ kind: "DeletePod", name, uid: pod.uid, why });
-  if (pod !== undefined && !isStuck(view, leaving)) return wait(`the Pod of ${name} is being deleted`);
-  if (volume !== undefined && volumeFate === "Delete" && !volume.isTerminating) {
-    return act({ kind: "DeleteVolume", name: volume.name, why });
-  }
-  if (volume !== undefined && volumeFate !== "Delete" && !volume.isQuarantined && !volume.isTerminating) {
-    return act({ kind: "QuarantineVolume", name: volume.name, reason: why, why });
-  }
-  if (leaving.member !== undefined) return act({ kind: "DeleteMember", name, why });
-  return undefined;
 }
 
 function stepOfUpdate(view: View, { member: name, reason: why }: Operation): Step {

@@ -17,7 +17,7 @@ import { originOfRestore } from "../../render/restore-source.ts";
 import { lockoutOf, stepToRootPassword } from "./auth.ts";
 import { act, begin, type Step, wait } from "./decision.ts";
 import { stepToFormCluster } from "./forming.ts";
-import { isStuck, memberSpecOf } from "./joining.ts";
+import { memberSpecOf, stepToCleanUpMember } from "./joining.ts";
 import { isDiscardedSeedPod, stepOnLostSeed } from "./lost-seed.ts";
 import { compare, type MemberView, type View } from "./view.ts";
 
@@ -249,11 +249,6 @@ function stepToRollBackRestore(view: View, operation: Operation, seed: MemberVie
   const why = "the EtcdLikeRestore was deleted before anything was restored";
   if (operation.isAbandoned !== true)
     return { kind: "UpdateOperation", operation: { ...operation, isAbandoned: true } };
-  if (seed?.member === undefined) return { kind: "Finish" };
-  const { name, pod, volume } = seed;
-  if (pod !== undefined && !pod.isTerminating) return act({ kind: "DeletePod", name, uid: pod.uid, why });
-  if (pod !== undefined && !isStuck(view, seed)) return wait(`the Pod of ${name} is being deleted`);
-  if (volume !== undefined && !volume.isTerminating)
-    return act({ kind: "DeleteVolume", name: volume.name, why });
-  return act({ kind: "DeleteMember", name, why });
+  const step = seed?.member === undefined ? undefined : stepToCleanUpMember(view, seed, "Delete", why);
+  return step ?? { kind: "Finish" };
 }
