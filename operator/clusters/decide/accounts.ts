@@ -20,7 +20,7 @@ import type { Role, User } from "../../model/objects.ts";
 import type { Observation } from "../../model/observation.ts";
 import { accountHashOf, recordsOf } from "../../model/volume-record.ts";
 import { permissionsOf } from "./permissions.ts";
-import { compare } from "./view.ts";
+import { byAge, compare } from "./view.ts";
 
 /** The status to report for one EtcdLikeUser or EtcdLikeRole. */
 export interface AccountReport {
@@ -175,6 +175,7 @@ class Planner {
       taken: new Set(),
       counted: new Set(this.#before.roles.filter((name) => live.roles.has(name))),
     };
+    // A name belongs to the object that declared it first.
     for (const role of this.#observation.roles.toSorted(byAge)) {
       const name = role.spec.name ?? role.metadata.name;
       const found = live.roles.get(name);
@@ -426,12 +427,4 @@ class Planner {
 /** Returns the Secret name to record with a password. Only a Secret that the spec names is recorded. */
 function namedSecretOf(ref: PasswordRef | undefined): string | undefined {
   return ref?.isGenerated === false ? ref.secret : undefined;
-}
-
-/** Orders by age, because a name belongs to the object that declared it first. */
-function byAge(a: User | Role, b: User | Role): number {
-  const [left, right] = [a.metadata, b.metadata];
-  return (
-    compare(left.creationTimestamp ?? "", right.creationTimestamp ?? "") || compare(left.name, right.name)
-  );
 }

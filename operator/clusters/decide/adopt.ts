@@ -6,8 +6,10 @@ import { sourceEntriesOf } from "../../model/migration.ts";
 import { peerUrlOf } from "../../model/names.ts";
 import type { Observation, VolumeFact } from "../../model/observation.ts";
 import { isOverdue } from "../../model/time-limits.ts";
+import { isUsable } from "../../model/volumes.ts";
 import { stepBeforeServing } from "./auth.ts";
 import { act, begin, type Step, wait } from "./decision.ts";
+import { memberSpecOf } from "./joining.ts";
 import { compare, type View } from "./view.ts";
 
 interface AdoptableVolume {
@@ -77,16 +79,12 @@ export function stepOfAdopt(view: View, operation: Operation): Step {
     .join(",");
   for (const { volume, member: name, slot } of adoptable) {
     if (members.some((one) => one.metadata.name === name)) continue;
-    const { size, storageClassName } = cluster.spec.storage;
     const spec = {
-      clusterName: cluster.metadata.name,
+      ...memberSpecOf(observation, name, slot, "Joiner"),
       clusterToken: volume.clusterToken ?? "",
       clusterId,
-      slot,
-      role: "Joiner" as const,
       initialCluster,
       volumeName: volume.name,
-      storage: { size, ...(storageClassName === undefined ? {} : { storageClassName }) },
     };
     return act({ kind: "CreateMember", name, spec, why });
   }
@@ -104,7 +102,7 @@ export function stepOfAdopt(view: View, operation: Operation): Step {
 /** Returns the PVCs sorted by member. Quarantined PVCs are excluded, because their data may be stale. */
 function adoptableOf({ volumes }: Observation, clusterId: string): readonly AdoptableVolume[] {
   return volumes
-    .filter((one) => one.clusterId === clusterId && !one.isQuarantined && !one.isTerminating && !one.isLost)
+    .filter((one) => one.clusterId === clusterId && isUsable(one))
     .flatMap((volume) => {
       const { member, slot } = volume;
       return member === undefined || slot === undefined ? [] : [{ volume, member, slot }];

@@ -6,7 +6,7 @@ import { type BindingRef, clusterBindingNameOf, userBindingNameOf } from "../../
 import type { Observation } from "../../model/observation.ts";
 import { type DesiredBinding, desiredBindingsOf } from "../../render/binding.ts";
 import { act, type Step } from "./decision.ts";
-import { rejectionOfStep } from "./rejected-steps.ts";
+import { inRetryOrder, rejectionOfStep } from "./rejected-steps.ts";
 import type { View } from "./view.ts";
 
 const keyOf = ({ namespace, name }: BindingRef) => `${namespace}/${name}`;
@@ -64,11 +64,8 @@ export function stepToWriteBinding(
   view: View,
   { isClusterIdle }: { readonly isClusterIdle: boolean },
 ): Step | undefined {
-  const { rejections = [] } = view.observation;
-  const rankOf = (step: Step) =>
-    rejections.findIndex(({ action }) => action === rejectionOfStep(view, step)?.action);
-  const [next] = allStepsOf(view.observation).toSorted((a, b) => rankOf(a) - rankOf(b));
-  return next !== undefined && (isClusterIdle || rankOf(next) < 0) ? next : undefined;
+  const [next] = inRetryOrder(view, allStepsOf(view.observation));
+  return isClusterIdle || rejectionOfStep(view, next) === undefined ? next : undefined;
 }
 
 export function bindingStatusOf({ cluster, bindings }: Observation): Pick<ClusterStatus, "binding"> {

@@ -160,21 +160,11 @@ function stepToRotate(observation: Observation, plane: Plane, ca: SecretFact): S
   // If a member's Secret is broken, it is unknown which CAs that member trusts.
   if (leavesOf(observation, plane).some((one) => one.fact?.problem !== undefined)) return undefined;
   if (nowMs < phaseEndMsOf(observation, plane, ca)) return undefined;
-  return phaseOf(ca) === "Introducing"
-    ? act({
-        kind: "RotateAuthority",
-        plane,
-        to: "Retiring",
-        resourceVersion,
-        why: `the new ${plane} CA is trusted everywhere`,
-      })
-    : act({
-        kind: "RotateAuthority",
-        plane,
-        to: "Steady",
-        resourceVersion,
-        why: `the old ${plane} CA is no longer needed`,
-      });
+  const [to, why] =
+    phaseOf(ca) === "Introducing"
+      ? (["Retiring", `the new ${plane} CA is trusted everywhere`] as const)
+      : (["Steady", `the old ${plane} CA is no longer needed`] as const);
+  return act({ kind: "RotateAuthority", plane, to, resourceVersion, why });
 }
 
 function phaseOf(ca: SecretFact) {

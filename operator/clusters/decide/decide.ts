@@ -42,6 +42,7 @@ import { stepsToCopy } from "./secret-copies.ts";
 import { statusOf } from "./status.ts";
 import { stepToExpandVolume } from "./storage.ts";
 import {
+  isVoter,
   lostQuorumText,
   type MemberView,
   mayRemove,
@@ -315,7 +316,7 @@ function stepToSyncPodMetadata(view: View): Step | undefined {
 function stepToHeal(view: View): Step | undefined {
   const { observation } = view;
   const { cluster, nowMs } = observation;
-  const voters = view.members.filter((one) => one.entry !== undefined && !one.entry.isLearner);
+  const voters = view.members.filter(isVoter);
   const order = (one: MemberView) => (one.health === "Healthy" ? 2 : one.health === "Failed" ? 0 : 1);
   const candidates = voters
     .map((one) => ({ one, reason: reasonToReplace(view, one) }))

@@ -10,7 +10,7 @@ import type { Defrag } from "../../model/objects.ts";
 import { scaledTimeoutOf } from "../../model/time-limits.ts";
 import { act, begin, type Step, wait } from "./decision.ts";
 import { reasonToSkip } from "./defrag-rule.ts";
-import { compare, type MemberView, mayRestart, type View } from "./view.ts";
+import { byAge, type MemberView, mayRestart, type View } from "./view.ts";
 
 /** The ttlSecondsAfterFinished of the EtcdLikeDefrags that are created for spec.maintenance.defrag. */
 const policyTtlSeconds = 86_400;
@@ -19,11 +19,7 @@ const disarmQuotaRatio = 0.9;
 
 /** Returns the next step of the existing runs or of spec.maintenance.defrag; undefined if there is nothing to do. */
 export function stepToDefragment(view: View): Step | undefined {
-  const runs = view.observation.defrags.toSorted(
-    (a, b) =>
-      compare(a.metadata.creationTimestamp ?? "", b.metadata.creationTimestamp ?? "") ||
-      compare(a.metadata.name, b.metadata.name),
-  );
+  const runs = view.observation.defrags.toSorted(byAge);
   const expired = runs.find((run) => isExpired(run, view.observation.nowMs));
   if (expired !== undefined) {
     const why = "ttlSecondsAfterFinished has expired";

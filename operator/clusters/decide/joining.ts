@@ -15,7 +15,7 @@ import { quorumOf } from "../../model/quorum.ts";
 import { isAtLeast020 } from "../../model/releases.ts";
 import { act, type Step, wait } from "./decision.ts";
 import { releaseOf } from "./versions.ts";
-import type { MemberView, View } from "./view.ts";
+import { isVoter, type MemberView, type View } from "./view.ts";
 
 /** Returns the next step to add and start a learner, or undefined once the learner responds. */
 export function stepToAddLearner(view: View, name: string, slot: number, why: string): Step | undefined {
@@ -34,14 +34,10 @@ export function stepToAddLearner(view: View, name: string, slot: number, why: st
   }
   // A member needs the current member list for its first start.
   const initialCluster = initialClusterOf(cluster, memberList.members);
+  const listChanged = "its initial member list has changed";
   const hasStarted = joiner.entry.name !== "";
   if (!hasStarted && joiner.member.spec.initialCluster !== initialCluster) {
-    return act({
-      kind: "UpdateMember",
-      name,
-      initialCluster,
-      why: "its initial member list has changed",
-    });
+    return act({ kind: "UpdateMember", name, initialCluster, why: listChanged });
   }
   if (!hasStarted && hasWrongPvcSize(joiner)) {
     const step = stepToDeletePodAndVolume(
@@ -58,12 +54,7 @@ export function stepToAddLearner(view: View, name: string, slot: number, why: st
     return act({ kind: "CreatePod", member: name, initialClusterState: "existing", why });
   }
   if (!hasStarted && joiner.pod.initialCluster !== initialCluster && !joiner.pod.isTerminating) {
-    return act({
-      kind: "UpdatePod",
-      name,
-      initialCluster,
-      why: "its initial member list has changed",
-    });
+    return act({ kind: "UpdatePod", name, initialCluster, why: listChanged });
   }
   if (joiner.probe === undefined) {
     const reason = joiner.pod.unschedulable === undefined ? "Waiting" : "NoEligibleNode";
@@ -78,7 +69,7 @@ export function stepToAddLearner(view: View, name: string, slot: number, why: st
  */
 export function needsTwoLearners(view: View): boolean {
   const { replicas, version } = view.observation.cluster.spec;
-  const voter = view.members.find(({ entry }) => entry?.isLearner === false);
+  const voter = view.members.find(isVoter);
   if (view.voters.length !== 1 || replicas < 3 || voter?.pod?.allowsTwoLearners !== true) return false;
   return isAtLeast020(version) && isAtLeast020(releaseOf(view, voter) ?? version);
 }
@@ -89,7 +80,7 @@ export function needsTwoLearners(view: View): boolean {
  */
 export function blocksPromotion({ observation: { cluster }, voters, sources }: View): boolean {
   if (!isInPhase(cluster, "Joining", "Paused") || migrationOf(cluster)?.goal === "Complete") return false;
-  return sources.filter(({ entry }) => entry?.isLearner === false).length < quorumOf(voters.length + 1);
+  return sources.filter(isVoter).length < quorumOf(voters.length + 1);
 }
 
 export function learnersOf({ members }: View): readonly MemberView[] {

@@ -36,6 +36,7 @@ import {
   hasLeft,
   hasLostVolume,
   isHealthyVoter,
+  isVoter,
   type MemberView,
   mayRemove,
   mayRestart,
@@ -115,14 +116,11 @@ function stepToRollBackBootstrap(seed: MemberView): Step {
 function stepOfAdd(view: View, operation: Operation): Step {
   const { member: name, reason: why } = operation;
   const joiner = find(view, name);
-  const isVoter = joiner?.entry !== undefined && !joiner.entry.isLearner;
-  if (!isVoter) {
+  if (!isVoter(joiner)) {
     if (operation.isAbandoned === true)
       return stepToRollBackJoin(view, name, "it did not join in time") ?? retryLater();
-    if (isOverdue(view.observation, operation))
-      return { kind: "UpdateOperation", operation: { ...operation, isAbandoned: true } };
     // A learner whose disk is lost will never catch up.
-    if (joiner !== undefined && needsReplacement(joiner)) {
+    if (isOverdue(view.observation, operation) || (joiner !== undefined && needsReplacement(joiner))) {
       return { kind: "UpdateOperation", operation: { ...operation, isAbandoned: true } };
     }
     // This operation was started to add a second learner, which is no longer needed.
@@ -138,7 +136,9 @@ function stepOfAdd(view: View, operation: Operation): Step {
   }
   // The second learner is promoted immediately after the first.
   const second =
-    isVoter && view.voters.length === 2 ? learnersOf(view).find((one) => hasCaughtUp(view, one)) : undefined;
+    isVoter(joiner) && view.voters.length === 2
+      ? learnersOf(view).find((one) => hasCaughtUp(view, one))
+      : undefined;
   return stepToPromote(second ?? must(joiner, "a member that joins is known"), why) ?? { kind: "Finish" };
 }
 
@@ -172,8 +172,7 @@ function stepOfReplace(view: View, operation: Operation): Step {
   const { member: oldName, reason: why } = operation;
   const newName = must(operation.replacement, "a replacement has a name");
   const [old, joiner] = [find(view, oldName), find(view, newName)];
-  const isVoter = joiner?.entry !== undefined && !joiner.entry.isLearner;
-  if (isVoter) return stepAfterReplacing(view, joiner, old, why);
+  if (joiner !== undefined && isVoter(joiner)) return stepAfterReplacing(view, joiner, old, why);
 
   const isRemoved = view.hasQuorum && old?.entry === undefined;
   if (!isRemoved) {
@@ -194,8 +193,8 @@ function stepOfReplace(view: View, operation: Operation): Step {
     if (operation.order === "RemoveFirst")
       return stepToRemove(view, must(old, "a member in the list is known"), why);
   }
-  const joining =
-    stepToReplaceCorruptLeader(view, why) ?? stepToAddLearner(view, newName, slotFor(view, old), why);
+  const slot = old?.member?.spec.slot ?? freeSlot(view);
+  const joining = stepToReplaceCorruptLeader(view, why) ?? stepToAddLearner(view, newName, slot, why);
   if (joining !== undefined) return joining;
   const learner = must(joiner, "a learner that responds is known");
   if (!isRemoved) {
@@ -302,10 +301,6 @@ function mustLeave(target: MemberView): boolean {
   if (target.member?.metadata.deletionTimestamp !== undefined) return true;
   if (needsReplacement(target) || hasLostVolume(target)) return true;
   return target.exitReason !== undefined && remedies[target.exitReason] === "Remove";
-}
-
-function slotFor(view: View, old: MemberView | undefined): number {
-  return old?.member?.spec.slot ?? freeSlot(view);
 }
 
 /** Whether the learner has reached 90% of the leader's commit index, as promotion requires. Removals wait for this. */

@@ -14,6 +14,14 @@ export function rejectionOfStep(
   return rejections.find(({ action }) => action === actionKey);
 }
 
+/** Orders the steps by their last rejection, oldest first. Steps without a rejection come before all others. */
+export function inRetryOrder(view: View, steps: readonly Step[]): readonly Step[] {
+  const { rejections = [] } = view.observation;
+  const rankOf = (step: Step) =>
+    rejections.findIndex(({ action }) => action === rejectionOfStep(view, step)?.action);
+  return steps.toSorted((a, b) => rankOf(a) - rankOf(b));
+}
+
 /**
  * Postpones rejected steps, so that they block no other work on a running cluster. They are retried in turn when there is nothing
  * else to do.
@@ -60,10 +68,7 @@ export class StepRetryQueue {
   nextAttempt(main: Step): { readonly tried: Step; readonly reported: Step } {
     if (!this.allowsOtherWork(main)) return { tried: main, reported: main };
     const steps = this.#isRejected(main) ? [main, ...this.#steps] : this.#steps;
-    const rejections = this.#view.observation.rejections ?? [];
-    const rankOf = (step: Step) =>
-      rejections.findIndex(({ action }) => action === rejectionOfStep(this.#view, step)?.action);
-    const [tried = main] = steps.toSorted((a, b) => rankOf(a) - rankOf(b));
+    const [tried = main] = inRetryOrder(this.#view, steps);
     return { tried, reported: steps[0] ?? main };
   }
 

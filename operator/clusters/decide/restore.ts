@@ -19,7 +19,7 @@ import { act, begin, type Step, wait } from "./decision.ts";
 import { stepToFormCluster } from "./forming.ts";
 import { memberSpecOf, stepToCleanUpMember } from "./joining.ts";
 import { isDiscardedSeedPod, stepOnLostSeed } from "./lost-seed.ts";
-import { compare, type MemberView, type View } from "./view.ts";
+import { byAge, compare, type MemberView, type View } from "./view.ts";
 
 /**
  * Recovers the cluster ID from orphaned members after the EtcdLikeCluster is recreated. If a restore was interrupted,
@@ -121,11 +121,7 @@ function nextRestore({ observation }: View): Restore | undefined {
         hasEnded(status) || isOlder || isSuperseded(restore, cluster) || isRecreated(restore, cluster);
       return !isOver && metadata.deletionTimestamp === undefined && !isBlocked(restore);
     })
-    .toSorted(
-      (a, b) =>
-        compare(a.metadata.creationTimestamp ?? "", b.metadata.creationTimestamp ?? "") ||
-        compare(a.metadata.name, b.metadata.name),
-    );
+    .toSorted(byAge);
   if (first === undefined || cluster.status?.lastRestore?.uid === first.metadata.uid) return undefined;
   return isAccepted(first) ? first : undefined;
 }

@@ -16,6 +16,7 @@ import type {
   VolumeFact,
 } from "../../model/observation.ts";
 import { canRemove, canRestart, quorumOf, type Votes } from "../../model/quorum.ts";
+import { isUsable } from "../../model/volumes.ts";
 import { templateHashOf } from "../../render/pod.ts";
 
 export interface MemberView {
@@ -210,8 +211,12 @@ function healthOf(of: {
   return [pod.isReady ? "Unreachable" : "Starting", probe?.error ?? "it has not been probed yet"];
 }
 
+export function isVoter(view: MemberView | undefined): boolean {
+  return view?.entry?.isLearner === false;
+}
+
 export function isHealthyVoter(view: MemberView): boolean {
-  return view.health === "Healthy" && view.entry !== undefined && !view.entry.isLearner;
+  return view.health === "Healthy" && isVoter(view);
 }
 
 /** Whether the member was in the member list and no longer is. The result is only meaningful with quorum. */
@@ -235,9 +240,7 @@ export function isInMaintenance({ pod }: MemberView): boolean {
 export function hasLostVolume(view: MemberView): boolean {
   const hasStarted = view.entry !== undefined && view.entry.name !== "";
   if (!hasStarted || view.member === undefined) return false;
-  return (
-    view.volume === undefined || view.volume.isTerminating || view.volume.isLost || view.volume.isQuarantined
-  );
+  return !isUsable(view.volume);
 }
 
 function votesWithout(view: View, of: MemberView): Votes {
@@ -252,15 +255,13 @@ function votesWithout(view: View, of: MemberView): Votes {
 /** Whether the cluster stays writable while this member is down. */
 export function mayRestart(view: View, of: MemberView): boolean {
   if (!view.hasQuorum) return false;
-  const isVoter = of.entry !== undefined && !of.entry.isLearner;
-  return !isVoter || canRestart(votesWithout(view, of));
+  return !isVoter(of) || canRestart(votesWithout(view, of));
 }
 
 /** Whether the cluster stays writable without this member. */
 export function mayRemove(view: View, of: MemberView): boolean {
   if (!view.hasQuorum) return false;
-  const isVoter = of.entry !== undefined && !of.entry.isLearner;
-  return !isVoter || canRemove(votesWithout(view, of));
+  return !isVoter(of) || canRemove(votesWithout(view, of));
 }
 
 /** Whether leadership must be transferred before this member stops. */
@@ -294,4 +295,12 @@ export function quorumText(view: View): string {
 
 export function compare(a: string, b: string): number {
   return a < b ? -1 : a > b ? 1 : 0;
+}
+
+/** Orders objects from the oldest to the newest. Names break ties. */
+export function byAge(
+  { metadata: a }: Pick<Member, "metadata">,
+  { metadata: b }: Pick<Member, "metadata">,
+): number {
+  return compare(a.creationTimestamp ?? "", b.creationTimestamp ?? "") || compare(a.name, b.name);
 }
