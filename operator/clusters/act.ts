@@ -14,6 +14,7 @@ import { must, never } from "../lib/assert.ts";
 import { canonical } from "../lib/canonical.ts";
 import { type Endpoint, MemberError, type Members } from "../member/port.ts";
 import { type AuthChange, passwordKeyOf, rootUser } from "../model/accounts.ts";
+import { definedOf } from "../model/defined.ts";
 import type { Member } from "../model/objects.ts";
 import type { Observation } from "../model/observation.ts";
 import { memberLabelsOf, ownerOf } from "../model/owner.ts";
@@ -76,11 +77,8 @@ export async function perform(ports: ActPorts, observation: Observation, action:
       return create(client, kinds.member, namespace, memberObject(observation, action));
     case "UpdateMember": {
       const { initialCluster, clusterId, storageSize } = action;
-      const spec = {
-        ...(initialCluster === undefined ? {} : { initialCluster }),
-        ...(clusterId === undefined ? {} : { clusterId }),
-        ...(storageSize === undefined ? {} : { storage: { size: storageSize } }),
-      };
+      const storage = storageSize === undefined ? undefined : { size: storageSize };
+      const spec = definedOf({ initialCluster, clusterId, storage });
       return patch(client, at(kinds.member, action.name), { spec });
     }
     case "DeleteMember": {
@@ -129,16 +127,11 @@ export async function perform(ports: ActPorts, observation: Observation, action:
       return createPod(client, observation, action.member, action.initialClusterState);
     case "UpdatePod": {
       const { role, clusterUid, initialCluster, initialClusterState } = action;
-      const labelSet = {
-        ...(role === undefined ? {} : { [labels.role]: role }),
-        ...(clusterUid === undefined ? {} : { [labels.clusterUid]: clusterUid }),
-      };
-      const annotationSet = {
-        ...(initialCluster === undefined ? {} : { [annotations.initialCluster]: initialCluster }),
-        ...(initialClusterState === undefined
-          ? {}
-          : { [annotations.initialClusterState]: initialClusterState }),
-      };
+      const labelSet = definedOf({ [labels.role]: role, [labels.clusterUid]: clusterUid });
+      const annotationSet = definedOf({
+        [annotations.initialCluster]: initialCluster,
+        [annotations.initialClusterState]: initialClusterState,
+      });
       return patchIfPresent(kinds.pod, action.name, {
         metadata: {
           ...(Object.keys(labelSet).length === 0 ? {} : { labels: labelSet }),

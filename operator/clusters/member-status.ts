@@ -1,6 +1,7 @@
 // Derives the status of every EtcdLikeMember from the status of its cluster.
 import type { ClusterStatus, MemberStatus } from "../api/cluster-status.ts";
 import type { MemberObjectStatus } from "../api/member.ts";
+import { definedOf } from "../model/defined.ts";
 import type { Member } from "../model/objects.ts";
 import type { Observation } from "../model/observation.ts";
 
@@ -12,12 +13,10 @@ export function memberStatusesOf(
   return members.flatMap((member) => {
     const reported = statuses.find((one) => one.name === member.metadata.name);
     if (reported === undefined) return [];
-    const memberId = reported.id;
+    const { id: memberId, version, release } = reported;
     const status: MemberObjectStatus = {
       phase: phaseOf(member, reported),
-      ...(memberId === undefined ? {} : { memberId }),
-      ...(reported.version === undefined ? {} : { version: reported.version }),
-      ...(reported.release === undefined ? {} : { release: reported.release }),
+      ...definedOf({ memberId, version, release }),
     };
     const now = member.status ?? {};
     const isSame =

@@ -9,6 +9,7 @@ import { must } from "../lib/assert.ts";
 import type { Clock } from "../lib/clock.ts";
 import { type Endpoint, MemberError, type Members, type ProbeResult } from "../member/port.ts";
 import { bindingType } from "../model/bindings.ts";
+import { definedOf } from "../model/defined.ts";
 import { migrationOf } from "../model/migration.ts";
 import type { Cluster, Member } from "../model/objects.ts";
 import type { MemberList, Observation, PodFact, Probe, Settings, VolumeFact } from "../model/observation.ts";
@@ -167,9 +168,8 @@ export async function observe(ports: ObservePorts, state: ClusterState): Promise
   const brokenReference = await brokenReferenceOf(ports, observation);
   return {
     ...observation,
-    ...(hashes === undefined ? {} : { hashes }),
+    ...definedOf({ hashes, brokenReference }),
     rejections: ports.memory.rejectionsOf(cluster),
-    ...(brokenReference === undefined ? {} : { brokenReference }),
     objects: { ...observation.objects, ...(await unlabelledObjects(ports.client, observation)) },
   };
 }

@@ -3,6 +3,7 @@
 import { annotations, group } from "../api/group.ts";
 import type { KubeObject } from "../kube/objects.ts";
 import { caPhases, type SecretAnnotations, type SecretFact } from "../model/certificates.ts";
+import { definedOf } from "../model/defined.ts";
 import { migrationOf } from "../model/migration.ts";
 import type { Cluster } from "../model/objects.ts";
 import type { MemberAccess } from "../model/observation.ts";
@@ -68,14 +69,7 @@ function read(secret: Secret): SecretFact {
     return { name, resourceVersion, problem: `${nextCertEntry} is missing`, trusted: [], annotationSet };
   }
   const { certificate, trusted, signer } = content;
-  return {
-    name,
-    resourceVersion,
-    certificate,
-    trusted,
-    ...(signer === undefined ? {} : { signer }),
-    annotationSet,
-  };
+  return { name, resourceVersion, certificate, trusted, ...definedOf({ signer }), annotationSet };
 }
 
 /** The keys of a CA's Secret that hold the next CA during a rotation. */
@@ -84,16 +78,13 @@ export const nextKeyEntry = "next.key";
 
 function annotationsOf({ metadata }: Secret): SecretAnnotations {
   const annotationSet = metadata.annotations ?? {};
-  const hosts = annotationSet[annotations.certificateHosts];
-  const request = annotationSet[annotations.rotationRequest];
   const writtenAtMs = Date.parse(annotationSet[annotations.writtenAt] ?? "");
-  const phase = caPhases.find((one) => one === annotationSet[annotations.authorityPhase]);
-  return {
-    ...(hosts === undefined ? {} : { hosts }),
-    ...(request === undefined ? {} : { request }),
-    ...(Number.isNaN(writtenAtMs) ? {} : { writtenAtMs }),
-    ...(phase === undefined ? {} : { phase }),
-  };
+  return definedOf({
+    hosts: annotationSet[annotations.certificateHosts],
+    request: annotationSet[annotations.rotationRequest],
+    writtenAtMs: Number.isNaN(writtenAtMs) ? undefined : writtenAtMs,
+    phase: caPhases.find((one) => one === annotationSet[annotations.authorityPhase]),
+  });
 }
 
 /** Returns the names of the TLS Secrets that the user provides. */

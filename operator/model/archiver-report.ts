@@ -2,6 +2,7 @@
 import { type ArchiveRange, type ArchiveStatus, damagedFilesMax, rangesMax } from "../api/backup-spec.ts";
 import { plainLine } from "../lib/plain-text.ts";
 import { secondTime } from "../lib/time.ts";
+import { definedOf } from "./defined.ts";
 
 export interface ArchiverReport {
   readonly reported: Partial<ArchiveStatus>;
@@ -38,7 +39,7 @@ export function archiverReportOf(text: string): ArchiverReport | undefined {
     ranges: Array.isArray(ranges) ? ranges.slice(-rangesMax).flatMap(rangeOf) : undefined,
   };
   return {
-    reported: Object.fromEntries(Object.entries(reported).filter(([, value]) => value !== undefined)),
+    reported: definedOf(reported),
     problems: textsOf(problems, 4),
     foreignCluster: idOf(foreignCluster),
     recipients: Array.isArray(recipients) ? recipients.map((set) => textsOf(set, 64)) : [],

@@ -3,6 +3,7 @@ import type { SnapshotReason } from "../api/reasons.ts";
 import type { RestoreSpec, RestoreStatus } from "../api/restore.ts";
 import type { SnapshotSpec, SnapshotStatus } from "../api/snapshot.ts";
 import type { ScheduleSpec, ScheduleStatus } from "../api/snapshot-schedule.ts";
+import { definedOf } from "./defined.ts";
 import type { CustomResource, StoredMeta } from "./objects.ts";
 
 export type { StoredMeta };
@@ -143,23 +144,22 @@ function parseResult(given: Fields): AgentResult {
   const { name, uri } = (artifact ?? {}) as Fields;
   const { name: reused, takenAt } = (given["reused"] ?? {}) as Fields;
   const { uri: archiveUri } = (given["archive"] ?? {}) as Fields;
-  const log = parseLogPosition(given["log"]);
-  const digest = parseDigest(artifact);
-  const checked = parseVerification(verification);
-  return {
-    ...(typeof error === "string" ? { error } : {}),
-    ...(digest === undefined ? {} : { artifact: digest }),
-    ...(typeof name === "string" && typeof uri === "string" ? { chosen: { name, uri } } : {}),
-    ...(typeof reused === "string" && typeof takenAt === "string"
-      ? { reused: { name: reused, takenAt } }
-      : {}),
-    ...(typeof archiveUri === "string" ? { archiveUri } : {}),
-    ...(typeof warning === "string" ? { warning } : {}),
-    ...(typeof endpoint === "string" ? { endpoint } : {}),
-    ...(typeof clusterId === "string" ? { clusterId } : {}),
-    ...(log === undefined ? {} : { log }),
-    ...(checked === undefined ? {} : { verification: checked }),
-  };
+  return definedOf({
+    error: stringOf(error),
+    artifact: parseDigest(artifact),
+    chosen: typeof name === "string" && typeof uri === "string" ? { name, uri } : undefined,
+    reused: typeof reused === "string" && typeof takenAt === "string" ? { name: reused, takenAt } : undefined,
+    archiveUri: stringOf(archiveUri),
+    warning: stringOf(warning),
+    endpoint: stringOf(endpoint),
+    clusterId: stringOf(clusterId),
+    log: parseLogPosition(given["log"]),
+    verification: parseVerification(verification),
+  });
+}
+
+function stringOf(value: unknown): string | undefined {
+  return typeof value === "string" ? value : undefined;
 }
 
 function isCount(value: unknown): value is number {

@@ -8,6 +8,7 @@ import { kinds, type Resource, resourcePath } from "../kube/objects.ts";
 import { rejectionOf } from "../kube/rejection.ts";
 import { canonical } from "../lib/canonical.ts";
 import { conditionOf } from "../model/conditions.ts";
+import { definedOf } from "../model/defined.ts";
 import { isInPhase } from "../model/migration.ts";
 import type { Cluster } from "../model/objects.ts";
 import { restoreOriginToWrite, snapshotOriginToWrite } from "../model/origin.ts";
@@ -161,10 +162,7 @@ async function actOnSnapshot(
         reuseBefore: reuseCutoffOf(observation),
         packing: snapshot.spec,
         identitySecretRef: task === "Delete" ? undefined : snapshot.spec.encryption?.identitySecretRef,
-        known: {
-          ...(revision === undefined ? {} : { revision }),
-          ...(hash === undefined ? {} : { hash }),
-        },
+        known: definedOf({ revision, hash }),
         activeDeadlineSeconds: scaledTimeoutOf(
           snapshot.spec.activeDeadlineSeconds,
           snapshot.status?.artifact?.sizeBytes ?? (maxDbBytesOf(cluster) || dbBytesBoundOf(cluster)),

@@ -16,6 +16,7 @@ import {
   rootUser,
   userNameOf,
 } from "../../model/accounts.ts";
+import { definedOf } from "../../model/defined.ts";
 import type { Role, User } from "../../model/objects.ts";
 import type { Observation } from "../../model/observation.ts";
 import { accountHashOf, recordsOf } from "../../model/volume-record.ts";
@@ -297,11 +298,7 @@ class Planner {
     } else this.#changes.push(...granted, ...revoked);
     const password = isUsable ? fact.version : before?.password;
     const secret = isUsable ? namedSecretOf(ref) : before?.secret;
-    this.#users.set(name, {
-      ...(object === undefined ? {} : { object }),
-      ...(password === undefined ? {} : { password }),
-      ...(secret === undefined ? {} : { secret }),
-    });
+    this.#users.set(name, definedOf({ object, password, secret }));
   }
 
   /** Returns why the Secret provides no password. A missing Secret is created, unless it existed before. */

@@ -8,6 +8,7 @@ import { plainLine } from "../../lib/plain-text.ts";
 import { secondTime } from "../../lib/time.ts";
 import { appliedUsersOf, userNameOf } from "../../model/accounts.ts";
 import { namesHashOf, type SecretFact, shortHashOf } from "../../model/certificates.ts";
+import { definedOf } from "../../model/defined.ts";
 import { migrationOf } from "../../model/migration.ts";
 import type { Plane } from "../../model/names.ts";
 import type { Cluster } from "../../model/objects.ts";
@@ -115,8 +116,7 @@ function* stepsToLeaves(observation: Observation, ca: SecretFact, leaves: readon
         name,
         commonName: leaf.commonName,
         hosts: leaf.hosts,
-        ...(leaf.member === undefined ? {} : { member: leaf.member }),
-        ...(leaf.user === undefined ? {} : { user: leaf.user }),
+        ...definedOf({ member: leaf.member, user: leaf.user }),
         ...requestOf(observation.cluster, "rotateCertificates"),
         ...(fact === undefined ? {} : { resourceVersion: fact.resourceVersion }),
         why: `${name}: ${why}`,

@@ -1,6 +1,7 @@
 // Handles the loss of the first member's node before the cluster is formed. No client has reached that member, so it
 // holds no new data and can be replaced. The replacement has another name, and therefore another cluster ID.
 import type { Operation } from "../../api/cluster-status.ts";
+import { definedOf } from "../../model/defined.ts";
 import type { PodFact } from "../../model/observation.ts";
 import { act, begin, type Step } from "./decision.ts";
 import { isStuck, newName } from "./joining.ts";
@@ -22,10 +23,7 @@ export function stepOnLostSeed(view: View, operation: Operation): Step | undefin
   return begin(view.observation, {
     type,
     member: newName(view, 0),
-    ...(run === undefined ? {} : { run }),
-    ...(runUid === undefined ? {} : { runUid }),
-    ...(runCreatedAt === undefined ? {} : { runCreatedAt }),
-    ...(survivor === undefined ? {} : { survivor }),
+    ...definedOf({ run, runUid, runCreatedAt, survivor }),
     reason: `starting over, because ${nameWithNode(seed)} was lost before the cluster was formed`,
   });
 }

@@ -3,6 +3,7 @@
 import type { ClusterStatus, MemberStatus } from "../../api/cluster-status.ts";
 import { schemaRevision } from "../../api/group.ts";
 import type { ClusterConditionOf } from "../../api/reasons.ts";
+import { definedOf } from "../../model/defined.ts";
 import type { Observation } from "../../model/observation.ts";
 import { compareVersions } from "../../model/releases.ts";
 import type { MemberView, View } from "./view.ts";
@@ -39,12 +40,10 @@ export function lowestVersionsOf(
 ): Pick<ClusterStatus, "currentVersion" | "currentRelease"> {
   const lowest = (field: "version" | "release") =>
     members.flatMap((one) => one[field] ?? []).toSorted(compareVersions)[0];
-  const currentVersion = lowest("version") ?? before.currentVersion;
-  const currentRelease = lowest("release") ?? before.currentRelease;
-  return {
-    ...(currentVersion === undefined ? {} : { currentVersion }),
-    ...(currentRelease === undefined ? {} : { currentRelease }),
-  };
+  return definedOf({
+    currentVersion: lowest("version") ?? before.currentVersion,
+    currentRelease: lowest("release") ?? before.currentRelease,
+  });
 }
 
 /** Returns a message naming the first member whose release lacks a feature in use, or undefined if there is none. */

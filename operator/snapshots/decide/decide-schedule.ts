@@ -7,6 +7,7 @@ import type { ScheduleStatus } from "../../api/snapshot-schedule.ts";
 import { type CronSchedule, parseCron } from "../../lib/cron.ts";
 import { secondTime } from "../../lib/time.ts";
 import { conditionOf } from "../../model/conditions.ts";
+import { definedOf } from "../../model/defined.ts";
 import { hasEnded, type Schedule, type Snapshot } from "../../model/snapshot-objects.ts";
 import { withConditions } from "./conditions.ts";
 import { expired } from "./retention.ts";
@@ -144,8 +145,7 @@ function statusOf(
   const updates = isKept ? [] : [{ type: "Scheduled", status, reason, message }];
   return {
     observedGeneration: schedule.metadata.generation ?? 0,
-    ...(last === undefined ? {} : { lastScheduleTime: last }),
-    ...(lastSuccess === undefined ? {} : { lastSuccessfulTime: lastSuccess }),
+    ...definedOf({ lastScheduleTime: last, lastSuccessfulTime: lastSuccess }),
     ...(nextMs === undefined ? {} : { nextScheduleTime: secondTime(nextMs) }),
     ...(active.length === 0 ? {} : { active: active.toSorted().slice(-activeMax) }),
     ...withConditions(schedule, updates, nowMs),

@@ -4,6 +4,7 @@ import { labels, snapshotFinalizer } from "../../api/group.ts";
 import { type SnapshotReason, snapshotReasons } from "../../api/reasons.ts";
 import type { SnapshotStatus } from "../../api/snapshot.ts";
 import { secondTime } from "../../lib/time.ts";
+import { definedOf } from "../../model/defined.ts";
 import { clientUrlOf } from "../../model/names.ts";
 import type { Cluster } from "../../model/objects.ts";
 import { statusOfOriginal } from "../../model/origin.ts";
@@ -176,8 +177,7 @@ function takenStatus({ snapshot, nowMs }: SnapshotObservation, result: AgentResu
     phase: verifiedContent === undefined ? "Failed" : "Succeeded",
     ...(artifact === undefined ? {} : { artifact: { uri, ...artifact } }),
     ...(reused === undefined ? {} : { startedAt: secondTime(Date.parse(reused.takenAt) || nowMs) }),
-    ...(clusterId === undefined ? {} : { clusterId }),
-    ...(member === undefined ? {} : { member }),
+    ...definedOf({ clusterId, member }),
     completedAt: secondTime(nowMs),
     verifiedAt: secondTime(nowMs),
     // This also satisfies a verification that was requested before the file existed.
