@@ -10,7 +10,7 @@ import { secondTime } from "../lib/time.ts";
 import { namesHashOf } from "../model/certificates.ts";
 import type { Plane } from "../model/names.ts";
 import type { Observation } from "../model/observation.ts";
-import { ownerOf, ownerRefTo, secretLabelsOf } from "../model/owner.ts";
+import { isOwnedBy, ownerOf, ownerRefTo, secretLabelsOf } from "../model/owner.ts";
 import { caSecretNameOf } from "../model/tls-names.ts";
 import type { KeyPair, Pki } from "../pki/port.ts";
 import type { CertificateAction } from "./decide/action.ts";
@@ -193,9 +193,7 @@ async function create(
   // An earlier attempt may have created the Secret before the cache saw it. Another owner's Secret is left unchanged.
   const path = resourcePath(kinds.secret, { namespace, name });
   const found = (await client.request({ method: "GET", path })) as Secret;
-  if (found.metadata.ownerReferences?.some(({ uid }) => uid === owner.uid) !== true) {
-    throw nameTaken("Secret", name);
-  }
+  if (!isOwnedBy(found, owner.uid)) throw nameTaken("Secret", name);
   if (isUnlabelled(found, { metadata })) await patch(client, path, { metadata: { labels: metadata.labels } });
   return false;
 }

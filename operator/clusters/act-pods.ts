@@ -1,10 +1,11 @@
 // Creates member Pods. They depend on spec.template, so only the API server can tell whether they are valid.
-import { apiVersion, labels } from "../api/group.ts";
+import { labels } from "../api/group.ts";
 import { ApiError, fieldManager, isStatus, type KubeClient } from "../kube/client.ts";
 import { type KubeObject, kinds, resourcePath } from "../kube/objects.ts";
 import { fitsQuotaWithout, type PodResources } from "../kube/quota-headroom.ts";
 import { rejectionOf } from "../kube/rejection.ts";
 import type { Observation } from "../model/observation.ts";
+import { ownerRefTo } from "../model/owner.ts";
 import { podLabels, podOf } from "../render/pod.ts";
 import { create, findAndRelabel, type Outcome } from "./requests.ts";
 
@@ -37,15 +38,14 @@ async function findOtherPod(
   name: string,
 ): Promise<string | undefined> {
   const { cluster, members } = observation;
-  for (const { metadata } of members) {
+  for (const member of members) {
+    const { metadata } = member;
     if (metadata.name === name) continue;
     const pod = {
       metadata: {
         name: metadata.name,
         labels: podLabels(cluster.metadata.name, metadata.name),
-        ownerReferences: [
-          { apiVersion, kind: kinds.member.kind, name: metadata.name, uid: metadata.uid ?? "" },
-        ],
+        ownerReferences: [ownerRefTo("member", member)],
       },
     };
     if (await findAndRelabel(client, kinds.pod, cluster.metadata.namespace, pod)) return metadata.name;

@@ -13,6 +13,7 @@ import { definedOf } from "../model/defined.ts";
 import { migrationOf } from "../model/migration.ts";
 import type { Cluster, Member } from "../model/objects.ts";
 import type { MemberList, Observation, PodFact, Probe, Settings, VolumeFact } from "../model/observation.ts";
+import { isOwnedBy } from "../model/owner.ts";
 import type { BrokenReference } from "../model/references.ts";
 import { hasTls, operatorSecretNameOf } from "../model/tls-names.ts";
 import { referencesOf } from "../render/artifact.ts";
@@ -62,8 +63,7 @@ export async function observe(ports: ObservePorts, state: ClusterState): Promise
     (crdRevision ?? takeoverRevision) < takeoverRevision
       ? { cluster: stored, outdatedCopies: [] }
       : await observeCopies(stored, state.secrets, readSecret);
-  const ownedByUs = (object: { metadata: { ownerReferences?: readonly { uid: string }[] } }) =>
-    object.metadata.ownerReferences?.some((owner) => owner.uid === cluster.metadata.uid) === true;
+  const ownedByUs = (member: Member) => isOwnedBy(member, cluster.metadata.uid);
   const own = state.members.filter(ownedByUs);
   const members = own.filter((one) => !isFinalized(one));
   const names = new Set(members.map((member) => member.metadata.name));

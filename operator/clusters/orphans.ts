@@ -14,7 +14,7 @@ import {
 import { userBindingNameOf } from "../model/bindings.ts";
 import type { Cluster, User } from "../model/objects.ts";
 import type { Orphan, VolumeFact } from "../model/observation.ts";
-import { ownerRefTo } from "../model/owner.ts";
+import { isOwnedBy, ownerRefTo } from "../model/owner.ts";
 import { copyNameOf } from "../model/secret-copies.ts";
 import { isOperatorSecretName, userSecretNameOf } from "../model/tls-names.ts";
 import { retainsData } from "../model/volumes.ts";
@@ -49,7 +49,7 @@ interface OrphanCandidate extends Pick<Orphan, "kind" | "owner"> {
 function podsOf({ metadata: { uid } }: Cluster, { pods, members }: ClusterState): readonly OrphanCandidate[] {
   return pods.filter(isCreatedByOperator).flatMap((object) => {
     const member = members.find(({ metadata }) => metadata.name === object.metadata.name);
-    const isOurs = member?.metadata.ownerReferences?.some((owner) => owner.uid === uid) === true;
+    const isOurs = member !== undefined && isOwnedBy(member, uid);
     return isOurs ? [{ kind: kinds.pod.kind, object, owner: ownerRefTo("member", member) }] : [];
   });
 }

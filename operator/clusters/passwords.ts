@@ -18,7 +18,7 @@ import {
 import { loginKeys } from "../model/names.ts";
 import type { Cluster, User } from "../model/objects.ts";
 import type { Login } from "../model/observation.ts";
-import { ownerOf, ownerRefTo, secretLabelsOf } from "../model/owner.ts";
+import { isOwnedBy, ownerOf, ownerRefTo, secretLabelsOf } from "../model/owner.ts";
 import { createIfAbsent, done, type Outcome } from "./requests.ts";
 import { encodeData, type Secret, textOf } from "./secrets.ts";
 
@@ -73,8 +73,7 @@ export function passwordFactOf(
 ): PasswordFact {
   const { uid = "", resourceVersion = "", ownerReferences: owners = [] } = secret.metadata;
   const version = `${uid}/${resourceVersion}`;
-  const isOwned = owners.some((one) => one.uid === cluster.metadata.uid);
-  const owned = isOwned ? { ownedVersion: resourceVersion } : {};
+  const owned = isOwnedBy(secret, cluster.metadata.uid) ? { ownedVersion: resourceVersion } : {};
   const unusable = (problem: string): PasswordFact => ({ version, password: "", problem, ...owned });
   const ownUids = [cluster.metadata.uid, owner?.metadata.uid];
   const other = owners.find((one) => one.apiVersion.startsWith(`${group}/`) && !ownUids.includes(one.uid));

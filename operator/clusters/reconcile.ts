@@ -24,6 +24,7 @@ import { conditionOf } from "../model/conditions.ts";
 import { blocksDeletion } from "../model/migration.ts";
 import type { Cluster, Defrag, Member } from "../model/objects.ts";
 import type { Observation } from "../model/observation.ts";
+import { isOwnedBy } from "../model/owner.ts";
 import { reportsWithoutCluster, writeAccountStatuses } from "./account-status.ts";
 import { type ActPorts, perform } from "./act.ts";
 import { deleteBinding } from "./bindings.ts";
@@ -235,8 +236,7 @@ function isGone({ cluster }: Pick<ClusterState, "cluster">): boolean {
 
 /** Returns the members of a previous cluster that was deleted and recreated before they were gone. */
 function membersOfPreviousCluster({ cluster, members }: ClusterState): readonly Member[] {
-  const uid = cluster?.metadata.uid;
-  return members.filter(({ metadata }) => !metadata.ownerReferences?.some((owner) => owner.uid === uid));
+  return members.filter((member) => !isOwnedBy(member, cluster?.metadata.uid));
 }
 
 /** Removes the finalizers of deleted members. Their whole cluster is gone, so no MemberRemove is needed. */

@@ -10,6 +10,7 @@ import {
 } from "../kube/objects.ts";
 import { nameTaken } from "../kube/rejection.ts";
 import { amountOf } from "../lib/quantity.ts";
+import { isOwnedBy } from "../model/owner.ts";
 import type { Pvc } from "./state.ts";
 
 /**
@@ -78,13 +79,11 @@ export function isUnlabelled({ metadata: found }: KubeObject, { metadata: wanted
   return wanted.labels?.[labels.cluster] !== found.labels?.[labels.cluster];
 }
 
-function hasSameOwner({ metadata: found }: KubeObject, { metadata: wanted }: KubeObject): boolean {
+function hasSameOwner(found: KubeObject, { metadata: wanted }: KubeObject): boolean {
   const owners = wanted.ownerReferences ?? [];
-  if (owners.length > 0) {
-    return owners.every(({ uid }) => found.ownerReferences?.some((one) => one.uid === uid) === true);
-  }
+  if (owners.length > 0) return owners.every(({ uid }) => isOwnedBy(found, uid));
   const uidAnnotation = annotations.clusterUid;
-  return found.annotations?.[uidAnnotation] === wanted.annotations?.[uidAnnotation];
+  return found.metadata.annotations?.[uidAnnotation] === wanted.annotations?.[uidAnnotation];
 }
 
 export async function patch(client: KubeClient, path: string, body: unknown): Promise<Outcome> {

@@ -6,6 +6,7 @@ import { amountOf } from "../lib/quantity.ts";
 import { exitReasonOf } from "../model/exits.ts";
 import type { Cluster, Defrag, Member, Role, User } from "../model/objects.ts";
 import type { ObjectFact, PodExit, PodFact, ResizeRejection, VolumeFact } from "../model/observation.ts";
+import { isOwnedBy } from "../model/owner.ts";
 import {
   type ContainerStatus,
   containerOf,
@@ -162,7 +163,7 @@ export function objectFactOf(object: KubeObject, { metadata: cluster }: Cluster)
   const writtenAtMs = Date.parse(annotationSet[annotations.writtenAt] ?? "");
   return {
     uid,
-    owner: owners.some((one) => one.uid === cluster.uid) ? "Ours" : isEarlier ? "Earlier" : "Other",
+    owner: isOwnedBy(object, cluster.uid) ? "Ours" : isEarlier ? "Earlier" : "Other",
     hash: annotationSet[annotations.templateHash],
     writtenAtMs: Number.isNaN(writtenAtMs) ? undefined : writtenAtMs,
     content: object,

@@ -6,6 +6,7 @@ import { isStatus, type KubeClient } from "../kube/client.ts";
 import { appliedResourceOf, type KubeObject, kinds, listByName } from "../kube/objects.ts";
 import type { Cluster, Member, User } from "../model/objects.ts";
 import type { ObjectFact, Observation, PodFact, VolumeFact } from "../model/observation.ts";
+import { isOwnedBy } from "../model/owner.ts";
 import type { Pod } from "../model/pod-problems.ts";
 import { caSecretNameOf, isAuto, planes } from "../model/tls-names.ts";
 import { objectRefsOf } from "../render/objects.ts";
@@ -106,12 +107,8 @@ export async function unlabelledCas(
 }
 
 /** Whether the object has an owner reference to the given owner, but lacks the cluster label. */
-export function hasLostLabel(
-  { metadata }: KubeObject,
-  { metadata: { uid } }: Cluster | Member | User,
-): boolean {
-  const isOwned = metadata.ownerReferences?.some((owner) => owner.uid === uid) === true;
-  return isOwned && metadata.labels?.[labels.cluster] === undefined;
+export function hasLostLabel(object: KubeObject, owner: Cluster | Member | User): boolean {
+  return isOwnedBy(object, owner.metadata.uid) && object.metadata.labels?.[labels.cluster] === undefined;
 }
 
 function nameOf({ metadata }: KubeObject): string {

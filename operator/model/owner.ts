@@ -1,6 +1,6 @@
 import { apiVersion, clusterLabels, labels, resources } from "../api/group.ts";
 import type { MemberSpec } from "../api/member.ts";
-import type { OwnerReference } from "../kube/objects.ts";
+import type { KubeObject, OwnerReference } from "../kube/objects.ts";
 import type { Cluster, Member, User } from "./objects.ts";
 
 /** Returns the owner reference for objects that are deleted with the cluster. */
@@ -16,6 +16,11 @@ export function ownerRefTo(
   { metadata: { name, uid = "" } }: Member | User,
 ): OwnerReference {
   return { apiVersion, kind: resources[kind].kind, name, uid, controller: true };
+}
+
+/** Whether the object has an owner reference to this UID. */
+export function isOwnedBy({ metadata }: KubeObject, uid: string | undefined): boolean {
+  return metadata.ownerReferences?.some((owner) => owner.uid === uid) === true;
 }
 
 /** Returns the labels of an EtcdLikeMember. */

@@ -12,6 +12,7 @@ import {
 } from "../kube/objects.ts";
 import { nameTaken } from "../kube/rejection.ts";
 import type * as k8s from "../lib/manifests.ts";
+import { isOwnedBy } from "../model/owner.ts";
 import type { Restore, Snapshot, StoredMeta } from "../model/snapshot-objects.ts";
 
 /**
@@ -52,9 +53,8 @@ export async function createJob(
   if (await create(client, kinds.job, namespace, body)) return;
   const { name } = body.metadata;
   const items = await listByName<KubeObject>(client, kinds.job, { namespace, name });
-  const isOurs = ({ metadata }: KubeObject) => metadata.ownerReferences?.some(({ uid }) => uid === owner.uid);
   // The Job may be ours, from an attempt whose response was lost.
-  if (!items.every(isOurs)) throw nameTaken(kinds.job.kind, name, "object");
+  if (!items.every((job) => isOwnedBy(job, owner.uid))) throw nameTaken(kinds.job.kind, name, "object");
 }
 
 /** Returns false when the name is taken already. */

@@ -3,6 +3,7 @@ import { labels } from "../api/group.ts";
 import type { KubeClient } from "../kube/client.ts";
 import { type KubeObject, kinds, type Resource, resourcePath } from "../kube/objects.ts";
 import type { Cluster, Member } from "../model/objects.ts";
+import { isOwnedBy } from "../model/owner.ts";
 import type { UnreachableVolume } from "./decide/log-positions.ts";
 
 type Pvc = KubeObject & { readonly status?: { readonly phase?: string } };
@@ -21,7 +22,7 @@ export async function findUnreachableVolumes(
   const [members, pvcs] = await Promise.all([list(kinds.member), list(kinds.pvc)]);
   const usable = new Set((pvcs as readonly Pvc[]).filter(isUsable).map((pvc) => pvc.metadata.name));
   return (members as unknown as readonly Member[])
-    .filter(({ metadata: own }) => own.ownerReferences?.some(({ uid }) => uid === metadata.uid) === true)
+    .filter((member) => isOwnedBy(member, metadata.uid))
     .filter(
       ({ metadata: own, spec }) =>
         unreachable.some(({ name }) => name === own.name) && usable.has(spec.volumeName),
