@@ -12,6 +12,7 @@ import {
   type SuiteRelease,
 } from "../tools/etcd-tests.ts";
 import { diesWithParent } from "../tools/network.ts";
+import { needsPriority } from "./selection.ts";
 
 export type Outcome = "passed" | "failed" | "skipped" | "did not end";
 
@@ -82,6 +83,7 @@ export class EtcdTests {
     symlinkSync(join(tests, "fixtures"), join(directory, "tests", "fixtures"));
     symlinkSync(join(dirname(tests), "etcd.conf.yml.sample"), join(directory, "etcd.conf.yml.sample"));
     const [command = "", ...args] = [
+      ...(needsPriority(test) ? ["nice", "--adjustment=-15"] : []),
       ...isolationPrefix,
       ...[this.#program, "-test.v", "-test.run", `^${test}$`, "-test.timeout", `${limitMs}ms`],
       ...["-test.skip", skipped, "-bin-dir", join(this.scratch, "bin")],

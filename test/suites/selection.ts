@@ -34,6 +34,14 @@ export function needsIdleMachine(test: string): boolean {
   return /^TestWatchDelay/.test(test);
 }
 
+/**
+ * These tests give a client 50 to 200 ms for a request, in one case with a login, or a member 1.5 s to stop. They need
+ * little CPU, so they get a higher priority than whatever runs beside them.
+ */
+export function needsPriority(test: string): boolean {
+  return /^Test(HTTP(Health|LivezReadyz)Handler|Failover|GracefulShutdown|CtlV3(Lock|Elect)$)/.test(test);
+}
+
 const authTests = {
   common: /^Test(Alarm|Auth(?!JWTExpire)|Endpoint|DefragOnline|Role(Add_Error|Delete)|RootRole)/,
   // Two tests that start etcdctl hundreds of times are excluded.
