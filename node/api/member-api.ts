@@ -3,8 +3,10 @@
 
 import { type Applied, type Outcome, rejected } from "../core/apply/outcome.ts";
 import type { Requester } from "../core/auth/requester.ts";
+import type { SliceLimits } from "../core/mvcc/range/range.ts";
 import type { ReadOutcome } from "../core/replica/read-barrier.ts";
 import type { Replica } from "../core/replica/replica.ts";
+import type { RecordJob } from "../lib/backend.ts";
 import type { Clock } from "../lib/clock.ts";
 import type { Logger } from "../lib/log.ts";
 import type { Metrics } from "../lib/metrics.ts";
@@ -201,6 +203,19 @@ export class MemberApi {
       checkStore();
       if (call.isCancelled) throw apiError("canceled");
     }
+  }
+
+  /**
+   * Waits for the turn of a job's next slice, and until its records are in the page cache. Resolves to `usual`, reduced to
+   * those records. The store may have been replaced meanwhile, or the job closed.
+   */
+  async nextSlice(job: RecordJob, usual: SliceLimits): Promise<SliceLimits> {
+    const { replica } = this;
+    const loaded = replica.isCold
+      ? await new Promise<number>((done) => replica.readAhead(job, done))
+      : Infinity;
+    await this.yieldToLoop();
+    return loaded < usual.recordsMax ? { ...usual, recordsMax: loaded } : usual;
   }
 
   /**

@@ -98,7 +98,7 @@ const memberFlags: readonly FlagSpec[] = [
     "compaction-sleep-interval",
     "duration",
     "0s",
-    "Pause between compaction batches. With 0, the pause lasts as long as the previous batch took, at most 10ms, and is shorter while there are no writes.",
+    "Pause between compaction batches. With 0, a compaction takes a sixteenth of the time while clients write, and half if it falls behind.",
   ),
   choice(
     "auto-compaction-mode",

@@ -31,6 +31,8 @@ export interface KeyRange {
   readonly reverse?: boolean;
   /** Set by a caller that uses each record only until the cursor moves. A long scan is then faster and allocates less. */
   readonly isTransient?: boolean;
+  /** Lets the cursor read a value only when it is accessed. Until then, the checksum of its key is not verified either. */
+  readonly isLazy?: boolean;
 }
 
 /**
@@ -129,6 +131,26 @@ export type DefragmentOutcome =
     }
   | { readonly ok: false; readonly reason: "failed"; readonly text: string };
 
+/** Keys of the bucket `key`, in the order in which a job needs them. */
+export interface UpcomingRecords {
+  readonly keys: readonly Uint8Array[];
+  /** How much of each value is needed. By default, all of it. */
+  readonly valueBytesMax?: number;
+}
+
+/** A job that works on records in slices, and knows which ones come next. */
+export interface RecordJob {
+  upcoming(countMax: number): UpcomingRecords | undefined;
+}
+
+/** Loads records into the page cache on other threads, so that using them does not wait for the disk. */
+export interface ReadAhead {
+  /** False while all reads hit the page cache. Loading ahead would then only copy every record twice. */
+  readonly isNeeded: boolean;
+  /** Loads some of the first records, and calls `done` later with their number. */
+  load(records: UpcomingRecords, done: (count: number) => void): void;
+}
+
 /** A storage adapter. Reads see the state of the newest finished flush. */
 export interface Engine extends BackendReader {
   /**
@@ -138,6 +160,7 @@ export interface Engine extends BackendReader {
    */
   flush(operations: FlushBatch, done: () => void): void;
   size(): EngineSize;
+  readonly readAhead?: ReadAhead;
   /** Returns true if both keys are on the same page, so that a flush that changes both writes it once. */
   onSamePage(bucket: Bucket, one: Uint8Array, other: Uint8Array): boolean;
   /** Durably switches to the given store for all later reads and flushes. Must not be called during a flush. */

@@ -114,6 +114,7 @@ export class Incarnation {
     this.replica = new Replica({
       ...settings,
       postponing: { changesMin: 2, roundBytes: 2_000 },
+      passRecordsMax: 25,
       nodeId: identity.nodeId,
       contents: opened.contents,
       bootstrap: bootstrapEntries(opened.contents),

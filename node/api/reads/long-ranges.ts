@@ -57,10 +57,11 @@ export class LongRanges {
 
   /**
    * The size of a range's first batch, which is read synchronously. To keep event loop iterations short, only one long
-   * range per iteration gets a full batch. Later ranges get a small batch, which is still enough for most ranges.
+   * range per iteration gets a full batch. Later ranges, and those that may wait for the disk, get a small batch, which is
+   * still enough for most ranges.
    */
   get firstSlice(): SliceLimits {
-    return this.#usedFullSlice ? smallSlice : readSlice;
+    return this.#usedFullSlice || this.#api.replica.isCold ? smallSlice : readSlice;
   }
 
   /** Reads the rest of a range in the background. The caller must synchronously `join` the returned range. */
@@ -193,18 +194,19 @@ export class LongRange {
     const { job } = this.#options;
     let revision = this.#api.currentRevision;
     let quietSlices = quietSlicesMin;
-    const step = (): boolean => {
+    const checkStore = this.#api.createStoreCheck();
+    while (!job.isDone) {
+      const limits = await this.#api.nextSlice(
+        job,
+        quietSlices < quietSlicesMin ? sliceDuringWrites : readSlice,
+      );
+      checkStore();
+      if (this.isCancelled) throw apiError("canceled");
       quietSlices = revision === this.#api.currentRevision ? quietSlices + 1 : 0;
       revision = this.#api.currentRevision;
-      const isDone = job.step(quietSlices < quietSlicesMin ? sliceDuringWrites : readSlice);
+      job.step(limits);
       this.#storeRecords();
-      return isDone;
-    };
-    const checkStore = this.#api.createStoreCheck();
-    await this.#api.yieldToLoop();
-    checkStore();
-    if (this.isCancelled) throw apiError("canceled");
-    await this.#api.inSlices(step, this);
+    }
   }
 
   #succeed(): void {

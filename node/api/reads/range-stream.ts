@@ -104,11 +104,11 @@ async function nextChunk(
   checkStore: () => void,
 ): Promise<OutgoingRangeStreamResponse> {
   checkStore();
-  let progress = job.step(readSlice);
-  while (progress.kind === "working") {
-    await api.yieldToLoop();
+  let progress = api.replica.isCold ? undefined : job.step(readSlice);
+  while (progress?.kind !== "chunk") {
+    const limits = await api.nextSlice(job, readSlice);
     checkStore();
-    progress = job.step(readSlice);
+    progress = job.step(limits);
   }
   const { kvs, end } = progress.chunk;
   if (end === undefined) {

@@ -39,10 +39,11 @@ export function rereadRange(
   let isClosed = false;
   let ready: Pieces | undefined;
   const readMore = async (): Promise<void> => {
-    await api.yieldToLoop();
+    checkStore();
+    const limits = await api.nextSlice(job, slice);
     checkStore();
     if (isClosed) throw apiError("canceled");
-    const isLast = job.step(slice);
+    const isLast = job.step(limits);
     const kvs = PackedKvs.of(job.takeKvs());
     progressBytes += kvs.bytes;
     // Compactions wait for this read, so a client cannot prolong it at will.

@@ -1,36 +1,18 @@
 // Removes old versions. For each key, only the newest version at or below the compact revision stays. A tombstone stays
 // only if it is exactly at that revision, so that a watch from there still sees the delete.
 //
-// The compact revision is stored immediately, and the records are removed in slices afterwards. After a restart, an
-// unfinished removal starts over. Earlier compactions have left one version of each key, so only the records since then
-// are visited. The cost thus depends on the number of changes, and not on the number of keys.
+// The compact revision is stored immediately, and the records are removed in slices afterwards (sweep.ts). After a
+// restart, an unfinished removal starts over.
 
-import { assert, must } from "../../lib/assert.ts";
-import type { Backend } from "../../lib/backend.ts";
+import { assert } from "../../lib/assert.ts";
+import type { Backend, UpcomingRecords } from "../../lib/backend.ts";
 import { utf8 } from "../../lib/bytes.ts";
 import { type HashKv, HashKvJob } from "./hash-kv.ts";
-import type { KeyLocation } from "./index/index-key.ts";
-import {
-  findLocation,
-  hasOlderVersions,
-  headOf,
-  type KeyIndex,
-  olderVersionAt,
-  versionsBelow,
-} from "./index/key-index.ts";
-import type { RecordId } from "./index/version.ts";
+import type { KeyIndex } from "./index/key-index.ts";
 import type { Pins } from "./pins.ts";
 import type { SliceLimits } from "./range/range.ts";
-import { keyOfRecord } from "./records.ts";
-import {
-  assertRecordKey,
-  isTombstoneKey,
-  mainOf,
-  type Revision,
-  recordKey,
-  revisionValue,
-  subOf,
-} from "./revision.ts";
+import { assertRecordKey, mainOf, type Revision, revisionValue } from "./revision.ts";
+import { Sweep } from "./sweep.ts";
 
 const scheduledKey = utf8("scheduledCompactRev");
 const finishedKey = utf8("finishedCompactRev");
@@ -40,28 +22,29 @@ const neverCompacted: Revision = -1;
 
 /** The maximum number of compaction hashes that are retained, as in etcd. */
 const hashesMax = 10;
-/**
- * The batch size for removing the versions that are older than a key's kept version. There is usually at most one such
- * version; only an interrupted compaction leaves more.
- */
-const oldVersionBatchSize = 16;
 
 export type CompactionProgress =
   | "idle"
-  /** This step computed part of the compaction's hash, and removed nothing. */
-  | "hashing"
-  /** The step read and removed records. */
+  /** The step computed part of the compaction's hash, or searched for old versions, and removed nothing. */
+  | "reading"
   | "removing"
   | "waiting for readers";
 
+export interface CompactionOptions {
+  readonly index: KeyIndex;
+  readonly pins: Pins;
+  readonly computesHash: () => boolean;
+  /** See SweepOptions. */
+  readonly passRecordsMax: number;
+}
+
 interface CompactionRun {
   readonly target: Revision;
-  readonly from: Revision;
   /** The job that computes the KV hash before any removal. Undefined when it has finished or no hash is needed. */
   hash: HashKvJob | undefined;
   /** The computed KV hash, which is published after all removals. No later compaction computes a hash before that. */
   finishedHash: HashKv | undefined;
-  next: Uint8Array;
+  readonly sweep: Sweep;
   /** True once `hold` has paused the removals. */
   wasHeld: boolean;
 }
@@ -73,9 +56,7 @@ interface Waiter {
 
 export class Compaction {
   readonly #backend: Backend;
-  readonly #index: KeyIndex;
-  readonly #pins: Pins;
-  readonly #computesHash: () => boolean;
+  readonly #options: CompactionOptions;
   #isHashRequested = false;
   #scheduledRev: Revision;
   #finishedRev: Revision;
@@ -87,14 +68,9 @@ export class Compaction {
   #removed = 0;
   #holdCount = 0;
 
-  constructor(
-    backend: Backend,
-    { index, pins, computesHash }: { index: KeyIndex; pins: Pins; computesHash: () => boolean },
-  ) {
+  constructor(backend: Backend, options: CompactionOptions) {
     this.#backend = backend;
-    this.#index = index;
-    this.#pins = pins;
-    this.#computesHash = computesHash;
+    this.#options = options;
     this.#finishedRev = readRevision(backend, finishedKey);
     this.#scheduledRev = Math.max(readRevision(backend, scheduledKey), this.#finishedRev);
     if (this.#scheduledRev > this.#finishedRev)
@@ -173,7 +149,7 @@ export class Compaction {
     });
     // The compaction computes a hash only if the previous compaction has finished.
     const hasHash =
-      this.#finishedRev === this.#scheduledRev && (this.#isHashRequested || this.#computesHash());
+      this.#finishedRev === this.#scheduledRev && (this.#isHashRequested || this.#options.computesHash());
     const hashFrom = hasHash ? this.#scheduledRev : undefined;
     this.#isHashRequested = false;
     this.#scheduledRev = revision;
@@ -197,12 +173,21 @@ export class Compaction {
         run.finishedHash = run.hash.result();
         run.hash = undefined;
       }
-      return "hashing";
+      return "reading";
     }
     if (this.#holdCount > 0) run.wasHeld = true;
-    if (this.#holdCount > 0 || this.#pins.lowest() < run.target) return "waiting for readers";
-    if (this.#sweep(run, limits)) this.#finish(run);
-    return "removing";
+    if (this.#hasReaders(run)) return "waiting for readers";
+    if (run.sweep.step(limits.recordsMax)) this.#finish(run);
+    return run.sweep.hasWritten ? "removing" : "reading";
+  }
+
+  upcoming(countMax: number): UpcomingRecords | undefined {
+    const run = this.#running;
+    return run === undefined || this.#hasReaders(run) ? undefined : run.sweep.upcoming(countMax);
+  }
+
+  #hasReaders({ target }: CompactionRun): boolean {
+    return this.#holdCount > 0 || this.#options.pins.lowest() < target;
   }
 
   #begin(): CompactionRun | undefined {
@@ -218,75 +203,10 @@ export class Compaction {
             revision: target,
             isForCompaction: true,
           });
-    // The previous compaction kept the tombstones at exactly its revision, so this compaction starts at that revision.
     const from = Math.max(this.#finishedRev, 0);
-    return { target, from, hash, finishedHash: undefined, next: recordKey(from, 0, false), wasHeld: false };
-  }
-
-  /** Visits the next records. Returns true when all records up to the target were visited. */
-  #sweep(run: CompactionRun, { recordsMax, bytesMax }: SliceLimits): boolean {
-    const cursor = this.#backend.cursor("key", {
-      start: run.next,
-      end: recordKey(run.target + 1, 0, false),
-    });
-    // The records are collected first, because nothing may be written while a cursor is open.
-    const visited: { readonly recordKey: Uint8Array; readonly key: Uint8Array }[] = [];
-    let bytesLeft = bytesMax;
-    let isLast = false;
-    while (bytesLeft > 0 && visited.length < recordsMax) {
-      isLast = !cursor.next();
-      if (isLast) break;
-      const { key, value } = cursor;
-      assertRecordKey(key);
-      bytesLeft -= value.length;
-      visited.push({ recordKey: key, key: keyOfRecord(value) });
-    }
-    cursor.close();
-    for (const record of visited) this.#visit(record.recordKey, record.key, run.target);
-    const last = visited.at(-1)?.recordKey;
-    if (last !== undefined) run.next = recordKey(mainOf(last), subOf(last) + 1, false);
-    return isLast;
-  }
-
-  #visit(recordKey: Uint8Array, key: Uint8Array, target: Revision): void {
-    const main = mainOf(recordKey);
-    const sub = subOf(recordKey);
-    const location = must(findLocation(this.#backend, key), "a stored record is missing from the key index", {
-      main,
-      sub,
-    });
-    if (!isTombstoneKey(recordKey) && !hasOlderVersions(this.#backend, location)) return;
-    const head = must(headOf(this.#backend, location), "a stored record is missing from the key index", {
-      main,
-      sub,
-    });
-    const kept = head.main <= target ? head : olderVersionAt(this.#backend, location, target);
-    if (kept === undefined || kept.main !== main || kept.sub !== sub) {
-      this.#removeOlder(location, { main, sub, isTombstone: isTombstoneKey(recordKey) });
-      return;
-    }
-    for (;;) {
-      const older = versionsBelow(this.#backend, location, kept, oldVersionBatchSize);
-      for (const version of older) this.#removeOlder(location, version);
-      if (older.length < oldVersionBatchSize) break;
-    }
-    if (!kept.isTombstone || main === target) return;
-    if (kept !== head) {
-      this.#removeOlder(location, kept);
-      return;
-    }
-    this.#index.removeLast(key, location, head);
-    this.#removeRecord(head);
-  }
-
-  #removeOlder(location: KeyLocation, version: RecordId): void {
-    this.#index.removeOlder(location, version);
-    this.#removeRecord(version);
-  }
-
-  #removeRecord({ main, sub, isTombstone }: RecordId): void {
-    this.#backend.delete("key", recordKey(main, sub, isTombstone));
-    this.#removed++;
+    const onRemoved = () => void this.#removed++;
+    const sweep = new Sweep({ ...this.#options, backend: this.#backend, from, target, onRemoved });
+    return { target, hash, finishedHash: undefined, sweep, wasHeld: false };
   }
 
   #keepHash(hash: HashKv): void {

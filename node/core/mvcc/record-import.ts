@@ -16,6 +16,7 @@ import {
   recordKeyBytes,
   revisionMax,
   revisionValue,
+  subMax,
   subOf,
 } from "./revision.ts";
 import type { LeaseAttachments } from "./write-txn.ts";
@@ -24,7 +25,6 @@ export interface ImportedLeases extends LeaseAttachments {
   has(id: LeaseId): boolean;
 }
 
-const subMax = 0xffff_ffff;
 const separatorAt = 8;
 const separator = 0x5f;
 

@@ -1,11 +1,12 @@
 // Reads the records in the bucket `key`, which are ordered by revision.
 
 import { must } from "../../lib/assert.ts";
-import type { BackendReader } from "../../lib/backend.ts";
+import type { BackendReader, UpcomingRecords } from "../../lib/backend.ts";
 import { emptyBytes } from "../../lib/bytes.ts";
 import { noLease } from "../../lib/ids.ts";
 import { encodeKeyValue, KeyValueScan } from "../../wire/hot-kv.ts";
 import type { RecordId } from "./index/version.ts";
+import type { VersionWalk } from "./index/version-walk.ts";
 import { type Revision, recordKey } from "./revision.ts";
 
 const keyTag = 0x0a;
@@ -14,6 +15,16 @@ const keyTag = 0x0a;
 export function recordAt(reader: BackendReader, { main, sub, isTombstone }: RecordId): Uint8Array {
   const record = reader.get("key", recordKey(main, sub, isTombstone));
   return must(record, "a record of the key index is missing from the store", { main, sub, isTombstone });
+}
+
+/** Returns the next records of a range, without moving its walk. */
+export function upcomingOf(walk: VersionWalk, countMax: number): UpcomingRecords {
+  const keys: Uint8Array[] = [];
+  const ahead = walk.copy();
+  ahead.allow(countMax);
+  while (ahead.next()) keys.push(recordKey(ahead.version.main, ahead.version.sub, false));
+  ahead.finish();
+  return { keys };
 }
 
 /** Returns the user key in an encoded KeyValue, as a view of its bytes. This runs for every change. */

@@ -11,6 +11,8 @@ const two32 = 0x1_0000_0000;
 const separator = 0x5f;
 const tombstoneMark = 0x74;
 export const recordKeyBytes = 17;
+/** The highest sub revision, which the key index stores in 32 bits. */
+export const subMax = 0xffff_ffff;
 
 /**
  * The highest revision. It is below MAX_SAFE_INTEGER, so a client's value that was clamped to MAX_SAFE_INTEGER is

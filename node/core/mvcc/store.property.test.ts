@@ -42,7 +42,11 @@ class Harness {
     this.random = new SeededRandom(seed);
     this.keys = someKeys(this.random);
     this.overlay = new Overlay(this.#engine);
-    this.store = new Store(this.overlay, { leases: this.attachments });
+    this.store = this.#openStore();
+  }
+
+  #openStore(): Store {
+    return new Store(this.overlay, { leases: this.attachments, passRecordsMax: 1 + this.random.below(30) });
   }
 
   note(name: string): void {
@@ -71,7 +75,7 @@ class Harness {
   restart(): void {
     this.flush();
     this.overlay = new Overlay(this.#engine);
-    this.store = new Store(this.overlay, { leases: this.attachments });
+    this.store = this.#openStore();
     assert.equal(this.store.currentRevision, this.model.currentRevision);
     assert.equal(this.store.compactRevision, this.model.compactRevision);
     this.note("restart");
@@ -292,6 +296,17 @@ function stepCompaction(harness: Harness): void {
   const recordsMax = harness.chance(2) ? 1000 : 1 + harness.random.below(8);
   const progress = harness.store.compaction.step({ recordsMax, bytesMax: 100 * recordsMax });
   harness.note(`scrub ${progress}`);
+  if (progress === "removing") checkNoGaps(harness);
+}
+
+/** etcd derives a key's version by counting its records, so a snapshot must not lack one between two others. */
+function checkNoGaps({ overlay, model }: Harness): void {
+  const storedKeys = new Set<string>();
+  for (const { key, main, sub, isTombstone } of model.versions) {
+    const text = Buffer.from(key).toString("latin1");
+    if (overlay.get("key", recordKey(main, sub, isTombstone)) !== undefined) storedKeys.add(text);
+    else assert.ok(!storedKeys.has(text), `revision ${main} was removed before an older version of its key`);
+  }
 }
 
 /** Finishes the compaction and compares the stored records with the model. */
@@ -462,7 +477,7 @@ test("the store matches an array-based model over random histories with restarts
     "compact",
     "compact below",
     "compact above",
-    "scrub hashing",
+    "scrub reading",
     "scrub removing",
     "scrub waiting for readers",
     "scrub idle",

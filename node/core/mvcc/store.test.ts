@@ -97,7 +97,7 @@ class Harness {
 
   finishCompaction(): void {
     const { compaction } = this.store;
-    for (let at = compaction.step(limits); at === "hashing" || at === "removing"; )
+    for (let at = compaction.step(limits); at === "reading" || at === "removing"; )
       at = compaction.step(limits);
   }
 

@@ -49,6 +49,8 @@ export interface StoreOptions {
   readonly writes?: WriteListener;
   /** Says whether a new compaction computes a KV hash, as in etcd. That reads every record up to its revision. */
   readonly hashesCompaction?: () => boolean;
+  /** Bounds the memory of a compaction; see SweepOptions. Unlimited by default. */
+  readonly passRecordsMax?: number | undefined;
 }
 
 /** Counters since the store was opened. */
@@ -83,7 +85,13 @@ export class Store {
   readonly history: WatchHistory;
   readonly counters: StoreCounters = { ranges: 0, puts: 0, deletes: 0, txns: 0 };
 
-  constructor(backend: Backend, { leases, writes, hashesCompaction = () => true }: StoreOptions = {}) {
+  constructor(backend: Backend, options: StoreOptions = {}) {
+    const {
+      leases,
+      writes,
+      hashesCompaction: computesHash = () => true,
+      passRecordsMax = Infinity,
+    } = options;
     this.#backend = backend;
     const index = new KeyIndex(backend);
     this.#counts = new KeyCounts(backend);
@@ -101,7 +109,7 @@ export class Store {
       startRangeAt: (request, revision) => new RangeJob(this.#viewOf(request, revision, undefined), request),
       end: (revision, counts) => this.#endWrite(revision, counts),
     };
-    this.compaction = new Compaction(backend, { index, pins: this.#pins, computesHash: hashesCompaction });
+    this.compaction = new Compaction(backend, { index, pins: this.#pins, computesHash, passRecordsMax });
     this.#currentRevision = this.#storedRevision();
     this.#total.open(this.#currentRevision, this.#isInterrupted);
     this.history = new StoreHistory(backend, this, this.#pins);

@@ -1,11 +1,13 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
+import type { ReadAhead } from "../../lib/backend.ts";
 import type { Clock } from "../../lib/clock.ts";
 import { noLease } from "../../lib/ids.ts";
 import { silentLogger } from "../../lib/log.ts";
 import { silentMetrics } from "../../lib/silent-metrics.ts";
 import { MemoryEngine } from "../../storage/testing/memory-engine.ts";
 import { Overlay } from "../mvcc/overlay/overlay.ts";
+import { mainOf } from "../mvcc/revision.ts";
 import { Store } from "../mvcc/store.ts";
 import { RecentUsage } from "../usage/recent-usage.ts";
 import type { WatchHub } from "../watch/watch-hub.ts";
@@ -14,8 +16,11 @@ import { Background } from "./background.ts";
 const pauseMs = 10;
 const batchRecords = 10;
 
-/** Returns the pauses of a compaction whose slices take 3 ms: those after hashing slices, and after removing slices. */
-function pausesOf(compactionPauseMs: number | undefined, { hasWrites }: { readonly hasWrites: boolean }) {
+/** Returns the pauses of a compaction whose slices take 3 ms: those after the first, reading slices, and the later ones. */
+function pausesOf(
+  compactionPauseMs: number | undefined,
+  { hasWrites, readAhead }: { readonly hasWrites: boolean; readonly readAhead?: ReadAhead },
+) {
   const store = new Store(new Overlay(new MemoryEngine()));
   const write = () => {
     const txn = store.beginWrite();
@@ -52,6 +57,13 @@ function pausesOf(compactionPauseMs: number | undefined, { hasWrites }: { readon
     hub: {} as WatchHub,
     compactionBatchRecords: batchRecords,
     compactionPauseMs,
+    readAhead: readAhead && {
+      isNeeded: true,
+      load(records, done) {
+        if (hasWrites) write();
+        readAhead.load(records, done);
+      },
+    },
     isStoreFull: () => false,
     sizes: () => ({ sizeBytes: 2, sizeInUseBytes: 1 }),
     logger: {
@@ -71,18 +83,34 @@ function pausesOf(compactionPauseMs: number | undefined, { hasWrites }: { readon
   assert.equal(store.compaction.removed, 49);
   assert.deepEqual(logged, ["duration", ["finished scheduled compaction", revision, "number"]]);
   const reading = pauses.filter(({ removed }) => removed === 0);
-  const removing = pauses.filter(({ removed }) => removed > 0);
+  // The last pause follows the end of the compaction.
+  const removing = pauses.slice(0, -1).filter(({ removed }) => removed > 0);
   assert.ok(reading.length >= 5 && removing.length >= 5);
   return [reading, removing].map((some) => [...new Set(some.map(({ ms }) => ms))]);
 }
 
-test("a compaction sleeps for the configured interval after a batch that removes records, but not after a batch that only hashes records", () => {
-  assert.deepEqual(pausesOf(pauseMs, { hasWrites: true }), [[3], [pauseMs]]);
+test("a compaction sleeps for the configured interval after a batch that removes something, but not after one that only reads", () => {
+  assert.deepEqual(pausesOf(pauseMs, { hasWrites: false }), [[45, 0.75], [pauseMs]]);
 });
 
-test("by default a compaction sleeps for as long as its last batch took, and sleeps less when there are no writes", () => {
-  assert.deepEqual(pausesOf(undefined, { hasWrites: true }), [[3], [3]]);
-  assert.deepEqual(pausesOf(undefined, { hasWrites: false }), [[3, 0.75], [0.75]]);
+test("by default a compaction takes a sixteenth of the time under writes, half once the history has grown by a quarter, and most without writes", () => {
+  assert.deepEqual(pausesOf(undefined, { hasWrites: true }), [[45, 3], [3]]);
+  assert.deepEqual(pausesOf(undefined, { hasWrites: false }), [[45, 0.75], [0.75]]);
+});
+
+test("a compaction removes no more records in a batch than were loaded for it", () => {
+  const firstRevisions: number[] = [];
+  const load: ReadAhead["load"] = ({ keys }, done) => {
+    firstRevisions.push(mainOf(keys[0] as Uint8Array));
+    done(Math.min(keys.length, 7));
+  };
+  pausesOf(undefined, { hasWrites: false, readAhead: { isNeeded: true, load } });
+  assert.deepEqual(firstRevisions, [2, 9, 16, 23, 30, 37, 44]);
+});
+
+test("a compaction that is behind does not pause for writes after loading records", () => {
+  const readAhead: ReadAhead = { isNeeded: true, load: ({ keys }, done) => done(keys.length) };
+  assert.deepEqual(pausesOf(pauseMs, { hasWrites: true, readAhead })[1], [pauseMs]);
 });
 
 test("unsynced watchers are synced at most once per event loop iteration, however often a sync is requested", () => {

@@ -1,7 +1,7 @@
 // Runs background work in slices (bounded batches) with pauses: removing compacted records, catching up unsynced
 // watchers, and sending periodic watch progress notifications.
 
-import type { EngineSize } from "../../lib/backend.ts";
+import type { EngineSize, ReadAhead, RecordJob } from "../../lib/backend.ts";
 import type { Clock } from "../../lib/clock.ts";
 import type { Logger } from "../../lib/log.ts";
 import type { Metrics } from "../../lib/metrics.ts";
@@ -15,6 +15,7 @@ import { sizeFields } from "./size-fields.ts";
 export interface BackgroundOptions {
   readonly clock: Clock;
   readonly store: Store;
+  readonly readAhead?: ReadAhead | undefined;
   readonly hub: WatchHub;
   readonly usage: RecentUsage;
   /** `--compaction-batch-limit` and `--compaction-sleep-interval`. By default, a pause scales with the batch's duration. */
@@ -30,10 +31,18 @@ export interface BackgroundOptions {
 }
 
 const compactionBatchBytesMax = 4 * 1024 * 1024;
-/** The longest default pause between compaction batches. It equals etcd's default. */
-const compactionPauseMsMax = 10;
-/** The pause between compaction batches while there are no writes, as a fraction of the last batch's duration. */
-const idlePauseFraction = 1 / 4;
+/** The pause while a compaction waits for readers or for a flush. */
+const waitingPauseMs = 10;
+/**
+ * The pause after a compaction batch, as a multiple of its duration. Writes lose a sixteenth of the main thread, unless
+ * the compaction is behind: it has run for `behindAfterMs`, or the history has grown by `behindGrowth` meanwhile.
+ */
+const pauseFactors = { noWrites: 1 / 4, behind: 1, writes: 15 } as const;
+const behindAfterMs = 30_000;
+const behindGrowth = 1 / 4;
+const scaledPauseMsMax = 200;
+/** The most records that a job is asked for in advance. */
+const upcomingCountMax = 128;
 const tickIntervalMs = 100;
 /** The delay before the next catch-up round for unsynced watchers. */
 const watchSyncDelayMs = 10;
@@ -44,7 +53,7 @@ export class Background {
   #isCompacting = false;
   #isCounting = false;
   #isSyncing = false;
-  #compactionStartMs = 0;
+  #compactionStart = { atMs: 0, revision: 0 };
   /** The store's revision at the last compaction batch, used to detect client writes. */
   #lastSliceRevision = 0;
   /** The duration of the longest batch of the running compaction. */
@@ -75,52 +84,87 @@ export class Background {
     const { clock, store } = this.#options;
     if (this.#isCompacting || store.compaction.finishedRevision >= store.compaction.revision) return;
     this.#isCompacting = true;
-    this.#compactionStartMs = clock.nowMs();
-    clock.defer(() => this.#compactSlice());
+    this.#compactionStart = { atMs: clock.nowMs(), revision: store.currentRevision };
+    clock.defer(() => this.#prepareSlice());
   }
 
-  #compactSlice(): void {
+  /**
+   * Loads the next records of a job, if they may miss the page cache. `done` gets the number of records that its next
+   * slice may use, and is called immediately with infinity if nothing is loaded. An urgent job does not pause for writes.
+   */
+  readAhead(job: RecordJob, done: (recordsMax: number) => void, isUrgent = false): void {
+    const { clock, store, readAhead } = this.#options;
+    const records = readAhead?.isNeeded === true ? job.upcoming(upcomingCountMax) : undefined;
+    if (records === undefined || records.keys.length === 0) {
+      done(Infinity);
+      return;
+    }
+    const [startedMs, revision] = [clock.nowMs(), store.currentRevision];
+    readAhead?.load(records, (count) => {
+      // A range also spends its slice on deleted keys, which have no record.
+      const recordsMax = count < records.keys.length ? count : upcomingCountMax;
+      // The WAL's syncs wait behind these reads, so writes get the disk for as long.
+      const pauseMs = Math.min(clock.nowMs() - startedMs, scaledPauseMsMax);
+      if (isUrgent || store.currentRevision === revision || pauseMs < 1) done(recordsMax);
+      else clock.after(pauseMs, () => done(recordsMax));
+    });
+  }
+
+  #prepareSlice(): void {
+    if (!this.#isStopped)
+      this.readAhead(this.#options.store.compaction, (count) => this.#compactSlice(count), this.#isBehind());
+  }
+
+  #isBehind(): boolean {
+    const { clock, store } = this.#options;
+    const { atMs, revision } = this.#compactionStart;
+    return (
+      clock.nowMs() - atMs > behindAfterMs ||
+      store.currentRevision - revision > (revision - store.compaction.finishedRevision) * behindGrowth
+    );
+  }
+
+  #compactSlice(loadedCount: number): void {
     if (this.#isStopped) return;
     const { clock, store, compactionBatchRecords, isStoreFull, metrics } = this.#options;
-    const limits = { recordsMax: compactionBatchRecords, bytesMax: compactionBatchBytesMax };
+    const limits = {
+      recordsMax: Math.min(compactionBatchRecords, loadedCount),
+      bytesMax: compactionBatchBytesMax,
+    };
     const { removed: removedBefore, finishedRevision: finishedBefore } = store.compaction;
     const startedMs = clock.nowMs();
     this.#options.beforeCompactionSlice?.();
     const progress = isStoreFull() ? "store full" : store.compaction.step(limits);
     const tookMs = clock.nowMs() - startedMs;
     metrics.compactedKeys.increment(store.compaction.removed - removedBefore);
-    if (progress === "hashing" || progress === "removing") metrics.compactionPauseMs.observe(tookMs);
+    if (progress === "reading" || progress === "removing") metrics.compactionPauseMs.observe(tookMs);
     this.#longestSliceMs = Math.max(this.#longestSliceMs, tookMs);
     if (store.compaction.finishedRevision > finishedBefore) this.#reportFinished();
     if (progress === "idle") {
       this.#isCompacting = false;
       return;
     }
-    clock.after(this.#pauseAfter(progress, tookMs), () => this.#compactSlice());
+    clock.after(this.#pauseAfter(progress, tookMs), () => this.#prepareSlice());
     this.#lastSliceRevision = store.currentRevision;
   }
 
-  /**
-   * Returns the pause after a compaction batch. By default it is at most as long as the batch, which leaves half of the
-   * time to client writes. A configured pause applies in full after removals, because it is meant to limit disk load.
-   */
+  /** A configured pause applies in full after removals, because it is meant to limit disk load. */
   #pauseAfter(progress: CompactionProgress | "store full", tookMs: number): number {
     const { store, compactionPauseMs } = this.#options;
-    const longestMs = compactionPauseMs ?? compactionPauseMsMax;
-    const scalesWithSlice =
-      progress === "hashing" || (progress === "removing" && compactionPauseMs === undefined);
-    if (!scalesWithSlice) return longestMs;
-    const isQuiet = store.currentRevision === this.#lastSliceRevision;
-    return Math.min(isQuiet ? tookMs * idlePauseFraction : tookMs, longestMs);
+    if (progress !== "reading" && compactionPauseMs !== undefined) return compactionPauseMs;
+    if (progress !== "reading" && progress !== "removing") return waitingPauseMs;
+    const load =
+      store.currentRevision === this.#lastSliceRevision ? "noWrites" : this.#isBehind() ? "behind" : "writes";
+    return Math.min(tookMs * pauseFactors[load], scaledPauseMsMax);
   }
 
   #reportFinished(): void {
     const { clock, store, logger, sizes, metrics } = this.#options;
     const { finishedRevision } = store.compaction;
     const nowMs = clock.nowMs();
-    const tookMs = nowMs - this.#compactionStartMs;
+    const tookMs = nowMs - this.#compactionStart.atMs;
     // Restart the timing now, because a queued compaction may follow immediately.
-    this.#compactionStartMs = nowMs;
+    this.#compactionStart = { atMs: nowMs, revision: store.currentRevision };
     metrics.compactionEnded();
     metrics.compactionTotalMs.observe(tookMs);
     metrics.indexCompactionPauseMs.observe(this.#longestSliceMs);

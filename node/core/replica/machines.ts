@@ -31,7 +31,7 @@ export function createStateMachines(
   options: ReplicaOptions,
   onSyncWanted: () => void,
 ): StateMachines {
-  const { turnRecordsMax, leaseCheckpointIntervalMs: checkpointIntervalMs } = options;
+  const { turnRecordsMax, passRecordsMax, leaseCheckpointIntervalMs: checkpointIntervalMs } = options;
   checkStoreVersion(backend);
   const members = new Members(backend);
   const lessor = new Lessor(backend, {
@@ -40,7 +40,7 @@ export function createStateMachines(
   });
   const usage = new RecentUsage(options.clock.nowMs());
   const hashesCompaction = (): boolean => options.engine.size().sizeInUseBytes <= hashedStoreBytesMax;
-  const store = new Store(backend, { leases: lessor, writes: usage, hashesCompaction });
+  const store = new Store(backend, { leases: lessor, writes: usage, hashesCompaction, passRecordsMax });
   const hub = new WatchHub(
     { history: store.history, random: options.random, onSyncWanted },
     {

@@ -75,6 +75,8 @@ export interface ReplicaOptions {
   readonly flushBytesMax: number;
   /** Lets flushes store scattered key index updates as sequential batches, to be merged later. Disabled by default. */
   readonly postponing?: PostponingOptions;
+  /** The most records that one pass of a compaction covers. Unlimited by default. */
+  readonly passRecordsMax?: number;
   /** The most records that applying may touch per event loop iteration. The default is a few milliseconds of work. */
   readonly turnRecordsMax?: number;
   /** The memory limit for one entry's response. Unlimited by default. */

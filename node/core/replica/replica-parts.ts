@@ -251,6 +251,7 @@ export class ReplicaComponents {
         logger,
         metrics,
       },
+      readAhead: engine.readAhead,
       isStoreFull: () => this.flusher.isFull,
       sizes: () => engine.size(),
       beforeCompactionSlice: this.#options.failpoints?.beforeCompactionSlice,

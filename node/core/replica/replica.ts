@@ -8,7 +8,7 @@
 // and applied before its proposer gets the result. The store is never flushed ahead of the WAL (flusher.ts).
 
 import { assert } from "../../lib/assert.ts";
-import type { DefragmentOutcome, StoreGeneration } from "../../lib/backend.ts";
+import type { DefragmentOutcome, RecordJob, StoreGeneration } from "../../lib/backend.ts";
 import type { NodeId } from "../../lib/ids.ts";
 import { compatibleVersions } from "../../lib/version.ts";
 import type { Message } from "../../wire/raft.ts";
@@ -214,6 +214,16 @@ export class Replica {
 
   get sizes(): { readonly sizeBytes: number; readonly sizeInUseBytes: number } {
     return this.#options.engine.size();
+  }
+
+  /** True while reads are likely to wait for the disk. */
+  get isCold(): boolean {
+    return this.#options.engine.readAhead?.isNeeded === true;
+  }
+
+  /** See `Background.readAhead`. */
+  readAhead(job: RecordJob, done: (recordsMax: number) => void): void {
+    this.#parts.background.readAhead(job, done);
   }
 
   /** Makes everything applied so far durable in the store. */

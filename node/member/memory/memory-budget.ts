@@ -50,7 +50,12 @@ export function usageScanLimits(): ScanLimits {
 
 export function replicaSizes(): Pick<
   ReplicaOptions,
-  "catchupBytesMax" | "pinnedBytesMax" | "flushBytesMax" | "postponing" | "responseBytesMax"
+  | "catchupBytesMax"
+  | "pinnedBytesMax"
+  | "flushBytesMax"
+  | "postponing"
+  | "responseBytesMax"
+  | "passRecordsMax"
 > {
   const { objects } = responseLimits();
   return {
@@ -66,5 +71,7 @@ export function replicaSizes(): Pick<
     // page with a million keys, and several with 10 million. A longer round saves page writes, but shutdown must write
     // all buffered updates in time: 80 MB of pages with a million keys, 400 MB with 10 million.
     postponing: { changesMin: 1000, roundBytes: fitToMemory(16 * mebibyte) },
+    // A compaction keeps the revisions of these records in 16 MiB.
+    passRecordsMax: fitToMemory(480_000),
   };
 }

@@ -29,6 +29,7 @@ import { LmdbGeneration, liveGeneration } from "./generation.ts";
 import { readDataFile } from "./pages/data-file.ts";
 import { OverflowWaste } from "./pages/overflow-waste.ts";
 import { pageBytes } from "./pages/page-size.ts";
+import { PageReadAhead } from "./pages/read-ahead.ts";
 import { type PinnedView, StoreReader } from "./reader.ts";
 import { reportedSize } from "./size.ts";
 import { StoreDir, type StoreDisk } from "./store-dir.ts";
@@ -71,6 +72,10 @@ export interface StorePages {
 }
 
 export class LmdbEngine implements Engine {
+  readonly readAhead = new PageReadAhead(() => {
+    const { file, reader } = this.#store;
+    return { file, leafOf: (key) => reader.leafOf("key", key) };
+  });
   readonly #onFatal: (error: FatalError) => void;
   readonly #onPhases: ((phases: FlushPhases) => void) | undefined;
   /** The time that it took to serialize the last flush for the worker. */
@@ -171,7 +176,8 @@ export class LmdbEngine implements Engine {
   }
 
   onSamePage(bucket: Bucket, one: Uint8Array, other: Uint8Array): boolean {
-    return this.#store.reader.onSamePage(bucket, one, other);
+    const { reader } = this.#store;
+    return reader.leafOf(bucket, one) === reader.leafOf(bucket, other);
   }
 
   /**

@@ -72,11 +72,10 @@ export class StoreReader implements BackendReader {
     if (this.#disk !== undefined) this.#treeFile?.renew(readDataFile(this.#disk, this.#file).newest);
   }
 
-  /** True when both keys belong in the same leaf page, whether or not they exist. */
-  onSamePage(bucket: Bucket, one: Uint8Array, other: Uint8Array): boolean {
+  /** Returns the leaf page in which a key belongs, whether or not it exists. Undefined in an empty bucket. */
+  leafOf(bucket: Bucket, key: Uint8Array): number | undefined {
     try {
-      const file = must(this.#treeFile, "the reader does not read pages itself");
-      return file.leafOf(bucket, one) === file.leafOf(bucket, other);
+      return must(this.#treeFile, "the reader does not read pages itself").leafOf(bucket, key);
     } catch (error) {
       throw this.#pageReadError(error);
     }
@@ -166,12 +165,13 @@ export class StoreReader implements BackendReader {
     }
   }
 
-  #treeCursor(file: TreeFile, bucket: Bucket, { start, end, isTransient }: KeyRange): Cursor {
+  #treeCursor(file: TreeFile, bucket: Bucket, { start, end, isTransient, isLazy }: KeyRange): Cursor {
     const tree =
       (isTransient === true ? undefined : this.#trees.get(bucket)) ??
       new BucketTree(file, bucket, { isTransient: true });
     const seed = seedOf(bucket);
     const hooks: TreeCursorHooks = {
+      isLazy: isLazy === true,
       valueAt: (page, node) => this.#valueAt(bucket, seed, page, node),
       fail: (error) => this.#pageReadError(error),
     };
@@ -273,6 +273,7 @@ class LmdbCursor implements Cursor {
 }
 
 interface TreeCursorHooks {
+  readonly isLazy: boolean;
   valueAt(page: Page, node: number): Uint8Array;
   fail(error: unknown): FatalError;
 }
@@ -281,7 +282,7 @@ class TreeCursor implements Cursor {
   readonly #walk: TreeWalk;
   readonly #hooks: TreeCursorHooks;
   #key: Uint8Array = emptyBytes;
-  #value: Uint8Array = emptyBytes;
+  #value: Uint8Array | undefined = emptyBytes;
 
   constructor(walk: TreeWalk, hooks: TreeCursorHooks) {
     this.#walk = walk;
@@ -294,7 +295,7 @@ class TreeCursor implements Cursor {
     try {
       if (!walk.next()) return false;
       const { page, node } = walk;
-      this.#value = this.#hooks.valueAt(page, node);
+      this.#value = this.#hooks.isLazy ? undefined : this.#hooks.valueAt(page, node);
       this.#key = page.key(node);
       return true;
     } catch (error) {
@@ -307,7 +308,11 @@ class TreeCursor implements Cursor {
   }
 
   get value(): Uint8Array {
-    return this.#value;
+    try {
+      return this.#value ?? this.#hooks.valueAt(this.#walk.page, this.#walk.node);
+    } catch (error) {
+      throw this.#hooks.fail(error);
+    }
   }
 
   close(): void {}

@@ -214,6 +214,7 @@ export class SimMember {
       flushIntervalMs: settings.flushIntervalMs,
       flushBytesMax: settings.flushBytesMax,
       postponing: { changesMin: 2, roundBytes: 2_000 },
+      passRecordsMax: 25,
       requestBytesMax: 1_572_864,
       compactionBatchRecords: 10,
       compactionPauseMs: 10,

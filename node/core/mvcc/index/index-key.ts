@@ -128,6 +128,10 @@ export function headKeyOf(historyKey: Uint8Array): Uint8Array {
   return historyKey.subarray(1, historyKey.length - historySuffixBytes);
 }
 
+export function locationOf(historyKey: Uint8Array): KeyLocation {
+  return { bucket: historyKey[0] === 0 ? "index" : "index_chunks", headKey: headKeyOf(historyKey) };
+}
+
 /** Says whether a history key belongs to this user key. Adjacent keys share prefixes, so it compares from the end. */
 export function isHistoryOf(location: KeyLocation, key: Uint8Array): boolean {
   const { bucket, headKey } = location;

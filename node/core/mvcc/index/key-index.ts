@@ -8,7 +8,7 @@
 
 import { assert } from "../../../lib/assert.ts";
 import type { Backend, BackendReader } from "../../../lib/backend.ts";
-import { type Revision, readUint64, writeUint64 } from "../revision.ts";
+import { type Revision, readUint64, subMax, writeUint64 } from "../revision.ts";
 import {
   bucketOf,
   chunkBytesMax,
@@ -72,7 +72,7 @@ export function olderVersionAt(
   revision: Revision,
 ): Version | undefined {
   const cursor = reader.cursor("index_history", {
-    start: historyKey(location, revision, 0xffff_ffff),
+    start: historyKey(location, revision, subMax),
     end: historyEnd(location),
   });
   const older = cursor.next() ? decodeVersion(cursor.value) : undefined;
@@ -92,20 +92,9 @@ export function liveVersionAt(
 }
 
 /**
- * Says whether a key has more than one version. Full scans check this first: most keys have only one version, and
- * `index_history` is small enough to stay in the page cache when `index` is not.
+ * Says whether a stored version has been replaced by a newer one. Full scans check this first: most keys have only one
+ * version, and `index_history` is small enough to stay in the page cache when `index` is not.
  */
-export function hasOlderVersions(reader: BackendReader, location: KeyLocation): boolean {
-  const cursor = reader.cursor("index_history", {
-    start: historyKey(location, Number.MAX_SAFE_INTEGER, 0xffff_ffff),
-    end: historyEnd(location),
-  });
-  const hasOne = cursor.next();
-  cursor.close();
-  return hasOne;
-}
-
-/** Says whether a stored version has been replaced by a newer one. Like `hasOlderVersions`, it avoids `index`. */
 export function isSuperseded(
   reader: BackendReader,
   location: KeyLocation,
@@ -113,27 +102,6 @@ export function isSuperseded(
   sub: number,
 ): boolean {
   return reader.get("index_history", scratchHistoryKey(location, main, sub)) !== undefined;
-}
-
-/** Returns at most `countMax` versions older than the given one, newest first. */
-export function versionsBelow(
-  reader: BackendReader,
-  location: KeyLocation,
-  version: Version,
-  countMax: number,
-): Version[] {
-  const cursor = reader.cursor("index_history", {
-    start: historyKey(location, version.main, version.sub),
-    end: historyEnd(location),
-  });
-  const older: Version[] = [];
-  while (older.length < countMax && cursor.next()) {
-    const found = decodeVersion(cursor.value);
-    const isBelow = found.main < version.main || (found.main === version.main && found.sub < version.sub);
-    if (isBelow) older.push(found);
-  }
-  cursor.close();
-  return older;
 }
 
 /** Writes the key index. Reads use the standalone functions of this file. */
@@ -186,15 +154,9 @@ export class KeyIndex {
   }
 
   /** Removes a key's only remaining version, and any index tables that become empty. */
-  removeLast(key: Uint8Array, location: KeyLocation, version: Version): void {
-    assert(
-      versionsBelow(this.#backend, location, version, 1).length === 0,
-      "the newest version was removed before the older ones",
-      {
-        main: version.main,
-        sub: version.sub,
-      },
-    );
+  removeLast(key: Uint8Array, location: KeyLocation): void {
+    const older = olderVersionAt(this.#backend, location, Number.MAX_SAFE_INTEGER);
+    assert(older === undefined, "the newest version was removed before an older one", { main: older?.main });
     this.#backend.delete(location.bucket, location.headKey);
     if (key.length > chunkBytesMax) this.#pruneTables(key);
   }

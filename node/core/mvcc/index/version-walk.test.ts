@@ -155,7 +155,7 @@ test("1.5 MiB keys can be looked up, walked and removed without leaving index en
   for (const [i, key] of keys.entries()) {
     const version = liveVersionAt(harness.overlay, key, 2);
     assert.ok(version !== undefined);
-    harness.index.removeLast(key, harness.index.ensureLocation(key), version);
+    harness.index.removeLast(key, harness.index.ensureLocation(key));
     assert.equal(harness.walk(new Uint8Array(0), undefined, 2, 100).length, 2 - i);
   }
   // Only the ID of the next table remains.

@@ -178,6 +178,13 @@ export class VersionWalk {
     return this.#resumeKey;
   }
 
+  /** Pauses the walk, and returns another one over the live keys that are left. */
+  copy(): VersionWalk {
+    const start = this.pause();
+    const end = start === undefined ? emptyBytes : this.#end;
+    return new VersionWalk(this.#reader, { start: start ?? emptyBytes, end, revision: this.#revision });
+  }
+
   /** Stops the walk early. */
   finish(): void {
     this.#closeAll();

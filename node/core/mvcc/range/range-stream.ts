@@ -1,9 +1,10 @@
 // Reads a range for RangeStream, in chunks. Only one chunk is in memory at a time.
 
 import { assert } from "../../../lib/assert.ts";
+import type { UpcomingRecords } from "../../../lib/backend.ts";
 import { withoutValue } from "../../../wire/hot-kv.ts";
 import { VersionWalk } from "../index/version-walk.ts";
-import { recordAt } from "../records.ts";
+import { recordAt, upcomingOf } from "../records.ts";
 import type { Revision } from "../revision.ts";
 import { endOf, passesFilters, type RangeRequest, type RangeView, type SliceLimits } from "./range.ts";
 import type { RangeCount } from "./range-count.ts";
@@ -52,6 +53,10 @@ export class RangeStreamJob {
   /** True when the last chunk was returned. */
   get isDone(): boolean {
     return this.#isDone;
+  }
+
+  upcoming(countMax: number): UpcomingRecords | undefined {
+    return this.#count < this.#limit ? upcomingOf(this.#walk, countMax) : undefined;
   }
 
   /** Reads until a chunk is full or the limits are reached. Writes may happen between calls. */

@@ -5,13 +5,13 @@
 // the limit left keys out.
 
 import { assert } from "../../../lib/assert.ts";
-import type { BackendReader } from "../../../lib/backend.ts";
+import type { BackendReader, UpcomingRecords } from "../../../lib/backend.ts";
 import { compareBytes, successor } from "../../../lib/bytes.ts";
 import { GoSort } from "../../../lib/collections/go-sort.ts";
 import { decodeKeyValue, withoutValue } from "../../../wire/hot-kv.ts";
 import type { Version } from "../index/version.ts";
 import { VersionWalk, type WalkRange } from "../index/version-walk.ts";
-import { recordAt } from "../records.ts";
+import { recordAt, upcomingOf } from "../records.ts";
 import type { Revision } from "../revision.ts";
 import type { RangeCount } from "./range-count.ts";
 
@@ -186,6 +186,12 @@ export class RangeJob {
       count: this.#count,
       more: !this.#request.countOnly && this.#matches > this.#limit,
     };
+  }
+
+  /** A sorted or filtered range does not read the records in the order of its walk. */
+  upcoming(countMax: number): UpcomingRecords | undefined {
+    if (this.#isFull || this.#isFiltered || this.#candidates !== undefined) return undefined;
+    return upcomingOf(this.#walk, countMax);
   }
 
   /** Runs one bounded batch of the read. Returns true when the job is finished. Writes may happen between calls. */
