@@ -323,6 +323,12 @@ const etcdlikeFlags: readonly FlagSpec[] = [
     "The cluster version rises to 3.7 once every member has 3.7 here. A cluster whose data are at 3.7 stays there without this flag.",
   ),
   flag(
+    "quota-counts-padding",
+    "boolean",
+    "false",
+    "Count the unused space in the last page of each large value in the database size, so that the quota bounds the file on disk. By default, a value counts with its size in etcd's file.",
+  ),
+  flag(
     "auto-promote",
     "boolean",
     "false",

@@ -48,6 +48,7 @@ export interface MemberConfig {
   readonly learnersMax: number;
   readonly wantedDataVersion: DataVersion;
   readonly autoPromote: boolean;
+  readonly quotaCountsPadding: boolean;
   readonly exitOnClusterMismatch: boolean;
   readonly strictReconfigCheck: boolean;
   readonly strictLearnerCheck: boolean;
@@ -243,6 +244,7 @@ export function buildConfig(settings: Settings, { notices, isFile }: ConfigSourc
     learnersMax: get("max-learners"),
     wantedDataVersion: `${get<"3.6" | "3.7">("compatible-version")}.0`,
     autoPromote: get("auto-promote"),
+    quotaCountsPadding: get("quota-counts-padding"),
     exitOnClusterMismatch: get("exit-on-cluster-mismatch"),
     strictReconfigCheck: get("strict-reconfig-check"),
     strictLearnerCheck: get("strict-learner-check"),

@@ -105,6 +105,7 @@ export async function startMember(options: MemberOptions): Promise<RunningMember
   const engine = new LmdbEngine({
     memberPath: dataDir.member,
     syncs: config.syncs,
+    countsPadding: config.quotaCountsPadding,
     onFatal: options.onFatal,
     onPhases({ orderMs, fillMs, writeMs }) {
       const { order, fill, write } = metrics.core.backendCommitPhases;

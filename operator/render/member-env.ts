@@ -16,6 +16,11 @@ export const learnersVariable = "ETCD_MAX_LEARNERS";
 export function declaredVariablesOf({ metadata, spec, status }: Cluster): Variables {
   const isProtected =
     (spec.membershipProtection ?? status?.membershipProtection) === true && isAtLeast030(spec.version);
+  // A derived quota is a share of the volume. Older clusters, which lack this status field, keep their size and their Pods.
+  const countsPadding =
+    spec.options.quotaBackendBytes === undefined &&
+    status?.membershipProtection === true &&
+    isAtLeast030(spec.version);
   const manager = `EtcdLikeCluster ${metadata.namespace}/${metadata.name}: change its spec.replicas, or delete an EtcdLikeMember to replace it`;
   const {
     logLevel,
@@ -24,6 +29,7 @@ export function declaredVariablesOf({ metadata, spec, status }: Cluster): Variab
   } = spec.options;
   return {
     ETCD_MEMBERSHIP_MANAGER: isProtected ? manager : undefined,
+    ETCD_QUOTA_COUNTS_PADDING: countsPadding ? "true" : undefined,
     ETCD_LOG_LEVEL: logLevel,
     ETCD_COMPATIBLE_VERSION: compatibleVersion,
     ETCD_CORRUPT_CHECK_TIME: intervalSeconds === undefined ? undefined : `${intervalSeconds}s`,

@@ -115,6 +115,21 @@ test("configures members to exit on a cluster ID mismatch, and to accept learner
   ]);
 });
 
+test("counts padding toward a derived quota, except on clusters that an earlier release has created", () => {
+  const countsPadding = (spec: object, status: ClusterStatus) => {
+    const observation = observationOf({ spec: { version: "0.3.0", ...spec } });
+    const cluster = { ...observation.cluster, status: { ...observation.cluster.status, ...status } };
+    const [container] = podOf({ ...observation, cluster }, "c-0", "existing").spec.containers;
+    return container?.env?.some(({ name }) => name === "ETCD_QUOTA_COUNTS_PADDING");
+  };
+  assert.equal(countsPadding({}, { membershipProtection: true }), true);
+  assert.equal(countsPadding({}, {}), false);
+  assert.equal(
+    countsPadding({ options: { quotaBackendBytes: 2 ** 30 } }, { membershipProtection: true }),
+    false,
+  );
+});
+
 test("sets the scrape label and annotations according to spec.monitoring", () => {
   const metadata = (scrape: string) =>
     podOf(

@@ -3,7 +3,14 @@ import { spawn, spawnSync } from "node:child_process";
 import { readFileSync, renameSync, rmSync, statSync, writeFileSync } from "node:fs";
 import { createInterface } from "node:readline";
 import { test } from "node:test";
-import { type Bucket, buckets, type DefragmentOutcome, type StoreGeneration } from "../../lib/backend.ts";
+import { recordKey } from "../../core/mvcc/revision.ts";
+import {
+  type Bucket,
+  buckets,
+  type DefragmentOutcome,
+  type EngineSize,
+  type StoreGeneration,
+} from "../../lib/backend.ts";
 import { textOf, utf8 } from "../../lib/bytes.ts";
 import type { FatalError } from "../../lib/fatal.ts";
 import { flushed, put, recordsOf, testEngineContract } from "../testing/engine-contract.ts";
@@ -102,6 +109,27 @@ test("the reported database size excludes the fixed overhead of an empty store",
   assert.deepEqual(engine.size(), { sizeBytes: 8192, sizeInUseBytes: 8192 });
   await closed(engine);
   await walkAndRemove(memberPath);
+});
+
+test("the reported size includes the padding of large values only with countsPadding, also after a restart", async () => {
+  for (const countsPadding of [false, true]) {
+    const memberPath = newMemberPath();
+    const open = () => new LmdbEngine({ memberPath, countsPadding, onFatal: (error) => assert.fail(error) });
+    const assertSize = ({ sizeBytes }: EngineSize) =>
+      assert.equal(Math.round(sizeBytes / (200 * 4200)), countsPadding ? 2 : 1);
+    let engine = open();
+    const value = new Uint8Array(4200);
+    await flushed(
+      engine,
+      Array.from({ length: 200 }, (_, i) => ({ bucket: "key", key: recordKey(i + 1, 0, false), value })),
+    );
+    assertSize(engine.size());
+    await closed(engine);
+    engine = open();
+    assertSize(engine.size());
+    await closed(engine);
+    await walkAndRemove(memberPath);
+  }
 });
 
 test("appends revision keys correctly when a flush also rewrites and deletes older keys", async () => {

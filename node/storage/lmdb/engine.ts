@@ -31,7 +31,7 @@ import { OverflowWaste } from "./pages/overflow-waste.ts";
 import { pageBytes } from "./pages/page-size.ts";
 import { PageReadAhead } from "./pages/read-ahead.ts";
 import { type PinnedView, StoreReader } from "./reader.ts";
-import { reportedSize } from "./size.ts";
+import { type FileUsage, reportedSize } from "./size.ts";
 import { StoreDir, type StoreDisk } from "./store-dir.ts";
 import { StoreThread } from "./store-thread.ts";
 import type { FlushResult, PrepareResult } from "./store-worker.ts";
@@ -50,6 +50,8 @@ export interface LmdbEngineOptions {
   readonly disk?: StoreDisk;
   /** Whether flushes are fsynced. False for `--unsafe-no-fsync`. */
   readonly syncs?: boolean;
+  /** `--quota-counts-padding`. */
+  readonly countsPadding?: boolean;
   /** The `store-N` directory of a store that is still being built. The engine opens it instead of the live store. */
   readonly generation?: string;
 }
@@ -83,6 +85,7 @@ export class LmdbEngine implements Engine {
   readonly #memberPath: string;
   readonly #disk: StoreDisk;
   readonly #syncs: boolean;
+  readonly #countsPadding: boolean;
   /** The store's worker thread; undefined until the engine first needs to write. */
   #thread: StoreThread | undefined;
   #store: OpenStore;
@@ -109,10 +112,11 @@ export class LmdbEngine implements Engine {
     this.#memberPath = memberPath;
     this.#disk = disk;
     this.#syncs = syncs;
+    this.#countsPadding = options.countsPadding ?? false;
     const dir =
       generation ?? orFatal(memberPath, () => liveGeneration(new StoreDir(memberPath, disk), disk, syncs));
     this.#store = this.#openStore(dir);
-    this.#overhead = new MaintenanceOverhead(sizeOf(disk, this.#store));
+    this.#overhead = new MaintenanceOverhead(reportedSize(usageOf(disk, this.#store), this.#countsPadding));
   }
 
   /** Starts the worker ahead of the first flush. Resolves when it has opened the store. */
@@ -155,13 +159,14 @@ export class LmdbEngine implements Engine {
     );
   }
 
-  #onWritten(store: OpenStore, { size, spare, fillMs, writeMs, recorded }: FlushResult): void {
+  #onWritten(store: OpenStore, { usage, spare, fillMs, writeMs, recorded }: FlushResult): void {
     const done = this.#onFlushed;
     assert(
       done !== undefined && store === this.#store,
       "a flush ended that was not running on the live store",
     );
     this.#onFlushed = undefined;
+    const size = reportedSize(usage, this.#countsPadding);
     this.#overhead.onFlushed(size, { isDefragmenting: this.#defragmentation !== undefined });
     this.#spareBuffer = spare.byteLength <= reusedBufferBytesMax ? spare : undefined;
     this.#onPhases?.({ orderMs: this.#serializeMs, fillMs, writeMs });
@@ -305,7 +310,8 @@ export class LmdbEngine implements Engine {
   #switchTo(dir: string, defragmented?: EngineSize): void {
     const before = this.#store;
     this.#store = this.#openStore(dir);
-    this.#overhead = new MaintenanceOverhead(sizeOf(this.#disk, this.#store), defragmented);
+    const size = reportedSize(usageOf(this.#disk, this.#store), this.#countsPadding);
+    this.#overhead = new MaintenanceOverhead(size, defragmented);
     this.#closingCount++;
     this.#closeStore(before, () => {
       this.#worker().send({ kind: "removeDead", dir: before.dir });
@@ -400,7 +406,8 @@ function orFatal<T>(path: string, work: () => T): T {
   }
 }
 
-function sizeOf(disk: StoreDisk, { file, environment }: OpenStore): EngineSize {
+function usageOf(disk: StoreDisk, { file, environment }: OpenStore): FileUsage {
   const { fileBytes } = readDataFile(disk, file);
-  return reportedSize(fileBytes, environment.readPageUsage(), new OverflowWaste(environment, fileBytes));
+  const paddingShare = new OverflowWaste(environment, fileBytes).share;
+  return { fileBytes, use: environment.readPageUsage(), paddingShare };
 }

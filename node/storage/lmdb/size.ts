@@ -2,7 +2,6 @@
 
 import type { EngineSize } from "../../lib/backend.ts";
 import type { PageUsage } from "./environment.ts";
-import type { OverflowWaste } from "./pages/overflow-waste.ts";
 import { pageBytes } from "./pages/page-size.ts";
 
 /**
@@ -12,8 +11,19 @@ import { pageBytes } from "./pages/page-size.ts";
  */
 export const emptyStorePages = 8;
 
-export function reportedSize(fileBytes: number, use: PageUsage, waste: OverflowWaste): EngineSize {
-  const packed = (bytes: number): number => atLeastOnePage(Math.round(bytes * (1 - waste.share)));
+export interface FileUsage {
+  readonly fileBytes: number;
+  readonly use: PageUsage;
+  /** The fraction of the file that is unused space in overflow pages; see overflow-waste.ts. */
+  readonly paddingShare: number;
+}
+
+export function reportedSize(
+  { fileBytes, use, paddingShare }: FileUsage,
+  countsPadding: boolean,
+): EngineSize {
+  const packed = (bytes: number): number =>
+    atLeastOnePage(Math.round(bytes * (countsPadding ? 1 : 1 - paddingShare)));
   const sizeBytes = packed(fileBytes - (emptyStorePages + use.bucketsWithPages) * pageBytes);
   const sizeInUseBytes = packed((use.pages - use.bucketsWithPages) * pageBytes);
   return { sizeBytes, sizeInUseBytes: Math.min(sizeInUseBytes, sizeBytes) };

@@ -1,19 +1,18 @@
 // Writes flushes into the live store, and maintains its FORMAT file, the length of its data file, and its reported
 // size. It runs in the store worker.
 
-import type { EngineSize } from "../../lib/backend.ts";
 import { failpoints } from "../../lib/failpoints.ts";
 import { nodeDisk } from "../disk.ts";
 import { compactionSteps } from "./compaction-steps.ts";
 import { dataFileName, type Environment } from "./environment.ts";
 import { extendDataFile, readDataFile } from "./pages/data-file.ts";
 import { OverflowWaste } from "./pages/overflow-waste.ts";
-import { reportedSize } from "./size.ts";
+import type { FileUsage } from "./size.ts";
 import { FormatFile } from "./store-format.ts";
 import { StoreWriter } from "./writer.ts";
 
 export interface FlushStats {
-  readonly size: EngineSize;
+  readonly usage: FileUsage;
   /** The time to put the operations into pages. */
   readonly fillMs: number;
   /** The time to write and sync the pages. */
@@ -48,8 +47,8 @@ export class StoreFlusher {
     for (const step of steps) points?.reach(`compactAfter${step}`);
     const dataFile = readDataFile(nodeDisk, this.#file);
     this.#waste.wrote(this.#writer.overflow, dataFile.fileBytes);
-    const size = reportedSize(dataFile.fileBytes, pageUsage, this.#waste);
+    const usage = { fileBytes: dataFile.fileBytes, use: pageUsage, paddingShare: this.#waste.share };
     extendDataFile(nodeDisk, this.#file, dataFile);
-    return { size, fillMs, writeMs };
+    return { usage, fillMs, writeMs };
   }
 }
