@@ -72,7 +72,7 @@ export interface MemberConfig {
 
   /** The backend quota; undefined if it is disabled. */
   readonly quotaBackendBytes: number | undefined;
-  readonly backendBatchIntervalMs: number;
+  readonly backendBatchIntervalMs: number | undefined;
   readonly compactionBatchLimit: number;
   /** The pause between compaction batches; undefined if the flag is not set. */
   readonly compactionSleepIntervalMs: number | undefined;
@@ -261,7 +261,7 @@ export function buildConfig(settings: Settings, { notices, isFile }: ConfigSourc
     snapshotCount: positive("snapshot-count", 10_000),
     snapshotCatchupEntries: positive("snapshot-catchup-entries", 5_000),
     quotaBackendBytes: quota < 0 ? undefined : quota === 0 ? quotaBytesDefault : quota,
-    backendBatchIntervalMs: positive("backend-batch-interval", 100),
+    backendBatchIntervalMs: positive("backend-batch-interval", 0) || undefined,
     compactionBatchLimit: positive("compaction-batch-limit", 1000),
     compactionSleepIntervalMs: positive("compaction-sleep-interval", 0) || undefined,
     autoCompaction: buildAutoCompaction(get("auto-compaction-mode"), get("auto-compaction-retention")),

@@ -249,7 +249,8 @@ function createReplica(
     preVote: config.preVote,
     snapshotCount: config.snapshotCount,
     snapshotCatchupEntries: config.snapshotCatchupEntries,
-    flushIntervalMs: config.backendBatchIntervalMs,
+    flushIntervalMs: config.backendBatchIntervalMs ?? 100,
+    wasBusy: config.backendBatchIntervalMs === undefined ? busyCheck() : undefined,
     ...replicaSizes(),
     requestBytesMax: config.maxRequestBytes,
     compactionBatchRecords: config.compactionBatchLimit,
@@ -311,4 +312,16 @@ function logIdentity(config: MemberConfig, replica: Replica, log: Logger): void 
     "cluster-id": hexId(replica.clusterId),
     ...configLogFields(config),
   });
+}
+
+/** Returns a function that says whether the main thread was busy for half of the time over its last few calls. */
+function busyCheck(): () => boolean {
+  let last = performance.eventLoopUtilization();
+  let average = 0;
+  return () => {
+    const before = last;
+    last = performance.eventLoopUtilization();
+    average += ((performance.eventLoopUtilization(last, before).utilization || 0) - average) / 4;
+    return average >= 0.5;
+  };
 }

@@ -14,6 +14,8 @@ export interface FlusherOptions {
   readonly clock: Clock;
   /** etcd's `--backend-batch-interval`. */
   readonly intervalMs: number;
+  /** Says, once per interval, whether the main thread has been busy lately. Without it, every interval ends with a flush. */
+  readonly wasBusy?: (() => boolean) | undefined;
   /** The write buffer size that triggers an early flush. Applying pauses if the buffer gets this large during a flush. */
   readonly layerBytesMax: number;
   /** Returns the state after the last fully applied entry. */
@@ -29,6 +31,13 @@ export interface FlusherOptions {
   readonly observeSeconds?: (seconds: number) => void;
 }
 
+/**
+ * A flush of few changes rewrites two index pages for each of them, which costs a busy member a fifth of its CPU time. So
+ * that member waits for more, up to these limits. Other members do not, because a larger flush delays the WAL's syncs.
+ * The records include those that a compaction has removed.
+ */
+const deferral = { intervalsMax: 10, writesMax: 1000, recordsMax: 5000 } as const;
+
 export class Flusher {
   readonly #options: FlusherOptions;
   #durableIndex: number;
@@ -37,6 +46,7 @@ export class Flusher {
   #isStopped = false;
   #isSuspended = false;
   #timer: Timer | undefined;
+  #intervalsSinceFlush = 0;
   #idleCallbacks: (() => void)[] = [];
 
   constructor(options: FlusherOptions, durableIndex: number) {
@@ -47,9 +57,19 @@ export class Flusher {
   start(): void {
     if (this.#isStopped) return;
     this.#timer = this.#options.clock.after(this.#options.intervalMs, () => {
-      this.#flushIfIdle();
+      if (!this.#mayDefer()) this.#flushIfIdle();
       this.start();
     });
+  }
+
+  #mayDefer(): boolean {
+    const { overlay, wasBusy } = this.#options;
+    return (
+      wasBusy?.() === true &&
+      ++this.#intervalsSinceFlush < deferral.intervalsMax &&
+      overlay.activeCount("index") < deferral.writesMax &&
+      overlay.activeCount("key") < deferral.recordsMax
+    );
   }
 
   /** The applied index that the store holds durably. */
@@ -124,6 +144,7 @@ export class Flusher {
     const state = this.#options.appliedState();
     if (state.index <= this.#durableIndex && overlay.activeBytes === 0 && !overlay.hasPostponed) return;
     this.#isIdle = false;
+    this.#intervalsSinceFlush = 0;
     writeDurableState(overlay, state);
     this.#options.beforeSeal?.();
     overlay.seal();

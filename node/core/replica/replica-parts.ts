@@ -161,12 +161,13 @@ export class ReplicaComponents {
   }
 
   #createFlusher(durableIndex: number): Flusher {
-    const { clock, flushIntervalMs, flushBytesMax, metrics } = this.#options;
+    const { clock, flushIntervalMs, wasBusy, flushBytesMax, metrics } = this.#options;
     return new Flusher(
       {
         overlay: this.overlay,
         clock,
         intervalMs: flushIntervalMs,
+        wasBusy,
         layerBytesMax: flushBytesMax,
         appliedState: () => this.appliedState(),
         lastStartedIndex: () => this.applyLoop.lastStartedIndex,

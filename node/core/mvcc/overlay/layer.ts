@@ -101,7 +101,7 @@ export class Layer implements FlushBatch {
  */
 function flushBufferOf(length: number, spare: ArrayBuffer | undefined): Uint8Array<ArrayBuffer> {
   const canReuse = spare !== undefined && spare.byteLength >= length && spare.byteLength <= 8 * length;
-  return new Uint8Array(canReuse ? spare : new ArrayBuffer(length + (length >>> 3)), 0, length);
+  return new Uint8Array(canReuse ? spare : new ArrayBuffer(length + (length >>> 2)), 0, length);
 }
 
 interface ChangesWriter {

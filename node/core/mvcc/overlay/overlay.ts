@@ -51,6 +51,11 @@ export class Overlay implements Backend {
     return this.#active.bytes;
   }
 
+  /** Returns the number of changes to a bucket in the active layer. */
+  activeCount(bucket: Bucket): number {
+    return this.#active.changes(bucket).count;
+  }
+
   get flushingBytes(): number {
     return this.#flushing?.bytes ?? 0;
   }

@@ -1,0 +1,78 @@
+import assert from "node:assert/strict";
+import { test } from "node:test";
+import { utf8 } from "../../lib/bytes.ts";
+import { noLease } from "../../lib/ids.ts";
+import { MemoryEngine } from "../../storage/testing/memory-engine.ts";
+import { Overlay } from "../mvcc/overlay/overlay.ts";
+import { recordKey } from "../mvcc/revision.ts";
+import { Store } from "../mvcc/store.ts";
+import { emptyConfState } from "../raft/conf-state.ts";
+import { Flusher } from "./flusher.ts";
+
+const usual = { isBusy: true, putsPerInterval: 1, removalsPerInterval: 0, layerBytesMax: Infinity };
+
+/** Applies puts for 20 intervals, and returns the numbers of the intervals that had a flush. */
+function flushesOf(changes: Partial<typeof usual>): number[] {
+  const { isBusy, putsPerInterval, removalsPerInterval, layerBytesMax } = { ...usual, ...changes };
+  const overlay = new Overlay(new MemoryEngine());
+  const store = new Store(overlay);
+  const flushes: number[] = [];
+  let [index, interval] = [0, 0];
+  let endInterval = () => {};
+  const flusher = new Flusher(
+    {
+      overlay,
+      clock: {
+        nowMs: () => 0,
+        after(_, fn) {
+          endInterval = fn;
+          return { cancel() {} };
+        },
+        defer() {},
+      },
+      intervalMs: 100,
+      wasBusy: () => isBusy,
+      layerBytesMax,
+      appliedState: () => ({
+        index,
+        term: 1,
+        confState: emptyConfState,
+        members: [],
+        clusterVersion: "3.6.0",
+      }),
+      lastStartedIndex: () => index,
+      whenSynced: (_, done) => done(),
+      onFlushed: () => flushes.push(interval),
+    },
+    0,
+  );
+  flusher.start();
+  for (interval = 1; interval <= 20; interval++) {
+    for (let i = 0; i < putsPerInterval; i++) {
+      const txn = store.beginWrite();
+      txn.put({ key: utf8(`key-${index++}`), value: new Uint8Array(1000), lease: noLease });
+      txn.end();
+    }
+    for (let i = 0; i < removalsPerInterval; i++) overlay.delete("key", recordKey(1, i, false));
+    flusher.onApplied();
+    endInterval();
+  }
+  return flushes;
+}
+
+test("a member that is not busy flushes after every interval", () => {
+  assert.equal(flushesOf({ isBusy: false }).length, 20);
+});
+
+test("a busy member with few changes flushes after every tenth interval", () => {
+  assert.deepEqual(flushesOf({}), [10, 20]);
+});
+
+test("a busy member flushes after 1,000 writes, or when a compaction has removed 5,000 records", () => {
+  assert.deepEqual(flushesOf({ putsPerInterval: 200 }), [5, 10, 15, 20]);
+  assert.deepEqual(flushesOf({ removalsPerInterval: 800 }), [7, 14]);
+});
+
+test("a busy member flushes when its write buffer is full", () => {
+  assert.ok(flushesOf({ putsPerInterval: 100, layerBytesMax: 200_000 }).length >= 10);
+});
