@@ -166,7 +166,7 @@ type Events = OutgoingWatchResponse["events"];
 
 /** Says whether a list's encoding is cached. Few or large events are cheaper to copy one by one. */
 function isShared(events: Events): boolean {
-  return events.length >= 8 && !(events[0] instanceof Uint8Array && events[0].length > 2048);
+  return events.length >= 8 && (encodedLists.has(events) || eventsSize(events) <= events.length * 2048);
 }
 
 /** The cached encoding of each event list. Caching only the latest list would miss when watch streams interleave. */

@@ -4,6 +4,8 @@ import { assert, must } from "../../lib/assert.ts";
 import { Slab } from "../../lib/collections/slab.ts";
 
 const twoPow32 = 2 ** 32;
+/** An eighth of the largest chunk that Node reads from a socket. */
+const viewBytesMin = 8 * 1024;
 
 export class ByteQueue {
   readonly #slab = new Slab();
@@ -24,11 +26,18 @@ export class ByteQueue {
   }
 
   /**
-   * Removes bytes and returns a copy, so that a retained message does not keep a whole network buffer alive. This runs
-   * for all entries that a follower receives.
+   * Removes and returns bytes. They are copied unless they are a large part of one chunk, so that a retained message keeps
+   * little else alive. This runs for all entries that a follower receives.
    */
   take(count: number): Uint8Array {
     assert(count <= this.#length, "bytes are taken after they arrived", { count, length: this.#length });
+    const first = this.#chunks[0];
+    if (first !== undefined && count >= viewBytesMin && count < first.length - this.#offset) {
+      const view = new Uint8Array(first.buffer, first.byteOffset + this.#offset, count);
+      this.#offset += count;
+      this.#length -= count;
+      return view;
+    }
     const taken = this.#slab.take(count);
     let at = 0;
     while (at < count) {

@@ -16,11 +16,10 @@ import { newEncoder, type StreamKind, streamNames } from "./stream-kind.ts";
 
 /** The target size of one write. No more messages are encoded while this many bytes are buffered for the socket. */
 const writeBytesMax = 1024 * 1024;
-/**
- * Batch buffers of at least this size are reused. Their length is rounded up, so that a slightly larger batch also
- * fits.
- */
-const reusedBytesMin = 64 * 1024;
+/** Batch buffers of at least this size are reused. */
+const reusedBytesMin = 4 * 1024;
+/** Their length is rounded up to a multiple of this, so that a slightly larger batch also fits. */
+const roundingBytes = 64 * 1024;
 
 export interface StreamWriterOptions {
   readonly settings: PeerSettings;
@@ -36,10 +35,7 @@ interface Connection {
   readonly encoder: FrameEncoder;
   /** The number of writes that have not completed. */
   pendingWrites: number;
-  /**
-   * The buffer of the previous batch, for reuse. While a peer catches up, a new buffer for each batch would cause
-   * frequent GC pauses.
-   */
+  /** The buffer of a batch that was written, for reuse. The next link heartbeat drops it. */
   spareBuffer: Uint8Array | undefined;
   heartbeat: Timer;
 }
@@ -129,7 +125,6 @@ export class StreamWriter {
     while (this.#queue.length > 0 && connection.response.writableLength < writeBytesMax) {
       this.#write(connection, this.#nextBatch(connection));
     }
-    connection.spareBuffer = undefined;
   }
 
   #nextBatch(connection: Connection): Uint8Array {
@@ -154,8 +149,8 @@ export class StreamWriter {
     connection.pendingWrites++;
     connection.response.write(bytes, () => {
       connection.pendingWrites--;
+      if (bytes.length >= reusedBytesMin) connection.spareBuffer = bytes;
       if (connection !== this.#connection || this.#queue.length === 0) return;
-      connection.spareBuffer = bytes;
       // If the kernel accepts the write immediately, this callback runs in the same event loop turn. Without deferring,
       // batch after batch would block the loop until the peer has caught up.
       this.#scheduleFlush((flush) => clock.defer(flush));
@@ -166,6 +161,7 @@ export class StreamWriter {
   #scheduleHeartbeat(connection: Connection): void {
     const { clock, limits } = this.#options.settings;
     connection.heartbeat = clock.after(Math.floor(limits.readTimeoutMs / 3), () => {
+      connection.spareBuffer = undefined;
       if (connection.pendingWrites === 0) this.#write(connection, connection.encoder.linkHeartbeat);
       this.#scheduleHeartbeat(connection);
     });
@@ -214,7 +210,7 @@ function takeBuffer(connection: Connection, bytes: number): Uint8Array {
   if (bytes < reusedBytesMin) return new Uint8Array(bytes);
   const { spareBuffer } = connection;
   if (spareBuffer === undefined || spareBuffer.buffer.byteLength < bytes) {
-    const roundedBytes = Math.ceil(bytes / reusedBytesMin) * reusedBytesMin;
+    const roundedBytes = Math.ceil(bytes / roundingBytes) * roundingBytes;
     return new Uint8Array(new ArrayBuffer(roundedBytes), 0, bytes);
   }
   connection.spareBuffer = undefined;

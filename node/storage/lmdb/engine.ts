@@ -36,8 +36,8 @@ import { StoreDir, type StoreDisk } from "./store-dir.ts";
 import { StoreThread } from "./store-thread.ts";
 import type { FlushResult, PrepareResult } from "./store-worker.ts";
 
-/** The largest flush buffer that is kept for reuse. Larger flushes are rare. */
-const reusedBufferBytesMax = 16 << 20;
+/** The largest flush buffer that is kept for reuse. It fits a full write buffer and its headroom. */
+const reusedBufferBytesMax = 24 << 20;
 
 export interface LmdbEngineOptions {
   /** The `member` directory, which this process has locked. */

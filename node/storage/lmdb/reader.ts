@@ -21,7 +21,7 @@ import type {
 import { fatalOfPage, fatalOfRecord, fatalOfStoreError } from "./errors.ts";
 import { type Meta, readDataFile } from "./pages/data-file.ts";
 import { valueOfNode } from "./pages/node-value.ts";
-import { type Page, PageError } from "./pages/page.ts";
+import { nodeBytesMax, type Page, PageError } from "./pages/page.ts";
 import { BucketTree, TreeFile, type TreeWalk } from "./pages/tree.ts";
 
 const { copy } = Buffer.prototype;
@@ -51,6 +51,8 @@ export class StoreReader implements BackendReader {
   readonly #treeFile: TreeFile | undefined;
   readonly #trees = new Map<Bucket, BucketTree>();
   #transaction: ReadTransaction | undefined;
+  /** The moving average of the records that `get` has returned from the bucket `key`. */
+  #averageRecordBytes = 0;
 
   constructor(options: ReaderOptions) {
     this.#environment = options.environment;
@@ -104,10 +106,17 @@ export class StoreReader implements BackendReader {
   }
 
   get(bucket: Bucket, key: Uint8Array): Uint8Array | undefined {
+    if (bucket !== "key") return this.#get(bucket, key, false);
+    const record = this.#get(bucket, key, this.#averageRecordBytes > nodeBytesMax);
+    this.#averageRecordBytes += ((record?.length ?? 0) - this.#averageRecordBytes) / 16;
+    return record;
+  }
+
+  #get(bucket: Bucket, key: Uint8Array, expectsLargeValue: boolean): Uint8Array | undefined {
     const tree = this.#trees.get(bucket);
     if (tree !== undefined) {
       try {
-        const page = tree.leafFor(key);
+        const page = tree.leafFor(key, expectsLargeValue);
         if (page !== undefined) {
           const { node } = tree;
           return node === undefined ? undefined : this.#valueAt(bucket, seedOf(bucket), page, node);

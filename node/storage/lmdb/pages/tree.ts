@@ -248,7 +248,7 @@ export class BucketTree {
    * Returns the leaf that must hold `key` if the bucket has it. Returns undefined when calling the `lmdb` package is
    * cheaper, which is the case when successive keys are far apart. This runs for every single-key lookup.
    */
-  leafFor(key: Uint8Array): Page | undefined {
+  leafFor(key: Uint8Array, expectsLargeValue = false): Page | undefined {
     this.#dropStaleCache();
     const leaf = this.#leaf;
     if (leaf !== undefined) {
@@ -267,7 +267,8 @@ export class BucketTree {
     }
     // A store that exceeds memory is always read directly. The `lmdb` package uses mmap without read-ahead there, so a
     // long value would take many reads, and Linux would not count the accesses when it chooses pages to evict.
-    if (this.#file.exceedsMemory) return this.#loadLeafFor(key);
+    // For a large value, the page faults of mmap also cost more than two reads.
+    if (expectsLargeValue || this.#file.exceedsMemory) return this.#loadLeafFor(key);
     if (this.#backoffLeft > 0) {
       this.#backoffLeft--;
       return undefined;
