@@ -85,9 +85,10 @@ export class GarbageLimit {
 /**
  * The percentage by which a small old generation may grow before the next full GC, by type of load; 0 lets V8 decide.
  * Under light load V8 allows only 8 MiB, new buffers included, so 1,000 writes of 3 kB per second would cause a full GC
- * every second. A load that discards mostly buffers needs more headroom. Under full load V8's default is enough.
+ * every second. A load that discards mostly buffers needs more headroom, and a flood of them would otherwise spend a
+ * tenth of its CPU time on full GCs. Under full load V8's default is enough.
  */
-const growingPercents = { light: 100, buffers: 200, full: 0 } as const;
+const growingPercents = { light: 100, buffers: 200, flood: 600, full: 0 } as const;
 
 /** Sets how far a small old generation may grow under the given load. V8 decides for a large old generation. */
 export function setHeapGrowth(load: keyof typeof growingPercents): void {
@@ -128,7 +129,7 @@ export function bufferBytes(): number {
   return getHeapStatistics().external_memory;
 }
 
-/** Sets how every thread collects garbage. Call it before other threads are started. */
+/** Sets how every thread collects garbage, and when it compiles. Call it before other threads are started. */
 export function configureCollector(): void {
   // The young generation has few live objects, so waking V8's helper threads costs more than it saves.
   setFlagsFromString("--no-parallel-scavenge");
@@ -136,6 +137,8 @@ export function configureCollector(): void {
   // With pretenuring, V8 would allocate in the old generation at sites whose objects have survived before, and only a
   // full GC frees those. Transactions use about 20% less CPU without it.
   setFlagsFromString("--no-allocation-site-pretenuring");
+  // At V8's default of 3,000 calls, the top-tier compiler takes 7% of the CPU time in a busy member's first minute.
+  setFlagsFromString("--invocation-count-for-turbofan=15000");
 }
 
 function collect(options: GcOptions): void {

@@ -29,6 +29,7 @@ function run(changes: Partial<typeof idle>) {
     "check" | "young" | "all" | "trim" | "pages" | "cap" | "spacing",
     number[]
   >;
+  const growths = new Set<string>();
   const timers = new Set<{ readonly delayMs: number; readonly fn: () => void }>();
   const threadListeners = new Set<() => void>();
   let [nowMs, busyMs, mostDropped] = [0, 0, 0];
@@ -54,7 +55,7 @@ function run(changes: Partial<typeof idle>) {
     },
     aggressiveGc: () => note("all"),
     capGarbage: () => note("cap") ?? false,
-    setHeapGrowth: () => note("spacing"),
+    setHeapGrowth: (growth) => note("spacing") ?? void growths.add(growth),
     limitYoungGeneration() {},
     returnFreedMemory: () => note("trim"),
     unmapLargeBuffers() {},
@@ -77,7 +78,7 @@ function run(changes: Partial<typeof idle>) {
     if (nowMs >= load.seconds * 1000) policy.stop();
   }
   assert.equal(threadListeners.size, 0);
-  return { ...seen, mostDropped };
+  return { ...seen, mostDropped, growths };
 }
 
 const shrinksOf = (changes: Partial<typeof idle>): number[] =>
@@ -111,6 +112,15 @@ test("under a low memory limit, garbage is capped at every memory check, and V8'
 test("returns freed memory to the OS only while the member is not busy", () => {
   assert.equal(run({}).trim.length, 3);
   assert.equal(run(fullLoad).trim.length, 0);
+});
+
+test("a flood of buffers lets the heap grow further and keeps freed memory, except under a low memory limit", () => {
+  const flood = run({ dropped: 100 });
+  assert.deepEqual([flood.growths.has("flood"), flood.trim], [true, []]);
+  for (const changes of [{ dropped: 10 }, { dropped: 100, limit: 128 }]) {
+    const { growths, trim } = run(changes);
+    assert.deepEqual([growths.has("flood"), trim.length], [false, 3]);
+  }
 });
 
 test("drops the store's mapped pages from the RSS every second, or every 20 ms while new pages are being mapped quickly", () => {

@@ -45,6 +45,8 @@ const earlyGc = {
 const garbageCap = { idleBytesMax: 128 * 1024, checkMs: { busy: 10, idle: 50 } } as const;
 
 const growthCheckMs = 500;
+/** The number of minor GCs for buffers between two growth checks that counts as a flood: about 50 MB a second. */
+const floodGcsMin = 3;
 /** The intervals of dropping store pages from the RSS. `urgent` applies while random writes map pages very fast. */
 const pageDropMs = { usual: 1_000, urgent: 20 } as const;
 /** The interval of malloc_trim. The allocator would otherwise keep tens of megabytes from JIT compilation and peak load. */
@@ -72,8 +74,10 @@ export class MemoryPolicy {
   #lastYoungBytes = 0;
   /** The lowest total size of buffers since the last minor GC. */
   #minBufferBytes = 0;
-  /** True if buffer growth has triggered a minor GC since V8's heap growth factor was last set. */
-  #hasBufferChurn = false;
+  /** The number of minor GCs that buffer growth has triggered since V8's heap growth factor was last set. */
+  #bufferGcCount = 0;
+  /** The time until which freed memory is kept, because a flood of buffers needs it again at once. */
+  #floodUntilMs = 0;
   #pageDropMs: number = pageDropMs.usual;
   #idleChecks = 0;
   #lastShrink = { atMs: Number.NEGATIVE_INFINITY, bufferBytes: 0 };
@@ -97,6 +101,10 @@ export class MemoryPolicy {
     this.#stopListening();
   }
 
+  get #isFlooded(): boolean {
+    return this.#clock.nowMs() < this.#floodUntilMs;
+  }
+
   get #hasLowLimit(): boolean {
     return this.#memory.limitBytes < lowMemoryLimitBytes;
   }
@@ -117,7 +125,8 @@ export class MemoryPolicy {
       const isUrgent = this.#memory.dropStorePages(pages.end() >= busyUtilization ? "busy" : "idle");
       this.#pageDropMs = isUrgent ? pageDropMs.urgent : Math.min(2 * this.#pageDropMs, pageDropMs.usual);
     }
-    if (trim.hasElapsed(trimIntervalMs) && trim.end() < busyUtilization) this.#memory.returnFreedMemory();
+    if (trim.hasElapsed(trimIntervalMs) && trim.end() < busyUtilization && !this.#isFlooded)
+      this.#memory.returnFreedMemory();
     if (shrink.hasElapsed(idleGc.checkMs)) this.#shrinkIfIdle(shrink.end());
     return Math.min(nextMs, this.#pageDropMs);
   }
@@ -144,7 +153,7 @@ export class MemoryPolicy {
     const hasBufferGrowth = bytes - this.#minBufferBytes > Math.max(earlyGc.newBufferBytesMax, youngBytes);
     if (hasBufferGrowth || (!isBusy && youngBytes > earlyGc.youngBytesMax)) {
       memory.minorGc();
-      this.#hasBufferChurn ||= hasBufferGrowth;
+      if (hasBufferGrowth) this.#bufferGcCount++;
       this.#lastBufferBytes = this.#minBufferBytes = memory.bufferBytes();
       this.#lastYoungBytes = 0;
     }
@@ -159,8 +168,9 @@ export class MemoryPolicy {
       return;
     }
     const load = isBusy ? "full" : "light";
-    memory.setHeapGrowth(this.#hasBufferChurn ? "buffers" : load);
-    this.#hasBufferChurn = false;
+    if (this.#bufferGcCount >= floodGcsMin) this.#floodUntilMs = this.#clock.nowMs() + trimIntervalMs;
+    memory.setHeapGrowth(this.#isFlooded ? "flood" : this.#bufferGcCount > 0 ? "buffers" : load);
+    this.#bufferGcCount = 0;
     memory.limitYoungGeneration();
   }
 
