@@ -17,6 +17,7 @@ import { type Member, start } from "../tools/member.ts";
 import { secureListener } from "../tools/secure.ts";
 import { measureBehindApiServer, measurePodsBehindApiServer, measureRangeStream } from "./api-server.ts";
 import { measureAuth, measureLogins } from "./auth.ts";
+import { measureChurn } from "./churn.ts";
 import { measureCluster, measureFailover } from "./cluster.ts";
 import { measureColdReads } from "./cold-reads.ts";
 import { type Contender, contendersOf } from "./contenders.ts";
@@ -56,6 +57,8 @@ interface Scenario {
   readonly name: string;
   /** Runs in the first round only, because it is slow or repeats its measurement itself. */
   readonly isOnce?: true;
+  /** Runs only if `--only` names it. */
+  readonly isNamedOnly?: true;
   /** Whether its section of the page has a column for etcd 3.7. */
   readonly hasSecondPeer?: true;
   readonly run: (contender: Contender) => Promise<readonly Figure[]>;
@@ -84,6 +87,7 @@ const scenarios: readonly Scenario[] = [
   { name: "large-values", run: (one) => measureLargeValues(one, divisor) },
   { name: "cold-reads", run: (one) => measureColdReads(one, 0) },
   { name: "cold-reads", run: (one) => measureColdReads(one, 1_000) },
+  { name: "churn", isOnce: true, isNamedOnly: true, run: (one) => measureChurn(one, divisor) },
   { name: "real-pods", isOnce: true, run: (one) => measurePodsBehindApiServer(one, divisor) },
   { name: "production", run: (one) => measureProduction(one, divisor) },
   { name: "slow-disk", run: (one) => measureProduction(one, 2 * divisor, 2) },
@@ -187,7 +191,9 @@ for (let round = 1; round <= rounds && chosen.length > 0; round++)
     await secure.remove();
   }
 
-for (const scenario of (args.write ? pageScenarios : scenarios).filter(({ name }) => isChosen(name)))
+for (const scenario of (args.write ? pageScenarios : scenarios).filter(
+  ({ name, isNamedOnly }) => isChosen(name) && !(isNamedOnly && args.only === ""),
+))
   for (let round = 1; round <= (scenario.isOnce ? 1 : rounds); round++)
     for (const contender of contendersFor(scenario)) {
       console.log(`round ${round}, ${scenario.name}, ${contender.name}`);

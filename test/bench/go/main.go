@@ -31,6 +31,7 @@ var (
 	period       = flag.Duration("period", time.Minute, "the time that one line of output covers")
 	periodCount  = flag.Int("periods", 2, "the number of periods")
 	compactEvery = flag.Duration("compact-every", 20*time.Second, "the compaction interval")
+	rate         = flag.Int("rate", 0, "if set, it first creates all Pods, and then only updates this many a second and compacts")
 	listEvery    = flag.Duration("list-every", 20*time.Second, "the interval of paged lists of all Pods")
 )
 
@@ -42,7 +43,9 @@ func main() {
 	members := connect()
 	var watchers []*watcher
 	for _, member := range members {
-		watchers = append(watchers, startWatcher(member))
+		if *rate == 0 {
+			watchers = append(watchers, startWatcher(member))
+		}
 	}
 	output := json.NewEncoder(os.Stdout)
 	check(output.Encode("started"))

@@ -32,11 +32,15 @@ type load struct {
 func startLoad(members []*grpc.ClientConn) *load {
 	read := func(name string) []byte { return must(os.ReadFile(filepath.Join(*objects, name))) }
 	l := &load{members: members, pod: read("pod"), lease: read("lease"), event: read("event"), results: newResults()}
-	for id := range *inFlight {
-		l.writers.Go(func() { l.write(id) })
+	if *rate > 0 {
+		l.startUpdates()
+	} else {
+		for id := range *inFlight {
+			l.writers.Go(func() { l.write(id) })
+		}
+		go l.list()
 	}
 	go l.compact()
-	go l.list()
 	return l
 }
 
@@ -80,6 +84,35 @@ func (l *load) write(id int) {
 	}
 }
 
+// Creates all Pods, and then updates random ones at a fixed rate. A latency counts from the time at which the request was
+// due, so that a stall shows in every request that it delays.
+func (l *load) startUpdates() {
+	revisions := make([]int64, *podCount)
+	update := func(i int) {
+		revisions[i] = compareAndSwap(l.members[0], &pb.PutRequest{Key: podKey(i), Value: l.pod}, revisions[i])
+	}
+	for id := range *inFlight {
+		l.writers.Go(func() {
+			for i := id; i < *podCount; i += *inFlight {
+				update(i)
+			}
+		})
+	}
+	l.writers.Wait()
+	l.results = newResults()
+	started, gap := time.Now(), time.Second/time.Duration(*rate)
+	for id := range *inFlight {
+		l.writers.Go(func() {
+			for n := id; !l.isStopped.Load(); n += *inFlight {
+				due := started.Add(time.Duration(n) * gap)
+				time.Sleep(time.Until(due))
+				update(id + *inFlight*rand.IntN(*podCount / *inFlight))
+				l.results.add(time.Since(due))
+			}
+		})
+	}
+}
+
 // Creates a key if `revision` is 0, and otherwise updates that version of it. Returns the new revision.
 func compareAndSwap(member *grpc.ClientConn, put *pb.PutRequest, revision int64) int64 {
 	txn := &pb.TxnRequest{
@@ -99,6 +132,9 @@ func compareAndSwap(member *grpc.ClientConn, put *pb.PutRequest, revision int64)
 // Compacts up to the revision of the previous interval. Unlike kube-apiserver, it waits until the records are removed.
 func (l *load) compact() {
 	previous := int64(0)
+	if *rate > 0 {
+		previous = currentRevision(l.members[0])
+	}
 	for range time.Tick(*compactEvery) {
 		current := currentRevision(l.members[0])
 		if previous > 0 {

@@ -1,0 +1,58 @@
+// One member with 2 GiB of memory, 15 GB of Pods and up to 15 GB of their history. As with kube-apiserver, a compaction
+// every five minutes removes the history that is older than five minutes. It needs root, 40 GB of disk and 25 minutes.
+
+import type { Message } from "../conformance/messages.ts";
+import { start } from "../tools/member.ts";
+import { MemoryGroup } from "../tools/memory-group.ts";
+import type { Contender } from "./contenders.ts";
+import { startLoad } from "./kubernetes.ts";
+import { storedObjects } from "./kubernetes-objects.ts";
+import { mustCall } from "./maintenance.ts";
+import { type Figure, figuresOf } from "./table.ts";
+
+const periodCount = 4;
+
+/** `divisor` scales the data, the time and the memory, but not the rate of updates. */
+export async function measureChurn(contender: Contender, divisor: number): Promise<Figure[]> {
+  const [podCount, periodSeconds] = [1_000_000 / divisor, 300 / divisor];
+  const objects = await storedObjects();
+  const group = new MemoryGroup(Math.max(256 * 1024 ** 2, (2 * 1024 ** 3) / divisor));
+  const member = await start({
+    ...contender,
+    prefix: group.prefix,
+    flags: ["--quota-backend-bytes=100000000000"],
+  });
+  try {
+    const load = await startLoad(
+      [member],
+      [
+        ...[
+          `--objects=${objects}`,
+          `--pods=${podCount}`,
+          `--rate=${Math.round(podCount / 2 / periodSeconds)}`,
+        ],
+        ...[`--period=${periodSeconds}s`, `--compact-every=${periodSeconds}s`, `--periods=${periodCount}`],
+      ],
+    );
+    const figures: Figure[] = [];
+    for (let period = 1; period <= periodCount; period++) {
+      const { plain, compacting, p99Ms } = await load.next();
+      const status: Message = await mustCall(member, "Status", {});
+      const measured = {
+        "calls/s": (plain.requests + compacting.requests) / (plain.seconds + compacting.seconds),
+        "p99 ms": p99Ms,
+        "compacting ms": compacting.seconds * 1000,
+        "database MB": Number(status["dbSize"]) / 1e6,
+        "in use MB": Number(status["dbSizeInUse"]) / 1e6,
+      };
+      console.log(`period ${period}: ${JSON.stringify(measured)}`);
+      figures.push(...figuresOf(`churn, period ${period}`, measured));
+    }
+    await load.end();
+    return figures;
+  } finally {
+    await member.kill();
+    await member.stop();
+    group.remove();
+  }
+}
