@@ -134,7 +134,7 @@ export const clusterMutants: readonly ClusterMutant[] = [
   },
   {
     name: "skips an entry after a restart",
-    breaks: ["stateMachineSafety", "equalHashes", "invariant"],
+    breaks: ["stateMachineSafety", "equalHashes", "entryFeed", "invariant"],
     create: () => ({ wrapEngine: (engine) => new ShiftedIndexEngine(engine, 1) }),
   },
   {
