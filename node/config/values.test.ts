@@ -35,7 +35,7 @@ test("integers accept Go's base prefixes and saturate beyond 2^53", () => {
   assert.equal(value("4294967296", uint32), "value out of range");
   assert.equal(value("9223372036854775808"), "value out of range");
   assert.equal(value("18446744073709551615", uint64), Number.MAX_SAFE_INTEGER);
-  assert.equal(value("1e3"), "parse error");
+  for (const text of ["1e3", "0o", "0O_", "0x_", "0b_"]) assert.equal(value(text), "parse error");
 });
 
 test("parseUrls sorts URLs, removes duplicates, and keeps the original text of each URL", () => {

@@ -32,6 +32,7 @@ export function parseInteger(text: string, range: IntegerRange): Parsed<number> 
   const match = /^([+-]?)(0[xX][0-9a-fA-F_]+|0[bB][01_]+|0[oO]?[0-7_]*|[1-9][0-9_]*)$/.exec(text);
   if (match === null || (match[1] !== "" && range.min === 0n)) return failed("parse error");
   const digits = (match[2] as string).replaceAll("_", "").toLowerCase();
+  if (/^0[xob]$/.test(digits)) return failed("parse error");
   const isOctal = /^0[0-7]+$/.test(digits);
   const magnitude = BigInt(isOctal ? `0o${digits.slice(1)}` : digits);
   const value = match[1] === "-" ? -magnitude : magnitude;
