@@ -9,6 +9,7 @@ import {
   buildEtcdSuite,
   installPrograms,
   longPeerReadTimeout,
+  niceVariable,
   type SuiteRelease,
 } from "../tools/etcd-tests.ts";
 import { diesWithParent } from "../tools/network.ts";
@@ -22,11 +23,15 @@ export type Outcome = "passed" | "failed" | "skipped" | "did not end";
  */
 const limitsMs = { usual: 1_200_000, knownToFail: 180_000 };
 const graceMs = 10_000;
+const highNice = -15;
 
 /** Environment variables for the members of specific tests. */
 const settings: Readonly<Record<string, NodeJS.ProcessEnv>> = {
   TestRecoverSnapshotBackend: longPeerReadTimeout,
   TestSnapDBDirSyncErrorRecovery: longPeerReadTimeout,
+  // A login and a put get 200 ms, of which bcrypt's default cost takes half on a slow CPU.
+  TestHTTPHealthHandler: { ETCD_BCRYPT_COST: "4" },
+  TestHTTPLivezReadyzHandler: { ETCD_BCRYPT_COST: "4" },
 };
 
 /**
@@ -83,7 +88,9 @@ export class EtcdTests {
     symlinkSync(join(tests, "fixtures"), join(directory, "tests", "fixtures"));
     symlinkSync(join(dirname(tests), "etcd.conf.yml.sample"), join(directory, "etcd.conf.yml.sample"));
     const [command = "", ...args] = [
-      ...(needsPriority(test) ? ["nice", "--adjustment=-15"] : []),
+      ...(needsPriority(test)
+        ? ["env", `${niceVariable}=${highNice}`, "nice", `--adjustment=${highNice}`]
+        : []),
       ...isolationPrefix,
       ...[this.#program, "-test.v", "-test.run", `^${test}$`, "-test.timeout", `${limitMs}ms`],
       ...["-test.skip", skipped, "-bin-dir", join(this.scratch, "bin")],

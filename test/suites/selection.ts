@@ -35,11 +35,15 @@ export function needsIdleMachine(test: string): boolean {
 }
 
 /**
- * These tests give a client 50 to 200 ms for a request, in one case with a login, or a member 1.5 s to stop. They need
- * little CPU, so they get a higher priority than whatever runs beside them.
+ * These tests give a client 50 to 200 ms for a request, in one case with a login, or a member 1.5 s to stop.
+ * TestCtlV3ConsistentMemberList needs a request to succeed in the 100 ms between two restarts. They need little CPU,
+ * so they get a higher priority than whatever runs beside them.
  */
 export function needsPriority(test: string): boolean {
-  return /^Test(HTTP(Health|LivezReadyz)Handler|Failover|GracefulShutdown|CtlV3(Lock|Elect)$)/.test(test);
+  return (
+    /^Test(HTTP(Health|LivezReadyz)Handler|Failover|GracefulShutdown)/.test(test) ||
+    /^TestCtlV3(Lock|Elect|ConsistentMemberList)$/.test(test)
+  );
 }
 
 const authTests = {

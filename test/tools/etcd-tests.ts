@@ -159,6 +159,12 @@ export async function installPrograms(directory: string, release: SuiteRelease =
   ]);
 }
 
+/** The variable with the nice value for the programs of `installPrograms`. etcd's tests pass on only a few prefixes. */
+export const niceVariable = "EXPECT_NICE";
+
 function writeProgram(path: string, lines: readonly string[]): void {
-  writeFileSync(path, ["#!/bin/sh", ...lines, ""].join("\n"), { mode: 0o755 });
+  // etcd's tests start each program in a new session. With autogroup scheduling, Linux shares the CPU between sessions
+  // and ignores a process's nice value there, so the session needs the value too.
+  const priority = `[ -z "$${niceVariable}" ] || echo "$${niceVariable}" 2>/dev/null >/proc/self/autogroup`;
+  writeFileSync(path, ["#!/bin/sh", priority, ...lines, ""].join("\n"), { mode: 0o755 });
 }
