@@ -25,8 +25,9 @@ const hashesMax = 10;
 
 export type CompactionProgress =
   | "idle"
-  /** The step computed part of the compaction's hash, or searched for old versions, and removed nothing. */
+  /** The step computed part of the compaction's hash, or searched the index for old versions. */
   | "reading"
+  /** The step walked the compacted records, or removed some. */
   | "removing"
   | "waiting for readers";
 
@@ -178,7 +179,7 @@ export class Compaction {
     if (this.#holdCount > 0) run.wasHeld = true;
     if (this.#hasReaders(run)) return "waiting for readers";
     if (run.sweep.step(limits.recordsMax)) this.#finish(run);
-    return run.sweep.hasWritten ? "removing" : "reading";
+    return run.sweep.isBatch ? "removing" : "reading";
   }
 
   upcoming(countMax: number): UpcomingRecords | undefined {

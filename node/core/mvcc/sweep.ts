@@ -51,8 +51,8 @@ export class Sweep {
   /** The number of entries that the current slice may still read or remove. */
   #budget = 0;
   #isRemovingRecords = false;
-  /** True if the last slice has changed the store. */
-  hasWritten = false;
+  /** True if the last slice has walked records or changed the store, like a batch of etcd. Others read only the index. */
+  isBatch = false;
 
   constructor(options: SweepOptions) {
     this.#options = options;
@@ -61,7 +61,7 @@ export class Sweep {
   /** Reads or removes about `entriesMax` entries. Returns true when the sweep is finished. */
   step(entriesMax: number): boolean {
     this.#budget = entriesMax;
-    this.hasWritten = false;
+    this.isBatch = false;
     return this.#steps.next().done === true;
   }
 
@@ -87,7 +87,7 @@ export class Sweep {
         yield* this.#removeFound();
         yield* this.#forEachSuperseded(last, (key) => {
           backend.delete("index_history", key);
-          this.hasWritten = true;
+          this.isBatch = true;
         });
       }
       const next = recordKey(last.main, last.sub + 1, false);
@@ -105,7 +105,8 @@ export class Sweep {
     yield* this.#scan({
       bucket: "key",
       range: { ...range, isLazy: true },
-      read(cursor) {
+      read: (cursor) => {
+        this.isBatch = true;
         if (leftCount-- > 0) hasTombstone ||= isTombstoneKey(cursor.key);
         if (leftCount === 0) cutAt = idOf(verifiedKey(cursor));
       },
@@ -181,7 +182,7 @@ export class Sweep {
   #removeRecord(key: Uint8Array): void {
     this.#options.backend.delete("key", key);
     this.#options.onRemoved();
-    this.hasWritten = true;
+    this.isBatch = true;
   }
 
   /** The items of a slice are collected first, because nothing may be written while a cursor is open. */

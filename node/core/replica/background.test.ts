@@ -89,8 +89,8 @@ function pausesOf(
   return [reading, removing].map((some) => [...new Set(some.map(({ ms }) => ms))]);
 }
 
-test("a compaction sleeps for the configured interval after a batch that removes something, but not after one that only reads", () => {
-  assert.deepEqual(pausesOf(pauseMs, { hasWrites: false }), [[45, 0.75], [pauseMs]]);
+test("a compaction sleeps for the configured interval after it has walked or removed records, but not after it has hashed them or read the index", () => {
+  assert.deepEqual(pausesOf(pauseMs, { hasWrites: false }), [[45, 0.75, pauseMs], [pauseMs]]);
 });
 
 test("by default a compaction takes a sixteenth of the time under writes, half once the history has grown by a quarter, and most without writes", () => {

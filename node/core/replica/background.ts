@@ -148,7 +148,7 @@ export class Background {
     this.#lastSliceRevision = store.currentRevision;
   }
 
-  /** A configured pause applies in full after removals, because it is meant to limit disk load. */
+  /** A configured pause applies in full after work on records, because it is meant to limit disk load. */
   #pauseAfter(progress: CompactionProgress | "store full", tookMs: number): number {
     const { store, compactionPauseMs } = this.#options;
     if (progress !== "reading" && compactionPauseMs !== undefined) return compactionPauseMs;

@@ -67,7 +67,8 @@ test("a compaction announces the records that it removes next, unless it waits f
   const { store, load } = await open(t, 15_000);
   const { compaction } = store;
   store.compact(store.currentRevision);
-  assert.equal(compaction.step({ recordsMax: 10_000, bytesMax: 1 }), "reading");
+  compaction.step({ recordsMax: 10_000, bytesMax: 1 });
+  assert.equal(compaction.removed, 0);
   assert.deepEqual(compaction.upcoming(3)?.keys.map(mainOf), [2, 3, 4]);
   assert.equal(await load(compaction), 100);
   store.holdRemovals();
