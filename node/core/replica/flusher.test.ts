@@ -9,15 +9,24 @@ import { Store } from "../mvcc/store.ts";
 import { emptyConfState } from "../raft/conf-state.ts";
 import { Flusher } from "./flusher.ts";
 
-const usual = { isBusy: true, putsPerInterval: 1, removalsPerInterval: 0, layerBytesMax: Infinity };
+const usual = {
+  isBusy: true,
+  putsPerInterval: 1,
+  removalsPerInterval: 0,
+  layerBytesMax: Infinity,
+  snapshotCount: Infinity,
+};
 
 /** Applies puts for 20 intervals, and returns the numbers of the intervals that had a flush. */
 function flushesOf(changes: Partial<typeof usual>): number[] {
-  const { isBusy, putsPerInterval, removalsPerInterval, layerBytesMax } = { ...usual, ...changes };
+  const { isBusy, putsPerInterval, removalsPerInterval, layerBytesMax, snapshotCount } = {
+    ...usual,
+    ...changes,
+  };
   const overlay = new Overlay(new MemoryEngine());
   const store = new Store(overlay);
   const flushes: number[] = [];
-  let [index, interval] = [0, 0];
+  let [index, interval, flushedIndex] = [0, 0, 0];
   let endInterval = () => {};
   const flusher = new Flusher(
     {
@@ -42,7 +51,11 @@ function flushesOf(changes: Partial<typeof usual>): number[] {
       }),
       lastStartedIndex: () => index,
       whenSynced: (_, done) => done(),
-      onFlushed: () => flushes.push(interval),
+      isSnapshotDue: (at) => at - flushedIndex > snapshotCount,
+      onFlushed(state) {
+        flushedIndex = state.index;
+        flushes.push(interval);
+      },
     },
     0,
   );
@@ -71,6 +84,10 @@ test("a busy member with few changes flushes after every tenth interval", () => 
 test("a busy member flushes after 1,000 writes, or when a compaction has removed 5,000 records", () => {
   assert.deepEqual(flushesOf({ putsPerInterval: 200 }), [5, 10, 15, 20]);
   assert.deepEqual(flushesOf({ removalsPerInterval: 800 }), [7, 14]);
+});
+
+test("a busy member does not defer the flush that a due Raft snapshot waits for", () => {
+  assert.deepEqual(flushesOf({ putsPerInterval: 30, snapshotCount: 100 }), [4, 8, 12, 16, 20]);
 });
 
 test("a busy member flushes when its write buffer is full", () => {

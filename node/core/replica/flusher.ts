@@ -16,6 +16,8 @@ export interface FlusherOptions {
   readonly intervalMs: number;
   /** Says, once per interval, whether the main thread has been busy lately. Without it, every interval ends with a flush. */
   readonly wasBusy?: (() => boolean) | undefined;
+  /** Says whether a flush at this index would be followed by a Raft snapshot. Such a flush is not deferred. */
+  readonly isSnapshotDue: (index: number) => boolean;
   /** The write buffer size that triggers an early flush. Applying pauses if the buffer gets this large during a flush. */
   readonly layerBytesMax: number;
   /** Returns the state after the last fully applied entry. */
@@ -63,9 +65,10 @@ export class Flusher {
   }
 
   #mayDefer(): boolean {
-    const { overlay, wasBusy } = this.#options;
+    const { overlay, wasBusy, isSnapshotDue, lastStartedIndex } = this.#options;
     return (
       wasBusy?.() === true &&
+      !isSnapshotDue(lastStartedIndex()) &&
       ++this.#intervalsSinceFlush < deferral.intervalsMax &&
       overlay.activeCount("index") < deferral.writesMax &&
       overlay.activeCount("key") < deferral.recordsMax

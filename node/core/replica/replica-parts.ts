@@ -168,6 +168,7 @@ export class ReplicaComponents {
         clock,
         intervalMs: flushIntervalMs,
         wasBusy,
+        isSnapshotDue: (index) => this.snapshotter.isDue(index),
         layerBytesMax: flushBytesMax,
         appliedState: () => this.appliedState(),
         lastStartedIndex: () => this.applyLoop.lastStartedIndex,

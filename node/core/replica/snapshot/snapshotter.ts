@@ -99,7 +99,7 @@ export class Snapshotter {
     const { downgradeCount = 0 } = state;
     const isForced = downgradeCount > this.#savedDowngradeCount && state.index > this.#snapshotIndex;
     this.#savedDowngradeCount = downgradeCount;
-    if (!isForced && !this.#isDue(state.index)) {
+    if (!isForced && !this.isDue(state.index)) {
       this.#release(state);
       this.#pack(state);
       return;
@@ -124,7 +124,8 @@ export class Snapshotter {
     });
   }
 
-  #isDue(index: number): boolean {
+  /** Returns true if a flush up to `index` is followed by a snapshot. */
+  isDue(index: number): boolean {
     const { storage, snapshotCount, catchupBytesMax } = this.#options;
     if (index - this.#snapshotIndex > snapshotCount) return true;
     return index > this.#snapshotIndex && storage.bytes - this.#preSnapshotBytes > catchupBytesMax;
