@@ -183,7 +183,12 @@ export class TestCluster {
       member.peerUrl,
       ...learner,
     ]);
-    await member.start("existing");
+    // After a snapshot, etcd updates its applied index only with the next log entry. Until then it rejects its own
+    // startup request with "too many requests". Disarming an alarm that does not exist adds an entry and changes nothing.
+    const noOp = { action: "DEACTIVATE", memberID: 1n, alarm: "NOSPACE" };
+    const entries =
+      kind === "etcd" ? setInterval(() => void via.client.call("Alarm", noOp), 5_000) : undefined;
+    await member.start("existing").finally(() => clearInterval(entries));
     this.members.push(member);
     return member;
   }
@@ -306,18 +311,24 @@ export async function membersOf(client: TestClient): Promise<readonly ListedMemb
 
 /**
  * Checks that the members of an idle cluster have the same applied index, hashes and member list. Retries if an entry
- * is applied during the check, such as a request whose client timed out long ago.
+ * is applied during the check, such as a request whose client timed out long ago. `Hash` also covers the records that
+ * a compaction has yet to remove, so it gets some time to become equal.
  */
 export async function expectAgreement(cluster: TestCluster): Promise<void> {
   const { running } = cluster;
   assert.ok(running.length > 0, "a member runs");
-  let contents: readonly unknown[] = [];
+  let contents: readonly Message[] = [];
+  const compactedAtMs = performance.now() + 30_000;
   await eventually(
     "all members have applied the same entries",
     async () => {
       const before = await Promise.all(running.map(appliedIndex));
       if (new Set(before).size > 1) return false;
       contents = await Promise.all(running.map(contentsOf));
+      if (new Set(contents.map(({ hash }) => hash)).size > 1 && performance.now() < compactedAtMs) {
+        const others = contents.map(({ hash: _, ...rest }) => rest);
+        if (others.every((rest) => isDeepStrictEqual(rest, others[0]))) return false;
+      }
       return isDeepStrictEqual(await Promise.all(running.map(appliedIndex)), before);
     },
     60_000,
@@ -335,7 +346,7 @@ async function appliedIndex({ client }: TestMember): Promise<number> {
   return Number((await succeed(client, "Status", {}))["raftAppliedIndex"]);
 }
 
-async function contentsOf({ client }: TestMember): Promise<unknown> {
+async function contentsOf({ client }: TestMember): Promise<Message> {
   return {
     revision: revisionOf(await succeed(client, "Range", { key: "none", serializable: true })),
     hashKv: await hashKv(client, 0),
