@@ -1,6 +1,6 @@
 // The Maintenance service: status, hashes, alarms, defragmentation and leadership transfer.
 
-import type { HashKv, HashKvJob } from "../core/mvcc/hash-kv.ts";
+import type { HashKv, HashKvJob, HashPart } from "../core/mvcc/hash-kv.ts";
 import type { DefragmentOutcome } from "../lib/backend.ts";
 import { nodeId, noNode } from "../lib/ids.ts";
 import {
@@ -80,6 +80,14 @@ export class MaintenanceService {
     return { header: this.#api.header(this.#api.currentRevision), ...hash };
   }
 
+  /** Hashes a part of the store for a corruption check. After `slicesMax` slices, the part ends with the revision reached. */
+  async hashPart(part: HashPart, call: Call, slicesMax = Infinity): Promise<HashKVResponse> {
+    const started = this.#api.replica.store.startHashPart(part);
+    if (!started.ok) throw revisionError(started);
+    const hash = await this.#hashInSlices(started.job, call, slicesMax);
+    return { header: this.#api.header(this.#api.currentRevision), ...hash };
+  }
+
   /** Defragments the store of this member only. The member keeps serving requests meanwhile. */
   async defragment(_request: DefragmentRequest): Promise<DefragmentResponse> {
     const { replica } = this.#api;
@@ -111,9 +119,13 @@ export class MaintenanceService {
     return { header: undefined };
   }
 
-  async #hashInSlices(job: HashKvJob, call: Call): Promise<HashKv> {
+  async #hashInSlices(job: HashKvJob, call: Call, slicesMax = Infinity): Promise<HashKv> {
+    let sliceCount = 0;
     try {
-      await this.#api.inSlices(() => job.step(readSlice), call);
+      await this.#api.inSlices(() => {
+        if (sliceCount++ === slicesMax) job.shortenPart();
+        return job.step(readSlice);
+      }, call);
       return job.result();
     } finally {
       job.close();

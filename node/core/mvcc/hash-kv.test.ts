@@ -4,7 +4,7 @@ import { emptyBytes, utf8 } from "../../lib/bytes.ts";
 import { updateCrc32c } from "../../lib/crc32c.ts";
 import { noLease } from "../../lib/ids.ts";
 import { MemoryEngine } from "../../storage/testing/memory-engine.ts";
-import type { HashKv } from "./hash-kv.ts";
+import type { HashKv, HashPart } from "./hash-kv.ts";
 import { Overlay } from "./overlay/overlay.ts";
 import { Store } from "./store.ts";
 import type { WriteTxn } from "./write-txn.ts";
@@ -32,6 +32,13 @@ class Harness {
     assert.ok(started.ok);
     if ("known" in started) return started.known;
     while (!started.job.step(limits));
+    return started.job.result();
+  }
+
+  hashPart(part: HashPart, { isShortened = false } = {}): HashKv {
+    const started = this.store.startHashPart(part);
+    assert.ok(started.ok);
+    while (!started.job.step(limits)) if (isShortened) started.job.shortenPart();
     return started.job.result();
   }
 }
@@ -103,6 +110,50 @@ test("HashKV does not depend on the progress of the running compaction", () => {
   const early = harness.hash(35);
   while (harness.store.compaction.step(limits) !== "idle");
   assert.deepEqual(harness.hash(35), early);
+});
+
+/** Ten keys with three versions each, some in one revision, and a compaction that has removed nothing yet. */
+function withPendingCompaction(changedKey?: number): Harness {
+  const harness = new Harness();
+  harness.hashesCompaction = false;
+  for (let version = 0; version < 3; version++) {
+    for (let key = 0; key < 10; key += 5) {
+      const keys = [key, key + 1, key + 2, key + 3, key + 4];
+      const changes = keys.map((i) =>
+        i === 7 && version === 2 ? del("k7") : put(`k${i}`, i === changedKey ? "x" : "y"),
+      );
+      if (key === 0) harness.txn(...changes);
+      else for (const change of changes) harness.txn(change);
+    }
+  }
+  harness.txn(put("last", ""));
+  assert.deepEqual(harness.store.compact(harness.store.currentRevision), { ok: true });
+  return harness;
+}
+
+test("the hash of a shortened part does not depend on the progress of the compaction, and covers every live key", () => {
+  const differingParts = (peer: Harness): number => {
+    const leader = withPendingCompaction();
+    while (peer.store.compaction.step(limits) !== "idle");
+    const last = leader.store.compactRevision - 1;
+    let [partCount, differingCount] = [0, 0];
+    for (let first = 0; first <= last; partCount++) {
+      const own = leader.hashPart({ first, last }, { isShortened: true });
+      if (peer.hashPart({ first, last: own.hashRevision }).hash !== own.hash) differingCount++;
+      first = own.hashRevision + 1;
+    }
+    assert.ok(partCount > 5);
+    assert.equal(leader.store.pinCount, 0);
+    return differingCount;
+  };
+  assert.equal(differingParts(withPendingCompaction()), 0);
+  for (let key = 0; key < 10; key++)
+    assert.equal(differingParts(withPendingCompaction(key)), key === 7 ? 0 : 1);
+});
+
+test("a part must end before the compact revision", () => {
+  const { store } = withPendingCompaction();
+  assert.equal(store.startHashPart({ first: 0, last: store.compactRevision }).ok, false);
 });
 
 test("a compaction stores a hash only if the previous compaction had finished", () => {

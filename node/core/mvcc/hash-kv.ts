@@ -33,6 +33,14 @@ export interface HashKvSpan {
    * kept record.
    */
   readonly isForCompaction: boolean;
+  /** Limits the hash to the records of these revisions. Requires `revision` to be the compact revision. */
+  readonly part?: HashPart;
+}
+
+/** A range of revisions. Both ends are included. */
+export interface HashPart {
+  readonly first: Revision;
+  readonly last: Revision;
 }
 
 /** The hash of a bucket without records. */
@@ -46,7 +54,8 @@ export class HashKvJob {
   #keySearch: VersionWalk | undefined;
   #hasLiveKey = false;
   #crc = emptyBucketCrc;
-  #next: Uint8Array = emptyBytes;
+  #next: Uint8Array;
+  #lastRevision: Revision;
   #isDone = false;
 
   /**
@@ -57,8 +66,10 @@ export class HashKvJob {
     this.#reader = reader;
     this.#span = span;
     this.#release = release;
+    this.#next = recordKey(span.part?.first ?? 0, 0, false);
+    this.#lastRevision = span.part?.last ?? span.revision;
     // If the store was never compacted, all records are hashed.
-    const needsSearch = span.compactRevision >= 0;
+    const needsSearch = span.compactRevision >= 0 && span.part === undefined;
     if (needsSearch && span.isForCompaction && this.#hasRecordAt(span.revision)) this.#hasLiveKey = true;
     else if (needsSearch) {
       this.#keySearch = new VersionWalk(reader, {
@@ -75,8 +86,12 @@ export class HashKvJob {
 
   result(): HashKv {
     assert(this.#isDone, "the hash was requested before its last slice");
-    const { compactRevision, revision } = this.#span;
-    return { hash: this.#crc, compactRevision, hashRevision: revision };
+    return { hash: this.#crc, compactRevision: this.#span.compactRevision, hashRevision: this.#lastRevision };
+  }
+
+  /** Ends the hashed part with the revision that the job has reached. The result names that revision. */
+  shortenPart(): void {
+    this.#lastRevision = Math.min(this.#lastRevision, mainOf(this.#next));
   }
 
   /** Runs one bounded batch of the hash computation. Returns true when the job is finished. */
@@ -104,7 +119,7 @@ export class HashKvJob {
   }
 
   #stepHash({ recordsMax, bytesMax }: SliceLimits, add: (bytes: Uint8Array) => void): void {
-    const end = recordKey(this.#span.revision + 1, 0, false);
+    const end = recordKey(this.#lastRevision + 1, 0, false);
     const cursor = this.#reader.cursor("key", { start: this.#next, end, isTransient: true });
     let bytesLeft = bytesMax;
     let recordsLeft = recordsMax;

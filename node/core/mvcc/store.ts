@@ -11,7 +11,7 @@ import { emptyBytes } from "../../lib/bytes.ts";
 import type { WatchHistory } from "../watch/watch-event.ts";
 import { Compaction } from "./compaction.ts";
 import { HashAllJob } from "./hash-all.ts";
-import { emptyBucketCrc, type HashKv, HashKvJob } from "./hash-kv.ts";
+import { emptyBucketCrc, type HashKv, HashKvJob, type HashPart } from "./hash-kv.ts";
 import { StoreHistory } from "./history.ts";
 import { KeyCounts } from "./index/key-counts.ts";
 import { KeyIndex, liveVersionAt } from "./index/key-index.ts";
@@ -284,6 +284,14 @@ export class Store {
       revision: revision === 0 ? this.#currentRevision : revision,
       isForCompaction: false,
     };
+    return { ok: true, job: new HashKvJob(this.#backend, span, this.#pins.pin(compactRevision)) };
+  }
+
+  /** Starts the hash of the records that the last compaction keeps in a part. Fails unless the part precedes its revision. */
+  startHashPart(part: HashPart): { readonly ok: true; readonly job: HashKvJob } | RevisionFailure {
+    const { compactRevision } = this;
+    if (part.last >= compactRevision) return this.#future();
+    const span = { compactRevision, revision: compactRevision, isForCompaction: false, part };
     return { ok: true, job: new HashKvJob(this.#backend, span, this.#pins.pin(compactRevision)) };
   }
 

@@ -22,7 +22,7 @@ export interface StateMachines {
 /** The bytes by which a gRPC message may exceed the request size limit, as in etcd. */
 const grpcOverheadBytes = 512 * 1024;
 
-/** The size of the largest store that every compaction hashes. See HashCheck.largeStore for larger ones. */
+/** The size of the largest store that every compaction hashes. See HashCheck.parts for larger ones. */
 const hashedStoreBytesMax = 64 * 1024 * 1024;
 
 /** Loads the state from the backend; see WatchHubPorts for `onSyncWanted`. Throws FatalError for an unsupported store. */

@@ -24,10 +24,12 @@ interface Scenario {
   readonly own?: readonly LocalHash[];
   /** The responses of members 2, 3 and so on. */
   readonly peers?: readonly PeerHash["result"][];
+  /** Replaces `peers` with responses that depend on the number of the request, which starts at 1. */
+  readonly peersOf?: (count: number) => readonly PeerHash["result"][];
   readonly compactions?: readonly HashKv[];
 }
 
-function check({ own = [hashOf()], peers = [], compactions = [] }: Scenario) {
+function check({ own = [hashOf()], peers = [], peersOf, compactions = [] }: Scenario) {
   const alarms: string[] = [];
   const warnings: string[] = [];
   const requested: number[] = [];
@@ -37,10 +39,15 @@ function check({ own = [hashOf()], peers = [], compactions = [] }: Scenario) {
     memberId: nodeId(1n),
     log: { ...silentLogger, warn: record, error: record },
     localHash: async () => (owns.length > 1 ? owns.shift() : owns[0]) as LocalHash,
+    // Each part has three revisions.
+    localPartHash: async ({ first, last }) => hashOf({ hashRevision: Math.min(first + 2, last) }),
     compactionHashes: () => compactions,
-    peerHashes: async (revision) => {
+    peerHashes: async (revision, part) => {
       requested.push(revision);
-      return peers.map((result, i) => ({ id: nodeId(BigInt(i + 2)), peerUrls: [], result }));
+      return (peersOf?.(requested.length) ?? peers).map((result, i) => {
+        const id = nodeId(BigInt(i + 2));
+        return { id, peerUrls: [], result: part?.skipped.has(id) ? undefined : result };
+      });
     },
     readBarrier: async () => {},
     raiseAlarm: (id) => alarms.push(hexId(id)),
@@ -151,4 +158,40 @@ test("without the CompactHashCheck feature gate, only the hash of the newest com
   await hashes.newestCompaction();
   assert.deepEqual(requested, [30]);
   assert.ok(warnings.includes("Detected compaction hash mismatch"));
+});
+
+test("the check of parts covers every revision once, and ends at the first part that differs", async () => {
+  const equal = check({ peers: [hashOf(), hashOf()] });
+  assert.equal(await equal.hashes.parts(9), true);
+  assert.deepEqual([equal.requested, equal.alarms, equal.warnings], [[2, 5, 8, 9], [], []]);
+
+  const different = check({ peersOf: (count) => [hashOf(), hashOf({ hash: count === 2 ? bad : good })] });
+  assert.equal(await different.hashes.parts(9), true);
+  assert.deepEqual([different.requested, different.alarms], [[2, 5], ["3"]]);
+});
+
+test("the check of parts repeats a part that a compaction has made incomparable", async () => {
+  const compacted = hashOf({ hash: bad, compactRevision: 11 });
+  const { hashes, requested, alarms, warnings } = check({
+    peersOf: (count) => [hashOf(), count === 2 || count === 3 || count === 5 ? compacted : hashOf()],
+  });
+  await hashes.parts(9);
+  assert.deepEqual([requested, alarms, warnings], [[2, 5, 5, 5, 8, 8, 9], [], []]);
+});
+
+test("the check of parts goes on without a member that is down, and does not report success", async () => {
+  const equal = check({ peers: [hashOf(), undefined] });
+  await equal.hashes.parts(9);
+  assert.deepEqual(equal.requested, [2, 2, 2, 5, 8, 9]);
+  assert.match(equal.warnings.join(), /was not able to check all peers/);
+
+  const different = check({ peersOf: (count) => [hashOf({ hash: count === 5 ? bad : good }), undefined] });
+  await different.hashes.parts(9);
+  assert.deepEqual(different.alarms, ["0"]);
+});
+
+test("the check of parts gives up without an alarm if a peer knows no parts", async () => {
+  const { hashes, requested, alarms } = check({ peers: [hashOf(), { ok: false, reason: "compacted" }] });
+  assert.equal(await hashes.parts(9), false);
+  assert.deepEqual([requested, alarms], [[2], []]);
 });

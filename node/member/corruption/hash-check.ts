@@ -2,7 +2,7 @@
 // before a member with data serves, the leader's periodic check, and the check of compaction hashes. A mismatch raises
 // the CORRUPT alarm, which blocks all writes, so hashes that are not comparable are skipped. HashMonitor schedules the
 // checks.
-import type { HashKv } from "../../core/mvcc/hash-kv.ts";
+import type { HashKv, HashPart } from "../../core/mvcc/hash-kv.ts";
 import { FatalError } from "../../lib/fatal.ts";
 import { hexId, type NodeId, noNode } from "../../lib/ids.ts";
 import type { LogFields, Logger } from "../../lib/log.ts";
@@ -17,15 +17,23 @@ export interface PeerHash {
 
 export type LocalHash = Extract<HashKvResult, { readonly ok: true }>;
 
+export interface PeerPart {
+  readonly first: number;
+  /** The members that are not asked. Their result is undefined. */
+  readonly skipped: ReadonlySet<NodeId>;
+}
+
 export interface HashCheckPorts {
   readonly memberId: NodeId;
   readonly log: Logger;
   /** Returns the hash of everything up to a revision, by default the current one. */
   localHash(revision?: number): Promise<LocalHash>;
+  /** Returns the hash of the beginning of a part, up to the result's `hashRevision`. May wait first, to spare clients. */
+  localPartHash(part: HashPart): Promise<LocalHash>;
   /** Returns the hashes that finished compactions have computed. */
   compactionHashes(): readonly HashKv[];
-  /** Returns the hashes of all other members at a revision. */
-  peerHashes(revision: number): Promise<readonly PeerHash[]>;
+  /** Returns the hashes of all other members at a revision, or of the part that ends there. */
+  peerHashes(revision: number, part?: PeerPart): Promise<readonly PeerHash[]>;
   readBarrier(): Promise<void>;
   /** Raises the CORRUPT alarm for a member. `id` is `noNode` when the corrupted member cannot be identified. */
   raiseAlarm(id: NodeId): void;
@@ -36,6 +44,9 @@ const failureMessages = {
   compacted: "cannot fetch hash from remote peer; local member is behind",
   clusterMismatch: "cluster ID mismatch",
 } as const;
+
+/** A compaction between the members' hashes of one part makes them incomparable, so the part is tried again. */
+const partAttemptsMax = 3;
 
 export class HashCheck {
   readonly #ports: HashCheckPorts;
@@ -176,10 +187,37 @@ export class HashCheck {
   }
 
   /**
-   * Stands in for the check of a compaction that computed no hash. All members hash their stores at the same time,
-   * because the next compaction would make the results incomparable.
+   * Stands in for the check of a compaction that computed no hash. It compares the records up to `last` in small parts,
+   * between which compactions go on. Resolves to false if a peer cannot hash parts.
+   *
+   * `last` must be positive and below the compact revision. A peer that knows no parts then rejects the revision as
+   * compacted, or responds with an older compact revision, so that its hash is never compared.
    */
-  async largeStore(revision: number): Promise<void> {
+  async parts(last: number): Promise<boolean> {
+    const { localPartHash, peerHashes } = this.#ports;
+    const skipped = new Set<NodeId>();
+    for (let first = 0, attempt = 1; ; ) {
+      const own = await localPartHash({ first, last });
+      const peers = await peerHashes(own.hashRevision, { first, skipped });
+      if (peers.some(({ result }) => result?.ok === false && result.reason === "compacted")) return false;
+      const missing = peers.filter(
+        ({ id, result }) => !skipped.has(id) && skipReason(own, result) !== undefined,
+      );
+      if (missing.length > 0 && attempt++ < partAttemptsMax) continue;
+      for (const { id } of missing) skipped.add(id);
+      const differs = peers.some(
+        ({ id, result }) => !skipped.has(id) && result?.ok && result.hash !== own.hash,
+      );
+      if (differs || own.hashRevision === last) {
+        this.#compareCompaction(own, peers);
+        return true;
+      }
+      [first, attempt] = [own.hashRevision + 1, 1];
+    }
+  }
+
+  /** All members hash their whole stores at the same time, because the next compaction would make them incomparable. */
+  async wholeStore(revision: number): Promise<void> {
     const { localHash, peerHashes } = this.#ports;
     this.#compareCompaction(...(await Promise.all([localHash(revision), peerHashes(revision)])));
   }

@@ -1,17 +1,19 @@
 // Schedules the corruption checks, and supplies their hashes: the local hash from the Maintenance service, and those of
 // the other members from their peer URLs.
 import { setTimeout as delay } from "node:timers/promises";
+import { apiError } from "../../api/errors.ts";
 import type { MaintenanceService } from "../../api/maintenance-service.ts";
 import type { MemberApi } from "../../api/member-api.ts";
 import type { MemberConfig } from "../../config/member-config.ts";
 import type { Member } from "../../core/membership/member.ts";
+import type { HashPart } from "../../core/mvcc/hash-kv.ts";
 import { hexId, type NodeId } from "../../lib/ids.ts";
 import type { Logger } from "../../lib/log.ts";
 import { formatDuration } from "../../lib/text/duration.ts";
 import type { PeerCalls } from "../../network/peer/peer-calls.ts";
 import { AlarmAction, AlarmType } from "../../wire/rpc.ts";
 import { untilStopped } from "../until-stopped.ts";
-import { HashCheck, type LocalHash, type PeerHash } from "./hash-check.ts";
+import { HashCheck, type LocalHash, type PeerHash, type PeerPart } from "./hash-check.ts";
 
 export interface HashMonitorOptions {
   readonly api: MemberApi;
@@ -23,10 +25,15 @@ export interface HashMonitorOptions {
 
 /** How often the members read their whole stores, if their compactions compute no hashes. */
 const largeStoreIntervalMs = 3_600_000;
+const slicesPerPart = 4;
+/** The pause after a part, as a multiple of its duration. Clients lose at most a sixteenth of the main thread. */
+const partPauseFactor = 15;
 
 export class HashMonitor {
   readonly #options: HashMonitorOptions;
-  #lastLargeCheck = { revision: 0, atMs: Number.NEGATIVE_INFINITY };
+  /** No record precedes revision 1, so a compaction there needs no check. */
+  #lastLargeCheck = { revision: 1, atMs: Number.NEGATIVE_INFINITY };
+  #nextPartAtMs = 0;
   readonly #stopped = new AbortController();
 
   constructor(options: HashMonitorOptions) {
@@ -64,14 +71,27 @@ export class HashMonitor {
 
   async #checkLargeStore(check: HashCheck): Promise<void> {
     const { replica, options } = this.#options.api;
-    const { compaction, compactRevision, currentRevision } = replica.store;
+    const { compaction } = replica.store;
     const [revision, atMs] = [compaction.finishedRevision, options.clock.nowMs()];
     const last = this.#lastLargeCheck;
     if (revision <= last.revision || compaction.hashAt(revision) !== undefined) return;
     if (atMs - last.atMs < largeStoreIntervalMs) return;
     this.#lastLargeCheck = { revision, atMs };
+    if (await check.parts(revision - 1)) return;
     // Slow followers have this revision too. A request for the compact revision would make them hash their next compaction.
-    await check.largeStore(Math.min(compactRevision + 1, currentRevision));
+    await check.wholeStore(Math.min(replica.store.compactRevision + 1, replica.store.currentRevision));
+  }
+
+  async #hashPart({ first, last }: HashPart): Promise<LocalHash> {
+    const { api, maintenance } = this.#options;
+    const [{ clock }, { signal }] = [api.options, this.#stopped];
+    await delay(Math.max(this.#nextPartAtMs - clock.nowMs(), 0), undefined, { signal, ref: false });
+    // The new leader starts a check of its own.
+    if (!api.replica.isLeader) throw apiError("leaderChanged");
+    const startedMs = clock.nowMs();
+    const hash = await localHash(maintenance, last, { first, slicesMax: slicesPerPart, signal });
+    this.#nextPartAtMs = clock.nowMs() + (clock.nowMs() - startedMs) * partPauseFactor;
+    return hash;
   }
 
   stop(): void {
@@ -104,11 +124,14 @@ export class HashMonitor {
     return new HashCheck({
       memberId: replica.nodeId,
       log,
-      localHash: (revision = 0) => localHash(maintenance, revision, this.#stopped.signal),
+      localHash: (revision = 0) => localHash(maintenance, revision, { signal: this.#stopped.signal }),
+      localPartHash: (part) => this.#hashPart(part),
       compactionHashes: () => replica.store.compaction.hashes,
-      peerHashes: (revision) => {
+      peerHashes: (revision, part) => {
         const others = replica.members.list().filter(({ id }) => id !== replica.nodeId);
-        return Promise.all(others.map((member) => this.#hashOf(member, revision, { log, isLongRunning })));
+        return Promise.all(
+          others.map((member) => this.#hashOf(member, revision, { log, isLongRunning, part })),
+        );
       },
       readBarrier: () => api.readBarrier(),
       raiseAlarm,
@@ -118,10 +141,10 @@ export class HashMonitor {
   async #hashOf(
     { id, peerUrls }: Member,
     revision: number,
-    { log, isLongRunning }: { readonly log: Logger; readonly isLongRunning: boolean },
+    { log, isLongRunning, part }: { log: Logger; isLongRunning: boolean; part: PeerPart | undefined },
   ): Promise<PeerHash> {
     let result: PeerHash["result"];
-    for (const url of peerUrls) {
+    for (const url of part?.skipped.has(id) ? [] : peerUrls) {
       const failed = (error: unknown): void =>
         log.warn("failed hash kv request", {
           "local-member-id": hexId(this.#options.api.replica.nodeId),
@@ -130,7 +153,10 @@ export class HashMonitor {
           error,
         });
       try {
-        result = await this.#options.calls.hashKv(new URL(url), revision, { isLongRunning });
+        result = await this.#options.calls.hashKv(new URL(url), revision, {
+          isLongRunning,
+          first: part?.first,
+        });
         if (result.ok) break;
         failed(result.reason);
       } catch (error) {
@@ -149,11 +175,14 @@ export class HashMonitor {
   }
 }
 
-/** Returns this member's KV hash, for its own check or a peer's. Only `signal` can cancel it. Rejects with an ApiError. */
+/**
+ * Returns this member's KV hash, for its own check or a peer's. With `first`, it hashes the part from there to `revision`.
+ * Only `signal` can cancel it. Rejects with an ApiError.
+ */
 export async function localHash(
   maintenance: MaintenanceService,
   revision: number,
-  signal?: AbortSignal,
+  { signal, first, slicesMax }: { signal?: AbortSignal; first?: number | undefined; slicesMax?: number },
 ): Promise<LocalHash> {
   const call = {
     metadata: new Map<string, string>(),
@@ -163,7 +192,9 @@ export async function localHash(
     onCancel() {},
     abort() {},
   };
-  const { header, ...hash } = await maintenance.hashKV({ revision }, call);
+  const { header, ...hash } = await (first === undefined
+    ? maintenance.hashKV({ revision }, call)
+    : maintenance.hashPart({ first, last: revision }, call, slicesMax));
   return { ok: true, currentRevision: header?.revision ?? 0, ...hash };
 }
 

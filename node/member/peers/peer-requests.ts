@@ -36,12 +36,12 @@ export function peerHandlers({ api, cluster, lease, maintenance }: PeerHandlersO
         return promoteFailure(error);
       }
     },
-    async hashKv(revision) {
+    async hashKv(revision, first) {
       // A leader that asks for the hash of a compaction, as etcd does with CompactHashCheck, will ask for the next one too.
       const { compaction } = replica.store;
-      if (revision > 0 && revision <= compaction.revision) compaction.requestHash();
+      if (first === undefined && revision > 0 && revision <= compaction.revision) compaction.requestHash();
       try {
-        return await localHash(maintenance, revision);
+        return await localHash(maintenance, revision, { first });
       } catch (error) {
         const { code, message } = asApiError(error);
         if (code !== "OutOfRange") return { ok: false, reason: "other", text: message };

@@ -228,5 +228,10 @@ test("Object.prototype property names have no special effect in paths, headers o
     assert.equal((await ask(member, "/members/hashkv", { body: `{"revision":{"${name}":1}}` })).status, 400);
   }
   assert.equal((await ask(member, "/members/hashkv", { body: `{"__proto__":{"revision":5}}` })).status, 200);
+  for (const first of ["-1", "6", "0.5", '"1"', "null"])
+    assert.equal(
+      (await ask(member, "/members/hashkv", { body: `{"revision":5,"first":${first}}` })).status,
+      400,
+    );
   assert.equal((await ask(member, "/members/hashkv", { body: "[".repeat(60_000) })).status, 400);
 });

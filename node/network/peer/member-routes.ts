@@ -97,12 +97,12 @@ async function serveHashKv(
   }
   const body = await readSmallBody(settings, request, response);
   if (body === undefined) return;
-  const revision = revisionOf(body);
-  if (revision === undefined) {
+  const asked = hashRequestOf(body);
+  if (asked === undefined) {
     sendError(response, { status: 400, text: "error unmarshalling request" });
     return;
   }
-  const result = await member.hashKv(revision);
+  const result = await member.hashKv(asked.revision, asked.first);
   if (!result.ok) {
     const text = result.reason === "other" ? result.text : errorTexts[result.reason];
     sendError(response, { status: 400, text });
@@ -230,10 +230,10 @@ async function readSmallBody(
 }
 
 /**
- * Returns the revision in a HashKVRequest, which is JSON. A missing revision is zero, which means the current one.
- * Returns undefined when the request is malformed.
+ * Parses a HashKVRequest, which is JSON. A missing revision is zero, which means the current one. `first` is etcdlike's
+ * own field. Returns undefined when the request is malformed.
  */
-function revisionOf(body: Uint8Array): number | undefined {
+function hashRequestOf(body: Uint8Array): { revision: number; first?: number } | undefined {
   let value: unknown;
   try {
     value = JSON.parse(new TextDecoder().decode(body));
@@ -241,8 +241,10 @@ function revisionOf(body: Uint8Array): number | undefined {
     return undefined;
   }
   if (typeof value !== "object" || value === null) return undefined;
-  const { revision = 0 } = value as { readonly revision?: unknown };
-  return typeof revision === "number" && Number.isSafeInteger(revision) ? revision : undefined;
+  const { revision = 0, first } = value as { readonly revision?: number; readonly first?: number };
+  if (!Number.isSafeInteger(revision)) return undefined;
+  if (first === undefined) return { revision };
+  return Number.isSafeInteger(first) && first >= 0 && first <= revision ? { revision, first } : undefined;
 }
 
 /** Leaves out fields that are zero, as Go does. */

@@ -60,13 +60,16 @@ export class PeerCalls {
     return text === "true";
   }
 
-  /** Requests a peer's KV hash. With `isLongRunning`, the timeout is long enough to hash a very large store. */
+  /**
+   * Requests a peer's KV hash. With `isLongRunning`, the timeout is long enough to hash a very large store. `first`
+   * requests only the part from that revision on; etcd and etcdlike 0.2.0 ignore it.
+   */
   async hashKv(
     url: URL,
     revision: number,
-    { isLongRunning = false } = {},
+    { isLongRunning = false, first }: { isLongRunning?: boolean; first?: number | undefined } = {},
   ): Promise<HashKvResult | { readonly ok: false; readonly reason: "clusterMismatch" }> {
-    const body = utf8(JSON.stringify(revision === 0 ? {} : { revision }));
+    const body = utf8(JSON.stringify(revision === 0 ? {} : { revision, first }));
     const { hashResponseMs, responseTimeoutMs } = this.#settings.limits;
     const timeoutMs = isLongRunning ? hashResponseMs : responseTimeoutMs;
     const reply = await this.#call(url, { method: "GET", path: "/members/hashkv", body, timeoutMs });

@@ -131,9 +131,13 @@ export interface MemberPort {
   /** Returns the list of members in etcd's JSON form. */
   membersJson(): string;
   promote(id: NodeId, authorization: string | undefined): Promise<PromoteResult>;
-  /** Computes the KV hash at a revision. The reason "other" is transient, for example while a snapshot is installed. */
+  /**
+   * Computes the KV hash at a revision, or that of the part from `first` to that revision. The reason "other" is
+   * transient, for example while a snapshot is installed.
+   */
   hashKv(
     revision: number,
+    first?: number,
   ): Promise<HashKvResult | { readonly ok: false; readonly reason: "other"; readonly text: string }>;
   renewLease(id: LeaseId): Promise<RenewResult>;
   leaseTimeToLive(id: LeaseId, withKeys: boolean): Promise<TimeToLiveResult>;

@@ -154,6 +154,33 @@ for (const kinds of [
   });
 }
 
+test("a large store is compared in parts during writes and compactions, up to its last record", {
+  timeout,
+}, async (t) => {
+  const kinds = ["etcdlike", "etcdlike", "etcdlike"] as const;
+  const cluster = await TestCluster.start(t, { kinds, flags: compactionCheck.flags });
+  const [leader, victim, other] = [cluster.member(0), cluster.member(1), cluster.member(2)];
+  await cluster.moveLeader(leader);
+  await fill(leader.client, 7_000, 10_000);
+  await put(leader.client, "a", original);
+  await eventually("a successful check", async () => {
+    const revision = revisionOf(await succeed(leader.client, "Put", { key: "b", value: "" }));
+    await succeed(leader.client, "Compact", { revision });
+    return (await countOf(leader, "successfully checked hash on whole cluster")) > 0;
+  });
+  assert.deepEqual(await alarmsOf(leader), []);
+  assert.doesNotMatch(await leader.log(), /"finished scheduled compaction".*"hash"/);
+
+  await victim.stop();
+  await damageStore(victim, { original, damaged });
+  await victim.start();
+  assert.equal(await keyValue(victim.client, "a"), damaged);
+  // A new leader starts a check at once.
+  await cluster.moveLeader(other);
+  await eventually("the alarm", async () => (await alarmsOf(other)).length > 0);
+  assert.deepEqual(await alarmsOf(other), [`${await cluster.hexIdOf(victim, other)} CORRUPT`]);
+});
+
 function gatesOf({ flags }: Check): string {
   return flags.includes("--feature-gates=CompactHashCheck=true") ? "CompactHashCheck=true," : "";
 }
