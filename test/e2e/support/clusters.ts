@@ -317,7 +317,7 @@ export async function membersOf(client: TestClient): Promise<readonly ListedMemb
 export async function expectAgreement(cluster: TestCluster): Promise<void> {
   const { running } = cluster;
   assert.ok(running.length > 0, "a member runs");
-  let contents: readonly Message[] = [];
+  let contents: readonly Record<string, unknown>[] = [];
   const compactedAtMs = performance.now() + 30_000;
   await eventually(
     "all members have applied the same entries",
@@ -346,7 +346,7 @@ async function appliedIndex({ client }: TestMember): Promise<number> {
   return Number((await succeed(client, "Status", {}))["raftAppliedIndex"]);
 }
 
-async function contentsOf({ client }: TestMember): Promise<Message> {
+async function contentsOf({ client }: TestMember): Promise<Record<string, unknown>> {
   return {
     revision: revisionOf(await succeed(client, "Range", { key: "none", serializable: true })),
     hashKv: await hashKv(client, 0),
