@@ -163,6 +163,9 @@ test("a large store is compared in parts during writes and compactions, up to it
   await cluster.moveLeader(leader);
   await fill(leader.client, 7_000, 10_000);
   await put(leader.client, "a", original);
+  await eventually("the flushed store is large", async () => {
+    return Number((await succeed(leader.client, "Status", {}))["dbSizeInUse"]) > 64 * 1024 ** 2;
+  });
   await eventually("a successful check", async () => {
     const revision = revisionOf(await succeed(leader.client, "Put", { key: "b", value: "" }));
     await succeed(leader.client, "Compact", { revision });
