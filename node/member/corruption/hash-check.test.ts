@@ -24,8 +24,8 @@ interface Scenario {
   readonly own?: readonly LocalHash[];
   /** The responses of members 2, 3 and so on. */
   readonly peers?: readonly PeerHash["result"][];
-  /** Replaces `peers` with responses that depend on the number of the request, which starts at 1. */
-  readonly peersOf?: (count: number) => readonly PeerHash["result"][];
+  /** Replaces `peers` with responses that depend on the number of the request, which starts at 1, or on its time. */
+  readonly peersOf?: (count: number, nowMs: number) => readonly PeerHash["result"][];
   readonly compactions?: readonly HashKv[];
 }
 
@@ -35,16 +35,20 @@ function check({ own = [hashOf()], peers = [], peersOf, compactions = [] }: Scen
   const requested: number[] = [];
   const record = (text: string): void => void warnings.push(text);
   const owns = [...own];
+  let nowMs = 0;
   const hashes = new HashCheck({
     memberId: nodeId(1n),
     log: { ...silentLogger, warn: record, error: record },
     localHash: async () => (owns.length > 1 ? owns.shift() : owns[0]) as LocalHash,
     // Each part has three revisions.
-    localPartHash: async ({ first, last }) => hashOf({ hashRevision: Math.min(first + 2, last) }),
+    localPartHash: async ({ first, last }, pauseMinMs) => {
+      nowMs += pauseMinMs;
+      return hashOf({ hashRevision: Math.min(first + 2, last) });
+    },
     compactionHashes: () => compactions,
     peerHashes: async (revision, part) => {
       requested.push(revision);
-      return (peersOf?.(requested.length) ?? peers).map((result, i) => {
+      return (peersOf?.(requested.length, nowMs) ?? peers).map((result, i) => {
         const id = nodeId(BigInt(i + 2));
         return { id, peerUrls: [], result: part?.skipped.has(id) ? undefined : result };
       });
@@ -177,6 +181,14 @@ test("the check of parts repeats a part that a compaction has made incomparable"
   });
   await hashes.parts(9);
   assert.deepEqual([requested, alarms, warnings], [[2, 5, 5, 5, 8, 8, 9], [], []]);
+});
+
+test("the check of parts waits for a follower that is some seconds behind, and finds its damage", async () => {
+  const { hashes, alarms } = check({
+    peersOf: (_, nowMs) => [hashOf(), hashOf({ hash: bad, compactRevision: nowMs < 8000 ? 9 : 10 })],
+  });
+  await hashes.parts(9);
+  assert.deepEqual(alarms, ["3"]);
 });
 
 test("the check of parts goes on without a member that is down, and does not report success", async () => {

@@ -28,8 +28,11 @@ export interface HashCheckPorts {
   readonly log: Logger;
   /** Returns the hash of everything up to a revision, by default the current one. */
   localHash(revision?: number): Promise<LocalHash>;
-  /** Returns the hash of the beginning of a part, up to the result's `hashRevision`. May wait first, to spare clients. */
-  localPartHash(part: HashPart): Promise<LocalHash>;
+  /**
+   * Returns the hash of the beginning of a part, up to the result's `hashRevision`. It first waits for `pauseMinMs`, or
+   * longer to spare clients.
+   */
+  localPartHash(part: HashPart, pauseMinMs: number): Promise<LocalHash>;
   /** Returns the hashes that finished compactions have computed. */
   compactionHashes(): readonly HashKv[];
   /** Returns the hashes of all other members at a revision, or of the part that ends there. */
@@ -47,6 +50,8 @@ const failureMessages = {
 
 /** A compaction between the members' hashes of one part makes them incomparable, so the part is tried again. */
 const partAttemptsMax = 3;
+/** The time that a follower gets to catch up before each further attempt. */
+const partRetryPauseMs = 5000;
 
 export class HashCheck {
   readonly #ports: HashCheckPorts;
@@ -197,7 +202,7 @@ export class HashCheck {
     const { localPartHash, peerHashes } = this.#ports;
     const skipped = new Set<NodeId>();
     for (let first = 0, attempt = 1; ; ) {
-      const own = await localPartHash({ first, last });
+      const own = await localPartHash({ first, last }, attempt === 1 ? 0 : partRetryPauseMs);
       const peers = await peerHashes(own.hashRevision, { first, skipped });
       if (peers.some(({ result }) => result?.ok === false && result.reason === "compacted")) return false;
       const missing = peers.filter(

@@ -82,10 +82,10 @@ export class HashMonitor {
     await check.wholeStore(Math.min(replica.store.compactRevision + 1, replica.store.currentRevision));
   }
 
-  async #hashPart({ first, last }: HashPart): Promise<LocalHash> {
+  async #hashPart({ first, last }: HashPart, pauseMinMs: number): Promise<LocalHash> {
     const { api, maintenance } = this.#options;
     const [{ clock }, { signal }] = [api.options, this.#stopped];
-    await delay(Math.max(this.#nextPartAtMs - clock.nowMs(), 0), undefined, { signal, ref: false });
+    await delay(Math.max(this.#nextPartAtMs - clock.nowMs(), pauseMinMs), undefined, { signal, ref: false });
     // The new leader starts a check of its own.
     if (!api.replica.isLeader) throw apiError("leaderChanged");
     const startedMs = clock.nowMs();
@@ -125,7 +125,7 @@ export class HashMonitor {
       memberId: replica.nodeId,
       log,
       localHash: (revision = 0) => localHash(maintenance, revision, { signal: this.#stopped.signal }),
-      localPartHash: (part) => this.#hashPart(part),
+      localPartHash: (part, pauseMinMs) => this.#hashPart(part, pauseMinMs),
       compactionHashes: () => replica.store.compaction.hashes,
       peerHashes: (revision, part) => {
         const others = replica.members.list().filter(({ id }) => id !== replica.nodeId);
