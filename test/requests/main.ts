@@ -13,7 +13,7 @@ import { parseArgs } from "node:util";
 import { exitProcess } from "../../node/lib/exit-process.ts";
 import { eventually } from "../../node/lib/testing/eventually.ts";
 import { isFull } from "../../node/lib/testing/mode.ts";
-import { Cluster, type ClusterOptions } from "../tools/cluster.ts";
+import { Cluster, type ClusterMember, type ClusterOptions } from "../tools/cluster.ts";
 import { crashesEtcd35, deviations, rewrittenForEtcd, toleratedReplies } from "./deviations.ts";
 import { type RunOptions, sendRequests, serverFlags } from "./run.ts";
 import { Subject } from "./subject.ts";
@@ -56,7 +56,11 @@ async function using<T>(
   }
 }
 
-const subjectOf = (cluster: Cluster, i: number) => new Subject(`127.0.0.1:${cluster.member(i).ports.client}`);
+function subjectOf(cluster: Cluster, i: number): Subject {
+  const endpointOf = ({ ports }: ClusterMember) => `127.0.0.1:${ports.client}`;
+  const member = cluster.member(i);
+  return new Subject(endpointOf(member), cluster.members.filter((one) => one !== member).map(endpointOf));
+}
 
 /** Restarts all members, and returns their hashes. */
 async function hashesAfterRestart(cluster: Cluster): Promise<readonly string[]> {

@@ -17,13 +17,16 @@ const isIn = (method: Method, service: object): boolean => Object.values(service
 
 export class Subject {
   readonly #client: TestClient;
+  readonly #peers: readonly TestClient[];
   readonly #sender: Sender;
   readonly #tokens = new Map<Caller, string>();
   #self = 0n;
   #learnerCount = 0;
 
-  constructor(endpoint: string) {
+  /** `peerEndpoints` are the client endpoints of the cluster's other members. */
+  constructor(endpoint: string, peerEndpoints: readonly string[] = []) {
     this.#client = new TestClient(endpoint, 60_000);
+    this.#peers = peerEndpoints.map((peer) => new TestClient(peer, 60_000));
     this.#sender = new Sender(endpoint);
   }
 
@@ -88,7 +91,7 @@ export class Subject {
   }
 
   close(): void {
-    this.#client.close();
+    for (const client of [this.#client, ...this.#peers]) client.close();
     this.#sender.close();
   }
 
@@ -124,12 +127,26 @@ export class Subject {
   async #addLearner(): Promise<bigint> {
     const peerURLs = [`unix://learner:${++this.#learnerCount}`];
     const { member } = await this.#call("MemberAdd", { peerURLs, isLearner: true });
+    await this.#untilAllApplied();
     return must((member as Message)["ID"], "a new member has an id") as bigint;
   }
 
   async #removeLearners(): Promise<void> {
+    await this.#untilAllApplied();
     for (const { ID, isLearner } of await this.#list("MemberList", "members")) {
-      if (isLearner === true) await this.#call("MemberRemove", { ID });
+      if (isLearner !== true) continue;
+      await this.#call("MemberRemove", { ID });
+      await this.#untilAllApplied();
+    }
+  }
+
+  /**
+   * A follower can apply a membership change before the leader does. Until then, Raft's leader silently drops the next
+   * change, and etcd waits for it without a time limit.
+   */
+  async #untilAllApplied(): Promise<void> {
+    for (const client of [this.#client, ...this.#peers]) {
+      await this.#call("Range", { key: "a" }, undefined, client);
     }
   }
 
@@ -138,9 +155,14 @@ export class Subject {
   }
 
   /** Sends a request as root. Throws unless it succeeds or fails with the `tolerated` text. */
-  async #call(method: string, request: InputMessage, tolerated?: RegExp): Promise<Message> {
+  async #call(
+    method: string,
+    request: InputMessage,
+    tolerated?: RegExp,
+    client = this.#client,
+  ): Promise<Message> {
     const token = this.#tokens.get("root");
-    const outcome = await this.#client.call(method, request, token === undefined ? {} : { token });
+    const outcome = await client.call(method, request, token === undefined ? {} : { token });
     if (outcome.ok) return outcome.response;
     if (tolerated?.test(outcome.text) === true) return {};
     throw new Error(`${method} failed with code ${outcome.code}: ${outcome.text}`);

@@ -73,6 +73,7 @@ export class ClusterRun {
     const outcome = await this.client(member).call(method, request, metadata);
     if (method === "MemberAdd" && outcome.ok) this.#nameAdded(outcome.response);
     this.#recordCall(method, request, outcome);
+    if (/^Member(Add|Remove|Update|Promote)$/.test(method)) await this.#untilLeaderReaches(member);
     return outcome;
   }
 
@@ -154,6 +155,20 @@ export class ClusterRun {
 
   close(): void {
     for (const client of this.#clients.values()) client.close();
+  }
+
+  /** Raft's leader silently drops a membership change until it has applied the previous one, which a follower can do first. */
+  async #untilLeaderReaches(member: ClusterMember): Promise<void> {
+    const status = await this.client(member).call("Status", {});
+    if (!status.ok) return;
+    const name = this.#names.get(status.response["leader"] as bigint);
+    const leader = this.cluster.members.find((one) => one.name === name && one.process !== undefined);
+    if (leader === undefined) return;
+    const appliedOf = (one: Message) => one["raftAppliedIndex"] as bigint;
+    await this.eventually(
+      "the leader applies the membership change",
+      async () => appliedOf(await this.mustCall(leader, "Status", {})) >= appliedOf(status.response),
+    );
   }
 
   #nameAdded({ member }: Message): void {
